@@ -100,6 +100,10 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	for i := range outsiders {
 		outsiders[i].GPUs = ReplaceGPUFiles(outsiders[i].GPUs, files)
 		o := outsider(&outsiders[i], cards)
+		if outsiders[i].Fresh && outsiders[i].Placement != "" && n.grantsAny(o.Grant.GPUs) {
+			// The engine finished this create after the host had left the cluster and joined again.
+			o.Grant.GPUs, o.Grant.Of = nil, nil
+		}
 		o.ImageID = have.ID(outsiders[i].ImageID)
 		theirs = append(theirs, o)
 	}
@@ -115,6 +119,14 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	defer n.Reporting.Release()
 	now.Cards = n.Cards.Closed()
 	return n.ProposeObservation(ctx, now)
+}
+
+// grantsAny reports whether the cluster has granted one of these cards of this host.
+func (n *Node) grantsAny(cards []string) bool {
+	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
+	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool {
+		return slices.ContainsFunc(p.Grant.GPUs, func(uuid string) bool { return slices.Contains(cards, uuid) })
+	})
 }
 
 // recordSources records the images from which the engine created the cluster's containers.
@@ -288,7 +300,7 @@ func (n *Node) surroundingsChanged() bool {
 func (n *Node) reportLoad(ctx context.Context) {
 	for {
 		n.Cfg.ReportLoad(n.load())
-		if !clock.Sleep(ctx, host.SampleEvery) {
+		if !clock.Tick(ctx, host.SampleEvery) {
 			return
 		}
 	}

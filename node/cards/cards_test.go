@@ -530,6 +530,19 @@ func TestCardThatWasGrantedAndIsTakenBesideTheClusterIsTold(t *testing.T) {
 	}, "GPU-a", "GPU-b")
 }
 
+// A slow engine finishes a create from before its host left the cluster and joined again.
+func TestLateContainerOfAnEarlierLifeTakesNoGrantedCardUntilItRuns(t *testing.T) {
+	nodetest.WithCards(t, func(h *nodetest.Host) {
+		h.Create("ours", nodetest.GPUs(1))
+		late := h.Outside("late", `{"Image":"busybox:latest","Labels":{"ddocker.placement":"lost"},
+			"HostConfig":{"DeviceRequests":[{"DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]}}`)
+		time.Sleep(15 * time.Second)
+		h.WantClosed(time.Second)
+		h.Start(late)
+		h.WantClosed(15*time.Second, "GPU-a: busy: used by container late, made outside the cluster, though ours was granted it")
+	}, "GPU-a")
+}
+
 // use1 returns a process of the container on the card, if the container was given that card.
 func use1(h *nodetest.Host, id, uuid string) []gpu.Process {
 	if slices.Contains(h.Twin.Visible()[id], uuid) {
