@@ -91,6 +91,9 @@ func rewrite(path string) error {
 // walk checks every key and looks it up again. Keys in the wrong order would send a reader in
 // circles.
 func walk(tx *bbolt.Tx) error {
+	if err := checkPages(tx); err != nil {
+		return err
+	}
 	return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 		var last []byte
 		return bucket.ForEach(func(key, value []byte) error {

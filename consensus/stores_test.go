@@ -199,12 +199,12 @@ func TestAFlippedByteIsNeverBelieved(t *testing.T) {
 	}
 	want := contents(t, dir)
 	rng := rand.New(rand.NewPCG(3, 4))
-	told := 0
+	told, metaPages := 0, 2*os.Getpagesize() // bolt takes damage there for a write that was torn by a crash
 	for trial := range 300 {
 		dir, b := t.TempDir(), slices.Clone(whole)
 		var flipped []int
 		for range 1 + trial%3 {
-			at := rng.IntN(len(b))
+			at := metaPages + rng.IntN(len(b)-metaPages)
 			b[at] ^= byte(1 + rng.IntN(255))
 			flipped = append(flipped, at)
 		}
@@ -228,6 +228,24 @@ func TestAFlippedByteIsNeverBelieved(t *testing.T) {
 		t.Error("no damage was ever detected")
 	}
 	t.Logf("%d of 300 were detected, the others changed only unused bytes", told)
+}
+
+func TestAPageThatLeadsToItselfIsDamage(t *testing.T) {
+	dir := t.TempDir()
+	fill(t, dir, 100)
+	path := filepath.Join(dir, logFile)
+	file, err := os.ReadFile(path)
+	for page := range slices.Chunk(file, os.Getpagesize()) {
+		if page[8] == 1 { // a branch: its ID replaces that of its first child
+			copy(page[24:], page[:8])
+		}
+	}
+	if err := errors.Join(err, os.WriteFile(path, file, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenStores(dir, slog.New(slog.DiscardHandler)); !errors.Is(err, errDamage) {
+		t.Error(err)
+	}
 }
 
 // A log that an older ddocker wrote without checksums is readable.
