@@ -29,7 +29,7 @@ func (n *Node) lineLoop(ctx context.Context) {
 	background, cancel := context.WithCancel(ctx)
 	cancel() // Share then returns at once, and a slow start delays no other
 	var left []string
-	for clock.Sleep(ctx, LineEvery) {
+	for clock.Tick(ctx, LineEvery) {
 		before := left
 		left = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []string { return l.LeftBehind(n.Cfg.ID) })
 		if len(left) > 0 && !slices.Equal(left, before) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,9 @@ import (
 // the body with the names that they have here. Like Provide, it releases the placement if it fails.
 // An image that the ledger does not know is left for the engine to find.
 func (n *Node) provideMounted(p *ledger.Placement, body []byte) ([]byte, error) {
+	if len(p.Mounted) == 0 && !bytes.Contains(body, []byte(`"Mounts"`)) { // the API writes keys in this way
+		return body, nil
+	}
 	var top, h host.Object
 	var mounts []host.Object
 	err := json.Unmarshal(body, &top)

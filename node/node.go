@@ -48,6 +48,8 @@ type Node struct {
 	ended   chan struct{} // has an entry when a container may have ended: see restLoop
 
 	// Host.Mu guards the fields below.
+	confirming *confirmations // the newest
+
 	alone    map[string]*sched.Grant  // what containers got while the ledger had no leader, by placement: see wakeAlone
 	calls    map[string]call          // containers that were called from the line, by placement
 	Creating map[string]*host.Call    // open creates by placement

@@ -234,8 +234,7 @@ func (n *Node) confirm(p *ledger.Placement, container string) error {
 		}
 		return host.Busy("the name %s was given to another image on %s while the container was created", p.Image, n.Cfg.Name)
 	}
-	confirm := &ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: container, ImageID: from}
-	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Confirm: confirm})
+	err := n.proposeConfirm(ctx, ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: container, ImageID: from})
 	if ledger.RefusalIn(err) != nil {
 		err := n.Cfg.Engine.Remove(n.Life, container, false, true)
 		return errors.Join(host.Busy("the reservation was released while the container was created"), err)

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/docker/docker/api/types/container"
@@ -105,17 +106,25 @@ func (s Shape) Read(body []byte) (map[string]json.RawMessage, error) {
 	return fields, nil
 }
 
-// Tidy rewrites a JSON value that has one of the types: it keeps the known fields, under the keys
-// that Docker documents.
+// createFields are the fields of CreateShape. Finding them costs more than reading a body.
+var createFields = sync.OnceValue(CreateShape().Fields)
+
+// Tidy rewrites a valid JSON value that has one of the types: it keeps the known fields, under the
+// keys that Docker documents.
 func Tidy(value json.RawMessage, kinds Shape) (json.RawMessage, error) {
-	kinds = kinds.Plain()
-	value = bytes.TrimSpace(value)
-	if len(kinds) == 0 || len(value) == 0 {
+	if slices.Equal(kinds, CreateShape()) {
+		return tidy(value, field{Kinds: kinds, fields: createFields})
+	}
+	return tidy(value, newField("", kinds))
+}
+
+func tidy(value json.RawMessage, f field) (json.RawMessage, error) {
+	if value = bytes.TrimSpace(value); len(value) == 0 || value[0] != '{' && value[0] != '[' {
 		return value, nil
 	}
-	switch {
+	switch kinds := f.Kinds.Plain(); {
 	case value[0] == '{' && kinds.Have(reflect.Struct):
-		return tidyObject(value, kinds.Fields())
+		return tidyObject(value, f.fields())
 	case value[0] == '{' && kinds.Have(reflect.Map):
 		return tidyMap(value, kinds.Elements(reflect.Map))
 	case value[0] == '[' && kinds.Have(reflect.Slice):
@@ -135,7 +144,7 @@ func tidyObject(value json.RawMessage, known map[string]field) (json.RawMessage,
 		if !ok {
 			continue
 		}
-		if object[f.Name], err = Tidy(m.value, f.Kinds); err != nil {
+		if object[f.Name], err = tidy(m.value, f); err != nil {
 			return nil, fmt.Errorf("in %s: %w", f.Name, err)
 		}
 	}
@@ -147,9 +156,9 @@ func tidyMap(value json.RawMessage, kinds Shape) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	object := map[string]json.RawMessage{}
+	object, each := map[string]json.RawMessage{}, newField("", kinds)
 	for _, m := range members {
-		if object[m.key], err = Tidy(m.value, kinds); err != nil {
+		if object[m.key], err = tidy(m.value, each); err != nil {
 			return nil, fmt.Errorf("in %s: %w", m.key, err)
 		}
 	}
@@ -159,9 +168,10 @@ func tidyMap(value json.RawMessage, kinds Shape) (json.RawMessage, error) {
 func tidyList(value json.RawMessage, kinds Shape) (json.RawMessage, error) {
 	var list []json.RawMessage
 	err := json.Unmarshal(value, &list)
+	each := newField("", kinds)
 	for i := range list {
 		if err == nil {
-			list[i], err = Tidy(list[i], kinds)
+			list[i], err = tidy(list[i], each)
 		}
 	}
 	return Raw(list), err
@@ -176,19 +186,10 @@ type member struct {
 // membersOf returns the members of a valid JSON object. It refuses two keys for which normalize
 // returns the same text: Docker would use only the last one.
 func membersOf(object json.RawMessage, normalize func(string) string) (members []member, err error) {
-	in := json.NewDecoder(bytes.NewReader(object))
-	if _, err := in.Token(); err != nil {
-		return nil, err
-	}
 	seen := map[string]string{}
-	for in.More() {
-		token, err := in.Token()
-		if err != nil {
-			return nil, err
-		}
-		var m member
-		m.key, _ = token.(string) // the keys of an object are always strings
-		if err := in.Decode(&m.value); err != nil {
+	for parts := Members(object); len(parts) > 1; parts = parts[2:] {
+		m := member{value: parts[1]}
+		if err := json.Unmarshal(parts[0], &m.key); err != nil {
 			return nil, err
 		}
 		if other, twice := seen[normalize(m.key)]; twice {
@@ -202,8 +203,13 @@ func membersOf(object json.RawMessage, normalize func(string) string) (members [
 
 // field is a field of an object: its key as Docker documents it, and the types of its value.
 type field struct {
-	Name  string
-	Kinds Shape
+	Name   string
+	Kinds  Shape
+	fields func() map[string]field // of its value
+}
+
+func newField(name string, kinds Shape) field {
+	return field{name, kinds, sync.OnceValue(func() map[string]field { return kinds.Plain().Fields() })}
 }
 
 // Plain returns the shape with pointers dereferenced, and without the types that decode their own
@@ -251,7 +257,7 @@ func (s Shape) Fields() map[string]field {
 			switch {
 			case f.Anonymous && name == "":
 				for key, inner := range (Shape{f.Type}).Plain().Fields() {
-					known[key] = field{inner.Name, append(known[key].Kinds, inner.Kinds...)}
+					known[key] = newField(inner.Name, append(known[key].Kinds, inner.Kinds...))
 				}
 				continue
 			case !f.IsExported() || name == "-":
@@ -259,7 +265,7 @@ func (s Shape) Fields() map[string]field {
 			case name == "":
 				name = f.Name
 			}
-			known[fold(name)] = field{name, append(known[fold(name)].Kinds, f.Type)}
+			known[fold(name)] = newField(name, append(known[fold(name)].Kinds, f.Type))
 		}
 	}
 	return known

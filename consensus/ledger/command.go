@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 10
+const Version = 11
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -25,6 +25,7 @@ type Command struct {
 	Amend     *Amend             `json:"amend,omitempty"`
 	Reserve   *Reserve           `json:"reserve,omitempty"`
 	Confirm   *Confirm           `json:"confirm,omitempty"`
+	Confirms  *Confirms          `json:"confirms,omitempty"`
 	Release   *Release           `json:"release,omitempty"`
 	Rest      *Rest              `json:"rest,omitempty"`
 	Wake      *Wake              `json:"wake,omitempty"`
@@ -216,6 +217,10 @@ type Confirm struct {
 	// Written says that files are being copied into the container, although it has never run.
 	Written bool `json:"written,omitempty"`
 }
+
+// Confirms are several confirmations in one entry. Each is carried out even if another one is
+// refused. The result is only the first refusal.
+type Confirms []Confirm
 
 // Release ends a placement and frees what it held. It is no error if the placement does not exist.
 type Release struct {

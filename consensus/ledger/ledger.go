@@ -206,6 +206,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.reserve(c.Reserve, at)
 	case c.Confirm != nil:
 		return l.confirm(c.Confirm)
+	case c.Confirms != nil:
+		return l.confirmAll(*c.Confirms)
 	case c.Release != nil:
 		return l.release(c.Release)
 	case c.Rest != nil:

@@ -39,11 +39,19 @@ const level9 = 9
 // level10 is the first level at which a node can report only what has changed on its machine.
 const level10 = 10
 
+// level11 is the first level at which one entry can confirm several containers.
+const level11 = 11
+
+// ConfirmsTogether reports whether all nodes read Confirms.
+func (l *Ledger) ConfirmsTogether() bool { return l.level >= level11 }
+
 // since returns the lowest version that supports the command.
 func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.Confirms != nil:
+		return level11
 	case c.Amend != nil:
 		return level10
 	case c.Rest != nil, c.Wake != nil, c.ofLine(), c.Reserve != nil && c.Reserve.Wait, c.Configure != nil && c.Configure.Stopped != "",

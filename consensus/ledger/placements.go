@@ -216,6 +216,13 @@ func (l *Ledger) replace(p *Placement) Result {
 	return Result{Placement: p}
 }
 
+func (l *Ledger) confirmAll(all Confirms) (result Result) {
+	for i := range all {
+		result.Refusal = cmp.Or(result.Refusal, l.confirm(&all[i]).Refusal)
+	}
+	return result
+}
+
 func (l *Ledger) confirm(c *Confirm) Result {
 	old := l.placements[c.Placement]
 	if old == nil {

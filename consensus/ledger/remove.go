@@ -161,6 +161,14 @@ func (l *Ledger) GoneNode(id string) *Departed {
 // Departed returns the records of removed nodes, oldest first.
 func (l *Ledger) Departed() []Departed { return l.gone }
 
+// LastDeparted returns the ID of the node that was removed last, or "".
+func (l *Ledger) LastDeparted() string {
+	if len(l.gone) == 0 {
+		return ""
+	}
+	return l.gone[len(l.gone)-1].ID
+}
+
 // LostPlacements returns the placements whose nodes were removed, oldest first.
 func (l *Ledger) LostPlacements() []Lost { return l.lost }
 

@@ -64,6 +64,11 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if o := c.Confirm; o != nil {
 		nodes = append(nodes, l.holderOf(o.Placement, o.Node)...)
 	}
+	if all := c.Confirms; all != nil {
+		for _, o := range *all {
+			says(o.Node)
+		}
+	}
 	if r := c.Release; r != nil {
 		nodes = append(nodes, l.holderOf(r.Placement, r.Node)...)
 	}
@@ -79,7 +84,7 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if b := c.Begin; b != nil {
 		says(b.Node)
 	}
-	c.Confirm, c.Release, c.Limit, c.Rest, c.Wake, c.Begin = nil, nil, nil, nil, nil, nil
+	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin = nil, nil, nil, nil, nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

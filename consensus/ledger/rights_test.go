@@ -17,6 +17,8 @@ var rights = []struct {
 	a, b bool
 }{
 	{"a registers", Command{Register: &Register{Node: "a"}}, true, false},
+	{"a confirms for b too", Command{Confirms: &Confirms{{Node: "a"}, {Node: "b"}}}, false, false},
+	{"a confirms two", Command{Confirms: &Confirms{{Node: "a"}, {Node: "a"}}}, true, false},
 	{"a amends", Command{Amend: &Amend{Node: "a"}}, true, false},
 	{"a observes", Command{Observe: &Observe{Node: "a"}}, true, false},
 	{"a reservation on a", Command{Reserve: &Reserve{Placement: "q", Candidates: []string{"a"}}}, true, true},

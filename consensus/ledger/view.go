@@ -48,7 +48,11 @@ func (l *Ledger) NodeNamed(ref string) *Node {
 
 // Nodes returns all nodes, by name.
 func (l *Ledger) Nodes() []*Node {
-	return slices.SortedFunc(maps.Values(l.nodes), func(a, b *Node) int { return cmp.Compare(a.Name, b.Name) })
+	nodes := make([]*Node, len(l.hosts))
+	for i, h := range l.hosts {
+		nodes[i] = l.nodes[h.ID]
+	}
+	return nodes
 }
 
 // NodeIDs returns the IDs of all nodes, ascending.

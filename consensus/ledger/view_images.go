@@ -21,6 +21,19 @@ func (l *Ledger) ImageNames(id string) []string { return l.named[id] }
 // sorted.
 func (l *Ledger) ImageHolders(id string) []string { return slices.Sorted(maps.Keys(l.holders[id])) }
 
+// HasCopies reports whether at least so many live nodes have the image.
+func (l *Ledger) HasCopies(id string, copies int, alive func(node string) bool) bool {
+	for node := range l.holders[id] {
+		if copies <= 0 {
+			break
+		}
+		if alive(node) {
+			copies--
+		}
+	}
+	return copies <= 0
+}
+
 // Namesakes returns the names that stand for different images on the node and in the cluster, each
 // with the ID of the node's image.
 func (l *Ledger) Namesakes(node string) map[string]string {

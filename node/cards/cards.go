@@ -292,7 +292,7 @@ func (n *Cards) Run(ctx context.Context) {
 		if n.plugs() {
 			n.Kick()
 		}
-		if !clock.Sleep(ctx, host.SampleEvery) {
+		if !clock.Tick(ctx, host.SampleEvery) {
 			return
 		}
 	}

@@ -22,11 +22,17 @@ const (
 // an image, the one with the lowest ID acts. It asks the live host that lacks the fewest bytes of
 // it, except hosts that must not be asked yet. Copies that are under way count.
 func PlanCopy(l *ledger.Ledger, node string, alive func(node string) bool, c *copies) (Replica, bool) {
-	live := slices.DeleteFunc(l.Nodes(), func(m *ledger.Node) bool { return !alive(m.Node) })
-	wanted := min(l.Settings().ImageReplicas, len(live))
+	wanted, self := l.Settings().ImageReplicas, l.Node(node)
+	if self == nil {
+		return Replica{}, false
+	}
 	for _, i := range l.Images() {
+		if !self.HasImage(i.ID) || l.HasCopies(i.ID, wanted, alive) {
+			continue
+		}
+		live := slices.DeleteFunc(l.Nodes(), func(m *ledger.Node) bool { return !alive(m.Node) })
 		on := slices.DeleteFunc(l.ImageHolders(i.ID), func(m string) bool { return !alive(m) })
-		if i.ID == "" || len(on) == 0 || on[0] != node || len(on)+c.coming(i.ID) >= wanted {
+		if len(on) == 0 || on[0] != node || len(on)+c.coming(i.ID) >= min(wanted, len(live)) {
 			continue
 		}
 		var targets []Replica // by name
@@ -67,7 +73,7 @@ func (n *Images) CopyLoop(ctx context.Context) {
 				ended <- r
 			})
 		}
-		timer := time.NewTimer(copyEvery)
+		timer := time.NewTimer(clock.Until(copyEvery))
 		select {
 		case <-timer.C:
 		case <-n.copying:
