@@ -24,6 +24,7 @@ import (
 	"ddocker/audit"
 	"ddocker/clock"
 	"ddocker/consensus"
+	"ddocker/consensus/ledger"
 	"ddocker/engine"
 	"ddocker/gossip"
 	"ddocker/gpu"
@@ -329,16 +330,15 @@ func (a *agent) catchUp(ctx context.Context) {
 const (
 	// catchUpTimeout is how long clients wait after the start of the agent, at most.
 	catchUpTimeout = 3 * time.Second
-	// peersPause is the shortest pause between two updates of the other nodes' addresses because of
-	// commands in the log.
+	// peersPause is how often the ledger is checked for removed nodes.
 	peersPause = time.Second
 )
 
 // rememberPeers saves the addresses of the other nodes for the next start, and forgets removed
 // nodes.
 func (a *agent) rememberPeers(ctx context.Context) {
-	for {
-		changed, decided := a.Gossip.Changed(), a.Log.Changed()
+	for ctx.Err() == nil {
+		changed, removed := a.Gossip.Changed(), ledger.See(a.Log, (*ledger.Ledger).LastDeparted)
 		addrs := a.Addresses()
 		delete(addrs, a.ID.NodeID())
 		for id := range addrs {
@@ -350,14 +350,15 @@ func (a *agent) rememberPeers(ctx context.Context) {
 		if err := a.Peers.Update(addrs, a.members.IsRemoved); err != nil {
 			a.Cfg.Logger.Warn("cannot save the addresses of the other nodes", "err", err)
 		}
-		select {
-		case <-changed:
-		case <-decided:
-			if !clock.Sleep(ctx, peersPause) { // one update for many commands
+		for same := true; same; {
+			select {
+			case <-changed:
+				same = false
+			case <-time.After(clock.Until(peersPause)):
+				same = removed == ledger.See(a.Log, (*ledger.Ledger).LastDeparted)
+			case <-ctx.Done():
 				return
 			}
-		case <-ctx.Done():
-			return
 		}
 	}
 }

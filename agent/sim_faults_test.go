@@ -124,6 +124,8 @@ func (s *simulation) begin(f *fault) {
 		s.reset(h, other)
 	case badWeather:
 		s.setWeather(weather{5 * time.Millisecond, 60 * time.Millisecond, 0.3, 0.2})
+	case starved:
+		s.starve(weather{600 * time.Millisecond, 300 * time.Millisecond, 0.1, 0}, 300*time.Millisecond)
 	case hung:
 		h.twin.Hang()
 	case slowEngine:
@@ -174,6 +176,9 @@ func (s *simulation) end(f *fault) {
 		s.net.Heal() // of all cuts, so some end early
 	case badWeather:
 		s.setWeather(s.plan.Net)
+	case starved:
+		s.starve(s.plan.Net, 0)
+		s.awaitLeader()
 	case hung:
 		h.twin.Unhang()
 	case slowEngine:
@@ -253,6 +258,29 @@ func (s *simulation) setWeather(w weather) {
 	s.net.SetDelay(w.Delay, w.Jitter)
 	s.net.SetLoss(w.Loss)
 	s.net.SetDuplication(w.Twice)
+}
+
+func (s *simulation) starve(w weather, disk time.Duration) {
+	s.setWeather(w)
+	for _, m := range s.everyone() {
+		m.disk.Slow(disk)
+	}
+}
+
+// awaitLeader demands a leader with a quorum within ten seconds, if nothing else is broken. Other
+// faults wait meanwhile.
+func (s *simulation) awaitLeader() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	for ; s.active.Load() == 1 && s.steady(); time.Sleep(100 * time.Millisecond) {
+		if h := s.leaderHost(); h != nil && h.inside().Log.Read(ctx) == nil {
+			return
+		}
+		if ctx.Err() != nil {
+			s.wrong("no leader ten seconds after the starvation\n%s", s)
+			return
+		}
+	}
 }
 
 func (s *simulation) slow(h *simHost, by time.Duration) {

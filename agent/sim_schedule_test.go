@@ -50,6 +50,7 @@ const (
 	scattered     = "scattered"    // nothing between any machines: no quorum
 	reset         = "reset"        // the streams between two machines break
 	badWeather    = "bad weather"  // packets are late, lost, doubled, or out of order
+	starved       = "starved"      // of CPU: all messages and all writes to disks take long
 	hung          = "hung engine"  // it answers nothing
 	slowEngine    = "slow engine"  // it takes seconds
 	lying         = "lying engine" // it carries out a request and answers 500
@@ -76,7 +77,7 @@ func likelihoods() []likelihood {
 	return []likelihood{
 		{crashed, 10, 5 * s}, {beheaded, 10, 5 * s}, {stopped, 3, 3 * s}, {crashedAtStep, 14, 6 * s},
 		{cutOff, 5, 8 * s}, {deaf, 4, 8 * s}, {mute, 4, 8 * s}, {pairCut, 4, 8 * s}, {scattered, 2, 8 * s},
-		{reset, 6, 0}, {badWeather, 4, 8 * s},
+		{reset, 6, 0}, {badWeather, 4, 8 * s}, {starved, 2, 12 * s},
 		{hung, 5, 15 * s}, {slowEngine, 5, 10 * s}, {lying, 5, 0}, {newEngine, 4, 0},
 		{diskFull, 3, 6 * s}, {clockJump, 3, 10 * s},
 		{lostDisk, 1, 0}, {left, 2, 0}, {joined, 1, 0}, {transferred, 3, 0}, {drained, 2, 8 * s},

@@ -25,8 +25,9 @@ import (
 // cluster is a set of nodes on a network in memory. It also plays the part of gossip: it tells the
 // nodes which others run, and at which address.
 type cluster struct {
-	t   *testing.T
-	net *vnet.Net
+	t    *testing.T
+	net  *vnet.Net
+	disk Disk // of all nodes
 
 	mu       sync.Mutex // guards the fields below
 	nodes    []*node
@@ -87,7 +88,7 @@ func inMixedCluster(t *testing.T, n int, old []int, test func(t *testing.T, c *c
 }
 
 func (c *cluster) add(id, ip string) *node {
-	nd := &node{of: c, id: id, ip: ip, stores: NewStores()}
+	nd := &node{of: c, id: id, ip: ip, stores: NewStoresOn(&c.disk)}
 	c.mu.Lock()
 	c.nodes = append(c.nodes, nd)
 	c.mu.Unlock()

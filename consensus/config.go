@@ -20,13 +20,14 @@ const (
 	stopTimeout     = time.Second             // waiting for raft's goroutines to end
 	changeTimeout   = 5 * time.Second         // one change of raft's configuration
 	stallTimeout    = 10 * time.Second        // after which a leader that commits nothing gives up
-	leaderTimeout   = 500 * time.Millisecond  // without a heartbeat for once to twice this long, followers start an election
-	commitTimeout   = 250 * time.Millisecond  // how often followers of an idle log learn the commit index: see nudge
+	leaderTimeout   = 1500 * time.Millisecond // of silence, after which raft gives up on a leader: see takeOver
+	commitTimeout   = time.Second             // how often followers of an idle log learn the commit index: see nudge
 )
 
 // Size limits.
 const (
 	maxUnsaved     = 256     // commands that a reader applies before it saves its state again: see saveIfDue
+	maxUnsnapped   = 4096    // entries after which a server writes a snapshot; it keeps as many older ones
 	maxBody        = 4 << 20 // bytes of a forwarded request
 	maxCommand     = 1 << 20 // bytes of an encoded command
 	maxLeaderCalls = 64      // concurrent calls of this node to the leader

@@ -103,10 +103,8 @@ func (c *Consensus) raftConfig() *raft.Config {
 	conf.NoLegacyTelemetry = true
 	conf.ShutdownOnRemove = false // the agent decides when to stop
 	conf.CommitTimeout = commitTimeout
-	conf.HeartbeatTimeout, conf.ElectionTimeout = leaderTimeout, leaderTimeout
-	// After kill -9 and without a quorum, a node knows only the commands in its last snapshot.
-	// Raft waits once to twice the interval, so a snapshot is at most saveEvery old.
-	conf.SnapshotInterval, conf.SnapshotThreshold = saveEvery/2, 1
+	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = leaderTimeout, leaderTimeout, leaderTimeout
+	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = saveEvery/2, maxUnsnapped, maxUnsnapped
 	return conf
 }
 

@@ -9,12 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Disk simulates the disk under stores in memory, for tests. It can be full, and the clock of its
+// Disk simulates the disk under stores in memory, for tests. It can be full or slow, and the clock of its
 // machine can be wrong. Its methods may be called from any goroutine.
 type Disk struct {
-	full atomic.Bool
-	off  atomic.Int64
+	full      atomic.Bool
+	off, slow atomic.Int64
 }
+
+// Slow sets how long it takes to write entries or a vote.
+func (d *Disk) Slow(by time.Duration) { d.slow.Store(int64(by)) }
 
 // Fill makes the disk full, or makes room on it again.
 func (d *Disk) Fill(full bool) { d.full.Store(full) }
@@ -59,6 +62,7 @@ func (l diskLog) StoreLogs(entries []*raft.Log) error {
 			e.AppendedAt = now.Add(time.Duration(l.disk.off.Load()))
 		}
 	}
+	time.Sleep(time.Duration(l.disk.slow.Load()))
 	return l.LogStore.StoreLogs(entries)
 }
 
@@ -75,6 +79,7 @@ func (s diskStable) Set(key, val []byte) error {
 	if err := s.disk.room(logFile); err != nil {
 		return err
 	}
+	time.Sleep(time.Duration(s.disk.slow.Load()))
 	return s.StableStore.Set(key, val)
 }
 

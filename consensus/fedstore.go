@@ -18,12 +18,24 @@ type fedStore interface {
 	add(record []byte) error
 	// load returns the saved state, or nil if there is none, and the journal.
 	load() (state, journal []byte, err error)
+	// saveNote and loadNote keep what a server needs for the same purpose: see noteCommits.
+	saveNote(note string) error
+	loadNote() string
 }
 
-// fedOnDisk is a fedStore in the file of that path, and in one with journalSuffix.
+// fedOnDisk is a fedStore in the file of that path, and in two with these suffixes.
 type fedOnDisk string
 
-const journalSuffix = ".journal"
+const journalSuffix, noteSuffix = ".journal", ".committed"
+
+func (path fedOnDisk) saveNote(note string) error {
+	return replaceFile(string(path)+noteSuffix, []byte(note))
+}
+
+func (path fedOnDisk) loadNote() string {
+	note, _ := os.ReadFile(string(path) + noteSuffix) // a node can start without it
+	return string(note)
+}
 
 func (path fedOnDisk) load() (state, journal []byte, err error) {
 	if state, err = os.ReadFile(string(path)); err == nil {
@@ -70,6 +82,20 @@ func (path fedOnDisk) add(record []byte) error {
 type fedMemory struct {
 	mu             sync.Mutex // guards the fields below
 	state, journal []byte
+	note           string
+}
+
+func (m *fedMemory) saveNote(note string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.note = note
+	return nil
+}
+
+func (m *fedMemory) loadNote() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.note
 }
 
 func (m *fedMemory) load() (state, journal []byte, err error) {

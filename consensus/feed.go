@@ -80,7 +80,7 @@ func (c *Consensus) feedLoop(ctx context.Context) {
 		switch {
 		case o.Leader != "" && !c.keeper.refusing.Load():
 			since = time.Time{}
-			wait(ctx, elected, time.Second)
+			wait(ctx, elected, clock.Until(time.Second))
 			continue
 		case since.IsZero():
 			since = time.Now()

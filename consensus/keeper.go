@@ -32,6 +32,7 @@ type keeper struct {
 	isolate   func()        // cuts raft off from the other nodes
 	refusing  atomic.Bool   // the last write failed
 	truncated atomic.Bool   // the end of the log was deleted, and no entry has replaced it yet
+	writes    atomic.Uint64 // how often entries were stored
 	termMu    sync.Mutex    // held while a term is written
 	ended     chan struct{} // closed when raft ends
 	roomAgain chan struct{} // buffered; receives a value when there is room again and raft is blocked
@@ -49,6 +50,7 @@ func (k *keeper) StoreLogs(entries []*raft.Log) error {
 	err := k.note(k.LogStore.StoreLogs(entries))
 	if err == nil {
 		k.truncated.Store(false)
+		k.writes.Add(1)
 	} else if k.truncated.Load() {
 		k.halt()
 	}

@@ -129,6 +129,33 @@ func TestAReaderStartsWithTheUndamagedPartOfItsJournal(t *testing.T) {
 	want(journal, 4) // a crash left the old journal
 }
 
+func TestAServerKnowsItsLogAfterAPowerFailureWithoutASnapshot(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		l := c.leader()
+		l.propose(write(7))
+		for _, o := range c.others(l) {
+			o.crash()
+		}
+		l.Propose(t.Context(), write(8)) // is in its log, but not committed
+		time.Sleep(saveEvery)
+		if index := l.Status().SnapshotIndex; index != 0 {
+			t.Errorf("it wrote a snapshot at %d", index)
+		}
+		disk := l.stores.Copy()
+		for note, want := range map[string]uint16{
+			disk.fed.loadNote(): 7, fmt.Sprintln(l.Status().LastIndex, l.term(), 0): ledger.New().Settings().StartPort,
+		} {
+			l.crash()
+			l.stores = disk.Copy()
+			l.stores.fed.saveNote(note)
+			l.start()
+			if time.Sleep(time.Second); l.value() != want {
+				t.Errorf("with the note %q it shows %d, not %d", note, l.value(), want)
+			}
+		}
+	})
+}
+
 func FuzzUnpack(f *testing.F) {
 	message, _ := pack(0, []entry{{Index: 7, At: time.Unix(5, 6), Data: []byte("{}\n")}, {Index: 8}})
 	for at := range len(message) + 1 {

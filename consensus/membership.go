@@ -41,8 +41,6 @@ func newRegistry() *registry { return &registry{peers: map[string]peer{}} }
 // appoint makes the changes of raft's servers that plan finds due, while this node leads. It
 // returns when ctx ends.
 func (c *Consensus) appoint(ctx context.Context) {
-	tick := time.NewTicker(appointEvery)
-	defer tick.Stop()
 	known := newRegistry()
 	for ctx.Err() == nil {
 		elected, changed := c.elected.next(), c.Changed()
@@ -52,10 +50,10 @@ func (c *Consensus) appoint(ctx context.Context) {
 			c.log.Debug("servers not changed", "error", err)
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(clock.Until(appointEvery)):
 		case <-elected:
 		case <-changed:
-			clock.Sleep(ctx, appointPause)
+			clock.Sleep(ctx, max(appointPause, time.Duration(len(known.peers))*time.Millisecond))
 		case <-ctx.Done():
 		}
 	}
@@ -183,13 +181,13 @@ func (c *Consensus) makeChange(ctx context.Context, next change) error {
 	err = await(ctx, changeTimeout, func() raft.Future {
 		switch next.Kind {
 		case changeAdd:
-			return r.AddNonvoter(id, addr, 0, changeTimeout)
+			return c.nudge.after(r.AddNonvoter(id, addr, 0, changeTimeout))
 		case changePromote:
-			return r.AddVoter(id, addr, 0, changeTimeout)
+			return c.nudge.after(r.AddVoter(id, addr, 0, changeTimeout))
 		case changeDemote:
-			return r.DemoteVoter(id, 0, changeTimeout)
+			return c.nudge.after(r.DemoteVoter(id, 0, changeTimeout))
 		case changeRemove:
-			return r.RemoveServer(id, 0, changeTimeout)
+			return c.nudge.after(r.RemoveServer(id, 0, changeTimeout))
 		}
 		return r.LeadershipTransferToServer(id, addr)
 	})

@@ -26,7 +26,7 @@ func storesOf(log *raft.InmemStore, snapshots *memorySnapshots, fed *fedMemory) 
 		kept.latest.Store(snapshots.latest.Load())
 		copyVotes(c, log)
 		state, journal, _ := fed.load()
-		return storesOf(c, kept, &fedMemory{state: state, journal: journal})
+		return storesOf(c, kept, &fedMemory{state: state, journal: journal, note: fed.loadNote()})
 	}
 	return s
 }

@@ -56,6 +56,14 @@ func (n *nudge) tell(index uint64) {
 	}
 }
 
+// after waits for the future of one of raft's own entries, tells the followers, and returns it.
+func (n *nudge) after(f raft.Future) raft.Future {
+	if entry, ok := f.(raft.IndexFuture); ok && f.Error() == nil {
+		n.tell(entry.Index())
+	}
+	return f
+}
+
 // follow tells one follower until it knows the newest commit. It gives up after about the time
 // that raft itself would take.
 func (n *nudge) follow(s raft.Server) {

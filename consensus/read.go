@@ -29,7 +29,7 @@ func (c *Consensus) lead(ctx context.Context) (term uint64, err error) {
 	if c.ready.Load() == term {
 		return term, nil
 	}
-	err = c.commits.follow(ctx, func() raft.Future { return r.Barrier(attemptTimeout) })
+	err = c.commits.follow(ctx, func() raft.Future { return c.nudge.after(r.Barrier(attemptTimeout)) })
 	if err != nil {
 		return 0, fmt.Errorf("apply entries of earlier leaders: %w", err)
 	}

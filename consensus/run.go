@@ -17,7 +17,7 @@ import (
 // three seconds. Nothing that it started is left. Call it once.
 func (c *Consensus) Run(ctx context.Context) error {
 	defer close(c.stopped)
-	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	transport := watchTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider:   resolver(c.serverAddr),
 		Logger:                  c.raftLog,
 		Stream:                  c.streams,
@@ -25,7 +25,7 @@ func (c *Consensus) Run(ctx context.Context) error {
 		MaxRPCsInFlight:         1, // pipelining can deadlock: hashicorp/raft#612
 		Timeout:                 rpcTimeout,
 		MsgpackUseNewTimeFormat: true,
-	})
+	}), c.stopped)
 	r, err := (*raft.Raft)(nil), c.keeper.writable()
 	if err == nil {
 		r, err = raft.NewRaft(c.raftConfig(), c.fsm, c.keeper, c.keeper, c.stores.snapshots, transport)
@@ -36,6 +36,7 @@ func (c *Consensus) Run(ctx context.Context) error {
 	}
 	r.RegisterObserver(raft.NewObserver(nil, false, c.observe))
 	c.nudge = c.newNudge(transport)
+	c.applyNoted(r)
 	c.raft.Store(r)
 
 	life, end := context.WithCancelCause(ctx)
@@ -43,6 +44,8 @@ func (c *Consensus) Run(ctx context.Context) error {
 	tasks.Go(func() { c.appoint(life) })
 	tasks.Go(func() { c.announce(life) })
 	tasks.Go(func() { c.raiseWhenReady(life) })
+	feeding.Go(func() { c.takeOver(life, r, transport) })
+	feeding.Go(func() { c.noteCommits(life, r) })
 	feeding.Go(func() { c.feedLoop(life) })
 	tasks.Go(func() { end(c.watch(life)) })
 	<-life.Done()
@@ -111,9 +114,8 @@ func (c *Consensus) handOver(r *raft.Raft) {
 	}
 }
 
-// saveOnStop saves this replica's state when the node stops. After a restart without a quorum, a node
-// knows only what is in its last snapshot, because raft applies the rest of the log only when a
-// leader confirms it.
+// saveOnStop saves this replica's state when the node stops, so that it lacks nothing after a restart
+// without a quorum.
 func (c *Consensus) saveOnStop(r *raft.Raft) {
 	if !c.raftView().hasServer(c.cfg.ID) {
 		c.saveState()

@@ -46,6 +46,7 @@ type answer struct {
 	Term    uint64        `json:"term,omitempty"`    // hello: the node's term
 	Applied uint64        `json:"applied,omitempty"` // hello: index of the last command in the node's ledger
 	Speaks  int           `json:"speaks,omitempty"`  // hello: the highest version of log entries that the node reads
+	Vacancy *vacancy      `json:"vacancy,omitempty"` // hello
 	Helping *feedAnswer   `json:"helping,omitempty"` // feed
 }
 
@@ -113,7 +114,7 @@ func (c *Consensus) carryOut(ctx context.Context, from string, req request) answ
 	var err error
 	switch req.Op {
 	case opHello:
-		return answer{Term: r.CurrentTerm(), Applied: c.Applied(), Speaks: c.readsUpTo}
+		return c.hello(r)
 	case opFeed:
 		return c.serveFeed(ctx, req.Want)
 	case opPropose:
@@ -136,6 +137,10 @@ func (c *Consensus) carryOut(ctx context.Context, from string, req request) answ
 		return answer{Retry: err.Error(), Leader: leader, Maybe: appended}
 	}
 	return ans
+}
+
+func (c *Consensus) hello(r *raft.Raft) answer {
+	return answer{Term: r.CurrentTerm(), Applied: c.Applied(), Speaks: c.readsUpTo, Vacancy: c.vacancy(r)}
 }
 
 // accept applies a command that node from proposed. It refuses a command that from may not

@@ -66,9 +66,13 @@ func (c *Consensus) Status() Status {
 		st.State, st.LastIndex, st.CommitIndex = "Reader", st.AppliedIndex, o.Commit
 		return st
 	}
-	// Raft reveals the snapshot's index only here.
-	st.SnapshotIndex, _ = strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
+	st.SnapshotIndex = snapshotIndex(r)
 	return st
+}
+
+func snapshotIndex(r *raft.Raft) uint64 {
+	index, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // raft reveals it only here
+	return index
 }
 
 // Leader returns the ID of the leader, as far as this node knows.
@@ -126,8 +130,8 @@ func (c *Consensus) otherVoters() []string {
 	return ids
 }
 
-// Snapshot writes the ledger to disk now and shortens the log accordingly. While the ledger
-// changes, raft also does so by itself, at least once a minute.
+// Snapshot writes the ledger to disk now and shortens the log accordingly. Raft also does so by
+// itself: see maxUnsnapped.
 func (c *Consensus) Snapshot(ctx context.Context) error {
 	r := c.raft.Load()
 	if r == nil {

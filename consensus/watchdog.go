@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"ddocker/clock"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -80,11 +82,9 @@ var ErrRestartNeeded = errors.New("there is room for the log of this host again:
 // happens when its disk stalls or a transfer of leadership never ends; raft would go on leading
 // for ever (hashicorp/raft#666). It returns nil when ctx ends.
 func (c *Consensus) watch(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-time.After(clock.Until(time.Second)):
 		case <-c.keeper.roomAgain:
 			return ErrRestartNeeded
 		case <-ctx.Done():
@@ -100,16 +100,17 @@ func (c *Consensus) watch(ctx context.Context) error {
 }
 
 // stuck confirms a stall: it reports whether this node leads and commits nothing while a quorum
-// still accepts it as the leader.
+// still accepts it as the leader. A disk that is slow is not stalled.
 func (c *Consensus) stuck(ctx context.Context) bool {
 	r := c.raft.Load()
 	if r.State() != raft.Leader {
 		return false
 	}
+	writes := c.keeper.writes.Load()
 	err := c.commits.follow(ctx, func() raft.Future { return r.Barrier(attemptTimeout) })
 	if err == nil || ctx.Err() != nil || r.State() != raft.Leader {
 		return false
 	}
 	_, err = c.confirm()
-	return err == nil
+	return err == nil && c.keeper.writes.Load() == writes
 }

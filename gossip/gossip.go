@@ -144,9 +144,8 @@ const (
 	packetBytes    = 1400 // below an Ethernet frame with IP, UDP and a tunnel
 )
 
-// memberlistConfig returns memberlist's configuration for a LAN with faster dissemination: as
-// measured, records of 48 bytes then reach 300 nodes within 0.3 s. Compression is off because it
-// would save a fifth of the bytes for three times the CPU.
+// memberlistConfig returns memberlist's configuration for a LAN with one more receiver in each
+// round. Compression is off because it would save a fifth of the bytes for three times the CPU.
 func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.cfg.ID
@@ -155,7 +154,6 @@ func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c.Transport = t
 	c.AdvertiseAddr = g.cfg.Advertise.Addr().Unmap().String()
 	c.AdvertisePort = int(g.cfg.Advertise.Port())
-	c.GossipInterval = 100 * time.Millisecond
 	c.GossipNodes = 4
 	c.RetransmitMult = retransmitMult
 	c.EnableCompression = false

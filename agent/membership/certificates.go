@@ -67,7 +67,7 @@ func (a *Membership) KeepCertificate(ctx context.Context) {
 				a.Cfg.Logger.Warn("certificate not renewed yet", "until", a.ID.NotAfter(), "err", err)
 			}
 		}
-		if !clock.Sleep(ctx, keyEvery) {
+		if !clock.Tick(ctx, keyEvery) {
 			return
 		}
 	}

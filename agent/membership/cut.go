@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/agent/link"
+	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/identity"
 )
@@ -41,12 +42,7 @@ func (a *Membership) CloseRemoved(ctx context.Context) {
 	var late <-chan time.Time
 	for {
 		changed := a.Log.Changed()
-		newest := ""
-		a.Log.View(func(l *ledger.Ledger) {
-			if gone := l.Departed(); len(gone) > 0 {
-				newest = gone[len(gone)-1].ID
-			}
-		})
+		newest := ledger.See(a.Log, (*ledger.Ledger).LastDeparted)
 		if newest != last {
 			last, late = newest, time.After(leaveGrace)
 			a.disconnectRemoved()
@@ -81,14 +77,7 @@ const (
 // ends.
 func (a *Membership) CloseDead(ctx context.Context) {
 	silent := map[string]int{} // failed checks in a row, by node
-	tick := time.NewTicker(deadEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for clock.Tick(ctx, deadEvery) {
 		suspects := a.suspects()
 		answers := a.dialAll(ctx, suspects)
 		maps.DeleteFunc(silent, func(node string, _ int) bool { return !suspects[node] || answers[node] })
@@ -106,8 +95,11 @@ func (a *Membership) CloseDead(ctx context.Context) {
 // suspects returns the nodes with open connections that gossip considers dead, and whose machines
 // have acknowledged nothing lately.
 func (a *Membership) suspects() map[string]bool {
-	silent := map[string]bool{} // by node, for all nodes with connections
+	silent := map[string]bool{} // by node
 	look := func(node string, c net.Conn) {
+		if a.Alive(node) {
+			return
+		}
 		before, known := silent[node]
 		silent[node] = (before || !known) && !acknowledges(c)
 	}
@@ -115,7 +107,7 @@ func (a *Membership) suspects() map[string]bool {
 	a.Port.Each(func(p identity.Peer, c net.Conn) { look(p.Node, c) })
 	maps.DeleteFunc(silent, func(node string, silent bool) bool {
 		_, known := a.AddressOf(node)
-		return !silent || !known || a.Alive(node)
+		return !silent || !known
 	})
 	return silent
 }

@@ -240,7 +240,7 @@ func (a *Membership) renewIfStale() (bool, error) {
 // AwaitRefusal asks other nodes whether this one is still in the cluster, whenever it has heard of no
 // leader for a while. It returns their refusal, or nil when ctx ends.
 func (a *Membership) AwaitRefusal(ctx context.Context) error {
-	for heard, ask := time.Now(), LostAfter; clock.Sleep(ctx, LostAfter/4); {
+	for heard, ask := time.Now(), LostAfter; clock.Tick(ctx, LostAfter/4); {
 		if _, led := a.Log.Leader(); led {
 			heard, ask = time.Now(), LostAfter
 		}

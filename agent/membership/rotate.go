@@ -130,7 +130,7 @@ func gossipKeyUsedUp(l *ledger.Ledger, began time.Time) bool {
 	if keys := l.Rotations(ledger.GossipKey); len(keys) > 0 {
 		began = keys[len(keys)-1].Began
 	}
-	return time.Since(began) > gossipKeyLife/time.Duration(max(1, len(l.NodeIDs())))
+	return time.Since(began) > gossipKeyLife/time.Duration(max(1, l.NodeCount()))
 }
 
 // LeadRotations does the leader's part while this node leads: it takes rotations to their next stage, and
@@ -138,7 +138,7 @@ func gossipKeyUsedUp(l *ledger.Ledger, began time.Time) bool {
 // version of the log as soon as all nodes can read the newest one: older versions have no place for
 // the keys of nodes. It returns when ctx ends.
 func (a *Membership) LeadRotations(ctx context.Context) {
-	for began := time.Now(); clock.Sleep(ctx, rotateEvery); {
+	for began := time.Now(); clock.Tick(ctx, rotateEvery); {
 		if !a.Log.IsLeader() {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
+	"ddocker/clock"
 )
 
 // DeadEvery is how often open streams are checked. A stream ends if its node is dead, which gossip
@@ -82,11 +83,9 @@ func (s *Stream) checkRight(a *Streams) {
 // Run ends streams from dead nodes and streams whose users have lost their right, until ctx ends.
 // Then it ends all streams.
 func (s *OpenStreams) Run(ctx context.Context, a *Streams) {
-	tick := time.NewTicker(DeadEvery)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-time.After(clock.Until(DeadEvery)):
 		case <-ctx.Done():
 			a.Local.Stop()
 			s.Shutdown()
