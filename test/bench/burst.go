@@ -7,22 +7,19 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A burst is burstSize creates, burstWidth of them at a time.
-const (
-	burstSize  = 60
-	burstWidth = 20
-)
+// burstWidth is how many creates of a burst run at a time.
+const burstWidth = 20
 
 // burst measures many creates at once: through one agent, and directly on three engines in turn.
 func (b *bench) burst(ctx context.Context, c *cluster) error {
 	var ours, plain sample
 	for i := range b.n + 1 {
-		err := timed(&ours, func() error { return storm(ctx, c.through) })
+		err := timed(&ours, func() error { return c.storm(ctx, c.through) })
 		if err == nil {
 			err = c.clear(ctx)
 		}
 		if err == nil {
-			err = timed(&plain, func() error { return storm(ctx, c.straight) })
+			err = timed(&plain, func() error { return c.storm(ctx, c.straight) })
 		}
 		if err == nil {
 			err = c.clear(ctx)
@@ -53,10 +50,10 @@ func (c *cluster) straight(ctx context.Context, i int, name string) error {
 }
 
 // storm launches a burst and returns when all its containers are running.
-func storm(ctx context.Context, launch func(ctx context.Context, i int, name string) error) error {
+func (c *cluster) storm(ctx context.Context, launch func(ctx context.Context, i int, name string) error) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(burstWidth)
-	for i := range burstSize {
+	for i := range c.burst {
 		all.Go(func() error { return launch(ctx, i, burstName(i)) })
 	}
 	return all.Wait()

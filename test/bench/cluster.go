@@ -38,6 +38,8 @@ func newSite(name, address string) (*site, error) {
 
 // cluster has three hosts with agents, and three plain engines for comparison.
 type cluster struct {
+	crowd  int // idle containers, for the measurements with many
+	burst  int // creates of a burst
 	lab    *lab.Lab
 	agents []*site // the leader comes first
 	plain  []*site

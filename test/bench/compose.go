@@ -24,8 +24,7 @@ func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 		program = composeAt
 	}
 	if _, err := exec.LookPath(program); err != nil {
-		b.absent(what, "no compose client: run make test-docker first")
-		return nil
+		program = "docker-compose" // Debian's
 	}
 	var file strings.Builder
 	file.WriteString("services:\n")

@@ -101,19 +101,16 @@ func (b *bench) create(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	for i := range 2 * b.n {
+	for i := range 6 * b.n {
 		if err := d.round(ctx, c, i); err != nil {
 			return err
 		}
 	}
-	b.ratio("create+start, non-leader → another host ÷ plain engine (R)", d.ours, d.plain, 1.15)
+	b.ratio("create+start, non-leader → another host ÷ plain engine (R)", d.ours, d.plain, 1.05)
 	b.ratio("  its create alone", d.ourCreate, d.plainCreate, 0)
 	b.ratio("  its start alone", d.ourStart, d.plainStart, 0)
 	return nil
 }
-
-// crowd is the number of idle containers for the measurements with many containers.
-const crowd = 30
 
 // many measures create and start with and without a crowd, in turn.
 func (b *bench) many(ctx context.Context, c *cluster) error {
@@ -134,8 +131,8 @@ func (b *bench) many(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.ratio(fmt.Sprintf("create+start with %d containers ÷ with none", crowd), full.ours, none.ours, 1.1)
-	b.ratio(fmt.Sprintf("  plain engine with %d ÷ with none", crowd), full.plain, none.plain, 0)
+	b.ratio(fmt.Sprintf("create+start with %d containers ÷ with none", c.crowd), full.ours, none.ours, 1.1)
+	b.ratio(fmt.Sprintf("  plain engine with %d ÷ with none", c.crowd), full.plain, none.plain, 0)
 	return nil
 }
 
@@ -157,7 +154,7 @@ func some(ctx context.Context, c *cluster, d *duel, n int) error {
 func (c *cluster) populate(ctx context.Context, turn int) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(4)
-	for i := range crowd {
+	for i := range c.crowd {
 		name := fmt.Sprintf("crowd-%d-%d", turn, i)
 		host := c.agents[i%len(c.agents)].name
 		all.Go(func() error { _, err := c.entry().launch(ctx, name, host); return err })

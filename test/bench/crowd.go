@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strconv"
+	"sync"
+	"syscall"
 	"time"
+
+	"ddocker/test/lab"
 
 	"github.com/docker/docker/api/types/container"
 )
@@ -25,7 +30,7 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, l.stop()) }()
 	var cpus []sample
 	made := 0
-	for _, hosts := range []int{3, b.hosts} {
+	for _, hosts := range []int{3, b.size(b.hosts, 8)} {
 		if err := l.grow(hosts); err != nil {
 			return err
 		}
@@ -46,7 +51,7 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 		for _, cmd := range l.running {
 			pids = append(pids, strconv.Itoa(cmd.Process.Pid))
 		}
-		held, cpu, err := atRest(ctx, pids)
+		held, cpu, err := b.atRest(ctx, pids)
 		if err != nil {
 			return err
 		}
@@ -69,5 +74,49 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 		b.limited("  the first docker ps -a of a node", first.median(), "%.0f ms", 400, first.String())
 	}
 	b.ratio(fmt.Sprintf("CPU at rest, a host of %d ÷ a host of 3", b.hosts), cpus[1], cpus[0], 1.2)
+	return b.starve(ctx, l)
+}
+
+// starve lets the agents run for only a twentieth of the time while each is asked for containers. It
+// measures how soon afterwards a create succeeds.
+func (b *bench) starve(ctx context.Context, l *loopback) error {
+	var made sync.Map
+	create := func(ctx context.Context, through *site) error {
+		c, err := through.ContainerCreate(ctx, sleeper(""), nil, nil, nil, "")
+		if err == nil {
+			made.Store(c.ID, true)
+		}
+		return err
+	}
+	var load sync.WaitGroup
+	end := time.Now().Add(time.Duration(b.size(40, 2)) * time.Second)
+	for i, agent := range l.agents {
+		load.Go(func() {
+			for time.Now().Before(end) && pause(ctx, time.Second) == nil {
+				create(ctx, agent) // it may fail
+			}
+		})
+		load.Go(func() {
+			for time.Now().Before(end) && pause(ctx, 100*time.Millisecond) == nil {
+				l.running[i].Process.Signal(syscall.SIGSTOP)
+				time.Sleep(min(rand.N(4*time.Second), time.Until(end)))
+				l.running[i].Process.Signal(syscall.SIGCONT)
+			}
+		})
+	}
+	pause(ctx, time.Until(end)) // if ctx has ended, the create fails
+	soon, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := lab.Poll(soon, func() error { return create(soon, l.agents[len(l.agents)-1]) })
+	took := time.Since(end)
+	if load.Wait(); err != nil {
+		return err
+	}
+	b.limited("after 40 s of starvation: the next create succeeds", took.Seconds(), "%.1f s", 10, "")
+	for id := range made.Range {
+		if err := lab.Poll(soon, func() error { _, err := l.agents[0].ContainerInspect(soon, id.(string)); return err }); err != nil {
+			return fmt.Errorf("an acknowledged container is lost: %w", err)
+		}
+	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (b *bench) copies(ctx context.Context, far, plain side) error {
 	if err != nil {
 		return err
 	}
-	b.faster("docker cp of 256 MB into a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0.7)
+	b.faster("docker cp of 256 MB into a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0.85)
 	if ours, theirs, err = turns(far, plain, b.n, func(s side) error {
 		if err := s.docker(ctx, nil, "cp", "-q", s.container+":/sent", back); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (b *bench) copies(ctx context.Context, far, plain side) error {
 	}); err != nil {
 		return err
 	}
-	b.faster("docker cp of 256 MB out of a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0.7)
+	b.faster("docker cp of 256 MB out of a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0.85)
 	return errors.Join(os.Remove(file), os.Remove(back))
 }
 
@@ -103,7 +103,7 @@ func (b *bench) streams(ctx context.Context, far, plain side) error {
 	if err != nil {
 		return err
 	}
-	b.faster("docker exec that writes 256 MB, through a non-holder ÷ plain engine", streamed, ours, theirs, 0.7)
+	b.faster("docker exec that writes 256 MB, through a non-holder ÷ plain engine", streamed, ours, theirs, 0.85)
 	for _, s := range []side{far, plain} {
 		if err := s.writer(ctx); err != nil {
 			return err
@@ -114,7 +114,7 @@ func (b *bench) streams(ctx context.Context, far, plain side) error {
 	}); err != nil {
 		return err
 	}
-	b.faster("docker logs of 100 MB, through a non-holder ÷ plain engine", logged, ours, theirs, 0.7)
+	b.faster("docker logs of 100 MB, through a non-holder ÷ plain engine", logged, ours, theirs, 0.85)
 	return nil
 }
 

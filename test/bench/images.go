@@ -21,11 +21,11 @@ const heavyRounds = 5
 // images measures transfers of images between hosts. The comparison is docker save | docker load
 // between two plain engines.
 func (b *bench) images(ctx context.Context, c *cluster) error {
-	lower, err := newLayer(1, 317e6)
+	lower, err := newLayer(1, int64(b.size(317e6, 10e6)))
 	if err != nil {
 		return err
 	}
-	upper, err := newLayer(2, 283e6)
+	upper, err := newLayer(2, int64(b.size(283e6, 10e6)))
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (b *bench) fromNothing(ctx context.Context, m *moves, base picture) error {
 	}
 	var ours, both, plain sample
 	cpu, peak := sample{unit: "s"}, sample{unit: "MB"}
-	for i := range heavyRounds {
+	for i := range b.size(heavyRounds, 2) {
 		if i > 0 {
 			if err := m.again(ctx, base); err != nil {
 				return err
@@ -81,7 +81,7 @@ func (b *bench) fromNothing(ctx context.Context, m *moves, base picture) error {
 			return err
 		}
 	}
-	b.ratio("image, 600 MB from nothing ÷ docker save | docker load", ours, plain, 0.7)
+	b.ratio("image, 600 MB from nothing ÷ docker save | docker load", ours, plain, 0.5)
 	b.limited("image, 600 MB from nothing: CPU of the source's engine, the most", cpu.quantile(1), "%.2f s", 0.1, cpu.String())
 	b.limited("image, 600 MB from nothing: peak memory of the agents, the most", peak.quantile(1), "%.1f MB", 64, peak.String())
 	b.ratio("  to two hosts at once ÷ to one", both, ours, 0)

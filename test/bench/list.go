@@ -19,15 +19,15 @@ func (b *bench) list(ctx context.Context, c *cluster) error {
 	}
 	var ours, plain, ourAPI, plainAPI sample
 	for i := range 3 * b.n {
-		err := timed(&ours, func() error { return lines(ctx, crowd, b.bin, "-H", "unix://"+c.entry().socket, "ps", "-a") })
+		err := timed(&ours, func() error { return lines(ctx, c.crowd, b.bin, "-H", "unix://"+c.entry().socket, "ps", "-a") })
 		if err == nil {
-			err = timed(&plain, func() error { return lines(ctx, crowd, "docker", "-H", "unix://"+c.plain[0].socket, "ps", "-a") })
+			err = timed(&plain, func() error { return lines(ctx, c.crowd, "docker", "-H", "unix://"+c.plain[0].socket, "ps", "-a") })
 		}
 		if err == nil {
-			err = timed(&ourAPI, func() error { return c.entry().rows(ctx) })
+			err = timed(&ourAPI, func() error { return c.entry().rows(ctx, c.crowd) })
 		}
 		if err == nil {
-			err = timed(&plainAPI, func() error { return c.plain[0].rows(ctx) })
+			err = timed(&plainAPI, func() error { return c.plain[0].rows(ctx, c.crowd) })
 		}
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func (b *bench) list(ctx context.Context, c *cluster) error {
 func (b *bench) listFull(ctx context.Context, c *cluster) error {
 	all, some := errgroup.WithContext(ctx)
 	all.SetLimit(4)
-	for i := range (len(c.agents) - 1) * crowd {
+	for i := range (len(c.agents) - 1) * c.crowd {
 		all.Go(func() error {
 			_, err := c.entry().launch(some, fmt.Sprintf("more-%d", i), c.agents[i%len(c.agents)].name)
 			return err
@@ -58,13 +58,13 @@ func (b *bench) listFull(ctx context.Context, c *cluster) error {
 		return err
 	}
 	ours, theirs, err := turns(side{c.entry(), ""}, side{c.plain[0], ""}, 3*b.n, func(s side) error {
-		rows := crowd
+		rows := c.crowd
 		if s.site == c.entry() {
-			rows = len(c.agents) * crowd
+			rows = len(c.agents) * c.crowd
 		}
 		return lines(ctx, rows, "docker", "-H", "unix://"+s.socket, "ps", "-a")
 	})
-	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", crowd, crowd), ours, theirs, 1.5)
+	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", c.crowd, c.crowd), ours, theirs, 1.5)
 	return err
 }
 
@@ -89,7 +89,7 @@ func lines(ctx context.Context, rows int, command ...string) error {
 	return nil
 }
 
-func (s *site) rows(ctx context.Context) error {
+func (s *site) rows(ctx context.Context, crowd int) error {
 	list, err := s.ContainerList(ctx, container.ListOptions{All: true})
 	if err == nil && len(list) != crowd {
 		err = fmt.Errorf("%s lists %d containers, not %d", s.name, len(list), crowd)

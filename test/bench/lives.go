@@ -160,14 +160,14 @@ func steadily(ctx context.Context, do func(context.Context, int) error) (stop fu
 }
 
 // cutRounds is how often the leader's host is cut off.
-const cutRounds = 5
+const cutRounds = 20
 
 // cut cuts off the leader's host. The next create must soon run on a live host. Lists on the
 // remaining hosts must not fail, and must not wait longer than for the one host.
 func (b *bench) cut(ctx context.Context, c *cluster) error {
 	var next, lists, usual sample
 	var failed []string
-	for round := range cutRounds {
+	for round := range b.size(cutRounds, 1) {
 		leader, others, err := c.whole(ctx)
 		if err != nil {
 			return err
@@ -205,8 +205,8 @@ func (b *bench) cut(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited(fmt.Sprintf("leader's host cut off: next create runs, median of %d", cutRounds), next.median()/1000, "%.2f s", 2, next.String())
-	b.limited("  the longest of them", next.quantile(1)/1000, "%.2f s", 3, "")
+	b.limited(fmt.Sprintf("leader's host cut off: next create runs, median of %d", cutRounds), next.median()/1000, "%.2f s", 1.2, next.String())
+	b.limited("  the longest of them", next.quantile(1)/1000, "%.2f s", 2, "")
 	b.limited("  docker ps by a survivor throughout, the longest", lists.quantile(1), "%.0f ms", 2*usual.median()+float64(oneWait.Milliseconds()), lists.String()+"; usually "+usual.String())
 	b.none("  requests that failed", failed)
 	return nil
@@ -265,8 +265,7 @@ func (b *bench) rotate(ctx context.Context, c *cluster) error {
 		})
 	})
 	if err != nil {
-		b.absent("CA and gossip key changed on 5 hosts", err.Error())
-		return nil
+		return err
 	}
 	b.limited(fmt.Sprintf("CA and gossip key changed on %d hosts", members), took.median()/1000, "%.1f s", 0, took.String())
 	b.none("  requests that failed", failed)
@@ -282,7 +281,7 @@ const (
 func (b *bench) leave(ctx context.Context, c *cluster) error {
 	var took sample
 	var failed []string
-	for range leaveRounds {
+	for range b.size(leaveRounds, 1) {
 		leader, others, err := c.whole(ctx)
 		if err != nil {
 			return err
@@ -296,8 +295,7 @@ func (b *bench) leave(ctx context.Context, c *cluster) error {
 			})
 		})
 		if err != nil {
-			b.absent("the leader leaves", err.Error())
-			return nil
+			return err
 		}
 		failed = append(failed, faults...)
 		if err := c.again(ctx, number, strings.TrimPrefix(others[0].name, "h")); err != nil {

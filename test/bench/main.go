@@ -20,7 +20,7 @@ import (
 
 // bench is one run.
 type bench struct {
-	n      int    // samples for each side, at least 7
+	n      int    // samples for each side
 	bin    string // path of the program
 	dir    string // directory for temporary files
 	hosts  int    // agents of the row crowd
@@ -33,7 +33,7 @@ type bench struct {
 func main() {
 	b := bench{out: os.Stdout}
 	var rows string
-	flag.IntVar(&b.n, "n", 9, "take this many `samples` of each side, at least 7")
+	flag.IntVar(&b.n, "n", 9, "take this many `samples` of each side: at least 7, or 1 to see only that the rows work")
 	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ","))
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
@@ -44,7 +44,11 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx)
 	stop()
-	b.printMissed(b.out)
+	if b.n == 1 {
+		fmt.Fprintln(b.out, "With -n 1 the jobs are smaller than their rows say: these figures mean nothing.")
+	} else {
+		b.printMissed(b.out)
+	}
 	if err == nil && *strict && b.missed() > 0 {
 		err = fmt.Errorf("%d targets missed", b.missed())
 	}
@@ -74,6 +78,7 @@ const (
 	rowCut    = "cut"
 	rowRotate = "rotate"
 	rowLeave  = "leave"
+	rowStart  = "start"
 	rowCrowd  = "crowd"
 	rowPlace  = "place"
 	rowScrape = "scrape"
@@ -88,8 +93,16 @@ const (
 var (
 	onLab      = []string{rowRest, rowCreate, rowMany, rowList, rowDoctor, rowBurst, rowImage, rowHop, rowFlow, rowRelay, rowWayIn, rowUp, rowSwarm}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
-	everything = append(slices.Concat(onLab, onLives), rowPlace, rowScrape, rowPick, rowScale, rowPage, rowGPU, rowGPUPs, rowLine, rowCrowd)
+	everything = append(slices.Concat(onLab, onLives), rowPlace, rowScrape, rowPick, rowScale, rowPage, rowGPU, rowGPUPs, rowLine, rowStart, rowCrowd)
 )
+
+// size returns the size of a job: the small one if the run only shows that the rows work.
+func (b *bench) size(usual, small int) int {
+	if b.n == 1 {
+		return small
+	}
+	return usual
+}
 
 func (b *bench) wants(row string) bool { return slices.Contains(b.want, row) }
 
@@ -99,8 +112,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 			return fmt.Errorf("unknown row %q: the rows are %s", row, strings.Join(everything, ", "))
 		}
 	}
-	if b.n < 7 {
-		return errors.New("-n must be at least 7")
+	if b.n < 7 && b.n != 1 {
+		return errors.New("-n must be at least 7, or 1")
 	}
 	if b.dir, err = os.MkdirTemp("", "ddocker-bench-"); err != nil {
 		return err
@@ -123,6 +136,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	b.measure(ctx, rowGPU, b.gpu)
 	b.measure(ctx, rowGPUPs, b.gpuPs)
 	b.measure(ctx, rowLine, b.line)
+	b.measure(ctx, rowStart, b.start)
 	b.measure(ctx, rowCrowd, b.crowd)
 	if len(b.failed) > 0 {
 		return fmt.Errorf("failed: %s", strings.Join(b.failed, ", "))
@@ -171,6 +185,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	c.crowd, c.burst = b.size(30, 3), b.size(60, 3)
 	for _, part := range []struct {
 		row     string
 		measure func(context.Context, *cluster) error

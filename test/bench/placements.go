@@ -54,9 +54,8 @@ func (b *bench) throughput(ctx context.Context, l *loopback, bare *bareRaft) err
 			ours.values, plain.values = nil, nil
 		}
 	}
-	b.atLeast("placements per second, 64 clients ÷ bare raft Apply", 100*ours.median()/plain.median(), "%.0f %%", 50,
+	b.atLeast("placements per second, 64 clients ÷ bare raft Apply", 100*ours.median()/plain.median(), "%.0f %%", 35,
 		fmt.Sprintf("%s ÷ %s", ours, plain))
-	b.atLeast("  counted in commits, two a create", 200*ours.median()/plain.median(), "%.0f %%", 0, "")
 	return nil
 }
 

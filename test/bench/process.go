@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // processes returns the processes of the agents, the leader's first.
@@ -52,23 +53,14 @@ func processWith(words ...string) (string, error) {
 	return found[0], nil
 }
 
-// cpuTime returns the CPU time that the process has used: fields 14 and 15 of its stat file, in
-// hundredths of a second.
+// cpuTime returns the CPU time that the process has used.
 func cpuTime(pid string) (time.Duration, error) {
-	text, err := os.ReadFile("/proc/" + pid + "/stat")
-	if err != nil {
-		return 0, err
+	var used unix.Timespec
+	id, err := strconv.Atoi(pid)
+	if err == nil {
+		err = unix.ClockGettime(int32(^id<<3|2), &used) // as clock_getcpuclockid(3) names the clock
 	}
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("read /proc/%s/stat: %d fields", pid, len(fields))
-	}
-	user, err := strconv.Atoi(fields[11])
-	if err != nil {
-		return 0, err
-	}
-	system, err := strconv.Atoi(fields[12])
-	return time.Duration(user+system) * 10 * time.Millisecond, err
+	return time.Duration(used.Nano()), err
 }
 
 // memory returns a value of the process's status file, in bytes. VmRSS is its current memory.

@@ -63,7 +63,7 @@ func (b *bench) relay(ctx context.Context, c *cluster) (err error) {
 			direct, through = sample{}, sample{}
 		}
 	}
-	b.faster("published port: 1 GB through a node that relays it ÷ from the holder", relayed, through, direct, 0)
+	b.faster("published port: 1 GB through a node that relays it ÷ from the holder", relayed, through, direct, 0.85)
 	return nil
 }
 

@@ -11,18 +11,29 @@ func (b *bench) rest(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	held, cpu, err := atRest(ctx, pids)
+	held, cpu, err := b.atRest(ctx, pids)
 	if err != nil {
 		return err
 	}
-	b.limited("agent at rest: resident memory, the largest of three", held.quantile(1), "%.1f MB", 40, held.String())
-	b.limited("agent at rest: CPU of one core over 30 s, the busiest", cpu.quantile(1), "%.2f %%", 1, cpu.String())
+	b.limited("agent at rest: resident memory, the largest of three", held.quantile(1), "%.1f MB", 30, held.String())
+	own := sample{unit: "MB"}
+	for _, pid := range pids {
+		bytes, err := memory(pid, "RssAnon")
+		if err != nil {
+			return err
+		}
+		own.values = append(own.values, float64(bytes)/1e6)
+	}
+	b.limited("  without the pages of the program's file", own.quantile(1), "%.1f MB", 0, own.String())
+	b.limited("  CPU of one core over a minute, the leader", cpu.values[0], "%.2f %%", 0.8, "")
+	cpu.values = cpu.values[1:]
+	b.limited("  the busier of the others", cpu.quantile(1), "%.2f %%", 0.4, cpu.String())
 	return nil
 }
 
-// atRest returns the resident memory of the processes, and their share of a core over 30 s.
-func atRest(ctx context.Context, pids []string) (held, cpu sample, err error) {
-	if err := pause(ctx, 15*time.Second); err != nil { // until the work after the start is done
+// atRest returns the resident memory of the processes, and their share of a core over a minute.
+func (b *bench) atRest(ctx context.Context, pids []string) (held, cpu sample, err error) {
+	if err := pause(ctx, time.Duration(b.size(15, 0))*time.Second); err != nil { // until the work after the start is done
 		return held, cpu, err
 	}
 	held, cpu = sample{unit: "MB"}, sample{unit: "%"}
@@ -32,7 +43,7 @@ func atRest(ctx context.Context, pids []string) (held, cpu sample, err error) {
 			return held, cpu, err
 		}
 	}
-	if err := pause(ctx, 30*time.Second); err != nil {
+	if err := pause(ctx, time.Duration(b.size(60, 1))*time.Second); err != nil {
 		return held, cpu, err
 	}
 	for i, pid := range pids {

@@ -61,18 +61,18 @@ func (b *bench) swarm(ctx context.Context, c *cluster) (err error) {
 // swarmBurst measures the burst with services of one container each.
 func (b *bench) swarmBurst(ctx context.Context, c *cluster, serve service) error {
 	var ours, plain sample
-	for i := range 4 {
+	for i := range b.size(4, 2) {
 		err := timed(&ours, func() error {
-			return storm(ctx, func(ctx context.Context, _ int, name string) error { return serve.up(ctx, "", name) })
+			return c.storm(ctx, func(ctx context.Context, _ int, name string) error { return serve.up(ctx, "", name) })
 		})
-		for i := range burstSize {
+		for i := range c.burst {
 			err = errors.Join(err, serve.manager.ServiceRemove(ctx, burstName(i)))
 		}
 		if err == nil {
 			err = vacant(ctx, serve.engines)
 		}
 		if err == nil {
-			err = timed(&plain, func() error { return storm(ctx, c.straight) })
+			err = timed(&plain, func() error { return c.storm(ctx, c.straight) })
 		}
 		if err == nil {
 			err = empty(ctx, c.plain)
