@@ -204,6 +204,7 @@ func (a *agent) buildNode() {
 		Log: a.Log, Changed: a.Log.Changed, Engine: a.engine, Peers: clusterPeers{a}, Machine: m, OutgoingPorts: outgoing, ReportLoad: a.Gossip.SetLoad, Logger: a.Cfg.Logger,
 		Started: func(ctx context.Context, container string) { a.api.Containers.CheckStarted(ctx, container) },
 		Event:   func(e engine.Event) { a.checkup.Notice(e) },
+		About:   func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
 		Leads:   a.Log.IsLeader,
 		Carry:   func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
 		Start:   func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },

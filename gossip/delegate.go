@@ -1,8 +1,6 @@
 package gossip
 
 import (
-	"encoding/hex"
-
 	"github.com/hashicorp/memberlist"
 )
 
@@ -23,7 +21,7 @@ func (d delegate) NodeMeta(int) []byte {
 // NotifyMsg receives a load from another member, and passes it on if it is new.
 func (d delegate) NotifyMsg(b []byte) {
 	if r, err := decodeRecord(b); err == nil && d.g.board.merge(r) {
-		d.g.queue.QueueBroadcast(broadcast{r})
+		d.g.queue.QueueBroadcast(r.broadcast())
 	}
 }
 
@@ -76,15 +74,20 @@ func (d delegate) NotifyMerge(known []*memberlist.Node) error {
 }
 
 // broadcast is a record that is being sent. A later broadcast of the same node replaces it.
-type broadcast struct{ record }
+type broadcast struct {
+	name    string
+	message []byte // memberlist asks for it many times
+}
+
+func (r record) broadcast() broadcast { return broadcast{string(r.Node[:]), r.encode(nil)} }
 
 var _ memberlist.NamedBroadcast = broadcast{}
 
-func (b broadcast) Name() string    { return hex.EncodeToString(b.Node[:]) }
-func (b broadcast) Message() []byte { return b.encode(nil) }
+func (b broadcast) Name() string    { return b.name }
+func (b broadcast) Message() []byte { return b.message }
 func (b broadcast) Finished()       {}
 
 func (b broadcast) Invalidates(other memberlist.Broadcast) bool {
 	o, ok := other.(broadcast)
-	return ok && o.Node == b.Node
+	return ok && o.name == b.name
 }

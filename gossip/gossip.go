@@ -132,7 +132,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	err = t.serve(ctx)
 	stop()
 	if err := list.Leave(leaveTimeout); err != nil {
-		g.log.Warn("could not tell the other members that this node leaves", "err", err)
+		g.log.Debug("not all repetitions of the news that this node leaves were sent", "err", err)
 	}
 	list.Shutdown()
 	work.Wait()
@@ -144,8 +144,8 @@ const (
 	packetBytes    = 1400 // below an Ethernet frame with IP, UDP and a tunnel
 )
 
-// memberlistConfig returns memberlist's configuration for a LAN with one more receiver in each
-// round. Compression is off because it would save a fifth of the bytes for three times the CPU.
+// memberlistConfig returns memberlist's configuration for a LAN with fewer and larger
+// rounds: each one wakes the process. Compression is off because it would save a fifth of the bytes for three times the CPU.
 func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.cfg.ID
@@ -154,6 +154,7 @@ func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c.Transport = t
 	c.AdvertiseAddr = g.cfg.Advertise.Addr().Unmap().String()
 	c.AdvertisePort = int(g.cfg.Advertise.Port())
+	c.GossipInterval = leaveTimeout / 2
 	c.GossipNodes = 4
 	c.RetransmitMult = retransmitMult
 	c.EnableCompression = false

@@ -31,7 +31,7 @@ func (l Load) differs(o Load) bool {
 }
 
 // SetLoad replaces this node's load. A change of half a core, 512 MiB, a GPU, ten per cent of use
-// or a container is sent at once, but at most every 2 s, and less often above 400 nodes. A smaller
+// or a container is sent at once, but at most every 2 s, and less often above 40 nodes. A smaller
 // change is sent with the next heartbeat. Before the first call the node has no load.
 func (g *Gossip) SetLoad(l Load) {
 	g.board.set(l)
@@ -71,7 +71,7 @@ func untilDue(last, next Load, nodes int) time.Duration {
 	if !last.differs(next) {
 		return heartbeat * time.Duration(max(nodes, 3)) / 3
 	}
-	return max(2*time.Second, time.Duration(nodes)*time.Second/200)
+	return max(2*time.Second, time.Duration(nodes)*time.Second/20)
 }
 
 // announce sends this node's load when it is due.
@@ -84,7 +84,7 @@ func (g *Gossip) announce(ctx context.Context) {
 			wait := time.Until(at.Add(untilDue(sent, r.Load, g.roster.alive())))
 			if wait <= 0 {
 				sent, at = r.Load, time.Now()
-				g.queue.QueueBroadcast(broadcast{r})
+				g.queue.QueueBroadcast(r.broadcast())
 				continue
 			}
 			due = time.After(wait)

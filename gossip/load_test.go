@@ -105,9 +105,9 @@ func TestWhenALoadIsDue(t *testing.T) {
 		{"nothing changed", 3, func(*Load) {}, heartbeat},
 		{"little changed", 3, func(l *Load) { l.CPUPercent, l.FreeMemoryMiB, l.AppliedIndex = 54, 1100, 9 }, heartbeat},
 		{"a container more", 3, func(l *Load) { l.Containers++ }, 2 * time.Second},
-		{"a GPU more", 400, func(l *Load) { l.FreeGPUs++ }, 2 * time.Second},
+		{"a GPU more", 40, func(l *Load) { l.FreeGPUs++ }, 2 * time.Second},
 		{"ten percent more", 3, func(l *Load) { l.CPUPercent += 10 }, 2 * time.Second},
-		{"a core less, of many nodes", 1000, func(l *Load) { l.FreeMilliCPU = 0 }, 5 * time.Second},
+		{"a core less, of many nodes", 1000, func(l *Load) { l.FreeMilliCPU = 0 }, 50 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			next := base

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,7 +44,7 @@ func (n *Node) Register(ctx context.Context) error {
 	})
 	n.warnOfOutgoing("start_port_num", start)
 	if known != nil {
-		now.Engine, now.Capacity = known.Engine, known.Capacity
+		now.Engine, now.Capacity, now.About = known.Engine, known.Capacity, known.About
 	}
 	if err == nil {
 		n.Cards.SetNoRuntime(!room.NVIDIA)
@@ -51,6 +52,9 @@ func (n *Node) Register(ctx context.Context) error {
 		now.Engine = room.EngineVersion
 		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(room.Cores...), room.Memory
 		now.Capacity.Topology = n.Cfg.Machine.Topology()
+		if n.Cfg.About != nil && ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsAbout) {
+			now.About = cmp.Or(n.Cfg.About(ctx), now.About)
+		}
 	}
 	if known == nil || !host.Equal(known.Register, now) {
 		now.Keep = true // the ledger keeps its cards, which may be newer than those that this replica shows

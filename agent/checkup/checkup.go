@@ -2,6 +2,7 @@ package checkup
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -53,7 +54,11 @@ func New(links *link.Links, cards *cards.Cards, machine *look.Machine) *Checkup 
 
 // Run looks at the host from time to time, until ctx ends.
 func (c *Checkup) Run(ctx context.Context) {
-	for pause := firstLook; clock.Sleep(ctx, pause); pause = lookEvery {
+	pause := firstLook
+	if ledger.See(c.links.Log, (*ledger.Ledger).NodeCount) > maxNeighbours {
+		pause += rand.N(lookEvery) // many hosts that start together must not all try the network at once
+	}
+	for ; clock.Sleep(ctx, pause); pause = lookEvery {
 		c.look(ctx)
 	}
 }

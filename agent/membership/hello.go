@@ -244,7 +244,8 @@ func (a *Membership) AwaitRefusal(ctx context.Context) error {
 		if _, led := a.Log.Leader(); led {
 			heard, ask = time.Now(), LostAfter
 		}
-		if time.Since(heard) < ask {
+		// The voters of a large cluster without a leader have enough to do.
+		if time.Since(heard) < ask*time.Duration(1+ledger.See(a.Log, (*ledger.Ledger).NodeCount)/20) {
 			continue
 		}
 		ask += min(ask, lostPause)

@@ -94,13 +94,14 @@ type auditLine struct {
 // round asks all hosts for entries that were not read yet. It returns them by time, and the names
 // of the hosts that did not answer.
 func (f *auditFollower) round(ctx context.Context) (lines []auditLine, silent []string) {
-	soon, cancel := context.WithTimeout(ctx, fleet.Patience)
-	defer cancel()
 	list := f.api.Hosts.All()
 	told, errs := make([][]auditLine, len(list)), make([]error, len(list))
 	var asking sync.WaitGroup
 	for i, one := range list {
 		asking.Go(func() {
+			defer f.api.Hosts.AwaitConnecting(ctx, one.ID)()
+			soon, cancel := context.WithTimeout(ctx, fleet.Patience)
+			defer cancel()
 			lines, err := f.readFrom(soon, one.ID)
 			told[i], errs[i] = lines, err
 			if err != nil && !errors.Is(err, fleet.ErrSilent) && ctx.Err() == nil && !wire.IsEngineError(err) {

@@ -37,7 +37,7 @@ const badName = "Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are
 const (
 	// placeTimeout bounds the reservation of a place.
 	placeTimeout = time.Minute
-	// slowPlace is how long a reservation takes before all hosts are asked whether they answer.
+	// slowPlace is how long a reservation takes before raft's servers are asked whether they answer.
 	slowPlace = 200 * time.Millisecond
 	// createTimeout bounds the create on its holder. Even a slow engine takes less.
 	createTimeout = 11 * time.Minute
@@ -234,8 +234,8 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), placeTimeout)
 	defer cancel()
 	// A slow reservation usually waits for a new leader, because the machine of the old one died.
-	// The ledger may choose that machine as the holder, so find out now which hosts answer.
-	slow := time.AfterFunc(slowPlace, func() { a.Hosts.AskAll(ctx) })
+	// The ledger may choose that machine as the holder, so find out now which servers answer.
+	slow := time.AfterFunc(slowPlace, func() { a.Hosts.AskServers(ctx) })
 	defer slow.Stop()
 	a.Cfg.Crash.At(crash.CreateAsked)
 	p, index, err := a.place(ctx, o)

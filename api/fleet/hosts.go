@@ -34,6 +34,11 @@ const (
 	ListLateness = 5 * time.Second
 	// ProbeEvery is how often a host that did not answer is asked again.
 	ProbeEvery = 2 * time.Second
+	// maxProbing is how many silent hosts are asked at a time. If an overloaded cluster asked them all,
+	// the handshakes alone would keep it overloaded.
+	maxProbing = 2
+	// askPause, for each host of the cluster, is the pause after AskServers.
+	askPause = 200 * time.Millisecond
 	// maxConnecting is how many new connections the questions to all hosts make at a time.
 	maxConnecting = 64
 )
@@ -43,7 +48,8 @@ const (
 type Hosts struct {
 	api        *Fleet
 	silent     chan string   // the hosts to probe until they answer
-	asking     atomic.Bool   // AskAll is running
+	asking     atomic.Bool   // AskServers is running or pausing
+	probing    chan struct{} // has an entry for each probe under way
 	connecting chan struct{} // see AwaitConnecting
 
 	Mu       sync.Mutex                // guards the fields below; the keys are IDs of nodes
@@ -53,13 +59,14 @@ type Hosts struct {
 	Heard    map[string]time.Time      // when they answered last
 	Versions map[string]APIRange       // the API versions of their engines, if known
 	able     map[string]wish.Abilities // the features of their engines, if known
+	about    map[string]string         // what readAbout has read
 }
 
 // NewHosts returns the hosts of a, all of which are expected to answer.
 func NewHosts(a *Fleet) *Hosts {
 	return &Hosts{api: a, silent: make(chan string, 64), Missed: map[string]bool{}, cut: map[string]bool{}, stuck: map[string]bool{},
-		connecting: make(chan struct{}, maxConnecting),
-		Heard:      map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]wish.Abilities{}}
+		connecting: make(chan struct{}, maxConnecting), probing: make(chan struct{}, maxProbing), about: map[string]string{},
+		Heard: map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]wish.Abilities{}}
 }
 
 // Host is a node of the cluster.
@@ -154,18 +161,17 @@ func (h *Hosts) CheckAlive(ctx context.Context, id string) error {
 	return err
 }
 
-// AskAll finds out which of the nodes that are expected to answer do not. It returns at once if
-// this is already happening.
-func (h *Hosts) AskAll(ctx context.Context) {
+// AskServers finds out which of raft's servers that are expected to answer do not. It does nothing if
+// it did so a moment ago: all nodes of an overloaded cluster call it all the time.
+func (h *Hosts) AskServers(ctx context.Context) {
 	if !h.asking.CompareAndSwap(false, true) {
 		return
 	}
-	defer h.asking.Store(false)
+	defer time.AfterFunc(time.Duration(len(h.All()))*askPause, func() { h.asking.Store(false) })
 	var asking sync.WaitGroup
-	for _, one := range h.All() {
+	for _, one := range h.api.Cfg.Raft.Servers() {
 		if one.ID != h.api.Cfg.Self && h.Answers(one.ID) {
 			asking.Go(func() {
-				defer h.AwaitConnecting(ctx, one.ID)()
 				if _, err := h.Get(ctx, one.ID, local.PathHere, nil); err != nil && ctx.Err() == nil {
 					h.Unreached(one.ID)
 				}
@@ -197,14 +203,22 @@ func (h *Hosts) probe(ctx context.Context, id string) {
 			return
 		}
 		gone := ledger.See(h.api.Cfg.Log, func(l *ledger.Ledger) bool { return l.GoneNode(id) != nil }) // removed from the cluster
-		if !gone {
-			if _, err := h.Get(ctx, id, "/_ping", nil); err != nil {
-				continue
-			}
+		if gone || !h.api.Gone(id) && h.answersProbe(ctx, id) {
+			h.restore(id)
+			return
 		}
-		h.restore(id)
-		return
 	}
+}
+
+func (h *Hosts) answersProbe(ctx context.Context, id string) bool {
+	select {
+	case h.probing <- struct{}{}:
+		defer func() { <-h.probing }()
+	case <-ctx.Done():
+		return false
+	}
+	_, err := h.Get(ctx, id, "/_ping", nil)
+	return err == nil
 }
 
 // Get sends a GET request to one node's engine and returns the body of the answer. It waits no

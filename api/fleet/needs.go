@@ -90,6 +90,7 @@ const reportAge = time.Minute
 func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wish.Abilities {
 	var asking sync.WaitGroup
 	for _, one := range h.All() {
+		h.readAbout(one.ID)
 		h.Mu.Lock()
 		known, ok := h.able[one.ID]
 		h.Mu.Unlock()
@@ -99,14 +100,11 @@ func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wis
 		}
 		asking.Go(func() {
 			defer h.AwaitConnecting(ctx, one.ID)()
-			var info system.Info
-			body, err := h.Get(ctx, one.ID, "/info", nil)
-			if err != nil || json.Unmarshal(body, &info) != nil {
-				return
+			if can, ok := h.askAbilities(ctx, one.ID); ok {
+				h.Mu.Lock()
+				defer h.Mu.Unlock()
+				h.able[one.ID] = can
 			}
-			h.Mu.Lock()
-			defer h.Mu.Unlock()
-			h.able[one.ID] = wish.AbilitiesOf(info)
 		})
 	}
 	asking.Wait()
@@ -117,6 +115,15 @@ func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wis
 		all[id] = can
 	}
 	return all
+}
+
+func (h *Hosts) askAbilities(ctx context.Context, id string) (wish.Abilities, bool) {
+	var info system.Info
+	body, err := h.Get(ctx, id, "/info", nil)
+	if err != nil || json.Unmarshal(body, &info) != nil {
+		return wish.Abilities{}, false
+	}
+	return wish.AbilitiesOf(info), true
 }
 
 // Require restricts a container to the hosts whose engines meet its needs.

@@ -97,11 +97,15 @@ func (h *Hosts) askRanges(ctx context.Context) []Host {
 	list := h.All()
 	var asking sync.WaitGroup
 	for _, one := range list {
+		h.readAbout(one.ID)
 		h.Mu.Lock()
 		known := h.Versions[one.ID].Newest != ""
 		h.Mu.Unlock()
 		if !known && h.Answers(one.ID) {
-			asking.Go(func() { h.AskRange(ctx, one.ID, Patience) })
+			asking.Go(func() {
+				defer h.AwaitConnecting(ctx, one.ID)()
+				h.AskRange(ctx, one.ID, Patience)
+			})
 		}
 	}
 	asking.Wait()

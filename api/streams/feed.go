@@ -72,6 +72,8 @@ func (f *Feed) run(ctx context.Context) {
 func (f *Feed) follow(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
+	connected := f.stream.api.Hosts.AwaitConnecting(ctx, f.ID)
+	defer connected()
 	silence := time.AfterFunc(fleet.Patience, func() {
 		f.stream.api.Hosts.NoteSilent(f.ID)
 		cancel()
@@ -79,6 +81,7 @@ func (f *Feed) follow(parent context.Context) {
 	defer silence.Stop()
 	live := false
 	err := f.stream.api.WatchEvents(ctx, f.ID, f.stream.version, f.stream.query(f.since), func(line local.EventLine) error {
+		connected()
 		if live = live || line.Now != 0; live {
 			silence.Stop()
 		} else {

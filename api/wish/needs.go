@@ -1,6 +1,7 @@
 package wish
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,18 +15,18 @@ import (
 // Abilities are the features that an engine has reported and that containers may need.
 type Abilities struct {
 	engine.MissingLimits
-	runtimes []string
-	plugins  system.PluginsInfo
-	At       time.Time // of the report
+	Runtimes []string
+	Plugins  system.PluginsInfo
+	At       time.Time `json:"-"` // of the report
 }
 
 // AbilitiesOf reads the abilities from an engine's answer to /info.
 func AbilitiesOf(info system.Info) Abilities {
-	can := Abilities{MissingLimits: engine.LacksOf(info), plugins: info.Plugins, At: time.Now()}
-	for name := range info.Runtimes {
-		can.runtimes = append(can.runtimes, name)
+	p := info.Plugins
+	for _, names := range [][]string{p.Volume, p.Network, p.Authorization, p.Log} {
+		slices.Sort(names) // equal engines must have equal abilities
 	}
-	return can
+	return Abilities{MissingLimits: engine.LacksOf(info), Runtimes: slices.Sorted(maps.Keys(info.Runtimes)), Plugins: p, At: time.Now()}
 }
 
 // Need is a feature that a container, a network or a volume needs of its host's engine.
@@ -55,10 +56,10 @@ func LimitNeeds(r *sched.Request) (needs []Need) {
 func (w *Wish) Needs(cards bool) (needs []Need) {
 	h := &w.HostConfig
 	if h.Runtime != "" && !cards {
-		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.runtimes, h.Runtime) }, "runtime " + h.Runtime, true})
+		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.Runtimes, h.Runtime) }, "runtime " + h.Runtime, true})
 	}
 	if driver := h.LogConfig.Type; driver != "" && driver != "json-file" {
-		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.plugins.Log, driver) }, "log driver " + driver, true})
+		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.Plugins.Log, driver) }, "log driver " + driver, true})
 	}
 	drivers := []string{h.VolumeDriver}
 	for _, m := range h.Mounts {
@@ -77,8 +78,8 @@ func DriverNeeds(kind ledger.Kind, driver string) []Need {
 	}
 	return []Need{{func(can *Abilities) bool {
 		if kind == ledger.Network {
-			return slices.Contains(can.plugins.Network, driver)
+			return slices.Contains(can.Plugins.Network, driver)
 		}
-		return slices.Contains(can.plugins.Volume, driver)
+		return slices.Contains(can.Plugins.Volume, driver)
 	}, string(kind) + " driver " + driver, true}}
 }

@@ -109,6 +109,8 @@ type Register struct {
 	Speaks int `json:"speaks,omitempty"`
 	// Key is the SHA-256 hash of the node's public key in X.509 form, hexadecimal.
 	Key string `json:"key,omitempty"`
+	// About is what the engine speaks and can do. Only package api/fleet reads it.
+	About string `json:"about,omitempty"`
 	// Keep says that the node cannot list its cards now; the ledger keeps those that it has. Keep
 	// itself is not stored.
 	Keep bool `json:"keep,omitempty"`

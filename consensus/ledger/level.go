@@ -39,8 +39,12 @@ const level9 = 9
 // level10 is the first level at which a node can report only what has changed on its machine.
 const level10 = 10
 
-// level11 is the first level at which one entry can confirm several containers.
+// level11 is the first level at which one entry can confirm several containers, and at which nodes
+// describe their engines.
 const level11 = 11
+
+// KeepsAbout reports whether all nodes read Register.About.
+func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
 // ConfirmsTogether reports whether all nodes read Confirms.
 func (l *Ledger) ConfirmsTogether() bool { return l.level >= level11 }
@@ -50,7 +54,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.Confirms != nil:
+	case c.Confirms != nil, c.Register != nil && c.Register.About != "":
 		return level11
 	case c.Amend != nil:
 		return level10

@@ -90,6 +90,8 @@ type Config struct {
 	Started func(ctx context.Context, container string)
 	// Event is called with each event of the engine. It must not block.
 	Event func(engine.Event)
+	// About describes the engine for the ledger, or returns "". Tests may leave it nil.
+	About func(context.Context) string
 	// Leads reports whether this node leads the cluster.
 	Leads func() bool
 	// Carry makes a container here that was called from the line to this host, and removes it from its

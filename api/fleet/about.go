@@ -1,0 +1,46 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+)
+
+// about is what a host registers about its engine. Without it, every node would ask every engine
+// before its first create.
+type about struct {
+	API APIRange       `json:"api"`
+	Can wish.Abilities `json:"can"`
+}
+
+// About returns the text for ledger.Register.About, or "" if this node's engine does not answer.
+func (h *Hosts) About(ctx context.Context) string {
+	self := h.api.Cfg.Self
+	if h.Own().Newest == "" {
+		h.AskRange(ctx, self, PingLateness)
+	}
+	can, ok := h.askAbilities(ctx, self)
+	is := about{h.Own(), can}
+	if !ok || is.API.Newest == "" {
+		return ""
+	}
+	return string(wire.Raw(is))
+}
+
+// readAbout takes from the ledger what another node has registered since the last call. Later
+// answers of its engine replace that.
+func (h *Hosts) readAbout(id string) {
+	n := ledger.See(h.api.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(id) })
+	h.Mu.Lock()
+	defer h.Mu.Unlock()
+	if n == nil || id == h.api.Cfg.Self || n.About == h.about[id] {
+		return
+	}
+	var is about
+	if h.about[id] = n.About; json.Unmarshal([]byte(n.About), &is) == nil {
+		h.Versions[id], h.able[id] = is.API, is.Can
+	}
+}
