@@ -17,6 +17,7 @@
 # make test-doctor   provokes the complaints of "ddocker doctor", and types their remedies
 # make soak    a cluster under load and random faults for TIME (30m); checks it for damage and leaks
 # make fuzz    every fuzz target for FUZZTIME (60s); new failures are stored in testdata/fuzz
+# make bench   all measurements, with the flags in BENCH; BENCH="-n 1" only shows that each works
 # make check   formatting, vet, staticcheck, the house rules
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -39,6 +40,11 @@ N       ?= 500
 STEPS   := WhicheverStep|TestWhoeverDies
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
+# Packages that compile quickly and need no engine, and all others.
+QUICK   := ddocker/sched ddocker/settings ddocker/audit ddocker/identity ddocker/relay ddocker/consensus/ledger
+SLOW     = ./test/e2e ./agent ./test/docker $$(go list ./... | grep -vxF $(QUICK:%=-e %))
+GO_TEST := go test -json -race -cpu 1 -timeout 30m
+progress = go run ./test/progress $$(go list $(1) | wc -l)
 
 .PHONY: build tools engines check test test-docker test-editors test-engines test-release test-systemd test-faults fuzz sim mutants soak bench demo demo-down install man clean
 
@@ -74,9 +80,15 @@ check: tools
 # detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least up to Go
 # 1.26).
 test: export CI := 1
-test: engines
-	go test -race -cpu 1 -timeout 10m -run '$(TIMED)' ./test/e2e
-	test/lab/with-engine.sh go test -race -cpu 1 -timeout 30m -skip '$(STEPS)|$(TIMED)' ./test/e2e ./agent ./test/docker ./...
+test: tools
+	@echo "test 1/4: quick packages"
+	@$(GO_TEST) $(QUICK) | $(call progress,$(QUICK))
+	@echo "test 2/4: the newest Docker Engine"
+	@$(MAKE) --no-print-directory engines
+	@echo "test 3/4: all other packages"
+	@test/lab/with-engine.sh $(GO_TEST) -p $$(($$(nproc) + 1)) -skip '$(STEPS)|$(TIMED)' $(SLOW) | $(call progress,$(SLOW))
+	@echo "test 4/4: scripts with time limits, alone"
+	@$(GO_TEST) -run '$(TIMED)' ./test/e2e | $(call progress,./test/e2e)
 
 test-engines: engines
 	go test -tags engines -count=1 -timeout 15m ./test/engines
@@ -142,7 +154,8 @@ mutants:
 	go run ./test/mutants
 
 bench: engines
-	go run ./test/bench
+	@test/lab/install.sh docker-compose
+	go run ./test/bench $(BENCH)
 
 demo: engines build
 	@test/lab/demo.sh

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+func main() { follow(os.Stdin, os.Stdout, strings.Join(os.Args[1:], "")) }
+
+// event is a line of go test -json.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+}
+
+// run is a package whose tests are running.
+type run struct {
+	test   string // the one that began last
+	passed int
+	output map[string][]string // by test, until it ends; "" for the package itself
+}
+
+type progress struct {
+	out     io.Writer
+	began   time.Time
+	done    int
+	total   string
+	running map[string]*run
+}
+
+func follow(in io.Reader, out io.Writer, total string) {
+	events := make(chan event)
+	go func() {
+		defer close(events)
+		for lines := bufio.NewReader(in); ; {
+			line, err := lines.ReadBytes('\n')
+			var e event
+			if json.Unmarshal(line, &e) != nil {
+				e = event{Output: string(line)}
+			}
+			if events <- e; err != nil {
+				return
+			}
+		}
+	}()
+	p := progress{out: out, began: time.Now(), total: total, running: map[string]*run{}}
+	for tick := time.Tick(30 * time.Second); ; {
+		select {
+		case e, more := <-events:
+			if !more {
+				return
+			}
+			p.take(e)
+		case <-tick:
+			if len(p.running) == 0 {
+				p.say("compiling")
+			}
+			for _, name := range slices.Sorted(maps.Keys(p.running)) {
+				p.say("     %s: %d passed, now %s", name, p.running[name].passed, p.running[name].test)
+			}
+		}
+	}
+}
+
+func (p *progress) say(format string, args ...any) {
+	fmt.Fprintf(p.out, "%6s %3d/%s  %s\n", time.Since(p.began).Round(time.Second), p.done, p.total, fmt.Sprintf(format, args...))
+}
+
+func (p *progress) take(e event) {
+	if e.Package == "" { // the compiler's
+		io.WriteString(p.out, e.Output)
+		return
+	}
+	if p.running[e.Package] == nil {
+		p.running[e.Package] = &run{output: map[string][]string{}}
+	}
+	r := p.running[e.Package]
+	switch e.Action {
+	case "run":
+		r.test = e.Test
+	case "output":
+		r.output[e.Test] = append(r.output[e.Test], e.Output)
+	case "pass", "skip", "fail":
+		p.end(r, e)
+	}
+}
+
+func (p *progress) end(r *run, e event) {
+	for _, test := range slices.Sorted(maps.Keys(r.output)) {
+		// After a panic or a timeout, tests have no end of their own.
+		if e.Action == "fail" && (test == e.Test || e.Test == "") {
+			io.WriteString(p.out, strings.Join(r.output[test], ""))
+		}
+	}
+	if delete(r.output, e.Test); e.Test == "" {
+		delete(p.running, e.Package)
+		if p.done++; e.Action != "skip" { // which means that it has no tests
+			p.say("%s %s (%.0f s)", strings.ToUpper(e.Action), e.Package, e.Elapsed)
+		}
+	} else if e.Action == "pass" {
+		r.passed++
+	}
+}
