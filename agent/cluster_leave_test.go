@@ -281,8 +281,9 @@ func TestTheCAsKeyDoesNotLeaveWithItsOnlyHolder(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		leaves := w.leader()
 		stays := w.hosts[slices.IndexFunc(w.hosts, func(h *member) bool { return h != leaves })]
-		if stays.inside().members.CA() != nil {
-			t.Fatal("a host without a vote has the CA's key")
+		time.Sleep(time.Second) // the second of two hosts fetches the key, once
+		if err := os.Remove(filepath.Join(stays.data, membership.FileCAKey)); err != nil {
+			t.Fatal(err)
 		}
 		if err := leaves.post("/ddocker/leave", nil); err != nil {
 			t.Fatal(err)

@@ -179,6 +179,9 @@ func (s *simulation) end(f *fault) {
 	case starved:
 		s.starve(s.plan.Net, 0)
 		s.awaitLeader()
+		for _, m := range s.everyone() {
+			s.noteStart(m) // it has to find its engine and the others again
+		}
 	case hung:
 		h.twin.Unhang()
 	case slowEngine:

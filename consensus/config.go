@@ -27,7 +27,7 @@ const (
 // Size limits.
 const (
 	maxUnsaved     = 256     // commands that a reader applies before it saves its state again: see saveIfDue
-	maxUnsnapped   = 4096    // entries after which a server writes a snapshot; it keeps as many older ones
+	maxUnsnapped   = 4096    // entries after which a server writes a snapshot; raft keeps 10,240, so the one before will also do
 	maxBody        = 4 << 20 // bytes of a forwarded request
 	maxCommand     = 1 << 20 // bytes of an encoded command
 	maxLeaderCalls = 64      // concurrent calls of this node to the leader

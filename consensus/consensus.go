@@ -43,6 +43,8 @@ type Consensus struct {
 	snapshots  snapshotCache
 	saved      savedState
 	waiting    atomic.Int64 // callers of Wait that lack a command
+	electing   atomic.Bool  // takeOver has just started an election
+	fetching   atomic.Bool  // see fetchFromLeader
 	needed     signal       // fires when there is one more
 }
 
@@ -104,7 +106,7 @@ func (c *Consensus) raftConfig() *raft.Config {
 	conf.ShutdownOnRemove = false // the agent decides when to stop
 	conf.CommitTimeout = commitTimeout
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = leaderTimeout, leaderTimeout, leaderTimeout
-	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = saveEvery/2, maxUnsnapped, maxUnsnapped
+	conf.SnapshotInterval, conf.SnapshotThreshold = saveEvery/2, maxUnsnapped
 	return conf
 }
 

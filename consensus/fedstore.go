@@ -18,7 +18,7 @@ type fedStore interface {
 	add(record []byte) error
 	// load returns the saved state, or nil if there is none, and the journal.
 	load() (state, journal []byte, err error)
-	// saveNote and loadNote keep what a server needs for the same purpose: see noteCommits.
+	// saveNote and loadNote keep how far a server's log is committed: see noteCommits.
 	saveNote(note string) error
 	loadNote() string
 }

@@ -25,7 +25,7 @@ const (
 	feedPause          = 100 * time.Millisecond // pause after a failed request
 	feedRound          = 7                      // after so many failures in a row, or one of each server, the pause grows
 	voterPatience      = 2 * time.Second        // a voter without a leader waits this long before it asks: most often an election is under way
-	lateAfter          = 150 * time.Millisecond // after waiting this long for a command, a reader asks the leader for it
+	lateAfter          = 150 * time.Millisecond // after waiting this long for a command, a node asks the leader for it
 	maxPiece           = 2 << 20                // bytes of a snapshot in one answer
 	maxSnapshot        = 512 << 20              // bytes of a whole snapshot
 )
@@ -223,7 +223,13 @@ func (c *Consensus) fetchSnapshot(ctx context.Context, id string, p *piece) erro
 
 // fetchFromLeader asks the leader itself for commands that are late on the usual way.
 func (c *Consensus) fetchFromLeader(ctx context.Context) {
-	if id, ok := c.Leader(); ok && id != c.cfg.ID && c.needsFeed() {
+	if !c.needsFeed() { // raft brings them too, but after a failure only seconds later
+		if !c.fetching.CompareAndSwap(false, true) {
+			return
+		}
+		defer c.fetching.Store(false)
+	}
+	if id, ok := c.Leader(); ok && id != c.cfg.ID {
 		if err := c.fetchCommands(ctx, id, false); err != nil {
 			c.log.Debug("commands not fetched", "by", id, "error", err)
 		}

@@ -14,7 +14,7 @@ import (
 // A nudge is raft's own AppendEntries request without entries. Its previous entry is the committed
 // one. A follower that has that entry has the leader's whole log up to it, and any other follower
 // refuses the request. Correctness does not depend on nudges. One that is sent after its sender
-// lost the leadership delays an election by at most a second.
+// lost the leadership delays an election like one more heartbeat.
 type nudge struct {
 	self      raft.RPCHeader
 	transport raft.Transport

@@ -21,7 +21,7 @@ func (c *Consensus) Run(ctx context.Context) error {
 		ServerAddressProvider:   resolver(c.serverAddr),
 		Logger:                  c.raftLog,
 		Stream:                  c.streams,
-		MaxPool:                 3,
+		MaxPool:                 idleStreams,
 		MaxRPCsInFlight:         1, // pipelining can deadlock: hashicorp/raft#612
 		Timeout:                 rpcTimeout,
 		MsgpackUseNewTimeFormat: true,

@@ -25,9 +25,9 @@ type vacancy struct {
 	Stands bool   `json:"stands,omitempty"` // it could start an election now
 }
 
-// vacancy returns nil if this node leads or hears of a leader.
+// vacancy returns nil if this node leads, is about to, or hears of a leader.
 func (c *Consensus) vacancy(r *raft.Raft) *vacancy {
-	if r.State() == raft.Leader || time.Since(r.LastContact()) < missedAfter {
+	if r.State() == raft.Leader || c.electing.Load() || time.Since(r.LastContact()) < missedAfter {
 		return nil
 	}
 	return &vacancy{Last: r.LastIndex(), Stands: r.State() == raft.Follower && !c.keeper.refusing.Load()}
@@ -94,57 +94,12 @@ func (c *Consensus) takeOver(ctx context.Context, r *raft.Raft, t *watchedTransp
 			heard, tries = last, 0
 		}
 		if c.isNext(ctx, r) {
+			c.electing.Store(true)
 			t.elect(ctx, c.nudge.self)
 			wait(ctx, nil, leaderTimeout) // a slow election must not be disturbed
+			c.electing.Store(false)
 		}
 		t.silence.Reset(backoff(tries))
 		tries++
-	}
-}
-
-// watchedTransport is raft's transport. It notices missing heartbeats without waking the process
-// while they come, and can make raft start an election.
-type watchedTransport struct {
-	*raft.NetworkTransport
-	silence  *time.Timer // fires askAfter after the last heartbeat
-	requests chan raft.RPC
-}
-
-// watchTransport passes the requests of other nodes on to raft until ended is closed.
-func watchTransport(network *raft.NetworkTransport, ended <-chan struct{}) *watchedTransport {
-	t := &watchedTransport{network, time.NewTimer(0), make(chan raft.RPC)}
-	go func() {
-		for {
-			select {
-			case request := <-network.Consumer():
-				select {
-				case t.requests <- request:
-				case <-ended:
-				}
-			case <-ended:
-				return
-			}
-		}
-	}()
-	return t
-}
-
-// Consumer implements raft.Transport.
-func (t *watchedTransport) Consumer() <-chan raft.RPC { return t.requests }
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t *watchedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(heartbeat raft.RPC) {
-		t.silence.Reset(askAfter)
-		handle(heartbeat)
-	})
-}
-
-// elect gives raft the request with which a leader hands over, unless raft is busy.
-func (t *watchedTransport) elect(ctx context.Context, self raft.RPCHeader) {
-	select {
-	case t.requests <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: self}, RespChan: make(chan raft.RPCResponse, 1)}:
-	case <-time.After(answerWithin):
-	case <-ctx.Done():
 	}
 }

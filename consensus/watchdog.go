@@ -100,7 +100,7 @@ func (c *Consensus) watch(ctx context.Context) error {
 }
 
 // stuck confirms a stall: it reports whether this node leads and commits nothing while a quorum
-// still accepts it as the leader. A disk that is slow is not stalled.
+// still accepts it as the leader. While its disk still writes, it gets a minute more.
 func (c *Consensus) stuck(ctx context.Context) bool {
 	r := c.raft.Load()
 	if r.State() != raft.Leader {
@@ -112,5 +112,5 @@ func (c *Consensus) stuck(ctx context.Context) bool {
 		return false
 	}
 	_, err = c.confirm()
-	return err == nil && c.keeper.writes.Load() == writes
+	return err == nil && (c.keeper.writes.Load() == writes || c.commits.stalled(time.Now().Add(-time.Minute)))
 }

@@ -144,7 +144,7 @@ const (
 	packetBytes    = 1400 // below an Ethernet frame with IP, UDP and a tunnel
 )
 
-// memberlistConfig returns memberlist's configuration for a LAN with fewer and larger
+// memberlistConfig returns memberlist's configuration for a LAN with fewer
 // rounds: each one wakes the process. Compression is off because it would save a fifth of the bytes for three times the CPU.
 func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()

@@ -48,14 +48,14 @@ func (n *Node) joinConfirmations(c ledger.Confirm) *confirmations {
 
 func (n *Node) sendConfirmations(all, before *confirmations) {
 	defer close(all.done)
-	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
-	defer cancel()
 	if before != nil {
 		<-before.done
 	}
 	n.Mu.Lock()
 	all.sent = true
 	n.Mu.Unlock()
+	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
+	defer cancel()
 	c := ledger.Command{Confirms: &all.list}
 	if len(all.list) == 1 {
 		c = ledger.Command{Confirm: &all.list[0]}

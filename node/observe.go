@@ -104,9 +104,10 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	for i := range outsiders {
 		outsiders[i].GPUs = ReplaceGPUFiles(outsiders[i].GPUs, files)
 		o := outsider(&outsiders[i], cards)
-		if outsiders[i].Fresh && outsiders[i].Placement != "" && n.grantsAny(o.Grant.GPUs) {
+		if outsiders[i].Fresh && outsiders[i].Placement != "" {
 			// The engine finished this create after the host had left the cluster and joined again.
-			o.Grant.GPUs, o.Grant.Of = nil, nil
+			o.Grant.GPUs = slices.DeleteFunc(o.Grant.GPUs, n.isGranted)
+			o.Grant.Of = sched.ParentGPUs(cards, o.Grant.GPUs)
 		}
 		o.ImageID = have.ID(outsiders[i].ImageID)
 		theirs = append(theirs, o)
@@ -125,12 +126,10 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	return n.ProposeObservation(ctx, now)
 }
 
-// grantsAny reports whether the cluster has granted one of these cards of this host.
-func (n *Node) grantsAny(cards []string) bool {
+// isGranted reports whether the cluster has granted a card of this host.
+func (n *Node) isGranted(card string) bool {
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
-	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool {
-		return slices.ContainsFunc(p.Grant.GPUs, func(uuid string) bool { return slices.Contains(cards, uuid) })
-	})
+	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, card) })
 }
 
 // recordSources records the images from which the engine created the cluster's containers.

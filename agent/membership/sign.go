@@ -106,6 +106,9 @@ func (a *Membership) checkName(node, name string) error {
 			}
 		}
 	})
+	if self := a.ID.NodeID(); taken == nil && node != self && strings.EqualFold(a.Cfg.Name, name) { // a founder registers a moment later
+		taken = &ledger.Node{Register: ledger.Register{Node: self, Name: a.Cfg.Name, Address: a.Cfg.Advertise}}
+	}
 	if taken == nil {
 		return nil
 	}

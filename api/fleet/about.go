@@ -19,10 +19,10 @@ type about struct {
 // About returns the text for ledger.Register.About, or "" if this node's engine does not answer.
 func (h *Hosts) About(ctx context.Context) string {
 	self := h.api.Cfg.Self
-	if h.Own().Newest == "" {
+	can, ok := h.askAbilities(ctx, self) // first: its answer shows an upgrade
+	if ok && h.Own().Newest == "" {
 		h.AskRange(ctx, self, PingLateness)
 	}
-	can, ok := h.askAbilities(ctx, self)
 	is := about{h.Own(), can}
 	if !ok || is.API.Newest == "" {
 		return ""
@@ -33,10 +33,13 @@ func (h *Hosts) About(ctx context.Context) string {
 // readAbout takes from the ledger what another node has registered since the last call. Later
 // answers of its engine replace that.
 func (h *Hosts) readAbout(id string) {
+	if id == h.api.Cfg.Self || h.api.Gone(id) {
+		return
+	}
 	n := ledger.See(h.api.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(id) })
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
-	if n == nil || id == h.api.Cfg.Self || n.About == h.about[id] {
+	if n == nil || n.About == h.about[id] {
 		return
 	}
 	var is about

@@ -16,6 +16,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
+	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 )
 
@@ -46,11 +47,11 @@ const (
 // Hosts asks many engines at once, and remembers which ones did not answer. A dead or hung host
 // costs one bounded wait. After that, nothing waits for it until it answers a probe.
 type Hosts struct {
-	api        *Fleet
-	silent     chan string   // the hosts to probe until they answer
-	asking     atomic.Bool   // AskServers is running or pausing
-	probing    chan struct{} // has an entry for each probe under way
-	connecting chan struct{} // see AwaitConnecting
+	api                   *Fleet
+	silent                chan string   // the hosts to probe until they answer
+	asking                atomic.Bool   // AskServers is running or pausing
+	probing, probingAgain chan struct{} // have an entry for each probe under way: see answersProbe
+	connecting            chan struct{} // see AwaitConnecting
 
 	Mu       sync.Mutex                // guards the fields below; the keys are IDs of nodes
 	Missed   map[string]bool           // those that did not answer in time
@@ -65,7 +66,8 @@ type Hosts struct {
 // NewHosts returns the hosts of a, all of which are expected to answer.
 func NewHosts(a *Fleet) *Hosts {
 	return &Hosts{api: a, silent: make(chan string, 64), Missed: map[string]bool{}, cut: map[string]bool{}, stuck: map[string]bool{},
-		connecting: make(chan struct{}, maxConnecting), probing: make(chan struct{}, maxProbing), about: map[string]string{},
+		connecting: make(chan struct{}, maxConnecting), probing: make(chan struct{}, maxProbing), probingAgain: make(chan struct{}, maxProbing),
+		about: map[string]string{},
 		Heard: map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]wish.Abilities{}}
 }
 
@@ -169,8 +171,10 @@ func (h *Hosts) AskServers(ctx context.Context) {
 	}
 	defer time.AfterFunc(time.Duration(len(h.All()))*askPause, func() { h.asking.Store(false) })
 	var asking sync.WaitGroup
-	for _, one := range h.api.Cfg.Raft.Servers() {
-		if one.ID != h.api.Cfg.Self && h.Answers(one.ID) {
+	servers := h.api.Cfg.Raft.Servers()
+	for _, one := range h.All() {
+		isServer := slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == one.ID })
+		if isServer && one.ID != h.api.Cfg.Self && h.Answers(one.ID) {
 			asking.Go(func() {
 				if _, err := h.Get(ctx, one.ID, local.PathHere, nil); err != nil && ctx.Err() == nil {
 					h.Unreached(one.ID)
@@ -196,24 +200,26 @@ func (h *Hosts) Run(ctx context.Context, running *sync.WaitGroup) {
 func (h *Hosts) probe(ctx context.Context, id string) {
 	tick := time.NewTicker(ProbeEvery)
 	defer tick.Stop()
-	for {
+	for turns := h.probing; ; turns = h.probingAgain {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
 		gone := ledger.See(h.api.Cfg.Log, func(l *ledger.Ledger) bool { return l.GoneNode(id) != nil }) // removed from the cluster
-		if gone || !h.api.Gone(id) && h.answersProbe(ctx, id) {
+		if gone || !h.api.Gone(id) && h.answersProbe(ctx, id, turns) {
 			h.restore(id)
 			return
 		}
 	}
 }
 
-func (h *Hosts) answersProbe(ctx context.Context, id string) bool {
+// answersProbe pings a host in its turn. First probes have turns of their own, so that a host that was
+// late once does not wait behind those that hang.
+func (h *Hosts) answersProbe(ctx context.Context, id string, turns chan struct{}) bool {
 	select {
-	case h.probing <- struct{}{}:
-		defer func() { <-h.probing }()
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
 	case <-ctx.Done():
 		return false
 	}

@@ -19,8 +19,8 @@ import (
 type APIRange struct {
 	Oldest, Newest string
 	Machine        string // the processor, as Go names it: "amd64"
-	Builder        string // the builder that clients should use; known only of this node's engine
-	Swarm          bool   // it tells clients about Swarm, as engines since 23 do; known only of this node's engine
+	Builder        string // the builder that clients should use; used only of this node's engine
+	Swarm          bool   // it tells clients about Swarm, as engines since 23 do; used only of this node's engine
 }
 
 // Own returns the versions of this node's engine.

@@ -67,6 +67,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Observe.Mounts.Address", // likewise
 		"Observe.Addresses",      // see Observe.At
 		"Observe.Ports.IP",       // likewise
+		"Register.About",         // see since
 		"Register.Key",           // see Command.At
 		"Register.Speaks",        // see Behind
 		"Reserve.Asked",          // see Command.At
