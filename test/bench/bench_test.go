@@ -96,12 +96,10 @@ func TestAPictureHoldsTheLayersThatItNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := picture{"a:b", []layer{lower, upper}}
-	for held, want := range []int{4, 3, 2} {
-		r, w := io.Pipe()
-		go func() { w.CloseWithError(p.archive(w, held)) }()
-		if n := entries(t, r); n != want {
-			t.Errorf("with %d held layers there are %d files, not %d", held, n, want)
-		}
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(p.archive(w)) }()
+	if n := entries(t, r); n != 4 {
+		t.Errorf("there are %d files, not 4", n)
 	}
 	if lower.diffID == upper.diffID || p.moved() != lower.moved+upper.moved || lower.moved < 100_000 {
 		t.Errorf("layers %+v of %d bytes", p.layers, p.moved())

@@ -48,7 +48,7 @@ func (b *bench) images(ctx context.Context, c *cluster) error {
 // fromNothing transfers the image to hosts that have none of its layers. At the end all hosts
 // have it.
 func (b *bench) fromNothing(ctx context.Context, m *moves, base picture) error {
-	if err := errors.Join(m.source().take(ctx, base, 0), m.c.plain[0].take(ctx, base, 0)); err != nil {
+	if err := errors.Join(m.source().take(ctx, base), m.c.plain[0].take(ctx, base)); err != nil {
 		return err
 	}
 	var ours, both, plain sample
@@ -92,18 +92,17 @@ func (b *bench) fromNothing(ctx context.Context, m *moves, base picture) error {
 func (b *bench) onBase(ctx context.Context, m *moves, base picture) error {
 	var ours, plain, floor sample
 	wire := sample{unit: "×"}
-	for i := range b.n + 1 {
+	for i := range b.size(heavyRounds, 1) + 1 {
 		top, err := newLayer(byte(100+i), 10e6)
 		if err != nil {
 			return err
 		}
 		p := picture{fmt.Sprintf("bench-top:%d", i), append(slices.Clip(base.layers), top)}
-		held := len(base.layers)
-		if err := m.source().take(ctx, p, held); err != nil {
+		if err := errors.Join(m.source().take(ctx, p), m.c.plain[0].take(ctx, p)); err != nil {
 			return err
 		}
 		syscall.Sync()
-		if err := timed(&floor, func() error { return m.c.plain[0].take(ctx, p, held) }); err != nil {
+		if err := timed(&floor, func() error { return m.c.plain[2].take(ctx, picture{p.name, []layer{top}}) }); err != nil {
 			return err
 		}
 		one, err := m.bring(ctx, p.name, m.c.agents[1])
@@ -115,7 +114,7 @@ func (b *bench) onBase(ctx context.Context, m *moves, base picture) error {
 		}
 		ours.add(one.took)
 		wire.values = append(wire.values, float64(one.wire)/float64(top.moved))
-		for _, s := range []*site{m.source(), m.c.plain[0], m.c.plain[1]} {
+		for _, s := range append([]*site{m.source()}, m.c.plain...) {
 			if _, err := s.ImageRemove(ctx, p.name, image.RemoveOptions{}); err != nil {
 				return fmt.Errorf("remove %s through %s: %w", p.name, s.name, err)
 			}
@@ -246,5 +245,5 @@ func (m *moves) again(ctx context.Context, p picture) error {
 	if _, err := m.source().ImageRemove(ctx, p.name, image.RemoveOptions{}); err != nil {
 		return fmt.Errorf("remove %s from the cluster: %w", p.name, err)
 	}
-	return m.source().take(ctx, p, 0)
+	return m.source().take(ctx, p)
 }

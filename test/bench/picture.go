@@ -68,16 +68,12 @@ func (p picture) moved() (n int64) {
 	return n
 }
 
-// archive writes the image for docker load. It omits the lowest held layers, which the engine
-// already has.
-func (p picture) archive(to io.Writer, held int) error {
+// archive writes the image for docker load.
+func (p picture) archive(to io.Writer) error {
 	var files, diffIDs []string
 	t := tar.NewWriter(to)
 	for i, l := range p.layers {
 		files, diffIDs = append(files, l.diffID[len("sha256:"):]+".tar"), append(diffIDs, l.diffID)
-		if i < held {
-			continue
-		}
 		if err := t.WriteHeader(&tar.Header{Name: files[i], Mode: 0o644, Size: l.moved}); err != nil {
 			return err
 		}
@@ -106,10 +102,10 @@ func document(t *tar.Writer, name string, content any) error {
 	return err
 }
 
-// take loads the image. The engine must already have its lowest held layers.
-func (s *site) take(ctx context.Context, p picture, held int) error {
+// take loads the image.
+func (s *site) take(ctx context.Context, p picture) error {
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(p.archive(w, held)) }()
+	go func() { w.CloseWithError(p.archive(w)) }()
 	return errors.Join(s.load(ctx, r), r.Close())
 }
 

@@ -23,6 +23,7 @@ import (
 	"ddocker/api"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
 	"ddocker/engine/enginetest"
@@ -84,7 +85,7 @@ func newFleet(ctx context.Context, hosts, gpus int) (f *mockedFleet, err error) 
 	byID := map[string]*mocked{}
 	for i := range hosts {
 		s := &mocked{id: fmt.Sprintf("id-%03d", i), name: fmt.Sprintf("gpu%03d", i)}
-		s.twin = enginetest.New(enginetest.Config{Name: s.name, NCPU: 64, Memory: 1 << 40})
+		s.twin = enginetest.New(enginetest.Config{Name: s.name, API: wire.OwnVersion, NCPU: 64, Memory: 1 << 40})
 		s.twin.AddImage(busybox)
 		pipe := enginetest.Listen()
 		f.all.Go(func() { s.twin.Serve(ctx, pipe) })
