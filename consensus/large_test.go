@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -54,6 +55,33 @@ func TestWhatAThousandHostsCostAServerAndAReader(t *testing.T) {
 			if err := n.Wait(t.Context(), n.propose(write(uint16(v)))); err != nil || time.Since(began) > 50*time.Millisecond {
 				t.Errorf("the reader saw its own write after %v: %v", time.Since(began), err)
 			}
+		}
+	})
+}
+
+// wear counts what a reader would write if its state had 30 MB, as that of a thousand hosts has.
+type wear struct {
+	fedMemory
+	bytes int
+}
+
+func (w *wear) save([]byte) error       { w.bytes += 30e6; return nil }
+func (w *wear) add(record []byte) error { w.bytes += len(record) + 8192; return nil } // and blocks of the file system
+
+// Each of a thousand hosts reports a change an hour.
+func TestWhatAQuietDayCostsAReadersDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stores, disk := NewStores(), &wear{}
+		stores.fed = disk
+		c := &Consensus{stores: stores, fsm: newFSM(stores, nil)}
+		for i := range uint64(24_000) {
+			c.fsm.feed([]entry{{Index: i + 1, Data: make([]byte, 250)}})
+			c.saved.bytes = 30e6
+			c.saveIfDue()
+			time.Sleep(time.Hour / 1000)
+		}
+		if t.Logf("it writes %d MB", disk.bytes/1e6); disk.bytes > 200e6 {
+			t.Error("that is more than 200")
 		}
 	})
 }
