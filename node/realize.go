@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -225,7 +224,7 @@ func (n *Node) create(p *ledger.Placement, version string, body []byte, platform
 func (n *Node) confirm(p *ledger.Placement, container string) error {
 	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 	defer cancel()
-	from := n.madeFrom(ctx, p, container)
+	from := n.madeFrom(ctx, container)
 	if from != "" && p.ImageID != "" && from != p.ImageID {
 		// If the container cannot be removed, Reconcile does it, because the placement expires.
 		if err := errors.Join(n.Cfg.Engine.Remove(ctx, container, false, true), n.Abandon(ctx, p.ID)); err != nil {
@@ -249,22 +248,15 @@ func (n *Node) confirm(p *ledger.Placement, container string) error {
 const lookTimeout = 2 * time.Second
 
 // madeFrom returns the ID of the image that a new container was created from. It returns "" if the
-// engine does not answer at once; Reconcile then tells the ledger. The image's name stood for the
-// right image before the create. If it still does, it did so all the time, and the container need
-// not be inspected.
-func (n *Node) madeFrom(ctx context.Context, p *ledger.Placement, container string) string {
+// engine does not answer at once; Reconcile then tells the ledger.
+func (n *Node) madeFrom(ctx context.Context, container string) string {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	means, err := n.Images.Resolve(ctx, p.Image)
-	if err != nil || p.ImageID == "" || means == p.ImageID {
-		return means
-	}
-	list, err := n.Cfg.Engine.Containers(ctx)
-	at := slices.IndexFunc(list, func(c engine.Container) bool { return c.ID == container })
-	if err != nil || at < 0 {
+	made, err := n.Cfg.Engine.Origin(ctx, container)
+	if err != nil {
 		return ""
 	}
-	id, err := n.Images.Identify(ctx, list[at].ImageID)
+	id, err := n.Images.Identify(ctx, made.Image)
 	if err != nil {
 		return ""
 	}
