@@ -99,3 +99,25 @@ func runs(h *nodetest.Host, id string) bool {
 	}
 	return false
 }
+
+// The container was called to another host, whose agent died during the create. Then the host on which it
+// had waited was removed, and the ledger has forgotten it.
+func TestAnUnconfirmedCopyOfAWaitingContainerIsRemoved(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		home, h := w.Hosts[0], w.Hosts[1]
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		all := sched.Request{MilliCPU: 3 * sched.Core}
+		for _, name := range []string{"train", "waiter"} {
+			w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: name, Name: name, Candidates: []string{home.ID}, Request: all, Wait: true}})
+			w.Propose(ledger.Command{Confirm: &ledger.Confirm{Placement: name, Container: name}})
+		}
+		w.Propose(ledger.Command{Call: &ledger.Call{Placement: "waiter", Candidates: []string{h.ID}}})
+		h.Outside("waiter", `{"Image":"busybox","Labels":{"ddocker.placement":"waiter"}}`)
+		w.Propose(ledger.Command{Remove: &ledger.Remove{Node: home.ID, Force: true}})
+		w.Propose(ledger.Command{Forget: &ledger.Forget{Placement: "waiter"}})
+		h.Look()
+		if list, err := h.Docker.Containers(w.Context()); err != nil || len(list) > 0 {
+			t.Errorf("the engine has %+v, %v", list, err)
+		}
+	})
+}

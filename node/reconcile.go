@@ -93,7 +93,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			// has run here.
 			expired[c.ID] = p != nil && p.Node != n.Cfg.ID && p.Container != "" && c.Fresh && !n.kept[c.ID] &&
 				(p.WasTried(n.Cfg.ID) || slices.ContainsFunc(p.Was, func(was ledger.Instance) bool { return was.ID == c.ID }))
-			expired[c.ID] = expired[c.ID] || l.Expired(c.ID) && !n.kept[c.ID]
+			spare := (p == nil || p.Node != n.Cfg.ID && p.Container != "") && c.Fresh && l.GaveUp(c.Placement, n.Cfg.ID)
+			expired[c.ID] = expired[c.ID] || (spare || l.Expired(c.ID)) && !n.kept[c.ID]
 			return p != nil && p.Node == n.Cfg.ID && !known[p.ID] // placed since the ledger was read: left to the next call
 		})
 	})

@@ -40,7 +40,7 @@ const level9 = 9
 const level10 = 10
 
 // level11 is the first level at which one entry can confirm several containers, and at which nodes
-// describe their engines.
+// describe their engines. See also GaveUp.
 const level11 = 11
 
 // KeepsAbout reports whether all nodes read Register.About.

@@ -133,6 +133,9 @@ func (p *Placement) former() Instance {
 func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	l.publish(old)
 	p, was := old.resting(), old.former()
+	if l.level >= level11 && !l.GaveUp(old.ID, old.Node) {
+		l.expired = newest(append(l.expired, old.ID+"@"+old.Node))
+	}
 	if c.Again {
 		p.Tried = append(slices.DeleteFunc(slices.Clone(p.Tried), func(t Try) bool { return t.Node == old.Node }), Try{old.Node, l.at.UTC()})
 		p.Tried = p.Tried[max(0, len(p.Tried)-maxWas):]

@@ -80,6 +80,10 @@ func (l *Ledger) StillPlaced(node string, before []*Placement) bool {
 // newest such placements are remembered. It is also true for the former containers of lost placements.
 func (l *Ledger) Expired(id string) bool { return slices.Contains(l.expired, id) }
 
+// GaveUp reports whether the placement was called to the node and went back unconfirmed. The node's engine may
+// have made a container all the same. It is remembered like Expired, also after the placement's end.
+func (l *Ledger) GaveUp(id, node string) bool { return l.Expired(id + "@" + node) }
+
 // Tokens returns the join tokens, sorted by hash. Some may have expired or have no uses left:
 // these are deleted only when a new token is added.
 func (l *Ledger) Tokens() []Token {
