@@ -36,6 +36,9 @@ func (c *Consensus) applyNoted(r *raft.Raft) {
 	var e raft.Log
 	note := c.stores.fed.loadNote()
 	if _, err := fmt.Sscan(note, &last); err != nil || c.stores.log.GetLog(last, &e) != nil || commitNote(&e) != note {
+		if note != "" && (err != nil || last > snapshotIndex(r)) {
+			c.log.Warn("a file does not match the log: this host may show an old state until there is a leader", "file", fedFile+noteSuffix)
+		}
 		return
 	}
 	for at := snapshotIndex(r) + 1; at <= last; at++ {
