@@ -585,6 +585,9 @@ func (s *simulation) list(who int, by *simHost) {
 	within := listWithin
 	s.mu.Lock()
 	now := s.weather
+	if s.roughEnd.After(began) && s.rough.Delay > now.Delay { // it may have begun and ended during the list
+		now = s.rough
+	}
 	for _, born := range s.births {
 		if age := time.Since(born); age >= 0 && age < startWithin { // a new agent needs a moment until it has its list
 			within = startWithin

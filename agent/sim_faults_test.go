@@ -256,6 +256,9 @@ func (s *simulation) listAlone() {
 
 func (s *simulation) setWeather(w weather) {
 	s.mu.Lock()
+	if w.Delay < s.weather.Delay {
+		s.rough, s.roughEnd = s.weather, time.Now()
+	}
 	s.weather = w
 	s.mu.Unlock()
 	s.net.SetDelay(w.Delay, w.Jitter)

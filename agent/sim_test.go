@@ -54,6 +54,8 @@ type simulation struct {
 	swept    map[string]int64  // by name: the last time at which a client may have freed it
 	late     []*simHost
 	weather  weather
+	rough    weather // the last one that a fault has ended
+	roughEnd time.Time
 	births   map[string]time.Time // by host: when its agent was last started or told to end
 	reborn   map[string]bool      // hosts that have been in the cluster before, as other nodes
 	anews    map[string]time.Time // by host: since when it is, or may be, set up anew

@@ -122,7 +122,9 @@ func (r *rounds) lyingEngine(host int, path string) []string {
 			return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(r.Host(host).Engine(), "unix://"))
 		}},
 		ModifyResponse: func(resp *http.Response) error {
-			if !strings.HasSuffix(resp.Request.URL.Path, path) || resp.StatusCode >= http.StatusBadRequest || once.Swap(true) {
+			name := resp.Request.URL.Query().Get("name")
+			trial := name != "" && !strings.HasPrefix(name, "create-") // the agent's own test of GPUs
+			if trial || !strings.HasSuffix(resp.Request.URL.Path, path) || resp.StatusCode >= http.StatusBadRequest || once.Swap(true) {
 				return nil
 			}
 			_, err := io.Copy(io.Discard, resp.Body) // at the end of the response, the engine has carried out the request
@@ -384,6 +386,10 @@ func (r *rounds) member(way string, step crash.Step) {
 		r.arm(dies, step)
 		r.handOver(dies)
 		if step == crash.LeaveKeyKept {
+			lab.Eventually(r.t, time.Minute, func() error { // a new voter fetches the key in a moment
+				_, err := os.Stat(filepath.Join(r.Dir, "h3", "state", "ca-key.pem"))
+				return err
+			})
 			os.Remove(filepath.Join(r.Dir, "h1", "state", "ca-key.pem"))
 			os.Remove(filepath.Join(r.Dir, "h2", "state", "ca-key.pem"))
 		}
