@@ -86,7 +86,7 @@ test: tools
 	@echo "test 2/4: the newest Docker Engine"
 	@$(MAKE) --no-print-directory engines
 	@echo "test 3/4: all other packages"
-	@test/lab/with-engine.sh $(GO_TEST) -p $$(($$(nproc) + 1)) -skip '$(STEPS)|$(TIMED)' $(SLOW) | $(call progress,$(SLOW))
+	@test/lab/with-engine.sh $(GO_TEST) -skip '$(STEPS)|$(TIMED)' $(SLOW) | $(call progress,$(SLOW))
 	@echo "test 4/4: scripts with time limits, alone"
 	@$(GO_TEST) -run '$(TIMED)' ./test/e2e | $(call progress,./test/e2e)
 

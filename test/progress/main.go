@@ -79,7 +79,7 @@ func (p *progress) take(e event) {
 		return
 	}
 	if p.running[e.Package] == nil {
-		p.running[e.Package] = &run{output: map[string][]string{}}
+		p.running[e.Package] = &run{test: "preparing", output: map[string][]string{}}
 	}
 	r := p.running[e.Package]
 	switch e.Action {
