@@ -537,8 +537,8 @@ func (r *rounds) acknowledged(listed []string) {
 	}
 	lab.Eventually(r.t, settled, func() error {
 		wrong, err := judge.New(r.Lab).Violations(r.t.Context())
-		wrong = slices.DeleteFunc(wrong, func(what string) bool { // h3 has left, so its old container does not belong to the cluster
-			return strings.Contains(what, "the engine of h3 has work3 of placement ")
+		wrong = slices.DeleteFunc(wrong, func(what string) bool { // h3 has left, so its old containers do not belong to the cluster
+			return strings.Contains(what, "the engine of h3 has work3 of placement ") || strings.Contains(what, "the engine of h3 has block3 of placement ")
 		})
 		if len(wrong) > 0 {
 			err = errors.New(strings.Join(wrong, "\n"))
