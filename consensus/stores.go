@@ -123,7 +123,7 @@ func setAside(dir string, found error) error {
 	if err != nil {
 		return fmt.Errorf("set damaged log aside: %w", err)
 	}
-	for _, name := range []string{logFile, snapshotsDir, fedFile, fedFile + journalSuffix} {
+	for _, name := range []string{logFile, snapshotsDir, fedFile, fedFile + journalSuffix, fedFile + noteSuffix} {
 		err := os.Rename(filepath.Join(dir, name), filepath.Join(aside, name))
 		if err != nil && !(strings.HasPrefix(name, fedFile) && errors.Is(err, os.ErrNotExist)) {
 			return fmt.Errorf("set damaged log aside: %w", err)
