@@ -74,12 +74,19 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 		b.limited("  the first docker ps -a of a node", first.median(), "%.0f ms", 400, first.String())
 	}
 	b.ratio(fmt.Sprintf("CPU at rest, a host of %d ÷ a host of 3", b.hosts), cpus[1], cpus[0], 1.2)
-	return b.starve(ctx, l)
+	var recoveries sample
+	for range b.size(3, 1) {
+		if err := b.starve(ctx, l, &recoveries); err != nil {
+			return err
+		}
+	}
+	b.limited("after 40 s of starvation: the next create succeeds, the longest", recoveries.quantile(1)/1e3, "%.1f s", 10, recoveries.String())
+	return nil
 }
 
 // starve lets the agents run for only a twentieth of the time while each is asked for containers. It
 // measures how soon afterwards a create succeeds.
-func (b *bench) starve(ctx context.Context, l *loopback) error {
+func (b *bench) starve(ctx context.Context, l *loopback, took *sample) error {
 	var made sync.Map
 	create := func(ctx context.Context, through *site) error {
 		c, err := through.ContainerCreate(ctx, sleeper(""), nil, nil, nil, "")
@@ -108,11 +115,10 @@ func (b *bench) starve(ctx context.Context, l *loopback) error {
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err := lab.Poll(soon, func() error { return create(soon, l.agents[len(l.agents)-1]) })
-	took := time.Since(end)
+	took.add(time.Since(end))
 	if load.Wait(); err != nil {
 		return err
 	}
-	b.limited("after 40 s of starvation: the next create succeeds", took.Seconds(), "%.1f s", 10, "")
 	for id := range made.Range {
 		if err := lab.Poll(soon, func() error { _, err := l.agents[0].ContainerInspect(soon, id.(string)); return err }); err != nil {
 			return fmt.Errorf("an acknowledged container is lost: %w", err)

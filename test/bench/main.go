@@ -164,11 +164,16 @@ func (b *bench) finish(what string, err error) {
 // build builds the program that is measured.
 func (b *bench) build(ctx context.Context) error {
 	b.bin = filepath.Join(b.dir, "ddocker")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", b.bin, "ddocker")
+	built := b.bin + ".built"
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", built, "ddocker")
 	build.Env = append(os.Environ(), "CGO_CFLAGS=-Wno-deprecated-declarations")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build the program: %w", err)
+	}
+	// As "make install" does. The kernel maps the linker's own file in larger pieces, which count as memory.
+	if out, err := exec.CommandContext(ctx, "install", built, b.bin).CombinedOutput(); err != nil {
+		return fmt.Errorf("install the program: %w: %s", err, out)
 	}
 	return os.Setenv("DDOCKER_BIN", b.bin)
 }
