@@ -141,6 +141,7 @@ var floors = map[string]int{
 	"settings":         1,
 	"crash":            1,
 	"clock":            1,
+	"socket":           1,
 	"durable":          1,
 	"cli":              1,
 }

@@ -46,8 +46,8 @@ func (a *agent) withLocalUser(ctx context.Context, c net.Conn) context.Context {
 
 // peerUser returns the ID of the user at the other end of a unix socket.
 func peerUser(c net.Conn) (uid uint32, err error) {
-	conn, ok := c.(*net.UnixConn)
-	if !ok {
+	conn, ok := c.(syscall.Conn)
+	if !ok || c.LocalAddr().Network() != "unix" {
 		return 0, fmt.Errorf("%T is not a unix socket", c)
 	}
 	raw, err := conn.SyscallConn()

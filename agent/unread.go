@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ddocker/api/wire"
+	"ddocker/socket"
 )
 
 // unreadTimeout is how long a client may read nothing of an answer before its connection is closed.
@@ -26,7 +27,7 @@ func (l readListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &readConn{Conn: c}, nil
+	return &readConn{Conn: socket.Direct(c)}, nil
 }
 
 // readConn is a client's connection that fails if the client reads nothing for unreadTimeout. That

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ddocker/socket"
 )
 
 const (
@@ -21,8 +23,7 @@ const (
 	commitTimeout = 30 * time.Minute // a commit writes everything that the container has changed
 	changeTimeout = 2 * time.Minute  // a removal waits for the container to die
 	idleTimeout   = 90 * time.Second
-	writeBuffer   = 128 << 10 // bytes
-	readBuffer    = 32 << 10  // bytes
+	readBuffer    = 32 << 10 // bytes
 	maxIdle       = 32
 )
 
@@ -54,7 +55,8 @@ type Engine struct {
 	runtime      string          // the default runtime, likewise
 	cdiDirs      []string        // where it reads CDI specifications, likewise
 	activeTrials map[string]bool // marks of trial containers that are in use
-	fault        string          // see LastGPUFault
+	found        foundProcess
+	fault        string // see LastGPUFault
 }
 
 // New returns a client of the engine in cfg. It does not connect, as the engine may not be running
@@ -78,12 +80,12 @@ func New(cfg Config) (*Engine, error) {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
-			return dial(ctx)
+			c, err := dial(ctx)
+			return socket.Gather(c), err
 		},
 		Protocols:           http1(),
 		DisableCompression:  true,
-		WriteBufferSize:     writeBuffer, // large, because image archives pass through it
-		ReadBufferSize:      readBuffer,  // likewise
+		ReadBufferSize:      readBuffer, // so that many lines of a log are passed on together
 		MaxIdleConns:        maxIdle,
 		MaxIdleConnsPerHost: maxIdle,
 		IdleConnTimeout:     idleTimeout,

@@ -34,7 +34,23 @@ func (e *Engine) process(ctx context.Context) process {
 	if !ok {
 		return process{}
 	}
-	return daemon(e.root, peer(local))
+	opener := peer(local)
+	e.mu.Lock()
+	last := e.found
+	e.mu.Unlock()
+	if last.opener != opener || command(e.root, strconv.Itoa(last.pid)) != "dockerd" {
+		last = foundProcess{daemon(e.root, opener), opener}
+		e.mu.Lock()
+		e.found = last
+		e.mu.Unlock()
+	}
+	return last.process
+}
+
+// foundProcess is the last result of daemon, which may have to read the name of every process.
+type foundProcess struct {
+	process
+	opener int
 }
 
 // peer returns the PID of the process that has opened the listening socket.

@@ -12,9 +12,9 @@ import (
 	"syscall"
 )
 
-// linkPiece is how many bytes a link sends or receives with one system call: four full TLS records
+// linkPiece is how many bytes a link sends or receives with one system call: eight full TLS records
 // with their overhead.
-const linkPiece = 4 * (16<<10 + 64)
+const linkPiece = 8 * (16<<10 + 64)
 
 // link is a connection to another node. TLS reads and writes records of at most 16 KiB one by one,
 // and each would cost both machines a system call and a wake-up. A link sends and receives records

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/relay"
+	"ddocker/socket"
 )
 
 // Network is how the agent listens and connects. It is the machine's own network, or in tests one
@@ -32,8 +33,21 @@ type realNetwork struct{ KeepAlive net.KeepAliveConfig }
 // NodeNetwork returns the network for connections to nodes and clients. An idle connection is
 // closed after five lost keepalive probes in a row. The kernel sends no probes while data is
 // unacknowledged: if a machine dies then, membership.CloseDead closes the connection.
-func NodeNetwork() realNetwork {
-	return realNetwork{net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
+func NodeNetwork() nodeNetwork {
+	return nodeNetwork{realNetwork{net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}}
+}
+
+// nodeNetwork has direct sockets. Relays need package net's own, between which it splices.
+type nodeNetwork struct{ realNetwork }
+
+func (n nodeNetwork) Listen(addr string) (net.Listener, error) {
+	ln, err := n.realNetwork.Listen(addr)
+	return socket.Listener{Listener: ln}, err
+}
+
+func (n nodeNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := n.realNetwork.Dial(ctx, addr)
+	return socket.Direct(c), err
 }
 
 // RelayNetwork returns the network for connections to published ports. They belong to users, so it

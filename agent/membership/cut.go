@@ -7,11 +7,11 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"ddocker/agent/link"
 	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/identity"
@@ -116,9 +116,7 @@ func (a *Membership) suspects() map[string]bool {
 // idle connection it acknowledges the keepalive probes.
 func acknowledges(c net.Conn) (lately bool) {
 	switch c := c.(type) {
-	case *link.BatchedConn:
-		return acknowledges(c.Conn)
-	case *net.TCPConn:
+	case syscall.Conn:
 		raw, err := c.SyscallConn()
 		if err != nil {
 			return false

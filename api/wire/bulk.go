@@ -8,13 +8,16 @@ import (
 	"sync"
 )
 
-// bulkBuffer is the size of the pieces in which a long body is passed on, in bytes: about four TLS
+// bulkBuffer is the size of the pieces in which a long body is passed on, in bytes: about eight TLS
 // records.
-const bulkBuffer = 64 << 10
+const bulkBuffer = 128 << 10
 
 // bulkyPath matches the routes of archives. An archive may be as large as a disk, and is useless
 // until it is complete.
 var bulkyPath = regexp.MustCompile(`/(archive|export|get|load)$`)
+
+// bulkyRequest matches the routes that take an archive, whatever they answer.
+var bulkyRequest = regexp.MustCompile(`/(archive|load|build|images/create)$`)
 
 // IsArchive reports whether the path's body is an archive. Archives are passed on in large pieces.
 func IsArchive(path string) bool { return bulkyPath.MatchString(path) }

@@ -25,7 +25,7 @@ func Forward(to http.RoundTripper, name string, log *slog.Logger, lent *Buffers)
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: "ddocker"})
 			r.Out.Host = "ddocker"
-			if IsArchive(r.Out.URL.Path) {
+			if bulkyRequest.MatchString(r.Out.URL.Path) {
 				r.Out.Body = inBulk(r.Out.Body, lent)
 			}
 		},

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"ddocker/socket"
 )
 
 // goneEvery is how often the client of a raw stream is checked. Reading does not show that it has gone
@@ -34,10 +32,10 @@ func ServeRaw(ctx context.Context, w http.ResponseWriter, far io.ReadWriteCloser
 	defer far.Close()
 	// Until far has ended its half, any end is an error for the client, also the death of this agent.
 	var whole atomic.Bool
-	resetOnClose(client, 1)
+	socket.ResetOnClose(client, 1)
 	defer func() {
 		if !whole.Load() {
-			lowest(client).Close() // TLS would say that all was sent
+			socket.Lowest(client).Close() // TLS would say that all was sent
 		}
 	}()
 	if _, err := io.WriteString(client, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"); err != nil {
@@ -57,7 +55,7 @@ func ServeRaw(ctx context.Context, w http.ResponseWriter, far io.ReadWriteCloser
 		_, err := lent.pass(client, far)
 		if err == nil {
 			whole.Store(true)
-			resetOnClose(client, 0)
+			socket.ResetOnClose(client, 0)
 			err = closeWrite(client)
 		}
 		received <- err
@@ -74,7 +72,7 @@ func ServeRaw(ctx context.Context, w http.ResponseWriter, far io.ReadWriteCloser
 			open--
 		case <-check:
 			// A client that has got everything may have left its last bytes for a slow reader.
-			if (open == 2 || !sending) && gone(client) {
+			if (open == 2 || !sending) && socket.Gone(client) {
 				return
 			}
 		case <-ctx.Done():
@@ -103,40 +101,4 @@ func closeWrite(c io.Closer) error {
 		return half.CloseWrite()
 	}
 	return c.Close()
-}
-
-// gone reports whether the other end has closed a connection, and not just its half of it: reading
-// shows no difference. TCP is always below TLS here, which ends a half without telling TCP.
-func gone(c net.Conn) (closed bool) {
-	events := int16(unix.POLLRDHUP)
-	if c.LocalAddr().Network() == "unix" {
-		events = unix.POLLHUP
-	}
-	withSocket(c, func(fd int) {
-		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: events}}, 0)
-		closed = n > 0
-	})
-	return closed
-}
-
-// resetOnClose sets whether closing a TCP connection resets it (1) or ends it in order (0).
-func resetOnClose(c net.Conn, on int32) {
-	withSocket(c, func(fd int) { unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: on}) })
-}
-
-// withSocket calls use with the connection's socket, if it has an open one.
-func withSocket(c net.Conn, use func(fd int)) {
-	if socket, ok := lowest(c).(syscall.Conn); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			raw.Control(func(fd uintptr) { use(int(fd)) })
-		}
-	}
-}
-
-// lowest returns the connection below TLS and other wrappers.
-func lowest(c net.Conn) net.Conn {
-	if above, ok := c.(interface{ NetConn() net.Conn }); ok {
-		return lowest(above.NetConn())
-	}
-	return c
 }
