@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,6 +27,7 @@ type Port struct {
 	id        *Identity
 	listeners map[string]*protoListener // by protocol; does not change after Run was called
 	limit     int                       // of concurrent handshakes
+	turns     turns
 
 	mu    sync.Mutex // guards conns
 	conns map[*portConn]Peer
@@ -40,7 +42,8 @@ type Peer struct {
 // portConn is a connection that the port has accepted.
 type portConn struct {
 	net.Conn
-	port *Port
+	port    *Port
+	hasTurn atomic.Bool // see turns
 }
 
 // Close closes the connection.
@@ -118,6 +121,7 @@ func (p *Port) Listener(proto string) net.Listener {
 func (p *Port) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	config := p.id.Server(slices.Sorted(maps.Keys(p.listeners))...)
+	config.GetConfigForClient = p.awaitTurn
 	crowd := NewCrowd(p.limit, p.limit, 0)
 	var handshakes sync.WaitGroup
 	stop := context.AfterFunc(ctx, func() { p.ln.Close() })
@@ -138,14 +142,17 @@ func (p *Port) Run(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("accept connections: %w", err)
 		}
-		place := crowd.Acquire(Source(conn), func() { conn.Close() })
+		ctx, evict := context.WithCancel(ctx)
+		place := crowd.Acquire(Source(conn), func() { evict(); conn.Close() })
 		if place == nil {
+			evict()
 			conn.Close()
 			continue
 		}
 		handshakes.Go(func() {
+			defer evict()
 			defer place.Release()
-			g := &portConn{conn, p}
+			g := &portConn{Conn: conn, port: p}
 			p.serve(ctx, g, tls.Server(g, config), place)
 		})
 	}
@@ -173,6 +180,7 @@ func (p *Port) serve(ctx context.Context, g *portConn, conn *tls.Conn, place *Sl
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	err := conn.HandshakeContext(ctx)
+	g.endTurn()
 	if err == nil && !place.SetBusy(true) {
 		err = errCrowded
 	}
