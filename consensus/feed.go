@@ -124,8 +124,7 @@ func (c *Consensus) pauseFeed(ctx context.Context, d time.Duration) {
 }
 
 // feeders returns the live servers that can feed this node, or, if none is known, all live
-// members, because they may know servers. Each node has an order of its own, which spreads the
-// load over the servers.
+// members, because they may know servers.
 func (c *Consensus) feeders() []string {
 	var servers, members []string
 	known := c.clusterView()
@@ -141,14 +140,19 @@ func (c *Consensus) feeders() []string {
 	if len(servers) == 0 {
 		servers = members
 	}
-	slices.SortFunc(servers, func(a, b string) int { return cmp.Compare(c.rank(a), c.rank(b)) })
-	return servers
+	return c.inOwnOrder(servers)
 }
 
-func (c *Consensus) rank(id string) uint64 {
-	h := fnv.New64a()
-	io.WriteString(h, c.cfg.ID+" "+id)
-	return h.Sum64()
+// inOwnOrder sorts nodes. Each node has an order of its own, which spreads the load over them.
+func (c *Consensus) inOwnOrder(ids []string) []string {
+	rank := make(map[string]uint64, len(ids))
+	for _, id := range ids {
+		h := fnv.New64a()
+		io.WriteString(h, c.cfg.ID+" "+id)
+		rank[id] = h.Sum64()
+	}
+	slices.SortFunc(ids, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
+	return ids
 }
 
 // Errors after which the next server is asked.

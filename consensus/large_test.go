@@ -200,3 +200,17 @@ func FuzzUnpack(f *testing.F) {
 		}
 	})
 }
+
+func TestANodeWithoutALeaderConnectsToFewMembers(t *testing.T) {
+	members := make([]Member, 100)
+	for i := range members {
+		members[i] = Member{ID: fmt.Sprint("n", i), Alive: true}
+	}
+	c, asked := &Consensus{cfg: Config{ID: "n0", Members: func() []Member { return members }}}, map[string]bool{}
+	for range 200 {
+		asked[c.leaderToAsk("")] = true
+	}
+	if len(asked) != informants {
+		t.Errorf("it asks %v", asked)
+	}
+}

@@ -170,8 +170,12 @@ func (c *Consensus) pauseForLeader(ctx context.Context, elected <-chan struct{},
 	}
 }
 
+// informants is how many members a node asks while it knows no leader. Each needs a handshake: if all
+// nodes asked all others, there would be no CPU left for the election.
+const informants = 3
+
 // leaderToAsk returns the node to send a request to: the known leader, or the one that another node
-// named (hint), or any live member if this node has not heard of a leader yet. It returns "" if
+// named (hint), or a live member if this node has not heard of a leader yet. It returns "" if
 // there is none.
 func (c *Consensus) leaderToAsk(hint string) string {
 	if id, ok := c.Leader(); ok {
@@ -189,5 +193,5 @@ func (c *Consensus) leaderToAsk(hint string) string {
 	if len(alive) == 0 {
 		return ""
 	}
-	return alive[rand.N(len(alive))]
+	return c.inOwnOrder(alive)[rand.N(min(len(alive), informants))]
 }
