@@ -99,8 +99,12 @@ func (n *Node) Run(ctx context.Context) error {
 // the cluster, and every removal.
 func (n *Node) watch(ctx context.Context) {
 	for ctx.Err() == nil {
+		n.Images.SetWatched(true)
 		n.Kick()
 		err := n.Cfg.Engine.Watch(ctx, func(e engine.Event) {
+			if e.Kind == "image" {
+				n.Images.Changed()
+			}
 			if n.Cfg.Event != nil {
 				n.Cfg.Event(e)
 			}
@@ -120,6 +124,7 @@ func (n *Node) watch(ctx context.Context) {
 				n.Go(func() { n.Cfg.Started(n.Life, e.ID) })
 			}
 		})
+		n.Images.SetWatched(false)
 		if ctx.Err() == nil {
 			n.Log.Debug("engine events ended", "err", err)
 			n.Cards.RepeatTrial()

@@ -26,7 +26,11 @@ import (
 // same placement gets its outcome.
 func (n *Node) Realize(ctx context.Context, placement string, index uint64, version string, body []byte, platform ...string) (status int, reply []byte, err error) {
 	return n.CreateOnce(ctx, placement, func() (int, []byte, error) {
-		return n.realize(placement, index, version, body, platform...)
+		status, reply, err := n.realize(placement, index, version, body, true, platform...)
+		if errors.Is(err, errImageChanged) {
+			return n.realize(placement, index, version, body, false, platform...)
+		}
+		return status, reply, err
 	})
 }
 
@@ -36,7 +40,12 @@ func (n *Node) CreateOnce(ctx context.Context, placement string, do func() (int,
 	return n.Share(ctx, n.Creating, placement, do, func() { delete(n.seen, placement) })
 }
 
-func (n *Node) realize(id string, index uint64, version string, body []byte, platform ...string) (status int, reply []byte, err error) {
+// errImageChanged means that the engine's last list of images was out of date. No container exists, and
+// the reservation is kept.
+var errImageChanged = errors.New("the image has changed")
+
+// realize is one try of Realize. With listed it may rely on the engine's last list of images.
+func (n *Node) realize(id string, index uint64, version string, body []byte, listed bool, platform ...string) (status int, reply []byte, err error) {
 	n.Cfg.Crash.At(crash.CreateBegun)
 	given, err := n.await(id, index)
 	if err != nil {
@@ -52,7 +61,10 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, pla
 		if given {
 			return 0, nil, n.ReleaseBusy(id, "the reservation was given up before the container was created")
 		}
-		if image, err = n.Images.Provide(p); err == nil {
+		if listed = listed && n.Images.SeemsProvided(p); !listed {
+			image, err = n.Images.Provide(p)
+		}
+		if err == nil {
 			body, err = n.provideMounted(p, body)
 		}
 		if err != nil {
@@ -80,7 +92,7 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, pla
 		n.Release(id)
 		return 0, nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
 	}
-	status, reply, err = n.create(p, version, full, platform...)
+	status, reply, err = n.create(p, version, full, listed, platform...)
 	if _, now, _ := n.granted(id); status == host.StatusCreated && p.Grant.Shares() && !now.Equal(shared) {
 		// Cores were pinned or freed in the meantime, by a call that could not move this
 		// container yet.
@@ -186,7 +198,7 @@ func (n *Node) busyPorts(p *ledger.Placement) string {
 // create asks the engine for the container, and records the answer in the ledger before it returns.
 // If the engine does not answer, the reservation stays as it is, because the container may still
 // appear. Reconcile settles that.
-func (n *Node) create(p *ledger.Placement, version string, body []byte, platform ...string) (status int, reply []byte, err error) {
+func (n *Node) create(p *ledger.Placement, version string, body []byte, listed bool, platform ...string) (status int, reply []byte, err error) {
 	n.Cfg.Crash.At(crash.CreateMaking)
 	status, reply, err = n.Cfg.Engine.Create(n.Life, p.Name, version, body, platform...)
 	switch {
@@ -202,6 +214,8 @@ func (n *Node) create(p *ledger.Placement, version string, body []byte, platform
 		err := n.confirm(p, made.ID)
 		n.Cfg.Crash.At(crash.CreateConfirmed)
 		return status, warnOfSlices(reply, &p.Grant), err
+	case status == host.StatusNotFound && listed:
+		return 0, nil, errImageChanged
 	case status >= host.StatusFailed && !n.withdraw(p):
 		return status, reply, nil
 	}
@@ -226,6 +240,7 @@ func (n *Node) confirm(p *ledger.Placement, container string) error {
 	defer cancel()
 	from := n.madeFrom(ctx, container)
 	if from != "" && p.ImageID != "" && from != p.ImageID {
+		n.Images.Changed()
 		// If the container cannot be removed, Reconcile does it, because the placement expires.
 		if err := errors.Join(n.Cfg.Engine.Remove(ctx, container, false, true), n.Abandon(ctx, p.ID)); err != nil {
 			n.Kick()

@@ -73,8 +73,9 @@ const EngineSilent = "out of order: its Docker Engine does not answer"
 // HTTP statuses of Docker's create that the node distinguishes. StatusFailed is the lowest one of a
 // failure of the engine.
 const (
-	StatusCreated = 201
-	StatusFailed  = 500
+	StatusCreated  = 201
+	StatusNotFound = 404
+	StatusFailed   = 500
 )
 
 // Kick asks for a reconciliation soon. It never blocks.

@@ -28,6 +28,7 @@ type Images struct {
 	removed []removal
 
 	// Host.Mu guards the fields below.
+	listed     listed
 	committing map[string]*host.Call    // running commits by claim
 	claims     map[string]claimSighting // claims of this node by ID; nil before the first look
 	Fetching   map[string]errand        // by placement: reservations made by this node whose hosts lacked the image

@@ -68,6 +68,7 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 			known = m.Observed.Images
 		}
 	})
+	remember := n.beginList()
 	list, err := n.Cfg.Engine.Images(ctx)
 	if err != nil {
 		return nil, err
@@ -90,6 +91,7 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 	if len(s.fresh) > 0 {
 		return s, ctx.Err()
 	}
+	remember(s.Images)
 	s.recall(silent, known)
 	if len(s.Images) == 0 && err != nil {
 		return nil, fmt.Errorf("identify the images of the Docker Engine: %w", err)
