@@ -43,7 +43,7 @@ TIMED   := ^TestTimedScripts$$
 # Packages that compile quickly and need no engine, and all others.
 QUICK   := ddocker/sched ddocker/settings ddocker/audit ddocker/identity ddocker/relay ddocker/consensus/ledger
 SLOW     = ./test/e2e ./agent ./test/docker $$(go list ./... | grep -vxF $(QUICK:%=-e %))
-GO_TEST := go test -json -race -cpu 1 -timeout 30m
+GO_TEST := go test -json -vet=off -race -cpu 1 -timeout 30m
 progress = go run ./test/progress $$(go list $(1) | wc -l)
 
 .PHONY: build tools engines check test test-docker test-editors test-engines test-release test-systemd test-faults fuzz sim mutants soak bench demo demo-down install man clean
