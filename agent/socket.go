@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"time"
 
+	"ddocker/clock"
+
 	"github.com/coreos/go-systemd/v22/activation"
 )
 
@@ -33,7 +35,7 @@ func (a *agent) renewSocket(ctx context.Context) {
 			return
 		}
 		select {
-		case <-time.After(time.Second):
+		case <-time.After(clock.Until(time.Second)):
 		case <-ctx.Done():
 		}
 	}

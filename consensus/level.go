@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"ddocker/clock"
 	"ddocker/consensus/ledger"
 )
 
@@ -108,14 +109,7 @@ func (c *Consensus) behind(ctx context.Context, version int, removed string) (na
 // raiseWhenReady raises the level on the leader as soon as all nodes read a higher one. It returns
 // when ctx ends.
 func (c *Consensus) raiseWhenReady(ctx context.Context) {
-	tick := time.NewTicker(raiseEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for clock.Tick(ctx, raiseEvery) {
 		if !c.IsLeader() || c.level() >= c.readsUpTo {
 			continue
 		}

@@ -339,3 +339,24 @@ func TestAChangeOfMembersIsSignalled(t *testing.T) {
 		}
 	})
 }
+
+func TestNewsSpreadsAmongFiftyWithinTwoSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		var all []*node
+		for i := 1; i <= 50; i++ {
+			all = append(all, l.start(fmt.Sprint("n", i), i))
+			time.Sleep(70 * time.Millisecond)
+		}
+		time.Sleep(10 * time.Second)
+		all[7].SetLoad(Load{FreeGPUs: 2})
+		l.within(2*time.Second, "nearly all know a load", func() bool { // gossip may miss a few
+			knowing := 0
+			for _, n := range all {
+				got, _ := n.Load("n8")
+				knowing += count(got.FreeGPUs == 2)
+			}
+			return knowing >= 47
+		})
+	})
+}

@@ -154,8 +154,8 @@ func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c.Transport = t
 	c.AdvertiseAddr = g.cfg.Advertise.Addr().Unmap().String()
 	c.AdvertisePort = int(g.cfg.Advertise.Port())
-	c.GossipInterval = leaveTimeout / 2
-	c.GossipNodes = 4
+	c.GossipInterval = 400 * time.Millisecond // one round within leaveTimeout
+	c.GossipNodes = 6
 	c.RetransmitMult = retransmitMult
 	c.EnableCompression = false
 	c.UDPBufferSize = packetBytes

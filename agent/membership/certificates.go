@@ -21,7 +21,7 @@ const (
 	certificateEvery = 10 * time.Second
 	// keyEvery is how often a node checks whether it should have the CA's key, which a new voter
 	// needs soon: if all nodes with the key are lost first, nothing can be signed any more.
-	keyEvery = 500 * time.Millisecond
+	keyEvery = time.Second
 	// namesEvery is the shortest pause between two requests for a new certificate that are made
 	// only because the present one lacks a name.
 	namesEvery = 10 * time.Minute

@@ -75,7 +75,7 @@ func (l *Local) containerStates(ctx context.Context) (list []ContainerState) {
 
 // KeepLastHour notes the utilization of this host's cards until ctx ends.
 func (l *Local) KeepLastHour(ctx context.Context) {
-	for clock.Sleep(ctx, time.Minute/samplesAMinute) {
+	for clock.Tick(ctx, time.Minute/samplesAMinute) {
 		l.lastHour.note(l.Cfg.GPUs().Cards)
 	}
 }
