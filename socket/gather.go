@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 	"time"
 )
 
@@ -18,14 +19,15 @@ const (
 // wakes each program on the way to the client.
 type gatherer struct {
 	*direct
-	quick int    // reads in a row that took less than gatherTime, with no write between them
-	asked uint64 // writes, at the last read
-	err   error  // met while gathering, for the next Read
+
+	reading sync.Mutex // held during a Read, as package net does; guards the fields below
+	quick   int        // reads in a row that took less than gatherTime, with no write between them
+	asked   uint64     // writes, at the last read
+	err     error      // met while gathering, for the next Read
 }
 
 // Gather is like Direct, but while bytes keep coming and none are sent, a Read waits a few
-// milliseconds for more. It replaces the read deadline then. A dialogue is never delayed. Only one
-// goroutine may read at a time.
+// milliseconds for more. It replaces the read deadline then. A dialogue is never delayed.
 func Gather(c net.Conn) net.Conn {
 	if d, ok := Direct(c).(*direct); ok {
 		return &gatherer{direct: d}
@@ -35,6 +37,8 @@ func Gather(c net.Conn) net.Conn {
 
 // Read implements net.Conn.
 func (g *gatherer) Read(p []byte) (int, error) {
+	g.reading.Lock()
+	defer g.reading.Unlock()
 	if g.err != nil {
 		return 0, g.err
 	}

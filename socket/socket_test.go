@@ -115,3 +115,19 @@ func TestGatheringKeepsAReset(t *testing.T) {
 		t.Errorf("read %q, %v", got, err)
 	}
 }
+
+// A net.Conn may be read by several goroutines. The race detector is the judge of the rest.
+func TestTwoReadersShareAGatheredStream(t *testing.T) {
+	const size = 1 << 20
+	near, far := flooded(t)
+	far.Read(make([]byte, 1))
+	got := make(chan int64)
+	for range 2 {
+		go func() { n, _ := io.Copy(io.Discard, near); got <- n }()
+	}
+	far.Write(make([]byte, size))
+	far.Close()
+	if n := <-got + <-got; n != size {
+		t.Errorf("%d bytes of %d", n, size)
+	}
+}

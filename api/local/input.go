@@ -39,6 +39,7 @@ type input struct {
 	ended           atomic.Bool // all input was sent
 	over            atomic.Bool // the program's output has ended
 	closing         sync.Once
+	reading         chan struct{} // has an entry during a Read: keep may start while the proxy still reads
 }
 
 // watchInput wraps the connection in an engine's answer into an input, if it is one to a program.
@@ -49,7 +50,7 @@ func (l *Local) watchInput(r *http.Response) {
 	if names == nil || !taken || r.Header.Get("Upgrade") != "tcp" {
 		return
 	}
-	in := &input{ReadWriteCloser: way.ReadWriteCloser, local: l, exec: names[2], container: names[3]}
+	in := &input{ReadWriteCloser: way.ReadWriteCloser, local: l, exec: names[2], container: names[3], reading: make(chan struct{}, 1)}
 	l.inputs.Store(in, nil)
 	way.ReadWriteCloser = in
 }
@@ -77,7 +78,9 @@ func (in *input) CloseWrite() error {
 // Read reads the program's output. At its end the program takes no more input, so the connection
 // is closed: a Write under way would otherwise block forever.
 func (in *input) Read(p []byte) (int, error) {
+	in.reading <- struct{}{}
 	n, err := in.ReadWriteCloser.Read(p)
+	<-in.reading
 	if err != nil {
 		in.over.Store(true)
 		if n == 0 {
