@@ -360,3 +360,33 @@ func TestNewsSpreadsAmongFiftyWithinTwoSeconds(t *testing.T) {
 		})
 	})
 }
+
+func TestAmongManyOnlyALoadThatLastsIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		var all []*node
+		for i := 1; i <= 40; i++ {
+			all = append(all, l.start(fmt.Sprint("n", i), i))
+		}
+		all[7].SetLoad(Load{CPUPercent: 5})
+		time.Sleep(time.Minute)
+		knowing := func() (n int) {
+			for _, other := range all[8:] {
+				got, _ := other.Load("n8")
+				n += count(got.CPUPercent == 90)
+			}
+			return n
+		}
+		for range 5 {
+			all[7].SetLoad(Load{CPUPercent: 90})
+			time.Sleep(3 * time.Second)
+			if n := knowing(); n > 8 { // a few learn it in a full exchange
+				t.Fatalf("%d know of a short burst", n)
+			}
+			all[7].SetLoad(Load{CPUPercent: 5})
+			time.Sleep(time.Second)
+		}
+		all[7].SetLoad(Load{CPUPercent: 90})
+		l.within(7*time.Second, "nearly all know a load that lasts", func() bool { return knowing() >= 29 })
+	})
+}

@@ -105,7 +105,7 @@ func New(cfg Config) (*Gossip, error) {
 }
 
 // leaveTimeout bounds how long Run waits for the others to hear that this node leaves.
-const leaveTimeout = 500 * time.Millisecond
+const leaveTimeout = 600 * time.Millisecond
 
 // Run gossips until ctx ends. Then it tells the other members that this node leaves, and closes
 // Packets, Streams and every open stream, all within a second. It returns an error only if gossip
@@ -154,7 +154,7 @@ func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	c.Transport = t
 	c.AdvertiseAddr = g.cfg.Advertise.Addr().Unmap().String()
 	c.AdvertisePort = int(g.cfg.Advertise.Port())
-	c.GossipInterval = 400 * time.Millisecond // one round within leaveTimeout
+	c.GossipInterval = c.ProbeInterval / 2 // one round within leaveTimeout; every other one shares its wake-up with a probe
 	c.GossipNodes = 6
 	c.RetransmitMult = retransmitMult
 	c.EnableCompression = false

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -31,8 +32,9 @@ func (l Load) differs(o Load) bool {
 }
 
 // SetLoad replaces this node's load. A change of half a core, 512 MiB, a GPU, ten per cent of use
-// or a container is sent at once, but at most every 2 s, and less often above 40 nodes. A smaller
-// change is sent with the next heartbeat. Before the first call the node has no load.
+// or a container is sent at once, but at most every 2 s. Above 20 nodes it must last a while first,
+// and above 40 it is sent less often. A smaller change is sent with the next heartbeat. Before the
+// first call the node has no load.
 func (g *Gossip) SetLoad(l Load) {
 	g.board.set(l)
 	select {
@@ -74,16 +76,29 @@ func untilDue(last, next Load, nodes int) time.Duration {
 	return max(2*time.Second, time.Duration(nodes)*time.Second/20)
 }
 
+// mustLast returns how long a change must last before it is sent. Among many nodes, some host always
+// has a short burst of work, and every node would pass on both its start and its end.
+func mustLast(nodes int) time.Duration {
+	return min(time.Duration(max(0, nodes-20))*time.Second/5, time.Minute)
+}
+
 // announce sends this node's load when it is due.
 func (g *Gossip) announce(ctx context.Context) {
 	var sent Load
 	var due <-chan time.Time
-	var at time.Time
+	var at, changed time.Time // when it was sent, and since when the load differs from it
 	for {
 		if r, ok := g.board.mine(); ok {
-			wait := time.Until(at.Add(untilDue(sent, r.Load, g.roster.alive())))
+			nodes := g.roster.alive()
+			wait := time.Until(at.Add(untilDue(sent, r.Load, nodes)))
+			if !sent.differs(r.Load) {
+				changed = time.Time{}
+			} else if !at.IsZero() {
+				changed = cmp.Or(changed, time.Now())
+				wait = max(wait, time.Until(changed.Add(mustLast(nodes))))
+			}
 			if wait <= 0 {
-				sent, at = r.Load, time.Now()
+				sent, at, changed = r.Load, time.Now(), time.Time{}
 				g.queue.QueueBroadcast(r.broadcast())
 				continue
 			}
