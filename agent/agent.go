@@ -297,8 +297,12 @@ func (a *agent) run(ctx context.Context) error {
 		own := netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
 		all.Go(func() error { return a.Cfg.AddressFinder.Watch(ctx, own, a.Cfg.KnownPeers) })
 	}
-	if a.Cfg.Listener == nil {
+	if a.Cfg.Listener == nil { // the agent has a process of its own
 		all.Go(func() error { a.renewSocket(ctx); return nil })
+		all.Go(func() error { a.prioritizeElections(ctx); return nil })
+		if err := unmapProgram(); err != nil {
+			a.Cfg.Logger.Debug("unused pages of the program stay in memory", "err", err)
+		}
 	}
 	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)
 	daemon.SdNotify(false, daemon.SdNotifyReady)
