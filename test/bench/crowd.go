@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"strconv"
 	"sync"
@@ -74,19 +75,20 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 		b.limited("  the first docker ps -a of a node", first.median(), "%.0f ms", 400, first.String())
 	}
 	b.ratio(fmt.Sprintf("CPU at rest, a host of %d ÷ a host of 3", b.hosts), cpus[1], cpus[0], 1.2)
-	var recoveries sample
+	var led, created sample
 	for range b.size(3, 1) {
-		if err := b.starve(ctx, l, &recoveries); err != nil {
+		if err := b.starve(ctx, l, &led, &created); err != nil {
 			return err
 		}
 	}
-	b.limited("after 40 s of starvation: the next create succeeds, the longest", recoveries.quantile(1)/1e3, "%.1f s", 10, recoveries.String())
+	b.limited("after 40 s of starvation: a leader commits again, the longest", led.quantile(1)/1e3, "%.1f s", 10, led.String())
+	b.limited("  a new create succeeds behind those that still wait, the longest", created.quantile(1)/1e3, "%.1f s", 0, created.String())
 	return nil
 }
 
 // starve lets the agents run for only a twentieth of the time while each is asked for containers. It
-// measures how soon afterwards a create succeeds.
-func (b *bench) starve(ctx context.Context, l *loopback, took *sample) error {
+// measures how soon afterwards the log takes a command from a voter, and a create succeeds.
+func (b *bench) starve(ctx context.Context, l *loopback, led, created *sample) error {
 	var made sync.Map
 	create := func(ctx context.Context, through *site) error {
 		c, err := through.ContainerCreate(ctx, sleeper(""), nil, nil, nil, "")
@@ -114,8 +116,17 @@ func (b *bench) starve(ctx context.Context, l *loopback, took *sample) error {
 	pause(ctx, time.Until(end)) // if ctx has ended, the create fails
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err := lab.Poll(soon, func() error { return create(soon, l.agents[len(l.agents)-1]) })
-	took.add(time.Since(end))
+	err := lab.Poll(soon, func() error {
+		token, err := l.agents[0].ask(soon, http.MethodPost, "/ddocker/tokens", nil) // one entry, and no other host
+		if err != nil {
+			return err
+		}
+		return token.Close()
+	})
+	if led.add(time.Since(end)); err == nil {
+		err = lab.Poll(soon, func() error { return create(soon, l.agents[len(l.agents)-1]) })
+	}
+	created.add(time.Since(end))
 	if load.Wait(); err != nil {
 		return err
 	}

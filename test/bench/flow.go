@@ -36,7 +36,7 @@ func (b *bench) flow(ctx context.Context, c *cluster) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, end(context.WithoutCancel(ctx))) }()
-	if err := b.copies(ctx, far, plain); err != nil {
+	if err := b.copies(ctx, c, far, plain); err != nil {
 		return err
 	}
 	return b.streams(ctx, far, plain)
@@ -55,18 +55,24 @@ func (t *table) faster(what string, bytes int64, ours, plain sample, least float
 	t.atLeast(what, x.median()/y.median(), "%.2f×", least, fmt.Sprintf("%s ÷ %s", x, y))
 }
 
-func (b *bench) copies(ctx context.Context, far, plain side) error {
+func (b *bench) copies(ctx context.Context, c *cluster, far, plain side) error {
 	file, back := filepath.Join(b.dir, "sent"), filepath.Join(b.dir, "back")
 	if err := fill(file, copied); err != nil {
+		return err
+	}
+	before, err := c.agentsCPU()
+	if err != nil {
 		return err
 	}
 	ours, theirs, err := turns(far, plain, b.n, func(s side) error {
 		return s.docker(ctx, nil, "cp", "-q", file, s.container+":/sent")
 	})
-	if err != nil {
+	after, fault := c.agentsCPU()
+	if err := errors.Join(err, fault); err != nil {
 		return err
 	}
 	b.faster("docker cp of 256 MB into a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0.85)
+	b.limited("  CPU of all agents for 1 GB", (after-before).Seconds()*1e9/float64(copied*(b.n+1)), "%.1f s", 0, fmt.Sprint("mean of ", b.n+1))
 	if ours, theirs, err = turns(far, plain, b.n, func(s side) error {
 		if err := s.docker(ctx, nil, "cp", "-q", s.container+":/sent", back); err != nil {
 			return err

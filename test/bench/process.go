@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,6 +23,16 @@ func (c *cluster) processes() (pids []string, err error) {
 		pids = append(pids, pid)
 	}
 	return pids, nil
+}
+
+// agentsCPU returns the CPU time that all agents have used.
+func (c *cluster) agentsCPU() (sum time.Duration, err error) {
+	pids, err := c.processes()
+	for _, pid := range pids {
+		used, fault := cpuTime(pid)
+		sum, err = sum+used, errors.Join(err, fault)
+	}
+	return sum, err
 }
 
 // engineProcess returns the process of a host's engine.
