@@ -45,6 +45,10 @@ QUICK   := ddocker/sched ddocker/settings ddocker/audit ddocker/identity ddocker
 SLOW     = ./test/e2e ./agent ./test/docker $$(go list ./... | grep -vxF $(QUICK:%=-e %))
 GO_TEST := go test -json -vet=off -race -cpu 1 -timeout 30m
 progress = go run ./test/progress $$(go list $(1) | wc -l)
+# With a cold build cache, compiling takes as long as testing. A compiler that collects less garbage
+# and writes no debug data needs a quarter less. The programs under test keep the usual GOGC.
+check sim test bench: export GOFLAGS += '-toolexec=env GOGC=400'
+test: export GOFLAGS += -gcflags=all=-dwarf=false
 
 .PHONY: build tools engines check test test-docker test-editors test-engines test-release test-systemd test-faults fuzz sim mutants soak bench demo demo-down install man clean
 

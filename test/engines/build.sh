@@ -25,7 +25,7 @@ echo "build: $versions: this takes some minutes" >&2
 program() {
   local source
   source=$(go -C / mod download -json "$2" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
-  GOWORK=off GOFLAGS=-mod=mod go -C "$source" build -trimpath -gcflags all=-dwarf=false -tags "$4" -ldflags "-s -w $5" -o "$dir/$1" "$3"
+  GOGC=400 GOWORK=off GOFLAGS=-mod=mod go -C "$source" build -trimpath -gcflags all=-dwarf=false -tags "$4" -ldflags "-s -w $5" -o "$dir/$1" "$3"
 }
 
 static="netgo osusergo static_build"
