@@ -1,6 +1,11 @@
 package images
 
-import "ddocker/consensus/ledger"
+import (
+	"context"
+	"time"
+
+	"ddocker/consensus/ledger"
+)
 
 // listed remembers what the names of images meant when the engine last listed them. To inspect an image
 // takes an engine with containerd's store half as long as to create a container.
@@ -51,5 +56,15 @@ func (n *Images) SeemsProvided(p *ledger.Placement) bool {
 	n.Mu.Lock()
 	ok = n.listed.ids[name] == p.ImageID && n.evicting[p.ImageID] == nil
 	n.Mu.Unlock()
-	return ok && n.Cfg.Engine.Ping(n.Life) == nil // a create that an engine does not answer cannot go to another host
+	return ok && n.storeAnswers()
+}
+
+// storeAnswers reports whether the engine's image store answers at once: a create that an engine does
+// not answer cannot go to another host. A ping would not do, because dockerd answers it while its
+// containerd hangs. To look for an image that does not exist is nearly as quick.
+func (n *Images) storeAnswers() bool {
+	ctx, cancel := context.WithTimeout(n.Life, 2*time.Second)
+	defer cancel()
+	_, err := n.Resolve(ctx, "ddocker.invalid/absent:latest")
+	return err == nil
 }
