@@ -45,7 +45,10 @@ func Commands(version string) []*cobra.Command {
 func nvmlCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "nvml-child", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
-		RunE: func(c *cobra.Command, _ []string) error { return gpu.Child(c.Context(), c.OutOrStdout()) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			setNice(0) // it may have been started during an election; any priority works
+			return gpu.Child(c.Context(), c.OutOrStdout())
+		},
 	}
 }
 

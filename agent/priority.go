@@ -14,7 +14,7 @@ import (
 
 const (
 	// urgentNice is the nice value of a voter during an election: it gets nine times the share of an
-	// ordinary process.
+	// ordinary process in its control group. Between groups, the unit's CPUWeight counts.
 	urgentNice = -10
 	// urgentFor is how long a voter keeps it afterwards, while all other nodes connect again.
 	urgentFor = 30 * time.Second

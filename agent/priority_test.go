@@ -52,14 +52,11 @@ func TestOnlyVotersAwaitAnElection(t *testing.T) {
 }
 
 func TestEveryThreadGetsThePriority(t *testing.T) {
-	nice := func(thread int) int {
+	nice := func(thread int) (int, error) {
 		priority, err := unix.Getpriority(unix.PRIO_PROCESS, thread)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return 20 - priority
+		return 20 - priority, err
 	}
-	usual := nice(0)
+	usual, _ := nice(0)
 	defer setNice(usual) // needs root; without, the other tests go on with a little less
 	if err := setNice(usual + 1); err != nil {
 		t.Fatal(err)
@@ -69,8 +66,9 @@ func TestEveryThreadGetsThePriority(t *testing.T) {
 		t.Fatal(threads, err)
 	}
 	for _, thread := range threads {
-		if id, _ := strconv.Atoi(thread.Name()); nice(id) != min(usual+1, 19) {
-			t.Errorf("thread %d has %d", id, nice(id))
+		id, _ := strconv.Atoi(thread.Name())
+		if got, err := nice(id); got != min(usual+1, 19) && err != unix.ESRCH { // it may have ended
+			t.Errorf("thread %d has %d, %v", id, got, err)
 		}
 	}
 }
