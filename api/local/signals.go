@@ -56,8 +56,19 @@ func (l *Local) started(exec string) (inside.Session, error) {
 	}
 }
 
-// HangUpOrphans hangs up the ssh sessions whose connections ended with the previous agent.
+// HangUpOrphans hangs up the ssh sessions whose connections ended with the previous agent. It looks
+// three times: a busy engine may not answer at first, or not know yet the process of a new session.
 func (l *Local) HangUpOrphans(ctx context.Context) {
+	for _, pause := range []time.Duration{0, 2 * time.Second, sessionTimeout} {
+		if clock.Sleep(ctx, pause) {
+			l.hangUpUnattended(ctx)
+		}
+	}
+}
+
+// hangUpUnattended hangs up the ssh sessions without a stream for signals. A client opens that stream
+// before it starts its session.
+func (l *Local) hangUpUnattended(ctx context.Context) {
 	execs, err := l.Cfg.Engine.Sessions(ctx)
 	if err != nil {
 		l.Cfg.Logger.Debug("cannot look for ssh sessions of the previous agent", "err", err) // they also end with the engine
