@@ -45,7 +45,11 @@ func (e *Engine) Enter(ctx context.Context, id string) (*inside.Container, error
 // ErrNotStarted is the error for an exec session that has no process yet.
 var ErrNotStarted = errors.New("the exec session has not started")
 
-// Session returns the process of an exec session, or an error if it does not run.
+// lostExitCode is what an engine gives a session whose output it could not pass on. It then takes the
+// session for ended and no longer lists it, but the process goes on.
+const lostExitCode = 126
+
+// Session returns the process of an exec session, or an error if it has certainly ended.
 func (e *Engine) Session(ctx context.Context, exec string) (inside.Session, error) {
 	if !e.local {
 		return inside.Session{}, errRemote
@@ -61,14 +65,14 @@ func (e *Engine) Session(ctx context.Context, exec string) (inside.Session, erro
 	case err != nil:
 	case in.Pid == 0 && in.ExitCode == 0:
 		err = ErrNotStarted
-	case !in.Running || in.Pid == 0:
+	case !in.Running && in.ExitCode != lostExitCode || in.Pid == 0:
 		err = errors.New("the exec session has ended")
 	}
 	return inside.Session{Container: in.ContainerID, PID: in.Pid}, err
 }
 
-// Sessions returns the IDs of the exec sessions whose processes this machine may have.
-func (e *Engine) Sessions(ctx context.Context) (execs []string, err error) {
+// Sessions returns the exec sessions that run on this machine.
+func (e *Engine) Sessions(ctx context.Context) (sessions []inside.Session, err error) {
 	if !e.local {
 		return nil, nil
 	}
@@ -79,10 +83,21 @@ func (e *Engine) Sessions(ctx context.Context) (execs []string, err error) {
 		return nil, err
 	}
 	running, err := c.ContainerList(ctx, container.ListOptions{})
+	firsts := map[string]int{}
 	for _, one := range running {
-		if in, err := c.ContainerInspect(ctx, one.ID); err == nil { // otherwise it has just been removed
-			execs = append(execs, in.ExecIDs...)
+		in, err := c.ContainerInspect(ctx, one.ID)
+		if err != nil {
+			continue // it has just been removed
+		}
+		if !in.HostConfig.PidMode.IsHost() {
+			firsts[in.ID] = in.State.Pid
+			continue
+		}
+		for _, exec := range in.ExecIDs { // without those that were lost
+			if s, err := e.Session(ctx, exec); err == nil {
+				sessions = append(sessions, s)
+			}
 		}
 	}
-	return execs, err
+	return append(sessions, inside.Sessions(firsts)...), err
 }

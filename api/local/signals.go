@@ -69,13 +69,20 @@ func (l *Local) HangUpOrphans(ctx context.Context) {
 // hangUpUnattended hangs up the ssh sessions without a stream for signals. A client opens that stream
 // before it starts its session.
 func (l *Local) hangUpUnattended(ctx context.Context) {
-	execs, err := l.Cfg.Engine.Sessions(ctx)
+	sessions, err := l.Cfg.Engine.Sessions(ctx)
 	if err != nil {
 		l.Cfg.Logger.Debug("cannot look for ssh sessions of the previous agent", "err", err) // they also end with the engine
 	}
-	for _, exec := range execs {
-		s, err := l.Cfg.Engine.Session(ctx, exec)
-		if _, attended := l.attended.Load(exec); err == nil && !attended && s.OfSSH() {
+	attended := map[inside.Session]bool{}
+	for exec := range l.attended.Range {
+		s, err := l.started(exec.(string))
+		if engine.IsUnanswered(err) {
+			return // it may be any of them
+		}
+		attended[s] = true
+	}
+	for _, s := range sessions {
+		if !attended[s] && s.OfSSH() {
 			s.HangUp()
 		}
 	}

@@ -1,6 +1,8 @@
 package inside
 
 import (
+	"strconv"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -8,6 +10,27 @@ import (
 type Session struct {
 	Container string // ID
 	PID       int
+}
+
+// Sessions finds the sessions of containers without asking their engine. Firsts has the first process
+// of each container, by ID. The parent of a session is outside of its PID namespace, so none is found
+// in a container that uses the host's.
+func Sessions(firsts map[string]int) (found []Session) {
+	for _, pid := range processes() {
+		if group, _ := unix.Getpgid(pid); group != pid {
+			continue
+		}
+		parent, _ := strconv.Atoi(statusField(procFile(pid, "status"), "PPid"))
+		if sameFile(procFile(pid, "ns/pid"), procFile(parent, "ns/pid")) {
+			continue
+		}
+		for id, first := range firsts {
+			if pid != first && belongs(procFile(pid, "cgroup"), id) {
+				found = append(found, Session{id, pid})
+			}
+		}
+	}
+	return found
 }
 
 // OfSSH reports whether "ddocker ssh" has started the session.
