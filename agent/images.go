@@ -57,15 +57,7 @@ func (e imageEngine) Save(ctx context.Context, ref string) (io.ReadCloser, error
 
 // List returns the names of all images in the engine, by ID.
 func (e imageEngine) List(ctx context.Context) (map[string][]string, error) {
-	list, err := e.Images(ctx)
-	if err != nil {
-		return nil, err
-	}
-	names := map[string][]string{}
-	for _, i := range list {
-		names[i.ID] = i.Refs
-	}
-	return names, nil
+	return e.ImageNames(ctx)
 }
 
 func (e imageEngine) remove(ctx context.Context, id string) error {

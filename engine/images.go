@@ -36,14 +36,27 @@ func (e *Engine) HasImage(ctx context.Context, ref string) (bool, error) {
 
 // Images returns the engine's images, sorted by ID. Intermediate images of builds and those of
 // trials are left out.
-func (e *Engine) Images(ctx context.Context) ([]Image, error) {
+func (e *Engine) Images(ctx context.Context) ([]Image, error) { return e.images(ctx, false) }
+
+// ImageNames returns the tags and digests of images, by ID. Unlike Images, it includes those without a
+// name from which others were built or committed: engines usually hide them.
+func (e *Engine) ImageNames(ctx context.Context) (map[string][]string, error) {
+	list, err := e.images(ctx, true)
+	names := map[string][]string{}
+	for _, i := range list {
+		names[i.ID] = i.Refs
+	}
+	return names, err
+}
+
+func (e *Engine) images(ctx context.Context, all bool) ([]Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.ImageList(ctx, image.ListOptions{})
+	list, err := c.ImageList(ctx, image.ListOptions{All: all})
 	if err != nil {
 		return nil, fmt.Errorf("list images: %w", err)
 	}

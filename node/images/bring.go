@@ -130,7 +130,7 @@ func (n *Images) keep(ctx context.Context, id, name string) error {
 		return err
 	}
 	defer n.Naming.Release()
-	if ledger.FindHolding(have.Images, id) == nil {
+	if ledger.FindHolding(have.Images, id) == nil && !n.addHidden(ctx, have, id) {
 		return fmt.Errorf("image %s was removed from %s as soon as it had arrived: find out what removes images there", ledger.Short(id), n.Cfg.Name)
 	}
 	if err = n.tellImages(ctx, have); err == nil {

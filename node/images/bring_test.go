@@ -33,6 +33,26 @@ func TestContainerIsMadeOnAHostWithoutItsImage(t *testing.T) {
 	})
 }
 
+// An engine does not list an image without a name from which another was made.
+func TestHiddenImageGetsItsNameBack(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		id := w.Hosts[0].Publish("web:1", "code")
+		h := w.Hosts[1]
+		h.BringImage(id, "web:1")
+		h.Outside("box", `{"Image":"web:1"}`)
+		if err := nodetest.Post(w.Context(), h.Docker, "/commit?container=box&repo=child"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Docker.RemoveImage(w.Context(), "web:1", true); err != nil {
+			t.Fatal(err)
+		}
+		if c := h.Makes(h.From("web:1", "again", sched.Request{Host: "n2"})); c.ImageID != id {
+			t.Errorf("made from %s", c.ImageID)
+		}
+		h.WantTag("web:1", id)
+	})
+}
+
 func TestImageComesOnceToManyCreates(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		w.Hosts[0].Publish("web:1", "code")

@@ -118,6 +118,22 @@ func (s *Stock) add(id string, i engine.Image) {
 	s.Images[at].Names = append(s.Images[at].Names, i.Refs...)
 }
 
+// addHidden adds an image that the engine does not list, because it has no name and others were made
+// from it. It reports whether the engine has the image. It is called with Naming held.
+func (n *Images) addHidden(ctx context.Context, s *Stock, id string) bool {
+	own, err := n.Cfg.Library.EngineID(ctx, id)
+	if err != nil {
+		return false
+	}
+	_, _, size, err := n.Cfg.Engine.ImageLayers(ctx, own)
+	if err != nil {
+		return false
+	}
+	s.add(id, engine.Image{ID: own, Size: size})
+	n.LimitReported(s)
+	return true
+}
+
 // recall adds what the cluster knows of images that the engine cannot identify now. It finds them
 // by a name that they have. For an image without a name, it adds all that the cluster knows without
 // one. Nothing is done with these images, because the engine's IDs of them are not known.

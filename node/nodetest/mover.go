@@ -57,12 +57,7 @@ func (e imageEngine) Save(ctx context.Context, ref string) (io.ReadCloser, error
 }
 
 func (e imageEngine) List(ctx context.Context) (map[string][]string, error) {
-	list, err := e.Images(ctx)
-	names := map[string][]string{}
-	for _, i := range list {
-		names[i.ID] = i.Refs
-	}
-	return names, err
+	return e.ImageNames(ctx)
 }
 
 func (e imageEngine) remove(ctx context.Context, id string) error {
