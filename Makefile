@@ -40,6 +40,8 @@ N       ?= 500
 STEPS   := WhicheverStep|TestWhoeverDies
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
+# The build tags of the suites that "make test" leaves out.
+TAGS    := engines clients web release metrics doctor faults systemd editors
 # Packages that compile quickly and need no engine, and all others.
 QUICK   := ddocker/sched ddocker/settings ddocker/audit ddocker/identity ddocker/relay ddocker/consensus/ledger
 SLOW     = ./test/e2e ./agent ./test/docker $$(go list ./... | grep -vxF $(QUICK:%=-e %))
@@ -47,8 +49,7 @@ GO_TEST := go test -json -vet=off -race -cpu 1 -timeout 30m
 progress = go run ./test/progress $$(go list $(1) | wc -l)
 # With a cold build cache, compiling takes as long as testing. A compiler that collects less garbage
 # and writes no debug data needs a quarter less. The programs under test keep the usual GOGC.
-check sim test bench: export GOFLAGS += '-toolexec=env GOGC=400'
-test: export GOFLAGS += -gcflags=all=-dwarf=false
+check sim test bench: export GOFLAGS += '-toolexec=env GOGC=400' -gcflags=all=-dwarf=false
 
 .PHONY: build tools engines check test test-docker test-editors test-engines test-release test-systemd test-faults fuzz sim mutants soak bench demo demo-down install man clean
 
@@ -66,15 +67,7 @@ check: tools
 	@out=$$(gofmt -l .); [ -z "$$out" ] || { echo "gofmt would change: $$out"; exit 1; }
 	go vet ./...
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags engines ./test/engines
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags clients ./test/docker
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags web ./test/web
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags release ./test/release
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags metrics ./test/metrics
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags doctor ./test/doctor
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags faults ./test/faults
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags systemd ./test/systemd
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags editors ./test/editors
+	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./test/...
 	go test -count=1 -run '^TestHouse' .
 
 # with-engine.sh starts a lab with its own engine for the tests of package engine. Other tests start

@@ -165,7 +165,7 @@ func (b *bench) finish(what string, err error) {
 func (b *bench) build(ctx context.Context) error {
 	b.bin = filepath.Join(b.dir, "ddocker")
 	built := b.bin + ".built"
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", built, "ddocker")
+	build := exec.CommandContext(ctx, "go", "build", "-o", built, "ddocker") // -trimpath would compile every package again
 	build.Env = append(os.Environ(), "CGO_CFLAGS=-Wno-deprecated-declarations")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {

@@ -7,20 +7,19 @@ import (
 	"time"
 )
 
-// beat is the interval between two calls of a condition.
+// beat is the pause between two calls of a condition. Without it, a slow condition would take a whole
+// core from what it waits for.
 const beat = 50 * time.Millisecond
 
 // Poll calls holds until it returns nil. If ctx ends first, it returns the last error.
 func Poll(ctx context.Context, holds func() error) error {
-	tick := time.NewTicker(beat)
-	defer tick.Stop()
 	for {
 		err := holds()
 		if err == nil {
 			return nil
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(beat):
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}
