@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
@@ -42,11 +43,15 @@ func (e *Engine) Enter(ctx context.Context, id string) (*inside.Container, error
 	})
 }
 
-// ErrNotStarted is the error for an exec session that has no process yet.
-var ErrNotStarted = errors.New("the exec session has not started")
+// These are the errors for an exec session without a process.
+var (
+	ErrNotStarted = errors.New("the exec session has not started")
+	ErrEnded      = errors.New("the exec session has ended")
+)
 
 // lostExitCode is what an engine gives a session whose output it could not pass on. It then takes the
-// session for ended and no longer lists it, but the process goes on.
+// session for ended and no longer lists it, but the process goes on. A program may also really end with
+// this code: signals only reach a process that is in the container.
 const lostExitCode = 126
 
 // Session returns the process of an exec session, or an error if it has certainly ended.
@@ -66,7 +71,7 @@ func (e *Engine) Session(ctx context.Context, exec string) (inside.Session, erro
 	case in.Pid == 0 && in.ExitCode == 0:
 		err = ErrNotStarted
 	case !in.Running && in.ExitCode != lostExitCode || in.Pid == 0:
-		err = errors.New("the exec session has ended")
+		err = ErrEnded
 	}
 	return inside.Session{Container: in.ContainerID, PID: in.Pid}, err
 }
@@ -89,15 +94,17 @@ func (e *Engine) Sessions(ctx context.Context) (sessions []inside.Session, err e
 		if err != nil {
 			continue // it has just been removed
 		}
-		if !in.HostConfig.PidMode.IsHost() {
-			firsts[in.ID] = in.State.Pid
-			continue
-		}
-		for _, exec := range in.ExecIDs { // without those that were lost
+		firsts[in.ID] = in.State.Pid
+		for _, exec := range in.ExecIDs {
 			if s, err := e.Session(ctx, exec); err == nil {
 				sessions = append(sessions, s)
 			}
 		}
 	}
-	return append(sessions, inside.Sessions(firsts)...), err
+	for _, s := range inside.Sessions(firsts) { // also those that the engine has lost
+		if !slices.Contains(sessions, s) {
+			sessions = append(sessions, s)
+		}
+	}
+	return sessions, err
 }

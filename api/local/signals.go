@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -73,17 +74,19 @@ func (l *Local) hangUpUnattended(ctx context.Context) {
 	if err != nil {
 		l.Cfg.Logger.Debug("cannot look for ssh sessions of the previous agent", "err", err) // they also end with the engine
 	}
-	attended := map[inside.Session]bool{}
+	sessions = slices.DeleteFunc(sessions, func(s inside.Session) bool { return !s.OfSSH() })
 	for exec := range l.attended.Range {
-		s, err := l.started(exec.(string))
-		if engine.IsUnanswered(err) {
+		if len(sessions) == 0 {
+			return
+		}
+		switch attended, err := l.started(exec.(string)); {
+		case err == nil:
+			sessions = slices.DeleteFunc(sessions, func(s inside.Session) bool { return s == attended })
+		case !errors.Is(err, engine.ErrNotStarted) && !errors.Is(err, engine.ErrEnded) && !engine.IsNotFound(err):
 			return // it may be any of them
 		}
-		attended[s] = true
 	}
 	for _, s := range sessions {
-		if !attended[s] && s.OfSSH() {
-			s.HangUp()
-		}
+		s.HangUp()
 	}
 }

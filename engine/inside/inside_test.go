@@ -2,7 +2,9 @@ package inside
 
 import (
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -34,5 +36,24 @@ func TestAProcessOfTheHostIsNoContainer(t *testing.T) {
 			c.Close()
 			t.Errorf("opened as %s", id)
 		}
+	}
+}
+
+// A sandbox that was started in a container has a PID namespace of its own, as a session has.
+func TestASandboxIsNoSession(t *testing.T) {
+	sandbox := exec.Command("cat")
+	sandbox.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWUSER, Setsid: true}
+	input, _ := sandbox.StdinPipe()
+	if err := sandbox.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer sandbox.Wait()
+	defer input.Close()
+	pid := sandbox.Process.Pid
+	if !startedOutside(pid, "another") {
+		t.Error("a process whose parent is outside does not count")
+	}
+	if found := Sessions(map[string]int{"/": 0}); len(found) > 0 { // every process is in this container
+		t.Errorf("the sandbox is %d; found %v", pid, found)
 	}
 }

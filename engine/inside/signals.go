@@ -1,6 +1,9 @@
 package inside
 
 import (
+	"bytes"
+	"errors"
+	"os"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -13,24 +16,30 @@ type Session struct {
 }
 
 // Sessions finds the sessions of containers without asking their engine. Firsts has the first process
-// of each container, by ID. The parent of a session is outside of its PID namespace, so none is found
-// in a container that uses the host's.
+// of each container, by ID. It finds none in a container that uses the host's PID namespace: there a
+// daemon that was left behind looks the same.
 func Sessions(firsts map[string]int) (found []Session) {
 	for _, pid := range processes() {
 		if group, _ := unix.Getpgid(pid); group != pid {
 			continue
 		}
-		parent, _ := strconv.Atoi(statusField(procFile(pid, "status"), "PPid"))
-		if sameFile(procFile(pid, "ns/pid"), procFile(parent, "ns/pid")) {
-			continue
-		}
 		for id, first := range firsts {
-			if pid != first && belongs(procFile(pid, "cgroup"), id) {
+			if pid != first && belongs(procFile(pid, "cgroup"), id) && startedOutside(pid, id) {
 				found = append(found, Session{id, pid})
 			}
 		}
 	}
 	return found
+}
+
+// startedOutside reports whether the parent of a process is certainly in another PID namespace, and not
+// in the container: that may have namespaces within its own.
+func startedOutside(pid int, container string) bool {
+	parent, _ := strconv.Atoi(statusField(procFile(pid, "status"), "PPid"))
+	groups, noGroups := os.ReadFile(procFile(parent, "cgroup"))
+	theirs, noTheirs := os.Readlink(procFile(parent, "ns/pid"))
+	own, noOwn := os.Readlink(procFile(pid, "ns/pid"))
+	return errors.Join(noGroups, noTheirs, noOwn) == nil && own != theirs && !bytes.Contains(groups, []byte(container))
 }
 
 // OfSSH reports whether "ddocker ssh" has started the session.

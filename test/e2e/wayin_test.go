@@ -181,7 +181,7 @@ func (w wayIn) sessions(t *testing.T) []*lab.Job {
 		w.alice.Start(t, `ssh -tt -R 4000:localhost:1 Box.ddocker <<<'echo $((6*7)); sleep 777'`),
 		w.alice.Start(t, `ssh Box.ddocker 'sleep 777 | { echo 42; cat; }'`),
 		w.alice.Start(t, `mkfifo in$$; exec 3<>in$$; echo 'ls /42' >&3; sftp Box.ddocker <&3`),
-		w.alice.Start(t, `ssh Box.ddocker 'echo 42 >&2; sleep 777 & while :; do echo; sleep 0.01; done' >/dev/null`), // the engine loses it
+		w.alice.Start(t, `ssh Box.ddocker 'echo 42 >&2; sleep 777 & while :; do echo; echo >&2; sleep 0.01; done' >/dev/null`), // an engine loses it when both outputs break
 	}
 	for _, j := range jobs {
 		j.Expect(t, "42")
