@@ -62,6 +62,9 @@ func (e imageEngine) List(ctx context.Context) (map[string][]string, error) {
 
 func (e imageEngine) remove(ctx context.Context, id string) error {
 	_, err := e.RemoveImage(ctx, id, false)
+	if engine.HasChildren(err) {
+		return nil
+	}
 	return asUnknownImage(err)
 }
 

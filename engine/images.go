@@ -152,6 +152,12 @@ func (e *Engine) RemoveImage(ctx context.Context, ref string, force bool) ([]Rem
 	return done, nil
 }
 
+// HasChildren reports whether err is the engine's refusal to remove an image without a name from which
+// others were committed or built. It removes the image with the last of them.
+func HasChildren(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "image has dependent child images")
+}
+
 // unnamedImage is the prefix of the names that containerd's image store gives to images without a
 // name.
 const unnamedImage = "moby-dangling@"

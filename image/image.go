@@ -59,7 +59,8 @@ type Engine interface {
 	Load(ctx context.Context, archive io.Reader) error
 	// Save returns an image as docker save writes it.
 	Save(ctx context.Context, ref string) (io.ReadCloser, error)
-	// List returns the engine's own IDs of all its images, each with its tags.
+	// List returns the engine's own IDs of all its images, each with its tags, also of those
+	// that it hides because others were made from them.
 	List(ctx context.Context) (map[string][]string, error)
 }
 

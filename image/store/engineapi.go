@@ -107,7 +107,10 @@ func (a *EngineAPI) EngineID(ctx context.Context, configID string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	for _, engineID := range slices.Sorted(maps.Keys(images)) {
+	// Each new image costs a save, and many without a name are only steps of builds: they come last.
+	ids := slices.Sorted(maps.Keys(images))
+	slices.SortStableFunc(ids, func(x, y string) int { return len(images[y]) - len(images[x]) })
+	for _, engineID := range ids {
 		id, err := a.ConfigID(ctx, engineID)
 		if err == nil && id == configID {
 			return engineID, nil

@@ -120,7 +120,7 @@ func (e *live) List(ctx context.Context) (map[string][]string, error) {
 		Id       string
 		RepoTags []string
 	}
-	err := e.ask(ctx, "GET", "/images/json", nil, &list)
+	err := e.ask(ctx, "GET", "/images/json?all=1", nil, &list)
 	all := map[string][]string{}
 	for _, im := range list {
 		all[im.Id] = slices.DeleteFunc(im.RepoTags, func(tag string) bool { return tag == "<none>:<none>" })

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -179,17 +178,13 @@ func (n *Images) Apply(ctx context.Context, s NameStep, have *Stock) (removed []
 	}
 	if err != nil && !engine.IsNotFound(err) {
 		level := slog.LevelWarn
-		if strings.Contains(err.Error(), hasChildren) {
+		if engine.HasChildren(err) {
 			level = slog.LevelDebug
 		}
 		n.Log.Log(ctx, level, "could not settle the name of an image", "step", string(s.Verb), "name", s.Name, "image", ledger.Short(s.ID), "err", err)
 	}
 	return removed, nil
 }
-
-// hasChildren is the engine's reason to keep an image without a name from which others were
-// committed or built. It removes the image with the last of them.
-const hasChildren = "image has dependent child images"
 
 // proposeName sends the ledger a command about a name. A refusal is logged, not returned.
 func (n *Images) proposeName(ctx context.Context, c ledger.Command) error {
