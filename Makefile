@@ -13,7 +13,7 @@
 # make sim     crashes at every possible step, and N (500) simulated clusters with random clients
 #              and faults, in virtual time; failures leave traces
 # make mutants plants defects in the code; the tests must find each of them
-# make test-faults   broken hosts, cables, disks and logs under real engines; ten minutes
+# make test-faults   broken hosts, cables, disks and logs under real engines; over half an hour
 # make test-doctor   provokes the complaints of "ddocker doctor", and types their remedies
 # make soak    a cluster under load and random faults for TIME (30m); checks it for damage and leaks
 # make fuzz    every fuzz target for FUZZTIME (60s); new failures are stored in testdata/fuzz
