@@ -40,8 +40,8 @@ type rule struct {
 var houseRules = []rule{
 	{
 		rooms: []string{"sched", "consensus/ledger"},
-		never: []string{"net", "os", "log", "sync", "math/rand", "crypto/rand", "syscall", "runtime", "context"},
-		why:   "every replica must come to the same answer: no I/O, no locks, no chance",
+		never: []string{"net", "os", "log", "sync", "math/rand", "crypto/rand", "syscall", "runtime", "context"}, but: []string{"net/netip"},
+		why: "every replica must come to the same answer: no I/O, no locks, no chance",
 	},
 	{
 		rooms: []string{"sched"},

@@ -31,6 +31,15 @@ func (s Settings) Format() []byte {
 	if s.Relays != nil {
 		fmt.Fprintf(&b, "  \"relays\": %s,\n\n", formatRelays(s.Relays))
 	}
+	if s.NetworkPool.IsValid() {
+		fmt.Fprintf(&b, "  \"network_pool\": \"%s\",\n\n", s.NetworkPool)
+	}
+	if s.NetworkPort != 0 {
+		fmt.Fprintf(&b, "  \"network_port\": %d,\n\n", s.NetworkPort)
+	}
+	if s.NetworkPlain {
+		b.WriteString("  \"network_encryption\": \"off\",\n\n")
+	}
 	block(&b, `"additional_options": [`, "]", quoteAll(s.Options))
 	return append(bytes.TrimSuffix(b.Bytes(), []byte(",\n\n")), "\n}\n"...)
 }

@@ -122,6 +122,9 @@ func (r *reader) file(c cursor, f *File) {
 		}},
 		field{"stopped", func(c cursor) { f.Stopped = r.stopped(c) }},
 		field{"relays", func(c cursor) { f.Relays = r.relays(c) }},
+		field{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},
+		field{"network_port", func(c cursor) { f.NetworkPort = r.networkPort(c) }},
+		field{"network_encryption", func(c cursor) { f.NetworkPlain = r.plain(c) }},
 	)
 	f.Hosts = append(master, workers...)
 }

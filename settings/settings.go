@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -50,6 +51,12 @@ type Settings struct {
 	// Relays are the networks from which a published port may be reached on other hosts than its
 	// container's. Nil means all; an empty list means that there are no relays.
 	Relays []string `json:",omitzero"`
+	// NetworkPool is the range from which networks get their subnets. The zero value means the default.
+	NetworkPool netip.Prefix `json:",omitzero"`
+	// NetworkPort is the UDP port of networks that spread; 0 means DefaultNetworkPort.
+	NetworkPort uint16 `json:",omitempty"`
+	// NetworkPlain says that their packets travel without encryption and authentication.
+	NetworkPlain bool `json:",omitempty"`
 }
 
 // The values of Settings.Stopped.

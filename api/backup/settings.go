@@ -51,6 +51,10 @@ func (p *plan) restoreSettings() {
 		next.Relays = now.Relays
 		taken = append(taken, `the further networks in relays`)
 	}
+	if saved.NetworkPlain && !now.NetworkPlain {
+		next.NetworkPlain = false
+		note("network_encryption", []string{"off"})
+	}
 	if p.own && saved.Stopped == "" && now.Stopped == settings.StoppedRests {
 		next.Stopped = settings.StoppedHolds // which is what no value means
 	}

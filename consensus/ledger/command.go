@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 12
+const Version = 13
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -56,6 +56,8 @@ type Command struct {
 	Attach    *Attach            `json:"attach,omitempty"`
 	Move      *Move              `json:"move,omitempty"`
 	Chown     *Chown             `json:"chown,omitempty"`
+	Survey    *Survey            `json:"survey,omitempty"`
+	Mute      *Mute              `json:"mute,omitempty"`
 
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`
@@ -90,7 +92,7 @@ func (c *Command) Overrides() bool {
 	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
-		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil ||
+		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 
@@ -209,6 +211,10 @@ type Reserve struct {
 	// Apart says that the user chose the host by name. The networks may then have their home on
 	// another host.
 	Apart bool `json:"apart,omitempty"`
+	// Spread lets its networks spread to another host, if they can.
+	Spread bool `json:"spread,omitempty"`
+	// Endpoints has the addresses and aliases that it asks for on its networks.
+	Endpoints []Endpoint `json:"endpoints,omitempty"`
 	// Mounted are the IDs of the images that the container mounts.
 	Mounted []string `json:"mounted,omitempty"`
 	// Asked is the node that received the request. Published ports that the request names also

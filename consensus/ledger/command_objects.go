@@ -10,6 +10,9 @@ type Define struct {
 	Owner string          `json:"owner,omitempty"`
 	Home  string          `json:"home"` // node ID
 	Spec  json.RawMessage `json:"spec"` // the body of Docker's create request
+	// Subnets gives a network a Span: see AnySubnet. Without them, Confined says why.
+	Subnets  []Subnet    `json:"subnets,omitempty"`
+	Confined Confinement `json:"confined,omitempty"`
 }
 
 // Made records that a node's engine has the object, with the engine's ID for it.
@@ -20,6 +23,7 @@ type Made struct {
 	ID   string `json:"id"`
 	// Found says that the node found the object there and did not create it.
 	Found bool `json:"found,omitempty"`
+	Block int  `json:"block,omitempty"` // see Instance
 }
 
 // Unmade records that a node's engine no longer has the object. An object without users is deleted
@@ -45,6 +49,8 @@ type Attach struct {
 	Placement string `json:"placement"`
 	Network   string `json:"network"` // name of the network
 	Detach    bool   `json:"detach,omitempty"`
+	// Endpoint gives the container addresses, if the network has a Span. Without it, the engine has given them.
+	Endpoint *Endpoint `json:"endpoint,omitempty"`
 }
 
 // Move moves placements from one node to another: to the first candidate that has room for all of

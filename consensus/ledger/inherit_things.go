@@ -14,6 +14,12 @@ type Things struct {
 	Given map[string]string `json:"given,omitempty"`
 }
 
+// hasSpans reports whether the records have something that only level 13 can store.
+func (t *Things) hasSpans() bool {
+	return slices.ContainsFunc(t.Containers, func(c Lost) bool { return len(c.Placement.Endpoints) > 0 || c.Placement.Muted }) ||
+		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
+}
+
 // AllAsLost returns what the ledger would remember if all its hosts were removed.
 func (l *Ledger) AllAsLost() Things {
 	t := Things{slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages), maps.Clone(l.given)}

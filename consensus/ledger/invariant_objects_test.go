@@ -13,6 +13,7 @@ import (
 // use a volume away from its home.
 func consistentObjects(t fataler, l *Ledger) {
 	t.Helper()
+	consistentSpans(t, l)
 	want := uses{}
 	for _, p := range l.placements {
 		want.add(p, 1)
@@ -43,6 +44,7 @@ func objectState(b *strings.Builder, l *Ledger) {
 		}
 		b.WriteString("\n")
 	}
+	spanState(b, l)
 	for _, f := range l.leftovers {
 		fmt.Fprintf(b, "leftover %s %s: %s on %s\n", f.Kind, f.Name, f.ID, l.nodeName(f.Node))
 	}
@@ -71,7 +73,7 @@ func drawObjectCommand(t *rapid.T) Command {
 	case 3:
 		return Command{Undefine: &Undefine{Kind: kind, Name: name, ID: id}}
 	case 4:
-		return Command{Attach: &Attach{pool(t, "placement", "p", 9), pool(t, "network", "net", 3), rapid.Bool().Draw(t, "detach")}}
+		return Command{Attach: &Attach{pool(t, "placement", "p", 9), pool(t, "network", "net", 3), rapid.Bool().Draw(t, "detach"), nil}}
 	}
 	m := &Move{Candidates: rapid.Permutation([]string{"n1", "n2", "n3"}).Draw(t, "candidates")}
 	for range rapid.IntRange(0, 3).Draw(t, "group") {

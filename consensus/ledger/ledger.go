@@ -74,6 +74,8 @@ type Node struct {
 	Vote Suffrage
 	// Storage is the data with which its engine runs, as last reported: see Miss.
 	Storage Storage
+	// Survey is nil until the node has sent one.
+	Survey *Survey
 	// evicted are the copies of images that the node was allowed to remove since it last listed
 	// its images, each with the log index of the permission, oldest first. Replaced, never
 	// modified.
@@ -103,8 +105,12 @@ type Placement struct {
 	// Networks and Volumes are the names of the networks and volumes that it uses.
 	Networks []string `json:"networks,omitempty"`
 	Volumes  []string `json:"volumes,omitempty"`
+	// Endpoints has its addresses and aliases on those networks that have a Span. Muted says that its
+	// names do not answer there, because it has ended.
+	Endpoints []Endpoint `json:"endpoints,omitempty"`
+	Muted     bool       `json:"muted,omitempty"`
 	// Project is its compose project, if it uses networks or volumes. The containers of a project
-	// stay on one host.
+	// stay on one host, unless their networks spread.
 	Project string `json:"project,omitempty"`
 	// Replaces is the placement on the same node whose place this one takes over. Both may be
 	// granted the same resources, so this one's container must not run before the other placement
@@ -301,6 +307,10 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.attach(c.Attach)
 	case c.Move != nil:
 		return l.move(c.Move)
+	case c.Survey != nil:
+		return l.survey(c.Survey)
+	case c.Mute != nil:
+		return l.mute(c.Mute)
 
 	// What was lost and may come back.
 	case c.Miss != nil:

@@ -47,6 +47,9 @@ const level11 = 11
 // level12 is the first level at which owners outlive faults and can be changed, and at which there are jobs.
 const level12 = 12
 
+// level13 is the first level at which networks can spread over several hosts.
+const level13 = 13
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -78,6 +81,13 @@ func (c *Command) ofJobs() bool {
 		c.Rest != nil && (c.Rest.End != nil || c.Rest.Stop) || c.Wake != nil && c.Wake.Start != ""
 }
 
+// ofSpans reports whether the command has something of networks that spread.
+func (c *Command) ofSpans() bool {
+	return c.Survey != nil || c.Mute != nil || c.Configure != nil && c.Configure.SetsNetworks() ||
+		c.Define != nil && (len(c.Define.Subnets) > 0 || c.Define.Confined != "") || c.Made != nil && c.Made.Block != 0 ||
+		c.Reserve != nil && (c.Reserve.Spread || len(c.Reserve.Endpoints) > 0) || c.Attach != nil && c.Attach.Endpoint != nil
+}
+
 // TellsFirewall reports whether a node is known to answer questions about its firewall.
 func (l *Ledger) TellsFirewall(n *Node) bool { return max(l.level, n.Speaks) >= level12 }
 
@@ -86,6 +96,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofSpans(), c.Inherit != nil && c.Inherit.hasSpans():
+		return level13
 	case c.Chown != nil, c.AddUser != nil && needsLevel12(c.AddUser.Name):
 		return level12
 	case c.ofLost(), c.Inherit != nil, c.AddLogin != nil, c.RevokeKey != nil:
@@ -151,6 +163,11 @@ func (c Command) At(level int) Command {
 		r := *c.Reserve
 		r.Start = ""
 		c.Reserve = &r
+	}
+	if c.Define != nil && level < level13 {
+		d := *c.Define
+		d.Subnets, d.Confined = nil, ""
+		c.Define = &d
 	}
 	if c.Rest != nil && level < level12 {
 		r := *c.Rest

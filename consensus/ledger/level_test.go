@@ -96,6 +96,11 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Move.Beside.Start", // not stored
 		"Reserve.Start",     // see since and Command.At
 	}
+	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
+	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                              // see Command.At
+	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
+		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
+	}
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored
 	}
@@ -141,6 +146,7 @@ func TestSettingsThatVersion4DidNotKnowNeedVersion5(t *testing.T) {
 		{settings.Settings{Caches: []string{"ollama"}}, 7},
 		{settings.Settings{Stopped: settings.StoppedRests}, 8},
 		{settings.Settings{Relays: []string{}}, 12},
+		{settings.Settings{NetworkPlain: true}, 13},
 		{settings.Settings{Relays: []string{"10.0.0.0/8"}, Stopped: settings.StoppedRests}, 12},
 	} {
 		if got := (&Command{Configure: &c.s}).Since(); got != c.want {

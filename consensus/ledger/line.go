@@ -293,7 +293,7 @@ func (l *Ledger) MayTake(p *Placement) []*sched.Host {
 	}
 	hosts := []*sched.Host{own}
 	for _, h := range l.hosts {
-		if _, may := p.Request.Admits(h); may && h != own {
+		if _, may := p.Request.Admits(h); may && h != own && l.whyImmovable([]*Placement{p}, l.nodes[h.ID]) == "" {
 			hosts = append(hosts, h)
 		}
 	}
@@ -444,6 +444,7 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 		if n.Node != p.Node {
 			delete(l.waiting, p.ID)
 			l.relocate(&now, n, *grant)
+			l.giveBlocks(l.placements[p.ID])
 			return Result{Placement: l.placements[p.ID]}
 		}
 		return l.awake(&now, grant)

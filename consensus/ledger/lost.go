@@ -188,6 +188,8 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 			l.objects[key] = &home
 		}
 	}
+	p.Endpoints = l.keptEndpoints(&p)
+	l.giveBlocks(&p)
 	l.addPlacement(&n, &p)
 }
 

@@ -229,11 +229,16 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 		if o == nil {
 			was := lost.Object
 			was.Home, was.On = node, nil
+			if was.Span != nil {
+				was.Span = &Span{VNI: l.findVNI(), Subnets: was.Span.Subnets}
+			}
 			o = &was
 		}
 		// As one that was found, it is not removed when it is unused away from its home.
 		found := o.Home != node || slices.ContainsFunc(lost.Object.On, func(i Instance) bool { return i.Found })
-		l.objects[o.key()] = o.with(Instance{node, ref.ID, found})
+		l.objects[o.key()] = o
+		block := l.adoptInstance(o, lost, node)
+		l.objects[o.key()] = l.objects[o.key()].with(Instance{node, ref.ID, found, block})
 		l.leftovers = except(l.leftovers, func(f *Leftover) bool { return f.Kind == ref.Kind && f.Name == ref.Name && f.Node == node })
 		adopted = append(adopted, ref)
 	}

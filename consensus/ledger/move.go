@@ -31,6 +31,10 @@ func (l *Ledger) move(c *Move) Result {
 		if n == nil || id == from {
 			continue
 		}
+		if why := l.whyImmovable(group, n); why != "" {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
+			continue
+		}
 		grants, lack, ok := l.allotAll(n, group, c.Beside)
 		if !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
@@ -39,12 +43,15 @@ func (l *Ledger) move(c *Move) Result {
 		for i, old := range group {
 			l.relocate(old, n, grants[i])
 		}
+		for _, old := range group { // when all have left, so that the gateway moves with them
+			l.giveBlocks(l.placements[old.ID])
+		}
 		return Result{Placement: l.placements[group[0].ID]}
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
 }
 
-// checkMove refuses to move a group if it shares a network or a volume with a container that is not
+// checkMove refuses to move a group if it shares an address, a volume or a network that cannot spread with a container that is not
 // part of it, if a volume may have data of an earlier container, or if files were copied into one
 // of its containers.
 func (l *Ledger) checkMove(group []*Placement) *Refusal {
@@ -61,10 +68,13 @@ func (l *Ledger) checkMove(group []*Placement) *Refusal {
 			if o != nil && o.Stays {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.nodeName(p.Node))}
 			}
-			if o != nil && !o.Cache && (l.uses[key][p.Node] != users.count(key) || o.Kind == Volume && o.Users != users.count(key)) {
+			if o != nil && !o.Cache && !l.mayLeave(p, o) && (l.uses[key][p.Node] != users.count(key) || o.Kind == Volume && o.Users != users.count(key)) {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: other containers use it, or have used it", key.kind, key.name, l.nodeName(p.Node))}
 			}
 		}
+	}
+	if a, shared := l.sharedAddress(group); shared {
+		return refuse(Conflict, "address %s cannot move away from host %s: other containers have it, too", a, l.nodeName(group[0].Node)).Refusal
 	}
 	return nil
 }
@@ -93,7 +103,7 @@ func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants 
 	return grants, lack, true
 }
 
-// relocate puts a placement on another node. Its old container ID still leads to it, even after a new
+// relocate puts a placement on another node; the caller must call giveBlocks then. Its old container ID still leads to it, even after a new
 // container is confirmed. The old container keeps its place, as a container outside the cluster,
 // until its host reports without it: if the move fails, it may be started there again.
 func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {

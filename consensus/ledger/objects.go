@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -21,9 +22,9 @@ const (
 )
 
 // Object is a network or volume of the cluster, or a compose project. A network or volume exists
-// on one engine, so the containers that use it are tied to one host, its home. A network may have
-// further instances, for containers whose host the user chose by name. An Object in the ledger is
-// never modified: a change replaces it.
+// on one engine, so the containers that use it are tied to one host, its home. A network has
+// further instances if it spreads, and for containers whose host the user chose by name. An Object
+// in the ledger is never modified: a change replaces it.
 type Object struct {
 	Kind Kind   `json:"kind"`
 	Name string `json:"name"`
@@ -35,6 +36,9 @@ type Object struct {
 	Spec  json.RawMessage `json:"spec,omitempty"`
 	// On are its instances, sorted by node.
 	On []Instance `json:"on,omitempty"`
+	// Span is set if it is a network that can spread. Otherwise Confined says why.
+	Span     *Span       `json:"span,omitempty"`
+	Confined Confinement `json:"confined,omitempty"`
 	// Cache says that a volume contains only what tools can fetch again. It ties no container to a
 	// host: each host has an instance of its own.
 	Cache bool `json:"cache,omitempty"`
@@ -56,6 +60,8 @@ type Instance struct {
 	// Found says that the node did not create it but found it. It may belong to a user of that
 	// machine, so it is only removed on request.
 	Found bool `json:"found,omitempty"`
+	// Block is the block of its network's Span with which it was made, or NoBlock.
+	Block int `json:"block,omitempty"`
 }
 
 // Leftover is an instance of a deleted object that its node must still remove.
@@ -63,6 +69,8 @@ type Leftover struct {
 	Kind Kind   `json:"kind"`
 	Name string `json:"name"`
 	Instance
+	// Subnet is the one that the cluster had chosen for it. No other network gets that meanwhile.
+	Subnet netip.Prefix `json:"subnet,omitzero"`
 }
 
 // maxObjects limits the number of networks, volumes and projects in the cluster.
@@ -120,6 +128,7 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 		return refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects)
 	}
 	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: at.UTC(), Index: l.index}
+	o.Span, o.Confined = l.defineSpan(c)
 	l.objects[key] = o
 	return Result{Object: o}
 }
@@ -140,7 +149,7 @@ func (l *Ledger) made(c *Made) Result {
 	if i, ok := o.Instance(c.Node); ok && i.ID == c.ID && l.level >= level7 && (c.Kind == Network || c.Node == o.Home) {
 		found = found && i.Found
 	}
-	o = o.with(Instance{c.Node, c.ID, found})
+	o = o.with(Instance{c.Node, c.ID, found, c.Block})
 	o.ID = cmp.Or(o.ID, c.ID)
 	l.objects[key] = o
 	return Result{Object: o}
@@ -182,7 +191,7 @@ func (l *Ledger) undefine(c *Undefine) Result {
 func (l *Ledger) addLeftovers(o *Object, done []string) {
 	for _, i := range o.On {
 		if !slices.Contains(done, i.Node) && !i.Found {
-			l.leftovers = append(slices.Clone(l.leftovers), Leftover{o.Kind, o.Name, i})
+			l.leftovers = append(slices.Clone(l.leftovers), Leftover{o.Kind, o.Name, i, o.chosenSubnet()})
 		}
 	}
 }
@@ -193,21 +202,51 @@ func (l *Ledger) attach(c *Attach) Result {
 		return refuse(Unknown, "placement %s has been released", c.Placement)
 	}
 	key := objectKey{Network, c.Network}
-	if o := l.objects[key]; o != nil && !c.Detach && !old.Apart {
-		if at := l.anchor(o); at != "" && at != old.Node {
-			return refuse(Conflict, "container %s is on host %s, and network %s on host %s: a network does not reach from one host to another",
-				old.Name, l.nodeName(old.Node), c.Network, l.nodeName(at))
-		}
-	}
 	p := *old
 	p.Networks = slices.DeleteFunc(slices.Clone(old.Networks), func(n string) bool { return n == c.Network })
+	if c.Detach || c.Endpoint != nil {
+		p.Endpoints = except(old.Endpoints, func(e *Endpoint) bool { return e.Network == c.Network })
+	}
 	if !c.Detach {
+		if refusal := l.CheckAttach(old, c.Network); refusal != nil {
+			return Result{Refusal: refusal}
+		}
+		if c.Endpoint != nil {
+			wish := *c.Endpoint
+			wish.Network = c.Network
+			granted, refusal := l.grantEndpoint(wish, p.ID, p.Node)
+			if refusal != nil {
+				return Result{Refusal: refusal}
+			}
+			p.Endpoints = slices.Concat(p.Endpoints, granted)
+		}
 		p.Networks = append(p.Networks, c.Network)
 		l.addUse(key, p.Node, p.Owner, false)
+		l.giveBlock(c.Network, p.Node)
 	}
 	l.uses.add(old, -1)
 	l.uses.add(&p, 1)
 	return l.replace(&p)
+}
+
+// CheckAttach refuses to connect a placement to a network that cannot be on its host.
+func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
+	o := l.Object(Network, network)
+	if o == nil {
+		return nil
+	}
+	if why := l.whyUnjoinable([]string{network}, l.nodes[p.Node], nil, p.Apart); why != "" {
+		return refuse(Conflict, "container %s is on host %s: %s", p.Name, l.nodeName(p.Node), why).Refusal
+	}
+	at := l.anchor(o)
+	if o.Span != nil || p.Apart || at == "" || at == p.Node {
+		return nil
+	}
+	why := "a network does not reach from one host to another"
+	if l.KeepsSpans() {
+		why = o.WhyConfined()
+	}
+	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.nodeName(p.Node), network, l.nodeName(at), why).Refusal
 }
 
 // uses counts the placements that use an object, by node.
@@ -298,20 +337,24 @@ func (l *Ledger) anchor(o *Object) (node string) {
 // requiredHome returns the node to which the reservation is tied by the objects that it uses, and the
 // reason; "" if it may go anywhere. It returns a refusal if the objects are on different nodes.
 func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
+	type tie struct{ node, why string }
+	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
-		o := l.objects[key]
-		if o == nil || c.Apart && key.kind != Volume || c.caches(key) {
-			continue
+		if o := l.objects[key]; o != nil && l.ties(o, c) && !c.caches(key) && l.anchor(o) != "" {
+			all = append(all, tie{o.Home, l.ExplainHome(o, o.Home)})
 		}
-		at := l.anchor(o)
-		if at == "" || at == node {
-			continue
+	}
+	for _, e := range c.Endpoints {
+		if at, a := l.addressHome(e.Network, e.Asked); at != "" {
+			all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.nodeName(at))})
 		}
-		reason := fmt.Sprintf("%s %s is on host %s", key.kind, key.name, l.nodeName(at))
-		if node != "" {
-			return "", "", &Refusal{Code: Invalid, Message: why + ", " + reason + ": what a container uses must be on one host"}
+	}
+	for _, t := range all {
+		if node == "" {
+			node, why = t.node, t.why
+		} else if t.node != node {
+			return "", "", &Refusal{Code: Invalid, Message: why + ", " + t.why + ": what a container uses must be on one host"}
 		}
-		node, why = at, reason
 	}
 	return node, why, nil
 }

@@ -48,6 +48,10 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: it has another network or volume of the same name"})
 			continue
 		}
+		if why := l.WhyUnjoinable(c, id); why != "" {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
+			continue
+		}
 		if lack, ok := taken[id]; ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
@@ -72,10 +76,14 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	if grant == nil {
 		return Result{Refusal: NoRoom(&misfit, prospect)}
 	}
+	endpoints, refusal := l.grantEndpoints(c, n.Node, replaces)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	p := &Placement{
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
-		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels,
+		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, Patient: c.Wait, Job: job,
 	}
 	if job != nil && turn == nil {
@@ -89,6 +97,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	for _, key := range p.objectKeys() {
 		l.addUse(key, n.Node, c.Owner, c.caches(key))
 	}
+	l.giveBlocks(p)
 	l.addPlacement(n, p)
 	return Result{Placement: p}
 }

@@ -185,6 +185,8 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	to.Observed.Containers = slices.DeleteFunc(slices.Clone(to.Observed.Containers), func(o Outsider) bool { return o.ID == was.ID })
 	l.revise(&to)
 	l.putNode(&to)
+	p.Endpoints = l.keptEndpoints(p)
+	l.giveBlocks(p)
 	l.addPlacement(l.nodes[was.Node], p)
 	for _, key := range p.objectKeys() {
 		if o := l.objects[key]; o != nil && !o.Cache && o.Home == old.Node && l.uses[key][old.Node] == 0 {

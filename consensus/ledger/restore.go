@@ -131,7 +131,7 @@ func (l *Ledger) readNode(in *json.Decoder) error {
 	}
 	n := *l.nodes[r.Register.Node]
 	n.Observed, n.evicted, n.Drained, n.Labels, n.Vote = r.Observed, r.Evicted, r.Drained, r.Labels, r.Vote
-	n.Storage = r.Storage
+	n.Storage, n.Survey = r.Storage, r.Survey
 	l.putNode(&n)
 	l.setHoldings(n.Node, sortHoldings(r.Observed.Images))
 	l.nodes[n.Node].revision = r.Revision

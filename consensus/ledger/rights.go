@@ -61,7 +61,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if r := c.Remove; r != nil {
 		says(r.Node)
 	}
-	c.Register, c.Observe, c.Amend, c.Remove = nil, nil, nil, nil
+	if s := c.Survey; s != nil {
+		says(s.Node)
+	}
+	if m := c.Mute; m != nil {
+		says(m.Node)
+	}
+	c.Register, c.Observe, c.Amend, c.Remove, c.Survey, c.Mute = nil, nil, nil, nil, nil, nil
 	if o := c.Confirm; o != nil {
 		nodes = append(nodes, l.holderOf(o.Placement, o.Node)...)
 	}
@@ -137,5 +143,5 @@ func (l *Ledger) mayReportMade(c *Made) bool {
 		return o == nil
 	}
 	i, has := o.Instance(c.Node)
-	return !has || i.ID == c.ID // only the node that requested it knows whether it was found there
+	return !has && c.Block == 0 || has && i.ID == c.ID && i.Block == c.Block // only the node that requested it knows whether it was found there
 }

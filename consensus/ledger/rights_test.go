@@ -77,6 +77,8 @@ var rights = []struct {
 	{"a leaves", Command{Remove: &Remove{Node: "a", Left: true}}, true, false},
 	{"a is removed", Command{Remove: &Remove{Node: "a"}}, true, true},
 	{"what was lost", Command{Forget: &Forget{}}, true, true},
+	{"a surveys its networks", Command{Survey: &Survey{Node: "a"}}, true, false},
+	{"a mutes containers", Command{Mute: &Mute{Node: "a"}}, true, false},
 	{"a misses things", Command{Miss: &Miss{Node: "a"}}, true, false},
 	{"a adopts things", Command{Adopt: &Adopt{Node: "a"}}, true, false},
 	{"a says why images left", Command{SettleLostImages: &SettleLostImages{Node: "a"}}, true, false},

@@ -5,7 +5,7 @@ import "strings"
 func (a args) objectCommand(verb string, c *Command) {
 	switch verb {
 	case "define":
-		c.Define = &Define{Kind: Kind(a.word(0)), Name: a.word(1), Home: a.key("home"), Owner: a.key("owner")}
+		c.Define = &Define{Kind: Kind(a.word(0)), Name: a.word(1), Home: a.key("home"), Owner: a.key("owner"), Subnets: a.subnets()}
 	case "made":
 		c.Made = &Made{Kind: Kind(a.word(0)), Name: a.word(1), Node: a.key("on"), ID: a.word(2), Found: a.has("found")}
 	case "unmade":
@@ -13,7 +13,14 @@ func (a args) objectCommand(verb string, c *Command) {
 	case "undefine":
 		c.Undefine = &Undefine{Kind(a.word(0)), a.word(1), a.word(2), a.keys["done"]}
 	case "attach":
-		c.Attach = &Attach{a.word(0), a.word(1), a.has("detach")}
+		c.Attach = &Attach{Placement: a.word(0), Network: a.word(1), Detach: a.has("detach")}
+		if a.has("addressed") {
+			c.Attach.Endpoint = &Endpoint{}
+		}
+	case "survey":
+		c.Survey = a.survey()
+	case "mute":
+		c.Mute = &Mute{Node: a.key("on"), Placements: a.words}
 	case "move":
 		c.Move = &Move{Placements: a.words, Candidates: strings.Split(a.key("to"), ",")}
 	case "chown":

@@ -16,7 +16,7 @@ import (
 //
 //	register NODE NAME [cores=LIST] [memory=N] [card=UUID:MODEL[/index=N][/mem=N][/mig=PROFILE][/of=UUID][/near=LIST][/far=N,N…]]… [numa=LIST]… [physical=LIST]… [keep]
 //	observe NODE [closed=WORD] [shut=UUID:WHY]… [port=N/PROTO]… [outsider=ID:NAME:CORES:MEMORY:GPU:IMAGE]… [has=IMAGE[,NAME…]]… [late=N]
-//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N]] [after=JOB]… [start=due]
+//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N]] [after=JOB]… [start=due]
 //	confirm PLACEMENT CONTAINER [from=IMAGE] [on=NODE]
 //	release PLACEMENT [expired] [unseen] [on=NODE]
 //	rename PLACEMENT NAME
@@ -49,11 +49,13 @@ import (
 //	merge NODE has=IMAGE[,NAME…]… [layers=CHAIN:SIZE[,…]]
 //	unname NAME IMAGE [force]
 //	evict NODE IMAGE
-//	define KIND NAME home=NODE [owner=WORD]
+//	define KIND NAME home=NODE [owner=WORD] [subnet=PREFIX[@GATEWAY]]…
+//	survey NODE [unable=WORD] [taken=PREFIX[@NETWORK]]… [pool=PREFIX@BITS]…
+//	mute PLACEMENT… on=NODE
 //	made KIND NAME ID on=NODE [found]
 //	unmade KIND NAME ID on=NODE
 //	undefine KIND NAME ID [done=NODE]…
-//	attach PLACEMENT NETWORK [detach]
+//	attach PLACEMENT NETWORK [detach] [addressed]
 //	move PLACEMENT… to=NODE[,NODE…]
 //	chown USER [from=USER] [kind=KIND] [key=KEY]… [found=NODE:ID] [rename]
 //	adduser NAME ROLE
@@ -207,6 +209,7 @@ func (a args) command(verb string) Command {
 			Networks: a.keys["net"], Volumes: a.keys["vol"], Project: a.key("project"), Replaces: a.key("replaces"), Apart: a.has("apart"), Asked: a.key("asked"), Owner: a.key("owner"),
 			Wait: a.has("wait"), Time: time.Duration(a.number(a.key("time"))) * time.Minute, Spare: a.has("spare"),
 			Job: a.job(), Start: ClientStart(a.key("start")),
+			Spread: a.has("spread"), Endpoints: a.endpoints(),
 		}
 		if at := strings.LastIndexByte(a.key("from"), ':'); at >= 0 {
 			c.Reserve.Image, c.Reserve.ImageID = a.key("from")[:at], imageID(a.key("from")[at+1:])

@@ -60,6 +60,7 @@ type nodeRecord struct {
 	Vote     Suffrage          `json:"vote,omitempty"`
 	Revision uint64            `json:"revision,omitempty"`
 	Storage  Storage           `json:"storage,omitzero"`
+	Survey   *Survey           `json:"survey,omitempty"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -95,7 +96,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := json.NewEncoder(buffered)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage}))
+		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

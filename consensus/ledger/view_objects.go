@@ -77,7 +77,7 @@ type Hold struct {
 func (l *Ledger) Holds(c *Reserve) (holds []Hold) {
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
 		o := l.objects[key]
-		if o == nil || c.Apart && key.kind != Volume {
+		if o == nil || !l.ties(o, c) {
 			continue
 		}
 		if at := l.anchor(o); at != "" && !slices.ContainsFunc(holds, func(h Hold) bool { return h.Node == at }) {
@@ -91,7 +91,7 @@ func (l *Ledger) group(node string, c *Reserve) (group []*Placement) {
 	reached := map[objectKey]bool{}
 	reach := func(keys []objectKey) {
 		for _, key := range keys {
-			if o := l.objects[key]; o == nil || !o.Cache {
+			if o := l.objects[key]; o == nil || !o.Cache && (!c.Spread || l.ties(o, c)) {
 				reached[key] = true
 			}
 		}

@@ -1,0 +1,260 @@
+package ledger
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
+
+// The ledger gives out the addresses of networks that can spread, and never chooses one that a container has.
+// An address belongs to one host: containers that ask for the same one are placed together, where the engine
+// lets only one of them run.
+
+// Endpoint is a container's part in a network that has a Span.
+type Endpoint struct {
+	Network string `json:"network"`
+	// Addresses has one address for each subnet. In a command, they are kept if possible.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// Asked are the addresses that the user has chosen. One outside the subnets is left to the engine.
+	Asked []netip.Addr `json:"asked,omitempty"`
+	// Aliases are its names besides the container's name and ID.
+	Aliases []string `json:"aliases,omitempty"`
+}
+
+// Mute takes the names of containers that have ended from networks that spread, or with Undo gives them back.
+// Only the holder sends it.
+type Mute struct {
+	Node       string   `json:"node"`
+	Placements []string `json:"placements"`
+	Undo       bool     `json:"undo,omitempty"`
+}
+
+func (l *Ledger) mute(c *Mute) Result {
+	for _, id := range c.Placements {
+		if old := l.placements[id]; old != nil && old.Node == c.Node {
+			p := *old
+			p.Muted = !c.Undo
+			l.replace(&p)
+		}
+	}
+	return Result{}
+}
+
+// Endpoint returns the placement's endpoint on a network, or nil.
+func (p *Placement) Endpoint(network string) *Endpoint { return findEndpoint(p.Endpoints, network) }
+
+func findEndpoint(list []Endpoint, network string) *Endpoint {
+	for i := range list {
+		if list[i].Network == network {
+			return &list[i]
+		}
+	}
+	return nil
+}
+
+// Chosen returns the addresses that the cluster has chosen.
+func (e *Endpoint) Chosen() []netip.Addr {
+	return except(e.Addresses, func(a *netip.Addr) bool { return slices.Contains(e.Asked, *a) })
+}
+
+// ChosenAddresses returns the addresses that the cluster has chosen for the placement, by network.
+func (p *Placement) ChosenAddresses() map[string][]netip.Addr {
+	chosen := map[string][]netip.Addr{}
+	for i := range p.Endpoints {
+		chosen[p.Endpoints[i].Network] = p.Endpoints[i].Chosen()
+	}
+	return chosen
+}
+
+// heldAddresses returns the placements that have each address of a network. With lost, it includes those that
+// are listed as lost.
+func (l *Ledger) heldAddresses(o *Object, lost bool) map[netip.Addr][]*Placement {
+	held := map[netip.Addr][]*Placement{}
+	add := func(p *Placement) {
+		if e := p.Endpoint(o.Name); e != nil {
+			for _, a := range e.Addresses {
+				held[a] = append(held[a], p)
+			}
+		}
+	}
+	for node := range l.uses[o.key()] {
+		for _, p := range l.nodes[node].held {
+			add(p)
+		}
+	}
+	for i := 0; lost && i < len(l.lost); i++ {
+		if !l.lost[i].Quiet {
+			add(&l.lost[i].Placement)
+		}
+	}
+	return held
+}
+
+// addressHome returns the node on which a container has one of the addresses, or "".
+func (l *Ledger) addressHome(network string, addresses []netip.Addr) (node string, address netip.Addr) {
+	o := l.Object(Network, network)
+	if o == nil || len(addresses) == 0 {
+		return "", address
+	}
+	held := l.heldAddresses(o, false)
+	for _, a := range addresses {
+		if len(held[a]) > 0 {
+			return held[a][0].Node, a // all have the same node
+		}
+	}
+	return "", address
+}
+
+// grantEndpoints returns the endpoints of a reservation on the node. The container that it replaces in a
+// compose project passes its addresses on.
+func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpoint, refusal *Refusal) {
+	for _, name := range c.Networks {
+		wish := Endpoint{Network: name}
+		if e := findEndpoint(c.Endpoints, name); e != nil {
+			wish = *e
+		}
+		if old := l.placements[replaces]; old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
+			wish.Addresses = old.Endpoint(name).Chosen()
+		}
+		e, refusal := l.grantEndpoint(wish, c.Placement, node)
+		if refusal != nil {
+			return nil, refusal
+		}
+		list = append(list, e...)
+	}
+	return list, nil
+}
+
+// grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span.
+func (l *Ledger) grantEndpoint(wish Endpoint, placement, node string) ([]Endpoint, *Refusal) {
+	o := l.Object(Network, wish.Network)
+	if o == nil || o.Span == nil {
+		return nil, nil
+	}
+	span := o.Span
+	if span.BlockOf(node) == NoBlock {
+		if block := l.findBlock(o, node); block != NoBlock {
+			span = span.with(node, block)
+		}
+	}
+	held, e := l.heldAddresses(o, true), wish
+	e.Addresses = nil
+	for _, s := range span.Subnets {
+		inFamily := func(a netip.Addr) bool { return a.Is4() == s.Prefix.Addr().Is4() }
+		elsewhere := func(p *Placement) bool { return p.Node != node && p.ID != placement && l.placements[p.ID] == p }
+		var a netip.Addr
+		if at := slices.IndexFunc(wish.Asked, inFamily); at >= 0 {
+			if a = wish.Asked[at]; !s.Prefix.Contains(a) {
+				continue
+			}
+			if span.isGateway(a) || slices.ContainsFunc(held[a], elsewhere) {
+				return nil, refuse(Conflict, "Address already in use: %s of network %s belongs to a gateway or to a container on another host", a, o.Name).Refusal
+			}
+		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !slices.ContainsFunc(held[wish.Addresses[at]], elsewhere) {
+			a = wish.Addresses[at]
+		} else if a = span.findAddress(s, held); !a.IsValid() {
+			return nil, refuse(Conflict, `no available addresses on network %s (%s): stopped containers keep theirs, see "ddocker ps -a --filter network=%s", or create a network with a larger --subnet`,
+				o.Name, s.Prefix, o.Name).Refusal
+		}
+		e.Addresses = append(e.Addresses, a)
+	}
+	return []Endpoint{e}, nil
+}
+
+// isGateway reports whether the address is the gateway of a host.
+func (s *Span) isGateway(a netip.Addr) bool {
+	for block, node := range s.Blocks {
+		if (block == 0 || node != "") && slices.Contains(s.Gateways(block), a) {
+			return true
+		}
+	}
+	return false
+}
+
+// findAddress returns the lowest address of the subnet that is free and in no host's block, or the zero address.
+func (s *Span) findAddress(in Subnet, held map[netip.Addr][]*Placement) netip.Addr {
+	end, _ := in.extent(0)
+	_, gateway := in.Block(0)
+	for offset := 1; offset < end; offset++ {
+		block := (end-offset-1)>>blockBits + 1
+		if a := in.address(offset); a != gateway && held[a] == nil && s.holder(block) == "" {
+			return a
+		}
+	}
+	return netip.Addr{}
+}
+
+// sharedAddress returns an address of the group that a container outside it has, too.
+func (l *Ledger) sharedAddress(group []*Placement) (a netip.Addr, shared bool) {
+	for _, p := range group {
+		for _, e := range p.Endpoints {
+			o := l.Object(Network, e.Network)
+			if o == nil {
+				continue
+			}
+			held := l.heldAddresses(o, false)
+			for _, a := range e.Addresses {
+				if slices.ContainsFunc(held[a], func(q *Placement) bool { return !slices.Contains(group, q) }) {
+					return a, true
+				}
+			}
+		}
+	}
+	return a, false
+}
+
+// keptEndpoints returns the endpoints that a placement keeps when it comes to its node without a check:
+// those whose addresses are in their networks' subnets, and on no other host.
+func (l *Ledger) keptEndpoints(p *Placement) []Endpoint {
+	return except(p.Endpoints, func(e *Endpoint) bool {
+		o := l.Object(Network, e.Network)
+		if o == nil || o.Span == nil || !slices.Contains(p.Networks, e.Network) {
+			return true
+		}
+		held := l.heldAddresses(o, false)
+		return slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool {
+			return !o.Span.contains(a) || slices.ContainsFunc(held[a], func(q *Placement) bool { return q.ID != p.ID && q.Node != p.Node })
+		})
+	})
+}
+
+// OnNetwork returns the placements that have an endpoint on the network, sorted by ID. It leaves out jobs that
+// rest and containers that wait, because these start only by a decision of the ledger.
+func (l *Ledger) OnNetwork(o *Object) (list []*Placement) {
+	byID := map[string]*Placement{}
+	for node := range l.uses[o.key()] {
+		for _, p := range l.nodes[node].held {
+			if p.Endpoint(o.Name) != nil && !p.isDormant() {
+				byID[p.ID] = p
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		list = append(list, byID[id])
+	}
+	return list
+}
+
+func (p *Placement) isDormant() bool { return p.Rests() && (p.Job != nil || p.Waits()) }
+
+// SpreadOn returns the networks that containers use both on the node and on other hosts, sorted by name.
+func (l *Ledger) SpreadOn(node string) (list []*Object) {
+	n := l.nodes[node]
+	if n == nil {
+		return nil
+	}
+	names := map[string]bool{}
+	for _, p := range n.held {
+		for i := range p.Endpoints {
+			if name := p.Endpoints[i].Network; !p.isDormant() && len(l.uses[objectKey{Network, name}]) > 1 {
+				names[name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if o := l.Object(Network, name); o != nil && o.Span != nil {
+			list = append(list, o)
+		}
+	}
+	return list
+}
