@@ -154,6 +154,7 @@ var floors = map[string]int{
 	"crash":            1,
 	"clock":            1,
 	"socket":           1,
+	"systemd":          1,
 	"durable":          1,
 	"api/types":        1,
 	"cli":              2,

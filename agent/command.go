@@ -13,6 +13,8 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/gpu"
+	"ddocker/mesh/names"
+	"ddocker/systemd"
 )
 
 const agentHelp = `Run the agent, which makes this machine's Docker Engine part of a cluster.
@@ -68,7 +70,10 @@ func agentCommand(version string) *cobra.Command {
 			if cfg.Crash, err = crashPoint(os.Getenv(crashVariable)); err != nil {
 				return err
 			}
+			systemd.Protect()
 			err = runAgent(c.Context(), cfg)
+			// If the agent did not get as far as its stored sockets, the engine must answer in containers.
+			names.New(names.Config{Logger: cfg.Logger}).Close()
 			var left *membership.Departure
 			if err != nil && refuseClients(err) && errors.As(err, &left) && left.Left {
 				cfg.Logger.Error("the agent does not start", "err", err)

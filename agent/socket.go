@@ -15,8 +15,7 @@ import (
 
 	"ddocker/accounts"
 	"ddocker/clock"
-
-	"github.com/coreos/go-systemd/v22/activation"
+	"ddocker/systemd"
 )
 
 // socketGroup is the group whose members may use the cluster from this machine without being root.
@@ -46,12 +45,8 @@ func (a *agent) renewSocket(ctx context.Context) {
 // can continue to use it. If systemd's socket has another path than the given one, the agent serves
 // both.
 func listenSockets(path string, book *accounts.Book) (all []net.Listener, err error) {
-	given, err := activation.Listeners()
-	if err != nil {
-		return nil, fmt.Errorf("take the socket from systemd: %w", err)
-	}
 	pathServed := false
-	for _, ln := range given {
+	for _, ln := range takeListeners() {
 		if ln == nil || ln.Addr().Network() != "unix" {
 			return nil, errors.New("take the socket from systemd: ddocker.socket must have ListenStream= with a path, and nothing else")
 		}
@@ -69,6 +64,16 @@ func listenSockets(path string, book *accounts.Book) (all []net.Listener, err er
 	return append(all, ln), err
 }
 
+// takeListeners returns the sockets of ddocker.socket, once. What is no listener is nil.
+func takeListeners() (all []net.Listener) {
+	for _, file := range systemd.TakeSockets() {
+		ln, _ := net.FileListener(file)
+		file.Close()
+		all = append(all, ln)
+	}
+	return all
+}
+
 func sameFile(a, b string) bool {
 	x, err := os.Stat(a)
 	y, fault := os.Stat(b)
@@ -82,17 +87,13 @@ const refusalTime = time.Second
 // Without an answer, they would continue to wait. It returns false if there is no such socket, or
 // if the agent has taken it already.
 func refuseClients(why error) (given bool) {
-	all, err := activation.Listeners()
-	if err != nil {
-		return false
-	}
 	reply, _ := json.Marshal(map[string]string{"message": "the ddocker agent of this host does not start: " + why.Error()})
 	s := http.Server{ReadHeaderTimeout: refusalTime, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		w.Write(reply)
 	})}
-	for _, ln := range all {
+	for _, ln := range takeListeners() {
 		if ln != nil {
 			given = true
 			go s.Serve(ln)

@@ -31,6 +31,13 @@ func onNewThread(f func()) {
 	<-locked
 }
 
+// OnThread runs f on a thread that ends with it, so f may enter a namespace.
+func OnThread(f func() error) error {
+	done := make(chan error, 1)
+	onNewThread(func() { done <- f() })
+	return <-done
+}
+
 // enter moves the calling thread into one of the container's namespaces.
 func (c *Container) enter(namespace string) error {
 	fd, err := unix.Open(c.file("ns/"+namespace), unix.O_RDONLY|unix.O_CLOEXEC, 0)
