@@ -33,6 +33,7 @@ import (
 	"ddocker/identity"
 	"ddocker/image"
 	"ddocker/image/store"
+	"ddocker/mesh"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/relay"
@@ -56,6 +57,8 @@ type agent struct {
 	gate    upgradeGate
 
 	relayGate *relay.Gate
+	mesh      *mesh.Mesh // nil if the machine is simulated
+	endMesh   func() error
 }
 
 // runAgent runs an agent until ctx ends, the node leaves the cluster, or a part fails without which
@@ -82,7 +85,12 @@ func buildOrRejoin(ctx context.Context, cfg link.Config) (*agent, error) {
 		if err := membership.RecordRemoval(&cfg, p); err != nil {
 			return nil, err
 		}
-		return newAgent(ctx, cfg)
+		a, err = newAgent(ctx, cfg)
+	}
+	if membership.AsDeparture(err) != nil {
+		if err := dismantleLeft(&cfg); err != nil {
+			cfg.Logger.Warn("devices of networks that spread are left", "err", err)
+		}
 	}
 	return a, err
 }
@@ -208,6 +216,8 @@ func (a *agent) buildNode() {
 		own := &machine{gpus: a.gpus, topology: readTopology("/sys/devices/system")}
 		m, smi = own, func(ctx context.Context, args []string) (string, error) { return own.SMI(ctx, a.Cfg.Name, args) }
 	}
+	var spreading host.Spreading
+	spreading, a.endMesh = a.buildMesh()
 	a.node = node.New(host.Config{
 		ID: a.ID.NodeID(), Name: a.Cfg.Name, Address: a.Cfg.Advertise, Version: a.Cfg.Version, Key: a.ID.Key(),
 		Log: a.Log, Changed: a.Log.Changed, Engine: a.engine, Peers: clusterPeers{a}, Machine: m, OutgoingPorts: outgoing, ReportLoad: a.Gossip.SetLoad, Logger: a.Cfg.Logger,
@@ -218,8 +228,8 @@ func (a *agent) buildNode() {
 		Leads:    a.Log.IsLeader,
 		Carry:    func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
 		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
-		Relay:    a.buildRelay(),
-		Images:   a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
+		Relay:    a.buildRelay(), Spreading: spreading,
+		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
 		Crash: a.Cfg.Crash,
 	})
 	a.buildCheckup()
@@ -321,7 +331,12 @@ func (a *agent) run(ctx context.Context) error {
 	err := all.Wait()
 	a.Transport.CloseIdleConnections()
 	a.engine.Close()
-	err = errors.Join(err, a.audit.Close())
+	if membership.AsDeparture(err) != nil {
+		if err := dismantle(a.node.Cfg.Spreading); err != nil {
+			a.Cfg.Logger.Warn("devices of networks that spread are left until the next start", "err", err)
+		}
+	}
+	err = errors.Join(err, a.audit.Close(), a.endMesh())
 	if p := membership.AsDeparture(err); p != nil {
 		return membership.FinishDeparture(&a.Cfg, p)
 	}

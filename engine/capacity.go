@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -17,6 +18,24 @@ type Capacity struct {
 	Memory        int64         // bytes
 	Lacks         MissingLimits // limits that it cannot enforce
 	NVIDIA        bool          // it has an NVIDIA runtime, which a container may request or get by default
+	// Rootless says that it runs without root, Remote that it is not reached through a unix socket.
+	Rootless, Remote bool
+	Pools            []Pool // its default-address-pools of IPv4
+}
+
+// Pool is a range from which an engine gives networks subnets with the prefix length Bits.
+type Pool struct {
+	Base netip.Prefix
+	Bits int
+}
+
+func poolsOf(info system.Info) (pools []Pool) {
+	for _, p := range info.DefaultAddressPools {
+		if base, err := netip.ParsePrefix(p.Base); err == nil && base.Addr().Is4() {
+			pools = append(pools, Pool{base.Masked(), p.Size})
+		}
+	}
+	return pools
 }
 
 // Capacity asks the engine for its capacity.
@@ -45,7 +64,7 @@ func (e *Engine) Capacity(ctx context.Context) (Capacity, error) {
 	}
 	nvidia := NVIDIARuntimes(info)
 	e.mu.Lock()
-	e.nvidia, e.runtime, e.cdiDirs = nvidia, info.DefaultRuntime, info.CDISpecDirs
+	e.nvidia, e.runtime, e.cdiDirs, e.dataDir = nvidia, info.DefaultRuntime, info.CDISpecDirs, info.DockerRootDir
 	e.mu.Unlock()
 	return Capacity{
 		EngineID:      info.ID,
@@ -54,6 +73,9 @@ func (e *Engine) Capacity(ctx context.Context) (Capacity, error) {
 		Memory:        info.MemTotal - process.hugePages(),
 		Lacks:         LacksOf(info),
 		NVIDIA:        len(nvidia) > 0,
+		Rootless:      slices.Contains(info.SecurityOptions, "name=rootless"),
+		Remote:        e.remote,
+		Pools:         poolsOf(info),
 	}, nil
 }
 

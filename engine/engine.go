@@ -60,6 +60,7 @@ type Engine struct {
 	tag          tag             // from the latest reply
 	nvidia       []string        // names of NVIDIA runtimes, from the last Capacity
 	runtime      string          // the default runtime, likewise
+	dataDir      string          // its data directory, likewise
 	cdiDirs      []string        // where it reads CDI specifications, likewise
 	activeTrials map[string]bool // marks of trial containers that are in use
 	found        foundProcess

@@ -3,8 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-
-	"github.com/docker/docker/api/types/network"
 )
 
 // CreateNetwork creates a network. Body is that of Docker's API. It returns the status and the body
@@ -22,15 +20,9 @@ func (e *Engine) CreateVolume(ctx context.Context, body []byte) (status int, rep
 // Networks returns the IDs of the engine's networks, by name. If several networks have the same
 // name, the result has one of them.
 func (e *Engine) Networks(ctx context.Context) (ids map[string]string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := e.docker(ctx)
+	list, err := e.ListNetworks(ctx)
 	if err != nil {
 		return nil, err
-	}
-	list, err := c.NetworkList(ctx, network.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list networks: %w", err)
 	}
 	ids = map[string]string{}
 	for _, n := range list {

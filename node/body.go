@@ -22,6 +22,9 @@ func (n *Node) completeBody(body []byte, p *ledger.Placement, shared sched.CPUSe
 	if err == nil && gpus.Way != engine.ByAlias { // an alias brings the files of its cards
 		body, err = WriteGPUFiles(body, p.Grant.GPUs, n.Cards.Files())
 	}
+	if err == nil {
+		body, err = engine.WriteAddresses(body, p.ChosenAddresses())
+	}
 	if err != nil {
 		return nil, err
 	}

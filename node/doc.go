@@ -15,8 +15,8 @@
 // containers publish on other hosts, and tells the cluster what the machine has and what is used
 // outside the cluster.
 //
-// The parts of this work that concern the machine's GPUs and images are in the packages node/cards
-// and node/images. All of them share a Host, from package node/host.
+// The parts of this work that concern the machine's GPUs, images and networks that spread are in the
+// packages node/cards, node/images and node/networks. All of them share a Host, from package node/host.
 //
 // The package knows nothing of HTTP, of the API or of users' rights. It reaches other nodes only
 // through the ledger and host.Peers.

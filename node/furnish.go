@@ -64,7 +64,7 @@ func (n *Node) clear(ctx context.Context, kind ledger.Kind, name string) {
 // furnishTimeout limits how long it may take to create the networks and volumes of one container.
 const furnishTimeout = 3 * time.Minute
 
-// lacking returns the objects that the placement uses and that this node does not have, as far as
+// lacking returns the objects that the placement uses and that this node does not have as it should, as far as
 // the ledger knows. It leaves out volumes without a specification, because the engine creates those
 // with the container.
 func (n *Node) lacking(p *ledger.Placement) (list []*ledger.Object) {
@@ -75,7 +75,7 @@ func (n *Node) lacking(p *ledger.Placement) (list []*ledger.Object) {
 				if o == nil || len(o.Spec) == 0 {
 					continue
 				}
-				if _, ok := o.Instance(n.Cfg.ID); !ok {
+				if _, ok := o.Instance(n.Cfg.ID); !ok || !o.Fits(n.Cfg.ID) && o.Span.BlockOf(n.Cfg.ID) != ledger.NoBlock {
 					list = append(list, o)
 				}
 			}
@@ -112,26 +112,33 @@ func (n *Node) make(ctx context.Context, o *ledger.Object) error {
 		return err
 	}
 	if id := before[o.Name]; id != "" {
-		return n.recordMade(ctx, o, id, true)
+		if fits, err := n.fitInstance(ctx, o, id); fits || err != nil {
+			return err
+		}
 	}
-	status, reply, err := create(ctx, o.Spec)
+	spec, block := o.SpecOn(n.Cfg.ID)
+	status, reply, err := create(ctx, spec)
 	switch {
 	case err != nil:
 		return fmt.Errorf("create %s %s on host %s: %w", o.Kind, o.Name, n.Cfg.Name, err)
 	case status/100 != 2:
 		var refused struct{ Message string }
 		json.Unmarshal(reply, &refused) // without a message, the refusal has none either
-		return &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf("create %s %s on host %s: %s", o.Kind, o.Name, n.Cfg.Name, refused.Message)}
+		code := ledger.Invalid
+		if o.Span != nil {
+			code = ledger.Busy // another engine has taken it, so this one has something in the way
+		}
+		return &ledger.Refusal{Code: code, Message: fmt.Sprintf("create %s %s on host %s: %s", o.Kind, o.Name, n.Cfg.Name, refused.Message)}
 	}
 	ids, err := list(ctx)
 	if err != nil {
 		return err
 	}
-	return n.recordMade(ctx, o, ids[o.Name], false)
+	return n.recordMade(ctx, o, ledger.Instance{ID: ids[o.Name], Block: block})
 }
 
-func (n *Node) recordMade(ctx context.Context, o *ledger.Object, id string, found bool) error {
-	_, index, err := n.Cfg.Log.Propose(ctx, ledger.Command{Made: &ledger.Made{Kind: o.Kind, Name: o.Name, Node: n.Cfg.ID, ID: id, Found: found}})
+func (n *Node) recordMade(ctx context.Context, o *ledger.Object, i ledger.Instance) error {
+	_, index, err := n.Cfg.Log.Propose(ctx, ledger.Command{Made: &ledger.Made{Kind: o.Kind, Name: o.Name, Node: n.Cfg.ID, ID: i.ID, Found: i.Found, Block: i.Block}})
 	if err != nil {
 		return fmt.Errorf("record %s %s on host %s: %w", o.Kind, o.Name, n.Cfg.Name, err)
 	}
@@ -240,7 +247,8 @@ func (n *Node) settleObject(ctx context.Context, o objectHere, id string) error 
 	case known:
 		return nil
 	case id != "":
-		return n.recordMade(ctx, o.Object, id, true)
+		_, err := n.recordFound(ctx, o.Object, id)
+		return err
 	}
 	first, waits := n.nameless[o.Index]
 	if !waits {
@@ -279,7 +287,7 @@ func (n *Node) discard(ctx context.Context, f ledger.Leftover) error {
 	if found != "" {
 		n.Log.Warn("unused volume kept on this host: it is not empty", "volume", f.Name, "there is", found)
 		if o := n.object(f.Kind, f.Name); o != nil {
-			return n.recordMade(ctx, o, f.ID, true)
+			return n.recordMade(ctx, o, ledger.Instance{ID: f.ID, Found: true})
 		}
 	}
 	return n.recordUnmade(ctx, f.Kind, f.Name, f.ID)
@@ -304,7 +312,7 @@ func (n *Node) noteVolumes(p *ledger.Placement) {
 	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 	defer cancel()
 	for _, o := range fresh {
-		if err := n.recordMade(ctx, o, o.Name, false); err != nil {
+		if err := n.recordMade(ctx, o, ledger.Instance{ID: o.Name}); err != nil {
 			n.Log.Debug("volume not recorded yet", "volume", o.Name, "err", err)
 			n.Kick()
 		}

@@ -13,14 +13,16 @@ import (
 	"ddocker/node/cards"
 	"ddocker/node/host"
 	"ddocker/node/images"
+	"ddocker/node/networks"
 	"ddocker/sched"
 )
 
 // Node is the part of an agent that works on its own machine.
 type Node struct {
 	*host.Host
-	Cards  *cards.Cards
-	Images *images.Images
+	Cards    *cards.Cards
+	Images   *images.Images
+	Networks *networks.Networks
 
 	born time.Time // when this life of the agent began
 
@@ -79,7 +81,7 @@ type Node struct {
 func New(cfg host.Config) *Node {
 	h := host.New(cfg)
 	n := &Node{
-		Host: h, Cards: cards.New(h), Images: images.New(h), born: time.Now(), starts: starts{trying: make(host.Mutex, 1)},
+		Host: h, Cards: cards.New(h), Images: images.New(h), Networks: networks.New(h), born: time.Now(), starts: starts{trying: make(host.Mutex, 1)},
 		pinning: make(host.Mutex, 1), furnishing: make(host.Mutex, 1), ended: make(chan struct{}, 1), calls: map[string]call{}, alone: map[string]*sched.Grant{},
 		Creating: map[string]*host.Call{}, refused: map[sched.Port]bool{}, locked: map[string]chan struct{}{}, kept: map[string]bool{},
 		died: map[string]time.Time{}, runs: map[string]lastRun{}, missed: map[string]time.Time{}, listed: map[string]string{},
@@ -104,6 +106,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Images.CopyLoop(ctx) })
 	running.Go(func() { n.Images.EvictLoop(ctx) })
 	running.Go(func() { n.relayLoop(ctx) })
+	running.Go(func() { n.Networks.Run(ctx) })
 	n.Go(n.Cards.SweepTrials) // removes what a trial in an earlier life of the agent has left
 	<-ctx.Done()
 	n.Mu.Lock()
@@ -119,6 +122,7 @@ func (n *Node) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		n.Images.SetWatched(true)
 		n.Kick()
+		n.Networks.NoticeGap()
 		if n.Cfg.Watching != nil {
 			n.Cfg.Watching()
 		}
@@ -133,6 +137,7 @@ func (n *Node) watch(ctx context.Context) {
 				n.Kick()
 			}
 			n.noteEvent(e)
+			n.Networks.Notice(e)
 			switch {
 			case e.Kind != "container":
 			case e.Action == "destroy":

@@ -49,6 +49,7 @@ func (n *Node) Register(ctx context.Context) error {
 	if err == nil {
 		n.Cards.SetNoRuntime(!room.NVIDIA)
 		n.noteLacks(room.Lacks)
+		n.Networks.NoteEngine(room)
 		now.Engine = room.EngineVersion
 		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(room.Cores...), room.Memory
 		now.Capacity.Topology = n.Cfg.Machine.Topology()

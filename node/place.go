@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -129,7 +130,9 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 	unfit = &sched.Misfit{Request: &c.Request}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		usable, lacks := n.usable(l, c, i)
-		for _, h := range rotated(usable) {
+		usable, away := rotated(usable), spreadPenalties(l, c)
+		slices.SortStableFunc(usable, func(a, b *sched.Host) int { return cmp.Compare(away(a.ID), away(b.ID)) })
+		for _, h := range usable {
 			if lack, fits := l.CouldStand(h.ID, c); !fits {
 				unfit.Lacks = append(unfit.Lacks, lack)
 			} else if ids = append(ids, h.ID); len(ids) == candidates {
@@ -193,8 +196,10 @@ func preferHomes(l *ledger.Ledger, c *ledger.Reserve, load func(string) sched.Lo
 		}
 	}
 	_, own := l.PortForwarders(c)
+	away := spreadPenalties(l, c)
 	return func(node string) sched.Load {
 		known := load(node)
+		known.Wait += away(node)
 		if len(homes) > 0 && !homes[node] {
 			known.Wait += awayPenalty
 		}
@@ -202,6 +207,29 @@ func preferHomes(l *ledger.Ledger, c *ledger.Reserve, load func(string) sched.Lo
 			known.Wait += awayPenalty
 		}
 		return known
+	}
+}
+
+// spreadPenalty is like awayPenalty for a host to which a network would have to spread. No load outweighs it.
+const spreadPenalty = 1 << 20
+
+// spreadPenalties returns the penalty of each node for the reservation's networks that would spread to it. It is
+// twice as high where the kernel has no WireGuard.
+func spreadPenalties(l *ledger.Ledger, c *ledger.Reserve) func(node string) int {
+	var used []*ledger.Object
+	for _, name := range c.Networks {
+		if o := l.Object(ledger.Network, name); o != nil && o.Span != nil && len(l.HostsOf(o)) > 0 {
+			used = append(used, o)
+		}
+	}
+	return func(node string) int {
+		if !slices.ContainsFunc(used, func(o *ledger.Object) bool { return !l.UsedOn(o, node) }) {
+			return 0
+		}
+		if s := l.Node(node).Survey; s == nil || s.Unable != "" || s.Userspace && !l.Settings().NetworkPlain {
+			return 2 * spreadPenalty
+		}
+		return spreadPenalty
 	}
 }
 
@@ -213,6 +241,7 @@ func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located) (us
 		h = l.Vacated(h.ID, c)
 		_, asked := c.Request.Admits(h)
 		lack, answers := taken[h.ID]
+		unjoinable := l.WhyUnjoinable(c, h.ID)
 		switch {
 		case home != "" && h.ID != home:
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + why})
@@ -224,6 +253,8 @@ func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located) (us
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
 		case l.Node(h.ID).Observed.Node == "":
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
+		case unjoinable != "":
+			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + unjoinable})
 		case !i.On[h.ID] && !i.Moves:
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "without image " + c.Image})
 		default:

@@ -57,6 +57,7 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 		return host.StatusCreated, reply, err
 	}
 	image := ""
+	var unreached error // of a container that runs although its networks do not reach their other hosts
 	if p != nil && p.Node == n.Cfg.ID {
 		if given {
 			return 0, nil, n.ReleaseBusy(id, "the reservation was given up before the container was created")
@@ -74,11 +75,14 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 			return 0, nil, err
 		}
 		if err := n.furnish(p); err != nil {
-			if engine.LacksRoom(err.Error()) {
+			if refusal := ledger.RefusalIn(err); engine.LacksRoom(err.Error()) || refusal != nil && refusal.Code == ledger.Busy {
 				return 0, nil, n.ReleaseBusy(id, "%v", err)
 			}
 			n.Release(id)
 			return 0, nil, err
+		}
+		if unreached = n.Networks.Join(n.Life, id); unreached != nil && !p.Apart {
+			return 0, nil, n.ReleaseBusy(id, "%v", unreached)
 		}
 	}
 	p, shared, cards := n.granted(id) // again: fetching the image may have taken long
@@ -103,6 +107,9 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 			n.Log.Warn("container still runs on cores that are pinned to others", "container", p.Name, "err", err)
 			n.Kick()
 		}
+	}
+	if status == host.StatusCreated && unreached != nil {
+		reply = addWarning(reply, unreached.Error())
 	}
 	return status, reply, err
 }

@@ -67,6 +67,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Cfg.Log.Read(ctx); err != nil {
 		return fmt.Errorf("read the ledger: %w", err)
 	}
+	surveyErr := n.Networks.Survey(ctx)      // before the first observation, which opens the host
 	storage, lostErr := n.reconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
 	registered, _ := n.Cards.Registered()
@@ -139,7 +140,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Cfg.Engine.SweepFiles(ctx); err != nil {
 		n.Log.Debug("images with the files of removed containers not removed yet", "err", err)
 	}
-	return cmp.Or(n.movePinned(ctx), lostErr)
+	return cmp.Or(n.movePinned(ctx), lostErr, surveyErr)
 }
 
 // placementOrLost returns the placement with this ID, or nil. It also finds one whose host was removed:

@@ -294,6 +294,9 @@ func (n *Node) Ready(ctx context.Context, container string) (id string, done fun
 	case err == nil || p.Rests():
 		id, err = n.ready(p)
 	}
+	if err == nil && p != nil {
+		err = n.prepareNetworks(p)
+	}
 	if err != nil {
 		n.unlockContainer(container)
 		return "", nil, err

@@ -71,7 +71,7 @@ func (n *Node) attachments(p *ledger.Placement, on []string) (list []ledger.Atta
 			if o == nil || slices.Contains(p.Networks, name) {
 				continue
 			}
-			if at := l.Anchor(o); at != "" && at != n.Cfg.ID && !p.Apart {
+			if l.CheckAttach(p, name) != nil {
 				continue // it is tied to another host by now
 			}
 			if _, here := o.Instance(n.Cfg.ID); here {

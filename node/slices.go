@@ -14,13 +14,20 @@ const MIGWarning = "a CUDA program sees only one MIG device: set CUDA_VISIBLE_DE
 
 // warnOfSlices adds MIGWarning to the engine's reply to a create, if it applies to the grant.
 func warnOfSlices(reply []byte, g *sched.Grant) []byte {
-	var top host.Object
-	var told []string
-	if len(g.GPUs) < 2 || !slices.ContainsFunc(g.GPUs, func(uuid string) bool { return strings.HasPrefix(uuid, "MIG-") }) ||
-		json.Unmarshal(reply, &top) != nil || top.Get("Warnings", &told) != nil {
+	if len(g.GPUs) < 2 || !slices.ContainsFunc(g.GPUs, func(uuid string) bool { return strings.HasPrefix(uuid, "MIG-") }) {
 		return reply
 	}
-	top.Set("Warnings", append(told, MIGWarning))
+	return addWarning(reply, MIGWarning)
+}
+
+// addWarning adds a warning to the engine's reply to a create.
+func addWarning(reply []byte, warning string) []byte {
+	var top host.Object
+	var told []string
+	if json.Unmarshal(reply, &top) != nil || top.Get("Warnings", &told) != nil {
+		return reply
+	}
+	top.Set("Warnings", append(told, warning))
 	with, err := json.Marshal(top)
 	if err != nil {
 		return reply

@@ -41,6 +41,7 @@ type Config struct {
 	Directory       *accounts.Directory                    // has the machine's users and groups
 	Crash           crash.Point
 	ReadFirewall    func(context.Context) (*firewall.Host, error)
+	Spreading       host.Spreading // counts only with Machine
 
 	Settings      *settings.File // from InfoFile
 	AddressFinder *addressFinder // has found Advertise; nil if the user has set it

@@ -341,7 +341,7 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
 		if o := l.objects[key]; o != nil && l.ties(o, c) && !c.caches(key) && l.anchor(o) != "" {
-			all = append(all, tie{o.Home, l.ExplainHome(o, o.Home)})
+			all = append(all, tie{o.Home, l.explainHome(o, o.Home)})
 		}
 	}
 	for _, e := range c.Endpoints {

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"net/netip"
 	"slices"
 )
@@ -252,4 +253,31 @@ func (l *Ledger) findVNI() uint32 {
 		vni = (vni + 1) & maxVNI
 	}
 	return vni
+}
+
+// SpecOn returns the body that creates the object on a node's engine, and its block. A node without a block
+// gets an instance that reaches no other.
+func (o *Object) SpecOn(node string) (body []byte, block int) {
+	var top map[string]json.RawMessage
+	if o.Span == nil || json.Unmarshal(o.Spec, &top) != nil || top == nil {
+		return o.Spec, 0
+	}
+	type config struct {
+		Subnet, IPRange netip.Prefix
+		Gateway         netip.Addr
+	}
+	var ipam struct {
+		Driver  string
+		Options map[string]string
+		Config  []config
+	}
+	json.Unmarshal(top["IPAM"], &struct{ Options *map[string]string }{&ipam.Options}) // none, or empty
+	ipam.Driver, block = "default", max(o.Span.BlockOf(node), 0)
+	for _, s := range o.Span.Subnets {
+		addresses, gateway := s.Block(block)
+		ipam.Config = append(ipam.Config, config{s.Prefix, addresses, gateway})
+	}
+	top["IPAM"], _ = json.Marshal(ipam) // these types always encode
+	body, _ = json.Marshal(top)
+	return body, block
 }

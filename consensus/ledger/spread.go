@@ -43,8 +43,11 @@ func (o *Object) WhyConfined() string {
 // KeepsSpans reports whether all nodes read what networks need to spread.
 func (l *Ledger) KeepsSpans() bool { return l.level >= level13 }
 
-// ExplainHome says on which host an object is and, for a network that cannot spread, why.
-func (l *Ledger) ExplainHome(o *Object, node string) string {
+// MaySurvey reports whether all nodes read a Survey, even if the level is not raised yet.
+func (l *Ledger) MaySurvey() bool { return l.KeepsSpans() || len(l.nodes) > 0 && len(l.Behind(level13)) == 0 }
+
+// explainHome says on which host an object is and, for a network that cannot spread, why.
+func (l *Ledger) explainHome(o *Object, node string) string {
 	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.nodeName(node))
 	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
 		return where + " (" + why + ")"
@@ -62,6 +65,15 @@ func (l *Ledger) CanSpread(networks []string) bool {
 
 // HostsOf returns the nodes on which containers use the object, sorted.
 func (l *Ledger) HostsOf(o *Object) []string { return slices.Sorted(maps.Keys(l.uses[o.key()])) }
+
+// HostNamesOf returns the names of those nodes, sorted.
+func (l *Ledger) HostNamesOf(o *Object) (names []string) {
+	for node := range l.uses[o.key()] {
+		names = append(names, l.nodeName(node))
+	}
+	slices.Sort(names)
+	return names
+}
 
 // ties reports whether the object can tie the reservation to a host.
 func (l *Ledger) ties(o *Object, c *Reserve) bool {

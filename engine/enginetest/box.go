@@ -31,10 +31,11 @@ type box struct {
 	held               []hostPort // the keys of its bindings in Twin.bound
 	out                []byte     // its output, in stdcopy's frames unless it has a tty
 	execs              []string
-	written            []string        // paths of files that were copied into it
-	on                 map[string]bool // networks, by ID
-	places             []place         // its volumes and where it mounts them
-	untilExit, untilRm []chan int      // these get the exit code; each has room for one value
+	written            []string                             // paths of files that were copied into it
+	on                 map[string]bool                      // networks, by ID
+	asked              map[string]*network.EndpointSettings // what was asked for on them, by name
+	places             []place                              // its volumes and where it mounts them
+	untilExit, untilRm []chan int                           // these get the exit code; each has room for one value
 }
 
 // with finds the container in the request's path, as moby does: by its full ID, then by its name,
@@ -274,6 +275,9 @@ func (t *Twin) endpoints(b *box) map[string]*network.EndpointSettings {
 	for id, connected := range b.on {
 		if n := t.objects.networks[id]; n != nil && connected {
 			on[n.Name] = &network.EndpointSettings{NetworkID: id, Aliases: []string{b.id[:12]}}
+			if asked := b.asked[n.Name]; asked != nil {
+				on[n.Name].IPAMConfig, on[n.Name].Aliases = asked.IPAMConfig, slices.Concat(asked.Aliases, on[n.Name].Aliases)
+			}
 		}
 	}
 	return on

@@ -1,6 +1,7 @@
 package enginetest
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ func (o *objects) add(req network.CreateRequest) *network.Inspect {
 	n := &network.Inspect{
 		Name: req.Name, ID: newID(), Created: time.Now(), Scope: "local", Driver: req.Driver,
 		Labels: req.Labels, Options: req.Options, Internal: req.Internal, Containers: map[string]network.EndpointResource{},
+	}
+	if req.IPAM != nil {
+		n.IPAM = *req.IPAM
 	}
 	if n.Driver == "" {
 		n.Driver = "bridge"
@@ -120,7 +124,7 @@ func (t *Twin) removeNetwork(c call) reply {
 
 // connectNetwork is POST /networks/{id}/connect and /disconnect.
 func (t *Twin) connectNetwork(c call) reply {
-	var req struct{ Container string }
+	var req network.ConnectOptions
 	if r := c.decode(&req); r != nil {
 		return *r
 	}
@@ -136,7 +140,10 @@ func (t *Twin) connectNetwork(c call) reply {
 	if !on && !b.on[n.ID] {
 		return refuse(http.StatusInternalServerError, "container %s is not connected to network %s", b.id, n.Name)
 	}
-	b.on[n.ID] = on
+	if on && b.on[n.ID] && b.running {
+		return refuse(http.StatusForbidden, "endpoint with name %s already exists in network %s", b.name, n.Name)
+	}
+	b.on[n.ID], b.asked[n.Name] = on, req.EndpointConfig
 	return reply{http.StatusOK, nil}
 }
 
@@ -240,7 +247,8 @@ func (t *Twin) pruneVolumes(call) reply {
 // furnish connects a new container to its networks and mounts its volumes. If a network does not
 // exist, the container's start fails.
 func (t *Twin) furnish(b *box, endpoints map[string]*network.EndpointSettings) {
-	b.on = map[string]bool{}
+	b.on, b.asked = map[string]bool{}, map[string]*network.EndpointSettings{}
+	maps.Copy(b.asked, endpoints)
 	refs := []string{"bridge"}
 	if m := b.host.NetworkMode; m != "" && !m.IsDefault() {
 		refs[0] = string(m)

@@ -11,6 +11,8 @@ import (
 	"ddocker/gpu"
 	"ddocker/image"
 	"ddocker/image/store"
+	"ddocker/mesh"
+	"ddocker/mesh/names"
 	"ddocker/relay"
 	"ddocker/sched"
 )
@@ -60,6 +62,33 @@ type Machine interface {
 	Usage() (cpu, memory int)
 }
 
+// Mesh carries the packets of networks that spread: see [mesh.Mesh].
+type Mesh interface {
+	Ability() mesh.Ability
+	Apply(context.Context, mesh.Plan) error
+	Probe(ctx context.Context, node string) error
+}
+
+// Names answers for the containers of such networks: see [names.Server].
+type Names interface {
+	Set(context.Context, names.Table) error
+	Notice(ctx context.Context, container string)
+}
+
+// Spreading is what a host needs for networks that spread. Tests may leave it empty.
+type Spreading struct {
+	Mesh  Mesh
+	Names Names
+	// CheckNames says why Names cannot work on this machine, and Routes returns the machine's routes.
+	CheckNames func() error
+	Routes     func() ([]mesh.Route, error)
+	// NetworksFile keeps the devices and names that the host should have.
+	NetworksFile string
+	// SyncNetworks returns when another node has applied the log up to index to its networks. Fault is what has
+	// failed there.
+	SyncNetworks func(ctx context.Context, node string, index uint64) (fault string, err error)
+}
+
 // Config identifies a node, and connects it to the rest of the agent. All fields are needed, except
 // Started, Watching, Event, Leads, Carry, Start and Crash.
 type Config struct {
@@ -83,6 +112,7 @@ type Config struct {
 	Library *store.Library
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay
+	Spreading
 	// Disk returns the free and the total bytes of the disk with the engine's images. If it fails,
 	// nothing is removed to make room.
 	Disk func() (free, total int64, err error)

@@ -1,0 +1,6 @@
+// Package networks keeps this host's part in the networks that spread: it derives from the ledger which devices
+// and names the host needs, and hands that to the packages mesh and mesh/names.
+//
+// The work and the state grow with the networks that the host takes part in. A host without any has no device,
+// no open port and no file.
+package networks

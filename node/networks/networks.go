@@ -1,0 +1,206 @@
+package networks
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ddocker/clock"
+	"ddocker/consensus/ledger"
+	"ddocker/durable"
+	"ddocker/engine"
+	"ddocker/node/host"
+)
+
+// Networks is this host's part in the networks that spread. With no Mesh in its host's configuration it does nothing.
+type Networks struct {
+	*host.Host
+
+	syncing host.Mutex // guards the next three fields
+	stored  *stored    // nil until the file was read
+	failed  bool       // the devices or names may differ from the stored plan
+	applied time.Time  // when they were last made to agree with it
+
+	current atomic.Pointer[plan] // the stored plan, for readers
+	stale   atomic.Bool          // the engine may have made its bridges anew
+	wake    chan struct{}
+
+	mu     sync.Mutex           // guards the fields below
+	awake  map[string]bool      // containers that were started and have not ended, although they may rest
+	idle   map[string]time.Time // see muteEnded
+	engine engine.Capacity      // see NoteEngine
+}
+
+// stored is the plan on disk. A replica that starts without a quorum may be older than it.
+type stored struct {
+	Node  string `json:"node"`
+	Index uint64 `json:"index"` // of the ledger from which it was made
+	plan
+}
+
+// New returns a Networks that does nothing in the background until [Networks.Run] is called.
+func New(h *host.Host) *Networks {
+	n := &Networks{Host: h, syncing: make(host.Mutex, 1), wake: make(chan struct{}, 1), awake: map[string]bool{}, idle: map[string]time.Time{}}
+	n.current.Store(&plan{})
+	return n
+}
+
+const (
+	// syncPause is the shortest pause between two looks at the ledger. After a slow look it is syncShare times
+	// as long as the look took, but at most a second.
+	syncPause = 50 * time.Millisecond
+	syncShare = 20
+	// applyTimeout limits one change of devices and names.
+	applyTimeout = time.Minute
+)
+
+// Run follows the ledger until ctx ends. The devices stay then, so that packets go on flowing.
+func (n *Networks) Run(ctx context.Context) {
+	if n.Cfg.Mesh == nil {
+		return
+	}
+	var muting sync.WaitGroup
+	defer muting.Wait()
+	muting.Go(func() { n.muteLoop(ctx) })
+	for reported := ""; ; {
+		changed, began, next := n.Cfg.Changed(), time.Now(), host.ReconcileEvery
+		err := n.Sync(ctx)
+		if err != nil {
+			next = host.RetryEvery
+		}
+		if text := fmt.Sprint(err); text != reported && ctx.Err() == nil {
+			if reported = text; err != nil {
+				n.Log.Warn("networks that spread are not in order on this host", "err", err)
+			}
+		}
+		if ledger.See(n.Cfg.Log, n.lacksSurvey) {
+			n.Kick()
+		}
+		if !clock.Sleep(ctx, min(max(syncPause, syncShare*time.Since(began)), time.Second)) {
+			return
+		}
+		again := time.NewTimer(next)
+		select {
+		case <-changed:
+		case <-again.C:
+		case <-ctx.Done():
+		}
+		again.Stop()
+	}
+}
+
+// Sync makes the devices and names agree with this replica of the ledger, or with the stored plan if that is newer.
+func (n *Networks) Sync(ctx context.Context) error {
+	if n.Cfg.Mesh == nil {
+		return nil
+	}
+	if err := n.syncing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.syncing.Release()
+	if n.stored == nil {
+		n.stored = n.load()
+		n.current.Store(&n.stored.plan)
+	}
+	n.mu.Lock()
+	awake := maps.Clone(n.awake)
+	n.mu.Unlock()
+	next := n.stored
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if l.Index() >= next.Index && l.Node(n.Cfg.ID) != nil {
+			next = &stored{n.Cfg.ID, l.Index(), makePlan(l, n.Cfg.ID, awake)}
+		}
+	})
+	was := n.stored.plan
+	due := n.stale.Swap(false) || n.failed || time.Since(n.applied) >= host.ReconcileEvery
+	newMesh, newNames := !reflect.DeepEqual(was.Mesh, next.Mesh), !reflect.DeepEqual(was.Names, next.Names)
+	var unsaved error
+	if newMesh || newNames || due && n.failed {
+		unsaved = n.save(next) // a full disk must not stop the networks
+		n.stored = next
+		n.current.Store(&next.plan)
+		n.lookForEnded()
+	}
+	// A client that gives up must not leave the work half done for all others.
+	work, cancel := context.WithTimeout(n.Life, applyTimeout)
+	defer cancel()
+	var err error
+	if newNames || due {
+		err = n.Cfg.Names.Set(work, next.Names)
+	}
+	if newMesh || due {
+		err = errors.Join(err, n.Cfg.Mesh.Apply(work, next.Mesh))
+		n.applied = time.Now()
+	}
+	if unsaved != nil {
+		n.Log.Warn("the plan of networks that spread is not saved", "err", unsaved)
+	}
+	n.failed = err != nil
+	return err
+}
+
+// load returns the plan on disk, or an empty one.
+func (n *Networks) load() *stored {
+	var s stored
+	text, err := os.ReadFile(n.Cfg.NetworksFile)
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		n.Log.Warn("cannot read the plan of networks that spread: the ledger's counts", "err", err)
+	}
+	if err != nil || s.Node != n.Cfg.ID {
+		return &stored{}
+	}
+	return &s
+}
+
+// save writes a plan to disk. An empty one is written, too: it is newer than a replica that still has networks.
+func (n *Networks) save(s *stored) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return durable.Write(n.Cfg.NetworksFile, text)
+}
+
+// Notice is told each event of the engine. It does not block.
+func (n *Networks) Notice(e engine.Event) {
+	if n.Cfg.Mesh == nil || e.Kind != "container" || e.Action != "start" && e.Action != "die" && e.Action != "destroy" {
+		return
+	}
+	served := n.current.Load().serves(e.ID)
+	n.mu.Lock()
+	if delete(n.awake, e.ID); served && e.Action == "start" {
+		n.awake[e.ID] = true
+	}
+	if served && e.Action == "die" {
+		n.idle[e.ID] = time.Now()
+	}
+	n.mu.Unlock()
+	if served {
+		n.lookForEnded()
+		n.Go(func() { n.Cfg.Names.Notice(n.Life, e.ID) })
+	}
+}
+
+// NoticeGap is told when events of the engine may have been missed. It does not block.
+func (n *Networks) NoticeGap() {
+	if n.Cfg.Mesh == nil || len(n.current.Load().Mesh.Networks) == 0 {
+		return
+	}
+	n.stale.Store(true)
+	n.lookForEnded()
+	n.Go(func() {
+		n.Sync(n.Life) // Run repeats it after a failure, and reports that
+		n.Cfg.Names.Notice(n.Life, "")
+	})
+}
