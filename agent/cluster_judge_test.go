@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
 	"github.com/docker/go-connections/nat"
 
 	"ddocker/consensus/ledger"
@@ -37,6 +38,8 @@ type wanted struct {
 	time  string // how long it needs, or ""
 	wait  bool   // stand in line if there is no room
 	env   string // one variable, or ""
+	// network is the name of its network, or "". It has the alias "all" there.
+	network string
 	// labels are further ones, as a URL's query. The container runs until it is ended, unless it has a command.
 	labels, command string
 }
@@ -78,7 +81,11 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 		hc.PortBindings = nat.PortMap{"80/tcp": {{HostPort: want.port}}}
 		c.ExposedPorts = nat.PortSet{"80/tcp": {}}
 	}
-	r, err := h.docker().ContainerCreate(ctx, c, hc, nil, nil, want.name)
+	var on *network.NetworkingConfig
+	if hc.NetworkMode = container.NetworkMode(want.network); want.network != "" {
+		on = &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{want.network: {Aliases: []string{"all"}}}}
+	}
+	r, err := h.docker().ContainerCreate(ctx, c, hc, on, nil, want.name)
 	return r.ID, err
 }
 

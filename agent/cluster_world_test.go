@@ -33,19 +33,20 @@ import (
 // world is a set of machines with complete agents and engines in memory, on a network in memory, in
 // virtual time. Only their data directories are real.
 type world struct {
-	t      *testing.T
-	net    *vnet.Net
-	dir    string
-	desk   *vnet.Host         // the machine of the clients
-	web    *http.Transport    // plain HTTP from there
-	on     context.Context    // of the engines
-	end    context.CancelFunc // of the engines
-	added  int
-	serves sync.WaitGroup
-	hosts  []*member
-	logs   logbook
-	bursts int
-	mixed  bool // some containers share cores, which the engines in memory report as a violation
+	t       *testing.T
+	net     *vnet.Net
+	dir     string
+	desk    *vnet.Host         // the machine of the clients
+	web     *http.Transport    // plain HTTP from there
+	on      context.Context    // of the engines
+	end     context.CancelFunc // of the engines
+	added   int
+	serves  sync.WaitGroup
+	hosts   []*member
+	logs    logbook
+	kernels sync.Map // of all machines, by name
+	bursts  int
+	mixed   bool // some containers share cores, which the engines in memory report as a violation
 
 	mu      sync.Mutex // guards the fields below
 	clients map[string]*client.Client
@@ -61,6 +62,7 @@ type member struct {
 	stores     *consensus.Stores
 	twin       *enginetest.Twin
 	machine    *fakeMachine
+	kernel     *kernel
 
 	off   context.CancelFunc
 	ended chan error
@@ -139,8 +141,9 @@ func (w *world) add() *member {
 	number := w.added
 	h := &member{
 		of: w, name: fmt.Sprintf("n%d", number), ip: fmt.Sprintf("10.0.0.%d", number),
-		stores: consensus.NewStores(), machine: &fakeMachine{},
+		stores: consensus.NewStores(), machine: &fakeMachine{}, kernel: &kernel{},
 	}
+	w.kernels.Store(h.name, h.kernel)
 	h.data = w.dir + "/" + h.name
 	h.twin = enginetest.New(enginetest.Config{Name: h.name})
 	h.plug("GPU-" + h.name)
@@ -206,7 +209,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		h.of.t.Fatal(err)
 	}
 	h.mu.Lock()
-	data, stores := h.data, h.stores
+	data, stores, spreading := h.data, h.stores, h.spreading()
 	h.life = life
 	h.mu.Unlock()
 	cfg := link.Config{
@@ -216,6 +219,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		Net:    life, RelayNet: life, Stores: stores, Machine: h.machine, Listener: socket, PeerUser: func(net.Conn) (uint32, error) { return 0, nil },
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
+		Spreading:  spreading,
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -45,8 +45,8 @@ const (
 )
 
 // create reserves a place for a container and asks the holder to make it there. It tries again if
-// the holder is busy or cannot be reached, if the name has just become free, and after it has
-// moved a Compose project to make room. What an engine refuses may be tried on others.
+// the holder is busy or cannot be reached, if the name has just become free, after it has
+// moved a Compose project to make room, and last with networks that spread. What an engine refuses may be tried on others.
 func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 	var order *Order
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
@@ -76,8 +76,16 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 			a.freePlaces(c.Context(), &order.Reserve)
 			try--
 			continue
-		case isFull(err) && try < fleet.Tries:
-			if err = a.relocate(c.Context(), order, err); err == nil {
+		case isFull(err) && (try < fleet.Tries || order.maySpread()):
+			if try < fleet.Tries {
+				err = a.relocate(c.Context(), order, err)
+			}
+			if err == nil {
+				continue
+			}
+			if isFull(err) && order.maySpread() {
+				order.Reserve.Spread = true
+				try = 0
 				continue
 			}
 			wire.FailWith(w, a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(err)))

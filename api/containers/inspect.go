@@ -77,6 +77,9 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 	if len(p.Place().GPUs) > 0 {
 		edits = append(edits, hideGrantRules, showCards)
 	}
+	if len(p.Endpoints) > 0 {
+		edits = append(edits, hideChosenAddresses)
+	}
 	if len(p.Was) > 0 {
 		edits = append(edits, showImage)
 	}

@@ -254,7 +254,9 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	out.Add([]byte(`"Labels":`), WithHostLabel(labels, on.Name))
 	out.Add([]byte(`"Ddocker":`), wire.Raw(x))
 	out.WriteByte('}')
-	done.Data = out.Bytes()
+	if done.Data = out.Bytes(); p != nil && len(p.Endpoints) > 0 {
+		done.Data = hideChosenAddresses(done.Data, p)
+	}
 	return done
 }
 

@@ -85,7 +85,7 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 	next := &mate{Placement: &ledger.Placement{Node: group[0].Node, Request: o.Reserve.Request, Apart: o.Reserve.Apart}, body: o.body}
 	next.findShares(a, mates)
 	beside := o.Reserve
-	beside.Request = next.wants()
+	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
 	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request)}
 	for _, p := range group {
 		move.Placements = append(move.Placements, p.ID)
@@ -205,6 +205,10 @@ func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uin
 	now := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(old.ID) })
 	if now == nil {
 		return errors.New("the container was removed in the meantime")
+	}
+	body, err := engine.WriteAddresses(body, now.ChosenAddresses())
+	if err != nil {
+		return err
 	}
 	first, later, err := engine.FirstEndpoint(body)
 	if err != nil {

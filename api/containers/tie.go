@@ -79,6 +79,9 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 		// Keep the data beside the project's files, which a later service may need.
 		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the project's files", Hosts: []string{a.Cfg.Self}})
 	}
+	if err := a.askEndpoints(w, o, names); err != nil {
+		return err
+	}
 	return o.callNetworks(names)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -44,18 +45,18 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
+	now, sees := time.Now(), a.Sight(c)
 	if !p.Rests() {
 		x.Says = fmt.Sprintf("It has %s on host %s.", wish.TypeWords(&p.Grant, p.Request.GPUs), a.Hosts.Name(p.Node))
 		if p.Spare {
 			x.Says += " It is spare: its owner says that it can be stopped when others need its place."
 		}
-		x.Says += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return explainRuledOut(l, p) })
+		x.Says += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return explainRuledOut(l, p) + explainNetworks(l, p, sees) })
 		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainHost(c, t) + a.explainRefusedStart(c, t)
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
 	r := reservationOf(p)
-	now, sees := time.Now(), a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		if p.Turn != nil {
@@ -73,6 +74,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		} else {
 			x.Says = a.standing(l, p, now, sees)
 		}
+		x.Says += explainNetworks(l, p, sees)
 		x.Change = a.change(l, r, p, may, now)
 	})
 	explainUnsuited(&x, &r.Request)
@@ -192,6 +194,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	r, sees := &o.Reserve, a.Sight(c)
+	r.Spread = r.Spread || o.maySpread()
 	x := types.Explanation{Wants: r.Request.String(), Hosts: []types.HostReason{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
@@ -200,9 +203,10 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		}
 		x.Hosts = a.reasons(sees, l, r, nil, may, now)
 		forwarders, _ := l.PortForwarders(r)
-		for id := range forwarders {
-			delete(may, id)
-		}
+		maps.DeleteFunc(may, func(id string, _ bool) bool {
+			_, forwards := forwarders[id]
+			return forwards || l.WhyUnjoinable(r, id) != ""
+		})
 		if on := l.RoomFor(r, now, a.answering(may)); on != "" {
 			x.Says = fmt.Sprintf("It would run now, on host %s.", l.Node(on).Name)
 			return
@@ -286,7 +290,13 @@ func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *
 			lacksPort = noPort.Kind == sched.NoPort
 		}
 		unsuited, isUnsuited := h.Unsuited(&r.Request)
+		unjoinable := l.WhyUnjoinable(r, h.ID)
+		if p != nil && !may[h.ID] {
+			unjoinable = l.WhyUnjoinable(&ledger.Reserve{Networks: p.Networks, Apart: p.Apart}, h.ID)
+		}
 		switch {
+		case unjoinable != "" && (home == "" || home == h.ID):
+			one.Reason, one.Never = unjoinable, true
 		case !may[h.ID]:
 			one.Reason, one.Never = "its files, volumes or networks are on host "+l.Node(p.Node).Name, true
 		case refusal != nil:

@@ -53,6 +53,8 @@ type Node interface {
 	RemoveMoved(ctx context.Context, container string) (what string, err error)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.
 	EnsureNetwork(ctx context.Context, network string) error
+	// JoinNetworks lets the other hosts of a placement's networks know it, when it is connected to one.
+	JoinNetworks(ctx context.Context, placement string) error
 	// RemoveLeftover makes this node's engine remove what is left of a network or a volume that was
 	// removed from the cluster.
 	RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error

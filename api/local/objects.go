@@ -26,7 +26,11 @@ const (
 func (l *Local) furnish(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	l.catchUp(r.Context(), query.Get(wire.QueryIndex))
-	if err := l.Cfg.Node.EnsureNetwork(r.Context(), query.Get("name")); err != nil {
+	err := l.Cfg.Node.EnsureNetwork(r.Context(), query.Get("name"))
+	if err == nil && query.Has(QueryPlacement) {
+		err = l.Cfg.Node.JoinNetworks(r.Context(), query.Get(QueryPlacement))
+	}
+	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}

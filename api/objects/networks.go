@@ -92,7 +92,9 @@ func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) {
 		for _, r := range list {
 			if a.MaySeeObject(c, ledger.Network, r) && a.labelOwner(ledger.Network, r, owners) {
 				a.hideContainers(c, r)
-				a.AddOwner(r, a.RowObject(ledger.Network, r))
+				o := a.RowObject(ledger.Network, r)
+				hideBlock(r, o)
+				a.AddOwner(r, o)
 				rows = append(rows, r)
 			}
 		}
@@ -206,6 +208,7 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
 		a.addContainers(c, f, r)
 	}
 	a.hideContainers(c, r)
+	hideBlock(r, f.Object)
 	a.AddOwner(r, f.Object)
 	answer.Body.Reset()
 	answer.Body.Write(wire.Raw(r))
@@ -289,22 +292,31 @@ func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
 		a.sendBody(w, c, node, c.EnginePath(t.network.ID), wire.Raw(t.body))
 		return
 	}
-	ctx := context.WithoutCancel(c.Context())
+	ctx, joins := context.WithoutCancel(c.Context()), ""
 	// This is recorded even if the ledger already counts the container as a user: the record of an
 	// earlier disconnect may still be on its way.
 	if p := t.container.Placement; p != nil {
 		// As soon as the container counts as a user, the network's home is on this host. So first make
-		// sure that the network can exist there.
-		if _, err := a.ensureNetwork(ctx, t); err != nil {
+		// sure that the network can exist there. One that spreads keeps its home.
+		endpoint, err := a.askEndpoint(ctx, t)
+		if err == nil && (o.Span == nil || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.HostsOf(o)) == 0 })) {
+			_, err = a.ensureNetwork(ctx, t, "")
+		}
+		if err == nil {
+			_, err = a.Decide(ctx, ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: o.Name, Endpoint: endpoint}})
+		}
+		if err == nil {
+			err = a.writeAddresses(t)
+		}
+		if err != nil {
 			wire.FailWith(w, err)
 			return
 		}
-		if _, err := a.Decide(ctx, ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: o.Name}}); err != nil {
-			wire.FailWith(w, err)
-			return
+		if a.isSpread(o) {
+			joins = p.ID
 		}
 	}
-	id, err := a.ensureNetwork(ctx, t)
+	id, err := a.ensureNetwork(ctx, t, joins)
 	asked := err == nil
 	var answer *wire.Recorder
 	if asked {
@@ -312,7 +324,10 @@ func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
 	}
 	lost := asked && err != nil && !fleet.NotSent(err) // the container may be connected
 	if !lost && (err != nil || answer.Status/100 != 2) {
+		a.restoreEndpoint(ctx, t)
 		a.recordDetached(ctx, t)
+	} else if !lost && joins != "" {
+		a.ensureNetwork(ctx, t, joins) // if this fails, the others learn where it is from its first packet
 	}
 	if err != nil {
 		wire.FailWith(w, err)
@@ -354,29 +369,38 @@ func (a *Objects) recordDetached(ctx context.Context, t attachment) {
 	}
 }
 
-// checkSameHost refuses to connect a container to a network that other containers tie to another
-// host, unless the user chose the container's host by name.
+// checkSameHost refuses to connect a container to a network that cannot be on its host.
 func (a *Objects) checkSameHost(t attachment) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		at, p := t.network.Node, t.container.Placement
-		if t.network.Object != nil {
-			at = cmp.Or(l.Anchor(t.network.Object), t.container.Node)
+		at, why := t.network.Node, "a network that was made with plain docker does not reach from one host to another"
+		if o, p := t.network.Object, t.container.Placement; o != nil && p != nil {
+			if refusal := l.CheckAttach(p, o.Name); refusal != nil {
+				err = refusal
+			}
+			return
+		} else if o != nil {
+			at, why = cmp.Or(l.Anchor(o), t.container.Node), "a network does not reach from one host to another for a container that was made with plain docker"
+			if o.Span != nil && l.UsedOn(o, t.container.Node) {
+				return
+			}
 		}
-		if at != t.container.Node && (p == nil || !p.Apart || t.network.Object == nil) {
-			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s is on host %s, and the network is on host %s: a network does not reach from one host to another",
-				t.container.Name, l.Node(t.container.Node).Name, l.Node(at).Name)}
+		if at != t.container.Node {
+			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s is on host %s, and the network is on host %s: %s",
+				t.container.Name, l.Node(t.container.Node).Name, l.Node(at).Name, why)}
 		}
 	})
 	return err
 }
 
 // ensureNetwork creates the network on the container's host if it is missing there. It returns the
-// ID that the host's engine has for it.
-func (a *Objects) ensureNetwork(ctx context.Context, t attachment) (id string, err error) {
+// ID that the host's engine has for it. If a placement joins it, the network's other hosts are told.
+func (a *Objects) ensureNetwork(ctx context.Context, t attachment, joins string) (id string, err error) {
 	name, node := t.network.Object.Name, t.container.Node
 	index := ledger.See(a.Cfg.Log, (*ledger.Ledger).Index)
 	query := indexQuery(index)
-	query.Set("name", name)
+	if query.Set("name", name); joins != "" {
+		query.Set(local.QueryPlacement, joins)
+	}
 	answer, err := a.Request(ctx, wire.Post, node, local.PathFurnish, query, nil)
 	if err != nil {
 		return "", err

@@ -83,6 +83,11 @@ func (a *Objects) lookUp(kind ledger.Kind, ref string) (f Found, err error) {
 		if i, ok := o.Instance(o.Home); ok {
 			f.ID = i.ID
 		}
+		if at := slices.IndexFunc(o.On, func(i ledger.Instance) bool { return l.UsedOn(o, i.Node) && a.Hosts.Answers(i.Node) }); at >= 0 && o.Span != nil {
+			if _, made := o.Instance(o.Home); !made || !a.Hosts.Answers(o.Home) {
+				f.Node, f.ID = o.On[at].Node, o.On[at].ID
+			}
+		}
 		if f.ID == "" {
 			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("%s %s is being created on host %s: try again in a moment", kind, o.Name, l.Node(o.Home).Name)}
 		}
@@ -179,10 +184,18 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 	if len(s.Needs(kind)) > 0 {
 		a.PreferAsked(&r)
 	}
+	define := ledger.Define{Kind: kind, Name: name, Owner: a.Who(c).Name, Spec: body}
+	if kind == ledger.Network {
+		var err error
+		if define.Subnets, define.Confined, err = wish.Subnets(body); err != nil {
+			return nil, wire.Invalid("%s", err)
+		}
+	}
 	var refusals fleet.Refusals
 	for home := cmp.Or(a.homeFor(&r, body, nil), a.Cfg.Self); home != ""; home = a.homeFor(&r, body, refusals.Nodes) {
 		began := time.Now()
-		answer, err := a.createObjectOn(c, kind, name, body, home)
+		define.Home = home
+		answer, err := a.createObjectOn(c, define)
 		if err != nil || answer.Status < http.StatusMultipleChoices || !fleet.MayDiffer(answer.Status) && !engine.LacksRoom(answer.Body.String()) {
 			return answer, err
 		}
@@ -194,15 +207,21 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 	return refusals.First, nil
 }
 
-// createObjectOn takes the name in the ledger and then creates the object on the host's engine.
-func (a *Objects) createObjectOn(c *fleet.Call, kind ledger.Kind, name string, body []byte, home string) (*wire.Recorder, error) {
+// createObjectOn takes the name in the ledger and then creates the object on its home's engine. If that refuses
+// the cluster's subnets, it gets the user's own body, and the network stays on one host.
+func (a *Objects) createObjectOn(c *fleet.Call, define ledger.Define) (*wire.Recorder, error) {
+	kind, name, home := define.Kind, define.Name, define.Home
 	a.clear(c.Context(), kind, name, home) // leftovers of an earlier object with this name
-	define := &ledger.Define{Kind: kind, Name: name, Owner: a.Who(c).Name, Home: home, Spec: body}
 	// The creation is finished even if the client goes away.
 	ctx := context.WithoutCancel(c.Context())
-	if _, err := a.Decide(ctx, ledger.Command{ID: NewID(), Define: define}); err != nil {
+	result, index, err := a.Cfg.Log.Propose(ctx, ledger.Command{ID: NewID(), Define: &define})
+	if err == nil {
+		err = a.Cfg.Log.Wait(ctx, index)
+	}
+	if err != nil {
 		return nil, err
 	}
+	body, _ := result.Object.SpecOn(home)
 	answer, err := a.Request(ctx, wire.Post, home, c.VersionedPath(pathOf(kind, "create")), nil, body)
 	if err != nil && !fleet.NotSent(err) {
 		return nil, fmt.Errorf("create %s %s: %w", kind, name, err) // its host finds out later whether it was created
@@ -210,6 +229,12 @@ func (a *Objects) createObjectOn(c *fleet.Call, kind ledger.Kind, name string, b
 	if err != nil || answer.Status >= http.StatusMultipleChoices {
 		if _, fault := a.Decide(ctx, ledger.Command{Undefine: &ledger.Undefine{Kind: kind, Name: name}}); fault != nil {
 			a.Log.Debug("cannot release the name yet", "kind", kind, "name", name, "err", fault)
+		} else if err == nil && result.Object.Span != nil && answer.Status < http.StatusBadGateway {
+			if define.Confined = ledger.ConfinedAddresses; define.Subnets[0].Chosen {
+				define.Confined = ledger.ConfinedPool
+			}
+			define.Subnets = nil
+			return a.createObjectOn(c, define)
 		}
 		return answer, err
 	}
@@ -348,15 +373,15 @@ func (a *Objects) undefine(ctx context.Context, f Found) error {
 	return nil
 }
 
-// checkRemoteUsers refuses to remove an object that is used by containers on hosts other than its
-// home.
+// checkRemoteUsers refuses to remove an object that is used by containers on hosts other than the
+// one whose engine is asked.
 func (a *Objects) checkRemoteUsers(f Found) (err error) {
 	if f.Object == nil {
 		return nil
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.UsersOf(f.Object) {
-			if p.Node != f.Object.Home {
+			if p.Node != f.Node {
 				err = wire.Forbid(ledger.Sentencef("error while removing %s: %s %s is used by %s", f.Object.Kind, f.Object.Kind, f.Object.Name,
 					ledger.NameContainer("container "+p.Name+" on host "+l.Node(p.Node).Name, p.Owner)))
 				return

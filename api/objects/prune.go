@@ -18,7 +18,7 @@ import (
 )
 
 // pruneNetworks removes unused networks from all hosts that answer. Users who are not admins prune
-// only their own. Those of containers in line stay, although their engines see no use.
+// only their own. Those of containers in line or away from their home stay, although some engines see no use.
 func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) {
 	needed := map[string]bool{}
 	a.ReadSoon(c.Context())
@@ -27,6 +27,13 @@ func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) {
 			needed[name] = true
 		}
 	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, o := range l.Objects(ledger.Network) {
+			if slices.ContainsFunc(l.HostsOf(o), func(node string) bool { return node != o.Home }) {
+				needed[o.Name] = true
+			}
+		}
+	})
 	if a.PrunesByOwner(c) || len(needed) > 0 {
 		a.PruneOwn(w, c, a.prunesNetworks(c, needed))
 		return

@@ -60,12 +60,17 @@ func (a *Objects) RowObject(kind ledger.Kind, r wire.Row) (o *ledger.Object) {
 	return o
 }
 
-// AddOwner adds the object's owner and host to a row, under the key "Ddocker". It does nothing if
+// AddOwner adds the object's owner and hosts to a row, under the key "Ddocker". It does nothing if
 // o is nil.
 func (a *Objects) AddOwner(r wire.Row, o *ledger.Object) {
-	if o != nil {
-		r["Ddocker"] = wire.Raw(struct{ Node, Owner string }{a.Hosts.Name(o.Home), o.Owner})
+	if o == nil {
+		return
 	}
+	about := types.ObjectFacts{Node: a.Hosts.Name(o.Home), Owner: o.Owner, Confined: o.WhyConfined()}
+	if o.Kind == ledger.Network {
+		about.Hosts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.HostNamesOf(o) })
+	}
+	r["Ddocker"] = wire.Raw(about)
 }
 
 // takeOwnerFilter returns the call of a list without the filters for owners, and these.

@@ -11,6 +11,9 @@ const (
 	LabelSecrets = "ddocker.secrets"
 )
 
+// LabelSpread, with the value false, keeps a network on one host.
+const LabelSpread = "ddocker.spread"
+
 // MaxPorts bounds the number of ports that the cluster chooses for one container.
 const MaxPorts = 1000
 

@@ -22,7 +22,7 @@ import (
 // Wish has the fields of a create's body that decide which hosts can run the container. All other
 // fields are passed on without being decoded.
 type Wish struct {
-	Image string
+	Image, Hostname string
 	wire.BesideHost
 	Labels       map[string]string
 	ExposedPorts map[string]struct{}

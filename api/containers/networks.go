@@ -1,0 +1,77 @@
+package containers
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+)
+
+// askEndpoints adds to the reservation what the container asks for on the networks that can spread. Names has
+// their names by the client's references. They may spread at once unless a group could move instead.
+func (a *Containers) askEndpoints(w *wish.Wish, o *Order, names map[string]string) (err error) {
+	r := &o.Reserve
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, ref := range slices.Sorted(maps.Keys(names)) {
+			network, settings := l.Object(ledger.Network, names[ref]), w.NetworkingConfig.EndpointsConfig[ref]
+			if network == nil || network.Span == nil {
+				continue
+			}
+			r.Spread = r.Spread || r.Apart || r.Wait || len(l.HostsOf(network)) > 1
+			at := slices.IndexFunc(r.Endpoints, func(e ledger.Endpoint) bool { return e.Network == network.Name })
+			var e ledger.Endpoint
+			if e, err = wish.Endpoint(network.Name, settings, w.Hostname); err != nil {
+				err = wire.Invalid("%s", err)
+				return
+			} else if at < 0 {
+				r.Endpoints = append(r.Endpoints, e)
+			} else if settings != nil { // the network mode names it by its ID
+				r.Endpoints[at] = e
+			}
+		}
+	})
+	return err
+}
+
+// maySpread reports whether the order could find a place if its networks spread, and has not tried that.
+func (o *Order) maySpread() bool { return len(o.Reserve.Endpoints) > 0 && !o.Reserve.Spread }
+
+// hideChosenAddresses removes the fixed addresses that the cluster has chosen from an inspection or a list's row.
+// A client that makes the container anew would ask for them.
+func hideChosenAddresses(text []byte, p *ledger.Placement) []byte {
+	var chosen []string
+	for _, list := range p.ChosenAddresses() {
+		for _, a := range list {
+			chosen = append(chosen, engine.AddressField(a)+string(wire.Raw(a)))
+		}
+	}
+	return wire.Edit(text, "NetworkSettings/Networks/*/IPAMConfig", func(value []byte) []byte {
+		var config wire.Row
+		json.Unmarshal(value, &config) // null has no fields
+		had := len(config)
+		maps.DeleteFunc(config, func(field string, a json.RawMessage) bool { return slices.Contains(chosen, field+string(a)) })
+		switch len(config) {
+		case had:
+			return value
+		case 0:
+			return []byte("null")
+		}
+		return wire.Raw(config)
+	})
+}
+
+// explainNetworks returns a sentence for each network of the placement that spans several hosts.
+func explainNetworks(l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) (says string) {
+	for _, e := range p.Endpoints {
+		if o := l.Object(ledger.Network, e.Network); o != nil && sees(o.Owner) && len(l.HostsOf(o)) > 1 {
+			says += fmt.Sprintf(" Its network %s spans the hosts %s.", o.Name, strings.Join(l.HostNamesOf(o), ", "))
+		}
+	}
+	return says
+}

@@ -1,0 +1,80 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"slices"
+
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+)
+
+// hideBlock shows a network's row as one engine would: with the network's own gateways, and without the host's block.
+func hideBlock(r wire.Row, o *ledger.Object) {
+	if o == nil || o.Span == nil || r["IPAM"] == nil {
+		return
+	}
+	r["IPAM"] = wire.Edit(r["IPAM"], "Config/*", func(value []byte) []byte {
+		var config wire.Row
+		var is struct{ Subnet netip.Prefix }
+		if json.Unmarshal(value, &config) != nil || json.Unmarshal(value, &is) != nil {
+			return value
+		}
+		at := slices.IndexFunc(o.Span.Subnets, func(s ledger.Subnet) bool { return s.Prefix == is.Subnet })
+		if at < 0 {
+			return value
+		}
+		delete(config, "IPRange")
+		config["Gateway"] = wire.Raw(o.Span.Gateways(0)[at])
+		return wire.Raw(config)
+	})
+}
+
+// askEndpoint returns what a container that is being connected asks for, or nil if the network cannot spread.
+func (a *Objects) askEndpoint(ctx context.Context, t attachment) (*ledger.Endpoint, error) {
+	o := t.network.Object
+	if o.Span == nil {
+		return nil, nil
+	}
+	var in struct{ Config struct{ Hostname string } }
+	if body, err := a.Hosts.Get(ctx, t.container.Node, "/containers/"+t.container.Container+"/json", nil); err == nil {
+		json.Unmarshal(body, &in) // without it, only the host name does not answer
+	}
+	e, err := wish.Endpoint(o.Name, t.body["EndpointConfig"], in.Config.Hostname)
+	if err != nil {
+		return nil, wire.Invalid("%s", err)
+	}
+	if had := t.container.Placement.Endpoint(o.Name); had != nil {
+		e.Addresses = had.Addresses
+	}
+	return &e, nil
+}
+
+// writeAddresses puts the addresses that the ledger has chosen into the body of a connect.
+func (a *Objects) writeAddresses(t attachment) (err error) {
+	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.container.Placement.ID) })
+	if p == nil || p.Endpoint(t.network.Object.Name) == nil {
+		return nil
+	}
+	t.body["EndpointConfig"], err = engine.WithAddresses(t.body["EndpointConfig"], p.Endpoint(t.network.Object.Name).Chosen())
+	return err
+}
+
+// restoreEndpoint records the endpoint that a container had before a connect which its engine has refused.
+func (a *Objects) restoreEndpoint(ctx context.Context, t attachment) {
+	p, name := t.container.Placement, t.network.Object.Name
+	if p == nil || p.Endpoint(name) == nil {
+		return
+	}
+	if _, err := a.Decide(ctx, ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: name, Endpoint: p.Endpoint(name)}}); err != nil {
+		a.Log.Warn("other hosts may have wrong names for a container", "container", p.Name, "network", name, "err", err)
+	}
+}
+
+// isSpread reports whether containers use the network on several hosts.
+func (a *Objects) isSpread(o *ledger.Object) bool {
+	return o.Span != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.HostsOf(o)) > 1 })
+}
