@@ -86,13 +86,13 @@ func (c *client) gateAndServe(ctx context.Context) error {
 
 // admit serves the container if the process at the gate belongs to a new run of it.
 func (c *client) admit(pid int) {
-	eldest := c.server.in.eldest(pid, c.id)
-	if eldest == 0 {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dropped || c.isRunning() {
+		return
+	}
+	eldest := c.server.in.eldest(pid, c.id)
+	if eldest == 0 {
 		return
 	}
 	if err := c.serve(eldest); err != nil { // the look after the engine's event reports it
