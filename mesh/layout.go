@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -24,7 +25,7 @@ type peer struct {
 	key wgtypes.Key // zero in plain mode
 }
 
-// segment is a network with the addresses of its other hosts.
+// segment is a network with the inner addresses of its other hosts.
 type segment struct {
 	Network
 	remotes []netip.Addr
@@ -45,13 +46,14 @@ func layOut(p Plan) (*layout, error) {
 	var errs []error
 	known := map[string]bool{}
 	addresses := map[string]netip.Addr{}
-	takenAddresses := map[netip.Addr]string{l.address: "this host"}
+	takenAddresses := map[netip.Addr]string{l.inner(l.address): "this host"}
 	takenKeys := map[wgtypes.Key]string{}
 	for _, given := range p.Peers {
 		known[given.Node] = true
 		next, err := l.readPeer(given)
-		if other, taken := takenAddresses[next.Address]; err == nil && taken {
-			err = fmt.Errorf("it has the address of %s, %s", other, next.Address)
+		inner := l.inner(next.Address)
+		if other, taken := takenAddresses[inner]; err == nil && taken {
+			err = fmt.Errorf("it has the address of %s, %s", other, inner)
 		}
 		if other, taken := takenKeys[next.key]; err == nil && taken && !l.plain {
 			err = fmt.Errorf("it has the WireGuard key of %s, as after a copy of the data directory", other)
@@ -60,7 +62,7 @@ func layOut(p Plan) (*layout, error) {
 			errs = append(errs, &PeerError{given, err})
 			continue
 		}
-		takenAddresses[next.Address], takenKeys[next.key], addresses[next.Node] = next.Name, next.Name, next.Address
+		takenAddresses[inner], takenKeys[next.key], addresses[next.Node] = next.Name, next.Name, inner
 		l.peers = append(l.peers, next)
 	}
 
@@ -104,6 +106,17 @@ func (l *layout) readPeer(given Peer) (p peer, err error) {
 	return p, nil
 }
 
+// inner returns the address that a host has for VXLAN and probes. That is its own, but inside
+// WireGuard an IPv6 address is hashed into the reserved 240.0.0.0/5: the kernel does not fragment
+// VXLAN over IPv6, and would drop containers' large IPv4 datagrams.
+func (l *layout) inner(host netip.Addr) netip.Addr {
+	if l.plain || host.Is4() {
+		return host
+	}
+	sum := sha256.Sum256(host.AsSlice())
+	return netip.AddrFrom4([4]byte{240 | sum[0]&7, sum[1], sum[2], sum[3]})
+}
+
 func checkAddress(a netip.Addr) error {
 	if a.Zone() == "" && (a.IsGlobalUnicast() || a.Is4() && a.IsLinkLocalUnicast()) {
 		return nil
@@ -115,7 +128,7 @@ func checkAddress(a netip.Addr) error {
 type MTUs struct {
 	// Link is the least MTU of the routes to the peers.
 	Link int `json:"link"`
-	// Tunnel is what fits into WireGuard. In plain mode it equals Path.
+	// Tunnel is what fits into WireGuard. In plain mode it is the size of a full probe.
 	Tunnel int `json:"tunnel"`
 	// Path is what a container can send to another host in one piece.
 	Path int `json:"path"`
@@ -123,18 +136,16 @@ type MTUs struct {
 
 // fitMTUs subtracts the headers from a link's MTU.
 func (l *layout) fitMTUs(link int) MTUs {
-	const udp, wireGuard, vxlan, ethernet, leastIPv6 = 8, 32, 8, 14, 1280
-	ip, leastPath := 20, 0
+	const ip4, ip6, udp, wireGuard, frame, leastIPv6 = 20, 40, 8, 32, 8 + 14, 1280 // a frame has VXLAN's and Ethernet's header
+	ip, least := ip4, 0
 	if l.address.Is6() {
-		// The kernel takes IPv6 away from a device with less. WireGuard's packets are then fragmented.
-		ip, leastPath = 40, leastIPv6
+		ip, least = ip6, leastIPv6 // the kernel takes IPv6 away from a device with less
 	}
 	link = min(link, maxMTU)
-	aroundFrame := ip + udp + vxlan + ethernet
 	if l.plain {
-		path := max(link-aroundFrame, leastPath)
-		return MTUs{link, path, path}
+		path := link - ip - udp - frame
+		return MTUs{link, max(path, least), path}
 	}
-	path := max(link-ip-udp-wireGuard-aroundFrame, leastPath)
-	return MTUs{link, path + aroundFrame, path}
+	tunnel := link - ip - udp - wireGuard
+	return MTUs{link, tunnel, tunnel - ip4 - udp - frame}
 }

@@ -47,7 +47,7 @@ func newAttrs(name string) netlink.LinkAttrs {
 // newVXLAN describes a device. Its socket will be in the namespace from which it is made. It keeps
 // the kernel's default of UDP checksums, without which a receiver cannot merge packets (GRO).
 func (l *layout) newVXLAN(attrs netlink.LinkAttrs, vni uint32) *netlink.Vxlan {
-	v := &netlink.Vxlan{LinkAttrs: attrs, VxlanId: int(vni), SrcAddr: l.address.AsSlice(), Port: innerPort, Learning: true, Limit: maxLearned}
+	v := &netlink.Vxlan{LinkAttrs: attrs, VxlanId: int(vni), SrcAddr: l.inner(l.address).AsSlice(), Port: innerPort, Learning: true, Limit: maxLearned}
 	if l.plain {
 		v.Port = int(l.port)
 	}

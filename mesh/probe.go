@@ -64,10 +64,11 @@ func (m *Mesh) probeOnce(ctx context.Context, node string, token []byte, full bo
 		return errors.Join(fmt.Errorf("the tunnel does not lead to node %s", node), failure)
 	}
 	way := path{netip.AddrPortFrom(t.address, t.port), t.peers[i].Peer}
+	to := t.inner(way.to.Address)
 	noAnswer := &NoAnswerError{Peer: way.to, Port: t.port}
 	if full {
 		headers := ipv4.HeaderLen + 8
-		if t.address.Is6() {
+		if to.Is6() {
 			headers = ipv6.HeaderLen + 8
 		}
 		token = append(slices.Clip(token), make([]byte, max(0, t.mtus.Tunnel-headers-len(token)))...)
@@ -76,15 +77,15 @@ func (m *Mesh) probeOnce(ctx context.Context, node string, token []byte, full bo
 		return nil
 	}
 
-	p, err := m.openPinger(t.address)
+	p, err := m.openPinger(to)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
 	p.SetDeadline(deadline)
 	defer context.AfterFunc(ctx, func() { p.SetDeadline(time.Now()) })()
-	if err = p.send(way.to.Address, token); err == nil {
-		err = p.await(way.to.Address, token)
+	if err = p.send(to, token); err == nil {
+		err = p.await(to, token)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return noAnswer
@@ -138,10 +139,11 @@ func (m *Mesh) openPinger(family netip.Addr) (*pinger, error) {
 	if family.Is6() {
 		network, p = "ip6:58", &pinger{request: ipv6.ICMPTypeEchoRequest, reply: ipv6.ICMPTypeEchoReply}
 	}
-	return p, m.namespace.run(func() (err error) {
+	err := m.namespace.run(func() (err error) {
 		p.IPConn, err = net.ListenIP(network, nil)
 		return err
 	})
+	return p, err
 }
 
 func (p *pinger) send(to netip.Addr, data []byte) error {

@@ -13,6 +13,9 @@ import (
 // virtioHeader is the size of what precedes each packet of a device with IFF_VNET_HDR.
 const virtioHeader = 10
 
+// tunQueue is how many packets may wait for wireguard-go. One TCP stream overflows the default of 500.
+const tunQueue = 4096
+
 // batchingTun is wireguard-go's tun device with another Read.
 //
 // wireguard-go is fast because one read gives it up to 64 KiB of TCP, which it encrypts and sends as

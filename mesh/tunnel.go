@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tunnelName is the one device in the tunnel's namespace. It has the host's address and the default
-// route, and its socket is on the host. It is WireGuard's, or in plain mode a VXLAN device with the
+// tunnelName is the one device in the tunnel's namespace. It has the host's inner address and the
+// default route, and its socket is on the host. It is WireGuard's, or in plain mode a VXLAN device with the
 // ID 0, which carries nothing but probes.
 const tunnelName = "ddocker-tunnel"
 
@@ -31,6 +31,11 @@ func (w *work) setUpTunnel(l *layout) (tunnel, error) {
 			return tunnel{}, err
 		}
 	}
+	if t.mode == Userspace && link.Attrs().TxQLen != tunQueue {
+		if err := w.step("lengthen the tunnel's queue", func() error { return w.inside.LinkSetTxQLen(link, tunQueue) }); err != nil {
+			return tunnel{}, err
+		}
+	}
 	var strangers []peer
 	if l.plain {
 		err = w.setProbeRemotes(l, link)
@@ -42,12 +47,12 @@ func (w *work) setUpTunnel(l *layout) (tunnel, error) {
 		err = w.raiseLink(w.inside, link)
 	}
 	if err == nil {
-		err = w.setAddress(link, l.address)
+		err = w.setAddress(link, l.inner(l.address))
 	}
 	if err != nil {
 		return tunnel{}, err
 	}
-	w.greet(strangers)
+	w.greet(l, strangers)
 	return t, nil
 }
 

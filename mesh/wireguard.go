@@ -71,7 +71,7 @@ func (l *layout) compare(have *wgtypes.Device, key wgtypes.Key) (c wgtypes.Confi
 	for _, p := range l.peers {
 		old := unwanted[p.key]
 		delete(unwanted, p.key)
-		endpoint, allowed := net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Address, l.port)), toIPNet(p.Address, p.Address.BitLen())
+		endpoint, allowed := net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Address, l.port)), toIPNet(l.inner(p.Address), 32)
 		sameAllowed := len(old.AllowedIPs) == 1 && old.AllowedIPs[0].String() == allowed.String()
 		same := sameAllowed && old.Endpoint.String() == endpoint.String()
 		if !same {
@@ -100,14 +100,14 @@ func (l *layout) compare(have *wgtypes.Device, key wgtypes.Key) (c wgtypes.Confi
 //
 // Two handshakes that cross both fail, and two hosts get their plans at the same moment. So the one
 // with the higher key waits a little.
-func (w *work) greet(peers []peer) {
+func (w *work) greet(l *layout, peers []peer) {
 	own := w.key.PublicKey()
 	var first, second []netip.Addr
 	for _, p := range peers {
 		if bytes.Compare(own[:], p.key[:]) < 0 {
-			first = append(first, p.Address)
+			first = append(first, l.inner(p.Address))
 		} else {
-			second = append(second, p.Address)
+			second = append(second, l.inner(p.Address))
 		}
 	}
 	w.sendEchoes(first)
