@@ -110,7 +110,7 @@ test-engines: engines
 # The other tests of this package are in test-race.
 test-docker: engines
 	nice test/docker/build.sh $(CLIENTS)
-	@DDOCKER_CLIENTS=$(CLIENTS) $(call gotest,-count=1 -race -tags clients -skip '^Test(DockerCommand|PythonSDK)$$',./test/docker)
+	@DDOCKER_CLIENTS=$(CLIENTS) $(call gotest,-count=1 -race -tags clients -skip '^Test(DockerCommand|NetworkOverHosts|PythonSDK)$$',./test/docker)
 
 test-editors: engines build
 	test/web/build.sh bin/web
@@ -163,6 +163,7 @@ test-first-day: engines
 	@$(call gotest,-count=1 -tags firstday,./test/firstday)
 
 test-faults: engines
+	test/lab/install.sh nftables
 	@$(call gotest,-count=1 -tags faults -timeout 40m,./test/faults)
 
 test-doctor: engines build

@@ -45,6 +45,11 @@ var houseRules = []rule{
 	},
 	{
 		rooms: []string{"sched"},
+		never: []string{"net"},
+		why:   "the arithmetic of placement knows no addresses",
+	},
+	{
+		rooms: []string{"sched"},
 		never: []string{"..."}, but: []string{"std"},
 		why: "the arithmetic of placement needs nothing but the standard library",
 	},

@@ -162,7 +162,7 @@ func wrongAddresses(placed []*ledger.Placement) (wrong []string) {
 		for _, e := range p.Endpoints {
 			for _, a := range e.Addresses {
 				key := fmt.Sprintf("address %s of %s", a, e.Network)
-				if other := holders[key]; other != nil {
+				if other := holders[key]; other != nil && other.Node != p.Node {
 					wrong = append(wrong, fmt.Sprintf("%s is held by %s and %s", key, other.Name, p.Name))
 				}
 				holders[key] = p

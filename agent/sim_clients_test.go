@@ -61,6 +61,9 @@ func (s *shared) Uint64() uint64 {
 // scarce is the number of names, and of ports, for which all clients compete.
 const scarce = 2
 
+// simNetwork is the network of a third of the containers.
+const simNetwork = "shared"
+
 // pause is the longest pause of a client between two requests, in milliseconds.
 const pause = 1000
 
@@ -128,7 +131,9 @@ func (c *simClient) create() {
 	case 4, 5, 6:
 		want.gpus, want.wait = 1, true
 	}
-	want.image = c.someImage()
+	if want.image = c.someImage(); c.rng.IntN(3) == 0 {
+		want.network = simNetwork
+	}
 	for range 3 {
 		if !c.createBy(want, port) {
 			return

@@ -166,7 +166,7 @@ func (s *simulation) left() []string {
 	if len(s.reborn) > 0 {
 		removed = nil // a machine that joins brings its image names back
 	}
-	return slices.Concat(doubleGrants(placed), s.mismatches(placed, s.excused()), slices.DeleteFunc(s.wrongImages(s.images, removed, s.anews), s.aboutDiscarded), s.halfLeft())
+	return slices.Concat(doubleGrants(placed), s.mismatches(placed, s.excused()), slices.DeleteFunc(s.wrongImages(s.images, removed, s.anews), s.aboutDiscarded), s.halfLeft(), s.wrongNetworks())
 }
 
 // waitedFor reports whether the problem may still go away, because an engine may still finish
@@ -185,7 +185,7 @@ func (s *simulation) glance() {
 		if a == nil {
 			continue
 		}
-		for _, w := range doubleGrants(placedBy(a)) {
+		for _, w := range slices.Concat(doubleGrants(placedBy(a)), wrongAddresses(placedBy(a))) {
 			s.wrong("in the ledger of %s %s", m.name, w)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/network"
+
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/consensus"
@@ -338,6 +340,7 @@ func (s *simulation) found() {
 		keys := slices.DeleteFunc(slices.Clone(s.machines), func(m *simHost) bool { return !link.FileExists(m.data, membership.FileCAKey) })
 		return len(keys) == votersOf(len(s.machines))
 	})
+	s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
 	s.setWeather(s.plan.Net)
 	for _, m := range s.machines {
 		s.slow(m, s.plan.Engine)

@@ -24,7 +24,7 @@ const (
 	// DirNoRules has a file for each node whose firewall had no rules.
 	DirNoRules = "no-rules"
 	// FileMeshKey has the node's WireGuard key, and FileNetworks its plan for the networks that spread.
-	FileMeshKey, FileNetworks = "mesh.key", "networks.json"
+	FileMeshKey, FileNetworks = "wireguard.key", "networks.json"
 	// FileParted exists if the machine left the cluster or was removed. It has a Parting in JSON. The
 	// agent does not start until it is told to join again.
 	FileParted = "parted"

@@ -132,8 +132,8 @@ func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
 	if err == nil {
 		return nil
 	}
-	if failed != nil {
-		err = failed
+	if fault := describeFault(failed); fault != "" {
+		err = errors.New(fault)
 	} else if errors.Is(err, errNoPacket) {
 		err = fmt.Errorf(`%w on UDP port %[2]d: open it on both hosts, with "ufw allow %[2]d/udp" or "firewall-cmd --permanent --add-port=%[2]d/udp && firewall-cmd --reload", and see "ddocker doctor"`,
 			err, current.Mesh.Port)
@@ -169,8 +169,17 @@ func (n *Networks) Follow(ctx context.Context, index uint64) (fault string, err 
 	if err := n.Cfg.Log.Wait(ctx, index); err != nil {
 		return "", err
 	}
-	if err := n.Sync(ctx); err != nil {
-		return err.Error(), nil
+	return describeFault(n.Sync(ctx)), nil
+}
+
+// describeFault says what keeps packets from flowing after an error of Sync, without other users' networks and
+// containers. It is empty if that error does not.
+func describeFault(err error) string {
+	if taken, is := errors.AsType[*mesh.PortError](err); is {
+		return taken.Error()
 	}
-	return "", nil
+	if errors.Is(err, errDevices) {
+		return `its network devices are not in order: see "ddocker doctor"`
+	}
+	return ""
 }

@@ -24,10 +24,12 @@ import (
 type Networks struct {
 	*host.Host
 
-	syncing host.Mutex // guards the next three fields
+	syncing host.Mutex // guards the fields below
 	stored  *stored    // nil until the file was read
-	failed  bool       // the devices or names may differ from the stored plan
-	applied time.Time  // when they were last made to agree with it
+	unsaved bool
+	applied time.Time // when the devices were last compared with it
+	// meshFault and namesFault are the errors of the last tries to make devices and names agree with it.
+	meshFault, namesFault error
 
 	current atomic.Pointer[plan] // the stored plan, for readers
 	stale   atomic.Bool          // the engine may have made its bridges anew
@@ -120,32 +122,35 @@ func (n *Networks) Sync(ctx context.Context) error {
 		}
 	})
 	was := n.stored.plan
-	due := n.stale.Swap(false) || n.failed || time.Since(n.applied) >= host.ReconcileEvery
+	due := n.stale.Swap(false) || time.Since(n.applied) >= host.ReconcileEvery
 	newMesh, newNames := !reflect.DeepEqual(was.Mesh, next.Mesh), !reflect.DeepEqual(was.Names, next.Names)
-	var unsaved error
-	if newMesh || newNames || due && n.failed {
-		unsaved = n.save(next) // a full disk must not stop the networks
-		n.stored = next
+	if newMesh || newNames {
+		n.stored, n.unsaved = next, true
 		n.current.Store(&next.plan)
 		n.lookForEnded()
+	}
+	if n.unsaved && (newMesh || newNames || due) {
+		err := n.save(n.stored)
+		if n.unsaved = err != nil; n.unsaved { // a full disk must not stop the networks
+			n.Log.Warn("the plan of networks that spread is not saved", "err", err)
+		}
 	}
 	// A client that gives up must not leave the work half done for all others.
 	work, cancel := context.WithTimeout(n.Life, applyTimeout)
 	defer cancel()
-	var err error
-	if newNames || due {
-		err = n.Cfg.Names.Set(work, next.Names)
+	if newNames || due || n.namesFault != nil {
+		n.namesFault = n.Cfg.Names.Set(work, next.Names)
 	}
-	if newMesh || due {
-		err = errors.Join(err, n.Cfg.Mesh.Apply(work, next.Mesh))
-		n.applied = time.Now()
+	if newMesh || due || n.meshFault != nil {
+		n.meshFault, n.applied = n.Cfg.Mesh.Apply(work, next.Mesh), time.Now()
 	}
-	if unsaved != nil {
-		n.Log.Warn("the plan of networks that spread is not saved", "err", unsaved)
+	if n.meshFault != nil {
+		return errors.Join(fmt.Errorf("%w: %w", errDevices, n.meshFault), n.namesFault)
 	}
-	n.failed = err != nil
-	return err
+	return n.namesFault
 }
+
+var errDevices = errors.New("set up the devices")
 
 // load returns the plan on disk, or an empty one.
 func (n *Networks) load() *stored {

@@ -222,6 +222,17 @@ func TestDockerCommand(t *testing.T) {
 	})
 }
 
+func TestNetworkOverHosts(t *testing.T) {
+	for _, g := range []generation{newest, oldest} {
+		t.Run(string(g), func(t *testing.T) {
+			g.run(t, "networks", func(ctx context.Context, s side, dir string) ([]step, error) {
+				const on = "--label ddocker.node="
+				return shell(ctx, s, "testdata/networks.txt", dir, "A="+on+g.host(founder).Name(), "B="+on+g.host(third).Name())
+			})
+		})
+	}
+}
+
 func TestPythonSDK(t *testing.T) {
 	run(t, "sdk", func(ctx context.Context, s side, dir string) ([]step, error) {
 		return program(ctx, s, dir, "/usr/bin/python3", "testdata/sdk.py")
