@@ -64,10 +64,10 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Register(ctx); err != nil {
 		return err
 	}
+	surveyErr := n.Networks.Survey(ctx) // before the first observation, which opens the host
 	if err := n.Cfg.Log.Read(ctx); err != nil {
 		return fmt.Errorf("read the ledger: %w", err)
 	}
-	surveyErr := n.Networks.Survey(ctx)      // before the first observation, which opens the host
 	storage, lostErr := n.reconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
 	registered, _ := n.Cards.Registered()

@@ -231,3 +231,14 @@ func TestARestoreOpensNoRelays(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreKeepsNetworksEncrypted(t *testing.T) {
+	c := found(t, "one", "h1")
+	c.configure(func(s *settings.Settings) { s.NetworkPlain, s.NetworkPort = true, 4000 })
+	saved := c.save()
+	c.configure(func(s *settings.Settings) { s.NetworkPlain, s.NetworkPort = false, 0 })
+	c.restore(saved)
+	if s := c.Settings(); s.NetworkPlain || s.NetworkPort != 4000 {
+		t.Errorf("plain: %t, port %d", s.NetworkPlain, s.NetworkPort)
+	}
+}

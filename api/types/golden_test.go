@@ -7,6 +7,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -35,6 +36,7 @@ var all = []any{
 	types.Complaint{},
 	types.ContainerExtra{},
 	types.Departure{},
+	types.ObjectFacts{},
 	types.DiskRow{},
 	types.Disks{},
 	types.Explanation{},
@@ -89,6 +91,10 @@ func fill(v reflect.Value) {
 	case reflect.Struct:
 		if at, ok := v.Addr().Interface().(*time.Time); ok {
 			*at = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+			return
+		}
+		if prefix, ok := v.Addr().Interface().(*netip.Prefix); ok {
+			*prefix = netip.MustParsePrefix("10.0.0.0/8")
 			return
 		}
 		for i := range v.NumField() {
