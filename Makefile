@@ -41,8 +41,9 @@ TAGS    := engines clients web release metrics doctor faults systemd editors ssh
 # What .ci/run runs, and what "make test-all" adds. Those suites mostly wait, so they run in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew. What only computes is nice.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
-CI_SUITES := test check test-race sim test-release test-web test-bench
-SUITES    := $(CI_SUITES) test-vm \
+ALONE     := test check test-timed sim test-release test-web
+CI_SUITES := $(ALONE) -- test-race -- test-lab
+SUITES    := $(ALONE) test-race test-lab-race test-bench test-vm \
   -- test-metrics test-doctor test-editors test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-wine \
   -- test-docker mutants
@@ -56,7 +57,7 @@ gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress 
 # debug data needs a quarter less time. The programs under test keep the usual GOGC.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
-.PHONY: build clients tools engines quick test-all ci $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
+.PHONY: build clients tools engines quick test-all ci test-lab $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -85,7 +86,7 @@ quick:
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
-test test-race: export CI := 1
+test test-race test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
 test: tools
 	@test/lab/with-engine.sh $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)',$(call except,ddocker/test/e2e ddocker/test/docker))
@@ -99,15 +100,23 @@ ci:
 
 # Each package gets one processor: with two, timers of one synctest bubble that fire at once can crash
 # Go's race detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least
-# up to Go 1.26). Three packages run at once, because those with a lab wait half of their time.
+# up to Go 1.26).
 test-race: engines
-	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 3 -skip '$(STEPS)|$(TIMED)',./test/e2e ./test/docker $(call except,$(LABS) $(SERIAL)))
-	@$(call gotest,-count=1 -race -run '$(TIMED)',./test/e2e)
+	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
+
+test-lab: engines
+	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
+
+test-lab-race: engines
+	@$(call gotest,-count=1 -race -skip '$(TIMED)',./test/e2e ./test/docker)
+
+test-timed: engines
+	@$(call gotest,-count=1 -run '$(TIMED)',./test/e2e)
 
 test-engines: engines
 	@$(call gotest,-count=1 -race -tags engines,./test/engines)
 
-# The other tests of this package are in test-race.
+# The other tests of this package are in test-lab.
 test-docker: engines
 	nice test/docker/build.sh $(CLIENTS)
 	@DDOCKER_CLIENTS=$(CLIENTS) $(call gotest,-count=1 -race -tags clients -skip '^Test(DockerCommand|NetworkOverHosts|PythonSDK)$$',./test/docker)

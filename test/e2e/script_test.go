@@ -9,7 +9,7 @@ import (
 
 func TestScripts(t *testing.T) { run(t, "testdata") }
 
-// These scripts contain time limits. "make test-race" runs them alone, because the tests of other
+// These scripts contain time limits. "make test-timed" runs them alone, because the tests of other
 // packages would slow them down.
 func TestTimedScripts(t *testing.T) { run(t, "testdata/timed") }
 
