@@ -25,7 +25,8 @@ if the machine has a new address. Containers keep running when the agent stops.
 
 The agent needs one port, for both TCP and UDP. All traffic on it is encrypted.
 Remote clients use the Docker API on this port, with a certificate of the
-cluster. Local users in the group "ddocker" use the unix socket.
+cluster. Local users in the group "ddocker" use the unix socket. Networks that
+spread over hosts need UDP port 7723, too.
 
 Every flag can also be set in the environment: DDOCKER_DATA_DIR sets --data-dir.`
 
@@ -35,11 +36,11 @@ const agentExamples = `  # the first machine
   # every other machine; the token is printed by "ddocker token" on the first
   sudo ddocker agent --join gpu1 --token ddt1-...`
 
-const defaultDataDir = "/var/lib/ddocker"
+const defaultDataDir, defaultSocket = "/var/lib/ddocker", "/run/ddocker/ddocker.sock"
 
 // Commands returns the commands that run the agent and its parts. Version is that of ddocker.
 func Commands(version string) []*cobra.Command {
-	return []*cobra.Command{agentCommand(version), nvmlCommand(), deviceCommand()}
+	return []*cobra.Command{agentCommand(version), nvmlCommand(), deviceCommand(), dismantleCommand()}
 }
 
 // nvmlCommand returns the hidden command that the agent runs to read GPUs. NVIDIA's library may
@@ -88,7 +89,7 @@ func agentCommand(version string) *cobra.Command {
 	f.StringVar(&cfg.DataDir, "data-dir", defaultDataDir, "keep certificates and the replicated log in this `directory`")
 	f.StringVar(&cfg.Listen, "listen", ":"+link.DefaultPort, "listen on this `address`, TCP and UDP")
 	f.StringVar(&cfg.Advertise, "advertise", "", "`address` at which other nodes reach this one (default: this machine's address, with the port of --listen)")
-	f.StringVar(&cfg.Socket, "socket", "/run/ddocker/ddocker.sock", "serve local clients on this unix socket `path`")
+	f.StringVar(&cfg.Socket, "socket", defaultSocket, "serve local clients on this unix socket `path`")
 	f.StringVar(&cfg.InfoFile, "config", "", "`info.json` with the settings for a new cluster, and with hosts to try when rejoining")
 	f.StringVar(&cfg.DockerHost, "docker-host", "", "`address` of this machine's Docker Engine (default: DOCKER_HOST, or unix:///var/run/docker.sock)")
 	f.StringVar(&cfg.Name, "name", host, "`name` of this node, unique in the cluster")

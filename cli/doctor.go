@@ -24,23 +24,31 @@ The checks cover GPUs and their driver, the Docker Engines, disks, memory, clock
 the network, network directories, users, and the cluster itself. Doctor repairs
 nothing: run a line that begins with $ as root on the host of its row.
 
-If all is well, it prints nothing. Otherwise the exit code is 1.`
+With complaints the exit code is 1. Notes do not change it: they say what does no
+harm yet, or what a choice costs, and are shown on a terminal or with --notes.
+If there is nothing to show, it prints nothing.`
 
 func newDoctor(a *app) *cobra.Command {
-	l := &listing{}
+	l, notes := &listing{}, false
 	c := &cobra.Command{
 		Use: "doctor [OPTIONS]", Short: "Check all hosts, and say what is wrong and what to do", Long: doctorHelp,
 		Example:           "  ddocker doctor\n  ddocker doctor --format '{{.Host}} {{.Check}}: {{.Command}}'",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return a.doctor(c.Context(), *l) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if !c.Flags().Changed("notes") {
+				notes = a.consoleSize() != nil && !c.Flags().Changed("format")
+			}
+			return a.doctor(c.Context(), *l, notes)
+		},
 	}
+	c.Flags().BoolVar(&notes, "notes", false, "Also show notes, as on a terminal")
 	l.formatFlag(c)
 	return c
 }
 
-func (a *app) doctor(ctx context.Context, l listing) error {
-	rows := table{titles: titles{"Host": "HOST", "Check": "CHECK", "Problem": "WHAT IS WRONG", "Command": "COMMAND", "Advice": "ADVICE"}}
+func (a *app) doctor(ctx context.Context, l listing, notes bool) error {
+	rows := table{titles: titles{"Host": "HOST", "Check": "CHECK", "Problem": "WHAT IS WRONG", "Command": "COMMAND", "Advice": "ADVICE", "Note": "NOTE"}}
 	if err := write(io.Discard, rows, l, []types.Complaint{{}}); err != nil { // a bad format must show on a healthy day, too
 		return err
 	}
@@ -49,17 +57,33 @@ func (a *app) doctor(ctx context.Context, l listing) error {
 		return err
 	}
 	var result types.Checks
-	if err := understand(types.PathChecks, text, &result); err != nil || len(result.Complaints) == 0 {
+	if err := understand(types.PathChecks, text, &result); err != nil {
 		return err
 	}
+	if !notes {
+		result.Notes = nil
+	}
+	all := append(result.Complaints, result.Notes...)
+	if len(all) == 0 {
+		return nil
+	}
 	if format, _ := rows.template(l); format != "" {
-		return exitError{1, write(a.Stdout, rows, l, result.Complaints)}
+		err = write(a.Stdout, rows, l, all)
+	} else if a.writeComplaints(all); !alone {
+		fmt.Fprintln(a.Stdout, summarizeChecks(result))
 	}
-	a.writeComplaints(result.Complaints)
-	if !alone {
-		fmt.Fprintf(a.Stdout, "%s on %s, %s\n", count(len(result.Names), "check"), count(result.Hosts, "host"), count(len(result.Complaints), "complaint"))
+	if len(result.Complaints) > 0 {
+		return exitError{1, err}
 	}
-	return exitError{code: 1}
+	return err
+}
+
+func summarizeChecks(c types.Checks) string {
+	line := fmt.Sprintf("%s on %s, %s", count(len(c.Names), "check"), count(c.Hosts, "host"), count(len(c.Complaints), "complaint"))
+	if len(c.Notes) > 0 {
+		line += ", " + count(len(c.Notes), "note")
+	}
+	return line
 }
 
 // askChecks has all hosts look now. If this machine's agent does not answer, it checks this machine
@@ -113,6 +137,9 @@ func (a *app) writeComplaints(all []types.Complaint) {
 	defer columns.Flush()
 	fmt.Fprintln(columns, "HOST\tWHAT IS WRONG\tWHAT TO DO")
 	for _, c := range all {
+		if c.Note {
+			c.Problem = "note: " + c.Problem
+		}
 		wrong, do := wrapWords(c.Problem, width), wrapWords(c.Advice, width)
 		if c.Command != "" {
 			do = append([]string{"$ " + c.Command}, do...)

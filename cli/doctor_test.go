@@ -29,6 +29,15 @@ h2     bad             $ `+long+`
 2 checks on 3 hosts, 1 complaint
 `)
 	g.runs(t, "", "doctor", "--format", "{{.Host}} {{.Check}}").wants(t, 1, "h2 a\n")
+	g = answering(http.StatusOK, `{"Names":["a"],"Hosts":3,"Complaints":[],"Notes":[{"Host":"h1","Check":"a","Problem":"slow","Advice":"wait","Note":true}]}`)
+	if said := g.runs(t, "", "doctor"); said.stdout != "" {
+		t.Errorf("cron gets %q", said.stdout)
+	}
+	g.runs(t, "", "doctor", "--notes").wants(t, 0, `HOST   WHAT IS WRONG   WHAT TO DO
+h1     note: slow      wait
+1 check on 3 hosts, 0 complaints, 1 note
+`)
+	g.runs(t, "", "doctor", "--notes", "--format", "{{.Host}} {{.Note}}").wants(t, 0, "h1 true\n")
 	answering(http.StatusNotFound, `{"message":"page not found"}`).runs(t, "", "doctor").wants(t, 1, "", "older ddocker")
 
 	for socket, want := range map[string]string{

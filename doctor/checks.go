@@ -34,6 +34,10 @@ var checks = []check{
 	{"relay-ports", blockedRelays, nil},
 	{"relay-rules", relayRules, olderRelays},
 	{"mtu", nil, packetSizes},
+	{checkSpreadHost, spreadFaults, plainPackets},
+	{checkSpreadPort, spreadPort, silentTunnels},
+	{"network-mtu", nil, spreadPacketSizes},
+	{"network-subnets", overlaps, poolFaults},
 	{"user-ids", nil, userNumbers},
 	{"mounts", brokenMounts, differentMounts},
 	{"docker-group", dockerGroup, nil},
@@ -57,7 +61,7 @@ func Names() (names []string) {
 	return names
 }
 
-// JudgeHost returns what is wrong with one host. A fact that could not be read is a complaint, too.
+// JudgeHost returns what is wrong with one host, and its notes. A fact that could not be read is a complaint, too.
 func JudgeHost(f *Facts) (all []types.Complaint) {
 	for _, c := range checks {
 		var found []complaint
@@ -67,10 +71,8 @@ func JudgeHost(f *Facts) (all []types.Complaint) {
 		if c.host != nil {
 			found = append(found, c.host(f)...)
 		}
-		if more := len(found) - maxComplaints; more > 0 {
-			found = append(found[:maxComplaints], complaint{Problem: fmt.Sprintf("%d more of this kind", more), Advice: "mend those above, and ask again"})
-		}
-		for _, x := range found {
+		complaints, notes := SplitNotes(found)
+		for _, x := range append(limit(complaints), limit(notes)...) {
 			x.Host, x.Check = f.Name, c.name
 			all = append(all, plain(x))
 		}
@@ -78,12 +80,34 @@ func JudgeHost(f *Facts) (all []types.Complaint) {
 	return all
 }
 
+// limit replaces what is beyond maxComplaints with its number.
+func limit(found []complaint) []complaint {
+	more := len(found) - maxComplaints
+	if more <= 0 {
+		return found
+	}
+	return append(found[:maxComplaints], complaint{Problem: fmt.Sprintf("%d more of this kind", more), Advice: "mend those above, and ask again", Note: found[0].Note})
+}
+
+// SplitNotes separates the notes from the complaints. Complaints is not nil.
+func SplitNotes(all []types.Complaint) (complaints, notes []types.Complaint) {
+	complaints = []complaint{}
+	for _, x := range all {
+		if x.Note {
+			notes = append(notes, x)
+		} else {
+			complaints = append(complaints, x)
+		}
+	}
+	return complaints, notes
+}
+
 // JudgeCluster returns the hosts' own complaints, and those that come from comparing them.
 func JudgeCluster(c *Cluster) types.Checks {
-	result := types.Checks{Names: Names(), Complaints: []complaint{}}
+	result := types.Checks{Names: Names()}
 	for _, h := range c.reporting() {
 		result.Hosts++
-		result.Complaints = append(result.Complaints, h.Complaints...)
+		result.Complaints = append(append(result.Complaints, h.Complaints...), h.Notes...)
 		if result.Looked.IsZero() || h.Looked.Before(result.Looked) {
 			result.Looked = h.Looked
 		}
@@ -100,5 +124,6 @@ func JudgeCluster(c *Cluster) types.Checks {
 	slices.SortStableFunc(result.Complaints, func(a, b complaint) int {
 		return cmp.Or(cmp.Compare(a.Host, b.Host), slices.Index(result.Names, a.Check)-slices.Index(result.Names, b.Check))
 	})
+	result.Complaints, result.Notes = SplitNotes(result.Complaints)
 	return result
 }

@@ -52,6 +52,10 @@ type Facts struct {
 	ZonePorts     []PortRange // those that firewalld opens; nil if it does not run
 	ForwardTables []string    // the administrator's tables of nftables that filter forwarded packets
 
+	Spread Spread
+	// FiltersBridges says that br_netfilter is on, and that ufw's settings let nothing pass from bridge to bridge.
+	FiltersBridges bool
+
 	Paths           []Path
 	CertificateEnd  time.Time
 	CertificateLife time.Duration
@@ -120,6 +124,10 @@ type Path struct {
 	// Ahead is how far this host's clock is ahead of the other's, if Timed is set.
 	Ahead time.Duration
 	Timed bool
+	// TunnelSilent says that the hosts share a network, and that no ping crosses their tunnel. If only small ones
+	// do, TunnelLoses is the size of the lost ones on the link.
+	TunnelSilent bool `json:",omitempty"`
+	TunnelLoses  int  `json:",omitempty"`
 }
 
 // Report is what a host tells others of its last look.
@@ -129,6 +137,7 @@ type Report struct {
 	// Age is the time since the look began, Uptime that since the agent started. Clocks may differ.
 	Age, Uptime time.Duration
 	Complaints  []types.Complaint
+	Notes       []types.Complaint `json:",omitempty"`
 	Paths       []Path
 }
 
@@ -154,6 +163,10 @@ type Cluster struct {
 	Leader bool    // Self knows one
 	// Publishes says that a container has a port on which other hosts answer.
 	Publishes bool
+	// SpreadPort is the UDP port of networks that spread. It and the next two are zero while none can.
+	SpreadPort uint16
+	Plain      bool // they are not encrypted
+	Pool       Pool
 }
 
 func (c *Cluster) reporting() []*Host {

@@ -137,33 +137,49 @@ func closedPort(h *Host, proto string, from []string) []complaint {
 // The usual MTU, and one that passes nearly every tunnel.
 const ethernetMTU, safeMTU = 1500, 1280
 
-func packetSizes(c *Cluster) (found []complaint) {
-	const keep = "put it into the host's network settings, too"
-	stalls := blame(c.routes(), func(r route) bool { return r.Stalls && r.UDP })
+const keepMTU = "put it into the host's network settings, too"
+
+// device returns the word of a shell for the interface that has the host's address.
+func (h *Host) device() string {
+	if h.Report != nil && h.MTU > 0 {
+		return shell(h.Interface)
+	}
+	return fmt.Sprintf(`"$(ip -o addr show to %s | cut -d' ' -f2)"`, h.Address.Addr())
+}
+
+// bySubnet groups the hosts whose MTU is known.
+func (c *Cluster) bySubnet() map[netip.Prefix][]*Host {
 	subnets := map[netip.Prefix][]*Host{}
-	for _, h := range c.Hosts {
-		device, mtu := fmt.Sprintf(`"$(ip -o addr show to %s | cut -d' ' -f2)"`, h.Address.Addr()), safeMTU
-		if h.Report != nil && h.MTU > 0 {
+	for _, h := range c.reporting() {
+		if h.MTU > 0 {
 			subnets[h.Subnet] = append(subnets[h.Subnet], h)
-			if device = shell(h.Interface); h.MTU > ethernetMTU {
-				mtu = ethernetMTU
-			}
+		}
+	}
+	return subnets
+}
+
+func packetSizes(c *Cluster) (found []complaint) {
+	stalls := blame(c.routes(), func(r route) bool { return r.Stalls && r.UDP })
+	for _, h := range c.Hosts {
+		mtu := safeMTU
+		if h.Report != nil && h.MTU > ethernetMTU {
+			mtu = ethernetMTU
 		}
 		if len(stalls[h]) > 0 {
 			found = append(found, complaint{
 				Host: h.Name, Problem: "small packets pass between it and " + some(stalls[h]) + ", but large messages do not: its MTU seems too large for the network",
-				Command: fmt.Sprintf("ip link set %s mtu %d", device, mtu), Advice: keep + "; or raise the MTU of the switch or tunnel",
+				Command: fmt.Sprintf("ip link set %s mtu %d", h.device(), mtu), Advice: keepMTU + "; or raise the MTU of the switch or tunnel",
 			})
 		}
 	}
-	for _, hosts := range subnets {
+	for _, hosts := range c.bySubnet() {
 		usual, on := commonest(hosts, func(h *Host) int { return h.MTU })
 		for _, h := range hosts {
 			// A smaller MTU is left alone: it may be the remedy above.
 			if h.MTU > max(usual, ethernetMTU) && len(stalls[h]) == 0 {
 				found = append(found, complaint{
 					Host: h.Name, Problem: fmt.Sprintf("the MTU of %s is %d, and %d on %s in the same network: large UDP packets are lost", h.Interface, h.MTU, usual, some(on)),
-					Command: fmt.Sprintf("ip link set %s mtu %d", shell(h.Interface), usual), Advice: keep,
+					Command: fmt.Sprintf("ip link set %s mtu %d", shell(h.Interface), usual), Advice: keepMTU,
 				})
 			}
 		}

@@ -86,10 +86,7 @@ func blockedRelays(f *Facts) []complaint {
 func blockedRanges(f *Facts, network netip.Prefix) (ranges []PortRange) {
 	r := f.Relays
 	isBlocked := func(p sched.Port) bool {
-		if f.Firewall == "firewalld" && f.ZonePorts != nil && !slices.ContainsFunc(f.ZonePorts, func(open PortRange) bool { return open.Has(p) }) {
-			return true
-		}
-		return r.Rules.JudgeInput(firewall.Visit{From: network, FromPort: someClientPort, Port: p}) == firewall.Drop
+		return blocks(f, r.Rules, firewall.Visit{From: network, FromPort: someClientPort, Port: p})
 	}
 	from := func(p sched.Port) PortRange {
 		return PortRange{p.Number, uint16(min(int(p.Number)+chosenPorts-1, 65535)), p.Proto}
@@ -111,6 +108,14 @@ func blockedRanges(f *Facts, network netip.Prefix) (ranges []PortRange) {
 		}
 	}
 	return ranges
+}
+
+// blocks reports whether firewalld or the rules certainly keep a client from a program of the host. Rules may be nil.
+func blocks(f *Facts, rules *firewall.Host, v firewall.Visit) bool {
+	if f.Firewall == "firewalld" && f.ZonePorts != nil && !slices.ContainsFunc(f.ZonePorts, func(open PortRange) bool { return open.Has(v.Port) }) {
+		return true
+	}
+	return rules != nil && rules.JudgeInput(v) == firewall.Drop
 }
 
 func openCommand(program string, from netip.Prefix, r PortRange) string {

@@ -37,6 +37,14 @@ type path struct {
 // Apply has not set up that peer. If pings were sent, the error is then a [NoAnswerError].
 func (m *Mesh) Probe(ctx context.Context, node string) error { return m.probe(ctx, node, false) }
 
+// ProbeAnew is Probe for which no earlier answer counts.
+func (m *Mesh) ProbeAnew(ctx context.Context, node string) error {
+	m.mu.Lock()
+	maps.DeleteFunc(m.answered, func(way path, _ time.Time) bool { return way.to.Node == node })
+	m.mu.Unlock()
+	return m.Probe(ctx, node)
+}
+
 // ProbeMTU is Probe with packets that fill the link's MTU, and always sends one. If it fails where
 // Probe succeeds, something on the way drops large packets.
 func (m *Mesh) ProbeMTU(ctx context.Context, node string) error { return m.probe(ctx, node, true) }

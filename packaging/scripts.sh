@@ -50,6 +50,10 @@ other_installation() {
   for file in /etc/systemd/system/ddocker.service /usr/bin/ddocker /usr/local/bin/ddocker; do
     if [ -f $file ]; then echo "$file exists"; return; fi
   done
+  running_agent
+}
+
+running_agent() {
   find -H /var/lib/ddocker -maxdepth 3 -type f -name lock ! -exec flock -n {} true \; -printf 'an agent holds %p' -quit 2>/dev/null || true
 }
 
@@ -84,6 +88,8 @@ installed() {
 removing() {
   if hidden; then return; fi
   if systemd_runs; then units stop ddocker.socket ddocker.service || true; fi
+  # The devices of networks that spread outlive a stopped agent.
+  [ -n "$(running_agent)" ] || /usr/bin/ddocker dismantle || echo "Devices of networks that spread are left until the next boot." >&2
   rm -f /etc/systemd/system/*.wants/ddocker.service /etc/systemd/system/*.wants/ddocker.socket
 }
 

@@ -15,8 +15,11 @@ import (
 	"ddocker/doctor"
 	"ddocker/doctor/look"
 	"ddocker/engine"
+	"ddocker/firewall"
+	"ddocker/mesh"
 	"ddocker/node/cards"
 	"ddocker/node/host"
+	"ddocker/node/networks"
 )
 
 const (
@@ -31,6 +34,8 @@ const (
 type Checkup struct {
 	links      *link.Links
 	cards      *cards.Cards
+	networks   *networks.Networks
+	mesh       *mesh.Mesh
 	startFault func() string
 	machine    *look.Machine
 	born       time.Time
@@ -47,9 +52,9 @@ type result struct {
 }
 
 // New returns a Checkup that has not looked yet. StartFault returns why the engine starts no containers, or "".
-// Machine is nil if the machine is simulated.
-func New(links *link.Links, cards *cards.Cards, startFault func() string, machine *look.Machine) *Checkup {
-	c := &Checkup{links: links, cards: cards, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
+// Mesh and machine are nil if the machine is simulated.
+func New(links *link.Links, cards *cards.Cards, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *look.Machine) *Checkup {
+	c := &Checkup{links: links, cards: cards, networks: networks, mesh: mesh, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
 	c.last.Store(&result{own: types.Checks{Names: doctor.Names(), Complaints: []types.Complaint{}}})
 	return c
 }
@@ -101,10 +106,11 @@ func (c *Checkup) look(ctx context.Context) {
 	}
 	c.round++
 	c.correctOwners(f)
-	now := &result{report: doctor.Report{Traits: f.Traits, Looked: f.Now, Paths: f.Paths, Complaints: doctor.JudgeHost(f)}}
+	now := &result{report: doctor.Report{Traits: f.Traits, Looked: f.Now, Paths: f.Paths}}
+	now.report.Complaints, now.report.Notes = doctor.SplitNotes(doctor.JudgeHost(f))
 	cluster.Self.Report = &now.report
 	now.own = doctor.JudgeCluster(cluster)
-	now.own.Hosts, now.own.Looked = 1, f.Now
+	now.own.Hosts, now.own.Looked, now.own.Notes = 1, f.Now, nil
 	now.own.Complaints = slices.DeleteFunc(now.own.Complaints, func(x types.Complaint) bool {
 		return x.Host != f.Name && x.Check != "port" // a host cannot see that its own port is closed
 	})
@@ -126,12 +132,28 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 	f.GuardsRelays = true
 	var all sync.WaitGroup
 	var unread error
+	var rules *firewall.Host
+	var tunnels map[string]*doctor.Path
 	defer func() {
 		if all.Wait(); unread != nil {
 			f.Unread["relay-rules"] = "relays go by the rules that they last read, or let no client in: " + unread.Error()
 		}
+		if f.Spread.Rules = rules; f.EngineSilent || f.EngineStalls {
+			f.Spread.Failure = "" // that is the cause
+		}
+		for i := range f.Paths {
+			if p, through := &f.Paths[i], tunnels[f.Paths[i].To]; through != nil {
+				p.TunnelSilent, p.TunnelLoses = through.TunnelSilent, through.TunnelLoses
+			}
+		}
 	}()
-	all.Go(func() { f.Relays, unread = c.gatherRelays(ctx, others) })
+	all.Go(func() {
+		f.Relays, unread = c.gatherRelays(ctx, others)
+		if rules = f.Relays.Rules; len(f.Relays.Networks) == 0 && len(others) > 0 {
+			rules, _ = c.readFirewall(ctx) // without them, the tunnel's pings still show a closed port
+		}
+	})
+	all.Go(func() { f.Spread, tunnels = c.gatherSpread(ctx, others) })
 	for i, h := range others {
 		all.Go(func() { f.Paths[i], h.Report = c.try(ctx, h) })
 	}

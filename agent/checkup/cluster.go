@@ -130,5 +130,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		h.Alive, h.Voter = c.links.Alive(h.ID), slices.Contains(status.Voters, h.ID)
 	}
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
-	return &doctor.Cluster{Self: self, Hosts: hosts, Leader: status.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: status.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	c.links.Log.View(func(l *ledger.Ledger) { describeSpread(l, cluster) })
+	return cluster
 }

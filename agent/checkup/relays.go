@@ -8,6 +8,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
+	"ddocker/firewall"
 	"ddocker/sched"
 )
 
@@ -40,13 +41,19 @@ func (c *Checkup) gatherRelays(ctx context.Context, others []*doctor.Host) (r do
 	}
 	slices.SortFunc(r.Relayed, comparePorts)
 	slices.SortFunc(r.Held, func(a, b sched.Binding) int { return comparePorts(a.Port(), b.Port()) })
+	r.Rules, err = c.readFirewall(ctx)
+	return r, err
+}
+
+// readFirewall returns nil with an error.
+func (c *Checkup) readFirewall(ctx context.Context) (*firewall.Host, error) {
 	ctx, cancel := context.WithTimeout(ctx, firewallTime)
 	defer cancel()
 	rules, err := c.links.Cfg.ReadFirewall(ctx)
-	if err == nil {
-		r.Rules = rules
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	return rules, nil
 }
 
 func isRelayed(b sched.Binding) bool { return sched.IsAllAddresses(b.IP) && b.Proto != "sctp" }

@@ -12,6 +12,8 @@ type Checks struct {
 	// Looked is when they looked; of several times the earliest. It is zero before the first look.
 	Looked     time.Time
 	Complaints []Complaint // by host; never null
+	// Notes are what an administrator should know of a cluster that is healthy all the same.
+	Notes []Complaint `json:",omitempty"`
 }
 
 // Complaint is one thing that is wrong. A check may have several on one host.
@@ -24,4 +26,6 @@ type Complaint struct {
 	Command string
 	// Advice is what else to know or to do. Command or Advice is always set.
 	Advice string
+	// Note is set in Checks.Notes.
+	Note bool `json:",omitempty"`
 }

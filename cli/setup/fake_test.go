@@ -24,7 +24,7 @@ import (
 // site is a set of fake hosts. Each speaks the protocol of host.sh over pipes, and keeps in memory what
 // the steps would do to a machine. It must be used in virtual time. test/systemd runs host.sh itself.
 type site struct {
-	doctorSays string   // the output of the step relay_ports
+	doctorSays string   // the output of the step doctor
 	clients    []string // the kinds of clients that setup has at hand
 
 	t       *testing.T
@@ -243,7 +243,7 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 			h.installed = h.staged
 		}
 		h.staged = ""
-	case "relay_ports":
+	case "doctor":
 		return s.doctorSays, nil
 	case "source":
 		return h.name, nil
@@ -284,6 +284,7 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 		}
 		s.members = slices.DeleteFunc(s.members, func(m *fakeHost) bool { return m == h })
 		h.id, h.certificate, h.running, h.enabled, h.parted = "", "", "", false, true
+	case "dismantle":
 	case "forget":
 		s.members = slices.DeleteFunc(s.members, func(m *fakeHost) bool { return m.id == args[2] })
 	default:

@@ -47,8 +47,10 @@ stale() {
 at_boot() { systemctl -q --root=/ --no-reload "$1" ddocker.service; } # enable or disable
 
 step_ddocker() { timeout 60 "$program" -H "unix://$socket" "$@"; }
-step_relay_ports() { # doctor's exit code says only that it has complaints
-  step_ddocker doctor --format '{{if eq .Check "relay-ports"}}relay-ports={{json .}}{{end}}' 2>&1 || true
+step_doctor() { # its exit code says only that it has complaints
+  local notes
+  notes=$(step_ddocker doctor --help 2>&1 | grep -o -e --notes | tail -1) || true # older programs have none
+  step_ddocker doctor $notes --format 'finding={{json .}}' 2>&1 || true
 }
 
 step_look() { # NAME_IN_THE_FILE PORT
@@ -264,6 +266,9 @@ switch_off() {
 }
 
 step_forget() { step_ddocker node rm "$@" >/dev/null; }
+step_dismantle() { # an agent that runs does this when it learns of its removal
+  [ "$(unit ActiveState)" = active ] || ! "$program" dismantle --help >/dev/null 2>&1 || "$program" dismantle --socket "$socket"
+}
 step_leave() {
   step_ddocker leave "$@" >/dev/null
   local end=$((SECONDS + 20))

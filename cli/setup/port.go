@@ -44,30 +44,36 @@ func (r *run) tryPort(ctx context.Context, t *target, address string, from ...*t
 		net.JoinHostPort(address, t.agentPort), names(from), closed, t, t.openCommand())
 }
 
-// adviseOnRelays names the rules that the hosts' firewalls lack for published ports. The agents know them,
-// because they depend on the cluster's settings and containers.
-func (r *run) adviseOnRelays(ctx context.Context) {
-	guarded := slices.ContainsFunc(r.all, func(t *target) bool { return t.firewall != "" })
-	if !guarded || r.sponsor == nil || r.DryRun {
+// adviseOnNetworks names the rules that the hosts' firewalls lack for published ports, and what keeps networks
+// from spreading. The agents know that, because it depends on the cluster's settings and containers.
+func (r *run) adviseOnNetworks(ctx context.Context) {
+	if r.sponsor == nil || r.DryRun {
 		return
 	}
-	said, err := r.sponsor.do(ctx, "relay_ports")
+	said, err := r.sponsor.do(ctx, "doctor")
 	if err != nil {
-		r.say(r.sponsor, `could not check whether firewalls block published ports: run "ddocker doctor"`)
+		r.say(r.sponsor, `could not check the hosts' firewalls and networks: run "ddocker doctor"`)
 	}
-	advice := ""
+	var advice []string // each is said once
 	for line := range strings.Lines(said) {
 		var c types.Complaint
-		if text, ok := strings.CutPrefix(line, "relay-ports="); ok && json.Unmarshal([]byte(text), &c) == nil {
-			if c.Command != "" {
-				c.Problem += "; open them there: sudo " + strings.ReplaceAll(c.Command, " && ", " && sudo ")
-				advice = c.Advice
+		text, ok := strings.CutPrefix(line, "finding=")
+		if !ok || json.Unmarshal([]byte(text), &c) != nil || c.Check != "relay-ports" && !strings.HasPrefix(c.Check, "network-") {
+			continue
+		}
+		if how := "; run there: sudo "; c.Command != "" {
+			if c.Check == "relay-ports" {
+				how = "; open them there: sudo "
 			}
-			fmt.Fprintln(r.Progress, plain(c.Host+": "+c.Problem))
+			c.Problem += how + strings.ReplaceAll(c.Command, " && ", " && sudo ")
+		}
+		fmt.Fprintln(r.Progress, plain(c.Host+": "+c.Problem))
+		if c.Advice != "" && !slices.Contains(advice, c.Advice) {
+			advice = append(advice, c.Advice)
 		}
 	}
-	if advice != "" {
-		fmt.Fprintln(r.Progress, "Note: "+plain(advice)+".")
+	for _, one := range advice {
+		fmt.Fprintln(r.Progress, "Note: "+plain(one)+".")
 	}
 }
 

@@ -44,6 +44,11 @@ func (r *run) remove(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", t, err)
 	}
+	if t.action == forget && t.unseen == nil && t.installed != "" {
+		if _, err := t.do(ctx, "dismantle"); err != nil {
+			r.say(t, `devices of networks that spread may be left until its next boot, or "sudo ddocker dismantle" there: %v`, err)
+		}
+	}
 	if said != "" {
 		r.say(t, "%s", lastLines(said))
 	}

@@ -90,7 +90,7 @@ func (r *run) perform(ctx context.Context) (err error) {
 	}
 	if agreed, err := r.propose(ctx, r.all, err); !agreed {
 		if err == nil {
-			r.adviseOnRelays(ctx)
+			r.adviseOnNetworks(ctx)
 		}
 		return cmp.Or(err, r.outcome())
 	}
@@ -107,7 +107,7 @@ func (r *run) perform(ctx context.Context) (err error) {
 	}
 	r.report()
 	if err == nil {
-		r.adviseOnRelays(ctx)
+		r.adviseOnNetworks(ctx)
 		fmt.Fprintf(r.Tables, "Try: ssh %s ddocker nodes\n", r.sponsor.login())
 	}
 	return cmp.Or(err, r.outcome())

@@ -72,7 +72,7 @@ func (s *site) wantSteps(host, want string) {
 	s.t.Helper()
 	var got []string
 	for _, entry := range s.log {
-		if step, ok := strings.CutPrefix(entry, host+" "); ok && !slices.Contains([]string{"look", "nodes", "knock", "relay_ports"}, step) {
+		if step, ok := strings.CutPrefix(entry, host+" "); ok && !slices.Contains([]string{"look", "nodes", "knock", "doctor"}, step) {
 			got = append(got, step)
 		}
 	}
@@ -185,7 +185,7 @@ func TestAnUpgradeRestartsOneAgentAtATimeWhileAllPause(t *testing.T) {
 		s.wantMembers("a=v2 b=v2 c=v2")
 		var phases []string // of all hosts together
 		for _, entry := range s.log {
-			if _, step, _ := strings.Cut(entry, " "); !slices.Contains([]string{"look", "nodes", "receive", "relay_ports"}, step) {
+			if _, step, _ := strings.Cut(entry, " "); !slices.Contains([]string{"look", "nodes", "receive", "doctor"}, step) {
 				phases = append(phases, step)
 			}
 		}
@@ -276,7 +276,23 @@ func TestTheSameCommandFinishesAfterAMishapAtAnyStep(t *testing.T) {
 
 func TestSetupNamesTheRuleThatRelaysLack(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		s.doctorSays = "\n" + `relay-ports={"Host":"b","Problem":"it blocks","Command":"ufw allow 1/tcp && ufw allow 1/udp","Advice":"ufw does not protect"}`
+		s.doctorSays = "\n" + `finding={"Check":"relay-ports","Host":"b","Problem":"it blocks","Command":"ufw allow 1/tcp && ufw allow 1/udp","Advice":"ufw does not protect"}`
 		s.succeeds(Options{Version: "v1"}, "b: it blocks; open them there: sudo ufw allow 1/tcp && sudo ufw allow 1/udp", "Note: ufw does not protect.")
+	})
+}
+
+func TestSetupSaysWhatKeepsNetworksFromSpreading(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.doctorSays = `finding={"Check":"network-port","Host":"b","Problem":"it blocks","Command":"ufw allow 7723/udp","Advice":"keys only","Note":true}
+finding={"Check":"network-host","Host":"c","Problem":"it takes no part","Advice":"mend it"}`
+		s.succeeds(Options{Version: "v1"}, "b: it blocks; run there: sudo ufw allow 7723/udp c: it takes no part Note: keys only. Note: mend it.")
+	})
+}
+
+func TestAHostWhoseAgentIsStoppedLosesItsDevicesWhenItIsRemoved(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.host("c").running = ""
+		s.succeeds(Options{Version: "v1", Remove: "c"}, "be removed in its absence")
+		s.wantSteps("c", "dismantle")
 	})
 }

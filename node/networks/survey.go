@@ -31,40 +31,45 @@ func (n *Networks) Survey(ctx context.Context) error {
 	if n.Cfg.Mesh == nil || !ledger.See(n.Cfg.Log, (*ledger.Ledger).MaySurvey) {
 		return nil
 	}
-	routes, err := n.Cfg.Routes()
-	if err != nil {
+	now, known, err := n.takeSurvey(ctx)
+	if err != nil || host.Equal(known, now) {
 		return err
-	}
-	networks, err := n.Cfg.Engine.ListNetworks(ctx)
-	if err != nil {
-		return err
-	}
-	n.mu.Lock()
-	about := n.engine
-	n.mu.Unlock()
-	able := n.Cfg.Mesh.Ability()
-	now := &ledger.Survey{Node: n.Cfg.ID, Key: able.Key, Userspace: able.Userspace, Unable: cmp.Or(whyUnable(about), able.Unable)}
-	if err := n.Cfg.CheckNames(); err != nil && now.Unable == "" {
-		now.Unable = err.Error()
-	}
-	for _, pool := range about.Pools {
-		now.Pools = append(now.Pools, ledger.Pool(pool))
-	}
-	var known *ledger.Survey
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if self := l.Node(n.Cfg.ID); self != nil {
-			known = self.Survey
-		}
-		now.Taken = findTaken(l, routes, networks)
-	})
-	if host.Equal(known, now) {
-		return nil
 	}
 	_, index, err := n.Cfg.Log.Propose(ctx, ledger.Command{Survey: now})
 	if err != nil {
 		return ledger.ExceptRefusal(fmt.Errorf("report the networks of %s: %w", n.Cfg.Name, err))
 	}
 	return n.Cfg.Log.Wait(ctx, index)
+}
+
+// takeSurvey returns the survey as it is now, and the one that the ledger has.
+func (n *Networks) takeSurvey(ctx context.Context) (now, known *ledger.Survey, err error) {
+	routes, err := n.Cfg.Routes()
+	if err != nil {
+		return nil, nil, err
+	}
+	networks, err := n.Cfg.Engine.ListNetworks(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	n.mu.Lock()
+	about := n.engine
+	n.mu.Unlock()
+	able := n.Cfg.Mesh.Ability()
+	now = &ledger.Survey{Node: n.Cfg.ID, Key: able.Key, Userspace: able.Userspace, Unable: cmp.Or(whyUnable(about), able.Unable)}
+	if err := n.Cfg.CheckNames(); err != nil && now.Unable == "" {
+		now.Unable = err.Error()
+	}
+	for _, pool := range about.Pools {
+		now.Pools = append(now.Pools, ledger.Pool(pool))
+	}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if self := l.Node(n.Cfg.ID); self != nil {
+			known = self.Survey
+		}
+		now.Taken = findTaken(l, routes, networks)
+	})
+	return now, known, nil
 }
 
 func whyUnable(about engine.Capacity) string {

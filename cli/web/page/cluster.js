@@ -7,11 +7,12 @@ import { recent, state } from './state.js';
 function checks() {
   const { value, error } = recent('/ddocker/checks', Math.max(1.5, state.now.Hosts.length / 4)); // it asks every host
   const looked = new Date(value?.Looked) > 0;
-  const row = c => h('li', h('div.grow', h('b', c.Host), ' ', h('span.badge.bad', c.Check), h('p', c.Problem),
+  const row = c => h('li', h('div.grow', h('b', c.Host), ' ', h(c.Note ? 'span.badge' : 'span.badge.bad', c.Check), h('p', c.Problem),
     c.Command && h('p', h('code', c.Command)), h('p.soft', c.Advice)));
   return section('checks', 'Checks', looked && h('span.soft', `${count(value.Names.length, 'check')} on ${count(value.Hosts, 'host')}, as of ${clock(value.Looked)}`),
     problem(error), value && (value.Complaints.length ? h('ul.rows.panel', value.Complaints.map(row))
-      : empty(looked ? 'Nothing is wrong.' : 'The hosts have not looked yet: "ddocker doctor" makes them.')));
+      : empty(looked ? 'Nothing is wrong.' : 'The hosts have not looked yet: "ddocker doctor" makes them.')),
+    value?.Notes && h('ul.rows.panel', value.Notes.map(row)));
 }
 
 function drained() {
