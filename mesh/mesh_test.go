@@ -337,6 +337,19 @@ func TestAPortInUseIsNamedAndTakenLater(t *testing.T) {
 	})
 }
 
+func TestAnIdleTunnelKeepsSending(t *testing.T) {
+	t.Parallel()
+	_, hosts := newHosts(t, 2, lan4)
+	join(t, false, 7723, hosts)
+	must(t, hosts[0].withWireGuard(func(wg wireGuard) error {
+		d, err := wg.Device(tunnelName)
+		if err == nil && d.Peers[0].PersistentKeepaliveInterval != keepaliveEvery {
+			t.Errorf("keepalives come every %v", d.Peers[0].PersistentKeepaliveInterval)
+		}
+		return err
+	}))
+}
+
 func TestProbesShowAClosedPortAndABlackHole(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, plain bool) {

@@ -34,7 +34,6 @@ type PeerStatus struct {
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
 	// Handshake is the time of the last one. It is zero before the first, and in plain mode.
-	// WireGuard makes none while there is no traffic, so an old one shows no fault.
 	Handshake time.Time `json:"handshake,omitzero"`
 }
 

@@ -36,11 +36,11 @@ func (w *work) setUpTunnel(l *layout) (tunnel, error) {
 			return tunnel{}, err
 		}
 	}
-	var strangers []peer
+	var strangers, quiet []peer
 	if l.plain {
 		err = w.setProbeRemotes(l, link)
 	} else {
-		strangers, err = w.configureWireGuard(t)
+		strangers, quiet, err = w.configureWireGuard(t)
 	}
 	// WireGuard that is up before it is configured would open a random port.
 	if err == nil {
@@ -53,6 +53,9 @@ func (w *work) setUpTunnel(l *layout) (tunnel, error) {
 		return tunnel{}, err
 	}
 	w.greet(l, strangers)
+	if err := w.keepAlive(quiet); err != nil {
+		return tunnel{}, err
+	}
 	return t, nil
 }
 

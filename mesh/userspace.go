@@ -59,6 +59,9 @@ func (u *userspace) ConfigureDevice(_ string, c wgtypes.Config) error {
 		if p.Endpoint != nil {
 			fmt.Fprintf(&b, "endpoint=%s\n", p.Endpoint)
 		}
+		if p.PersistentKeepaliveInterval != nil {
+			fmt.Fprintf(&b, "persistent_keepalive_interval=%d\n", *p.PersistentKeepaliveInterval/time.Second)
+		}
 		if p.ReplaceAllowedIPs {
 			b.WriteString("replace_allowed_ips=true\n")
 		}
@@ -100,6 +103,8 @@ func (u *userspace) Device(string) (*wgtypes.Device, error) {
 			var allowed netip.Prefix
 			allowed, err = netip.ParsePrefix(value)
 			p.AllowedIPs = append(p.AllowedIPs, *toIPNet(allowed.Addr(), allowed.Bits()))
+		case "persistent_keepalive_interval":
+			p.PersistentKeepaliveInterval, err = time.ParseDuration(value + "s")
 		case "last_handshake_time_sec":
 			var seconds int64
 			if seconds, err = strconv.ParseInt(value, 10, 64); seconds > 0 {

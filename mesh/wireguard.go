@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl"
@@ -34,8 +35,8 @@ func (m *Mesh) withWireGuard(f func(wireGuard) error) error {
 	})
 }
 
-// configureWireGuard returns the peers that may have no session with this host.
-func (w *work) configureWireGuard(t tunnel) (strangers []peer, err error) {
+// configureWireGuard returns the peers that may have no session with this host, and those that get no keepalives yet.
+func (w *work) configureWireGuard(t tunnel) (strangers, quiet []peer, err error) {
 	if u := w.userspace.Load(); u != nil {
 		u.tun.setMTU(t.mtus.Tunnel)
 	}
@@ -45,6 +46,7 @@ func (w *work) configureWireGuard(t tunnel) (strangers []peer, err error) {
 			if err != nil {
 				return fmt.Errorf("read its settings: %w", err)
 			}
+			quiet = t.findQuiet(have)
 			var c wgtypes.Config
 			if c, strangers = t.compare(have, w.key); c.PrivateKey == nil && c.ListenPort == nil && len(c.Peers) == 0 {
 				return nil
@@ -52,7 +54,35 @@ func (w *work) configureWireGuard(t tunnel) (strangers []peer, err error) {
 			return wg.ConfigureDevice(tunnelName, c)
 		})
 	})
-	return strangers, err
+	return strangers, quiet, err
+}
+
+// keepaliveEvery is shorter than the 30 s for which Linux remembers a flow of UDP that had no answer.
+const keepaliveEvery = 25 * time.Second
+
+func (l *layout) findQuiet(have *wgtypes.Device) []peer {
+	kept := map[wgtypes.Key]bool{}
+	for _, p := range have.Peers {
+		kept[p.PublicKey] = p.PersistentKeepaliveInterval == keepaliveEvery
+	}
+	return slices.DeleteFunc(slices.Clone(l.peers), func(p peer) bool { return kept[p.key] })
+}
+
+// keepAlive makes an idle tunnel send. A firewall that lets only answers in, as ufw does, passes the packets of two
+// hosts that greet each other. Without keepalives it would close minutes after the probe has succeeded.
+//
+// It must follow the greeting, because it starts a handshake, too.
+func (w *work) keepAlive(peers []peer) error {
+	if len(peers) == 0 {
+		return nil
+	}
+	var c wgtypes.Config
+	for _, p := range peers {
+		c.Peers = append(c.Peers, wgtypes.PeerConfig{PublicKey: p.key, PersistentKeepaliveInterval: new(keepaliveEvery)})
+	}
+	return w.step("turn WireGuard's keepalives on", func() error {
+		return w.withWireGuard(func(wg wireGuard) error { return wg.ConfigureDevice(tunnelName, c) })
+	})
 }
 
 // compare returns what must change in a device, and the peers that this concerns. Other peers are
