@@ -54,7 +54,7 @@ func TestDoctor(t *testing.T) {
 	}{
 		{"driver", driver}, {"updates", updates}, {"cards", cards}, {"toolkit", toolkit}, {"access", access},
 		{"disks", disks}, {"memory", memory}, {"ports", ports}, {"mounts", mounts}, {"group", group},
-		{"zones", zones}, {"versions", versions}, {"silence", silence}, {"mtu", mtu},
+		{"zones", zones}, {"versions", versions}, {"silence", silence}, {"networks", networks}, {"mtu", mtu},
 	} {
 		if !t.Run(c.name, func(t *testing.T) {
 			w := ward{t, w.lab}
