@@ -203,7 +203,7 @@ mutants:
 	nice go run ./test/mutants
 
 bench: engines
-	@test/lab/install.sh docker-compose
+	@test/lab/install.sh docker-compose iperf3
 	go run ./test/bench $(BENCH)
 
 demo: tools build

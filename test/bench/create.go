@@ -32,11 +32,15 @@ type startup struct{ create, start time.Duration }
 func (s startup) whole() time.Duration { return s.create + s.start }
 
 // launch creates and starts a container, and returns when it is running.
-func (s *site) launch(ctx context.Context, name, host string) (took startup, err error) {
+func (s *site) launch(ctx context.Context, name, host string) (startup, error) {
+	return s.launchWith(ctx, name, host, nil)
+}
+
+func (s *site) launchWith(ctx context.Context, name, host string, config *container.HostConfig) (took startup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	began := time.Now()
-	made, err := s.ContainerCreate(ctx, sleeper(host), nil, nil, nil, name)
+	made, err := s.ContainerCreate(ctx, sleeper(host), config, nil, nil, name)
 	took.create = time.Since(began)
 	if err != nil {
 		return took, fmt.Errorf("create %s through %s: %w", name, s.name, err)

@@ -31,6 +31,13 @@ type bench struct {
 }
 
 func main() {
+	if len(os.Args) == 4 && os.Args[1] == wireGuardCommand {
+		if err := serveWireGuard(os.Args[2], os.Args[3]); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	b := bench{out: os.Stdout}
 	var rows string
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
@@ -74,6 +81,8 @@ const (
 	rowLink   = "link"
 	rowFan    = "fan"
 	rowWayIn  = "forward"
+	rowSpread = "spread"
+	rowSpans  = "spans"
 	rowUp     = "up"
 	rowSwarm  = "swarm"
 	rowJoin   = "join"
@@ -95,10 +104,10 @@ const (
 )
 
 var (
-	onThree    = []string{rowRest, rowCreate, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig}
+	onThree    = []string{rowRest, rowCreate, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded})
+		[]string{rowScrape, rowJobs, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -136,6 +145,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	b.measure(ctx, rowStart, b.start)
 	b.measure(ctx, rowPick, func(context.Context) error { b.picks(); return nil })
 	b.measure(ctx, rowScale, b.scale)
+	b.measure(ctx, rowSpans, b.spans)
 	b.measure(ctx, rowPage, b.page)
 	b.measure(ctx, rowGPU, b.gpu)
 	b.measure(ctx, rowGPUPs, b.gpuPs)
@@ -248,7 +258,7 @@ func (b *bench) onThree(ctx context.Context, l *lab.Lab) error {
 		{rowMany, b.many, true}, {rowDoctor, b.doctor, true}, {rowList, b.list, true},
 		{rowBurst, b.burst, false}, {rowUp, b.composeUp, false}, {rowHop, b.hop, false}, {rowFlow, b.flow, false},
 		{rowRelay, b.relay, false}, {rowLink, b.link, false}, {rowWayIn, b.forward, false}, {rowImage, b.images, false},
-		{rowConfig, b.config, false},
+		{rowConfig, b.config, false}, {rowSpread, b.spread, false},
 	} {
 		b.measure(ctx, part.row, func(ctx context.Context) error {
 			if !part.crowded {
