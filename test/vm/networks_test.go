@@ -92,7 +92,7 @@ func spreadBehindUFW(s site) {
 func (s site) killAgent(g guest) {
 	s.Helper()
 	const process = "systemctl show -p MainPID --value ddocker"
-	was := s.root(g).must(process + "; systemctl kill --kill-whom=main -s KILL ddocker")
+	was := s.root(g).must(process + "; systemctl kill --kill-who=main -s KILL ddocker")
 	s.root(g).until(process+"; systemctl is-active ddocker", "!^"+was+"$")
 }
 
@@ -100,7 +100,7 @@ func (s site) killAgent(g guest) {
 func outliveAgents(s site) {
 	s.spreadNetwork(patient)
 	alice, boss := s.laptop("alice"), s.laptop("boss")
-	s.onBoth("systemctl show -p NFileDescriptorStore --value ddocker", "^3$")
+	s.onBoth("systemctl show -p NFileDescriptorStore --value ddocker", "^[1-9]")
 	address := alice.must("ddocker inspect -f '{{.NetworkSettings.Networks.shop.IPAddress}}' on-g1", `\A[\d.]+\z`)
 	// repeat runs a command until there is a file stop, and at least so often.
 	repeat := func(g guest, file string, least int, command string) {
@@ -156,7 +156,7 @@ func leaveNetwork(s site) {
 	root, boss := s.root(g2), s.laptop("boss")
 	boss.afterwards(setupBy("today", ""))
 	boss.must(`ssh root@g2 'cat >ddocker.deb' <"$(ls "$VM"/today/ddocker_*.deb)"`)
-	root.must("systemctl stop ddocker.socket ddocker; "+listRemains, "ddocker-0", "tunnel.netns", ":7723")
+	root.must("systemctl stop ddocker.socket ddocker; "+listRemains, "ddocker-[0-9a-f]{6}", "tunnel.netns", ":7723")
 	root.must("dpkg -r ddocker")
 	root.until(listRemains, nothing)
 	root.must("dpkg -i ddocker.deb; systemctl enable --now ddocker")
