@@ -66,43 +66,38 @@ func (p *Placement) ChosenAddresses() map[string][]netip.Addr {
 	return chosen
 }
 
-// heldAddresses returns the placements that have each address of a network. With lost, it includes those that
-// are listed as lost.
-func (l *Ledger) heldAddresses(o *Object, lost bool) map[netip.Addr][]*Placement {
-	held := map[netip.Addr][]*Placement{}
-	add := func(p *Placement) {
-		if e := p.Endpoint(o.Name); e != nil {
+// addressKey is the key under which uses counts the placements that have an address of a network.
+func addressKey(network string, a netip.Addr) objectKey {
+	b := a.As16()
+	return objectKey{"address", network + string(b[:])}
+}
+
+// addressHome returns the node on which a container has the address, or "".
+func (l *Ledger) addressHome(network string, a netip.Addr) string {
+	for node := range l.uses[addressKey(network, a)] {
+		return node // there is only one
+	}
+	return ""
+}
+
+// heldAddresses returns a function that reports whether a container has an address of the network, also one that
+// is listed as lost.
+func (l *Ledger) heldAddresses(network string) func(netip.Addr) bool {
+	lost := map[netip.Addr]bool{}
+	for i := range l.lost {
+		if e := l.lost[i].Placement.Endpoint(network); e != nil && !l.lost[i].Quiet {
 			for _, a := range e.Addresses {
-				held[a] = append(held[a], p)
+				lost[a] = true
 			}
 		}
 	}
-	for node := range l.uses[o.key()] {
-		for _, p := range l.nodes[node].held {
-			add(p)
-		}
-	}
-	for i := 0; lost && i < len(l.lost); i++ {
-		if !l.lost[i].Quiet {
-			add(&l.lost[i].Placement)
-		}
-	}
-	return held
+	return func(a netip.Addr) bool { return lost[a] || l.addressHome(network, a) != "" }
 }
 
-// addressHome returns the node on which a container has one of the addresses, or "".
-func (l *Ledger) addressHome(network string, addresses []netip.Addr) (node string, address netip.Addr) {
-	o := l.Object(Network, network)
-	if o == nil || len(addresses) == 0 {
-		return "", address
-	}
-	held := l.heldAddresses(o, false)
-	for _, a := range addresses {
-		if len(held[a]) > 0 {
-			return held[a][0].Node, a // all have the same node
-		}
-	}
-	return "", address
+// isElsewhere reports whether a container on another node has the address.
+func (l *Ledger) isElsewhere(network string, a netip.Addr, node string) bool {
+	home := l.addressHome(network, a)
+	return home != "" && home != node
 }
 
 // grantEndpoints returns the endpoints of a reservation on the node. The container that it replaces in a
@@ -116,7 +111,7 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 		if old := l.placements[replaces]; old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
 			wish.Addresses = old.Endpoint(name).Chosen()
 		}
-		e, refusal := l.grantEndpoint(wish, c.Placement, node)
+		e, refusal := l.grantEndpoint(wish, node)
 		if refusal != nil {
 			return nil, refusal
 		}
@@ -126,7 +121,7 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 }
 
 // grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span.
-func (l *Ledger) grantEndpoint(wish Endpoint, placement, node string) ([]Endpoint, *Refusal) {
+func (l *Ledger) grantEndpoint(wish Endpoint, node string) ([]Endpoint, *Refusal) {
 	o := l.Object(Network, wish.Network)
 	if o == nil || o.Span == nil {
 		return nil, nil
@@ -137,22 +132,21 @@ func (l *Ledger) grantEndpoint(wish Endpoint, placement, node string) ([]Endpoin
 			span = span.with(node, block)
 		}
 	}
-	held, e := l.heldAddresses(o, true), wish
+	e := wish
 	e.Addresses = nil
 	for _, s := range span.Subnets {
 		inFamily := func(a netip.Addr) bool { return a.Is4() == s.Prefix.Addr().Is4() }
-		elsewhere := func(p *Placement) bool { return p.Node != node && p.ID != placement && l.placements[p.ID] == p }
 		var a netip.Addr
 		if at := slices.IndexFunc(wish.Asked, inFamily); at >= 0 {
 			if a = wish.Asked[at]; !s.Prefix.Contains(a) {
 				continue
 			}
-			if span.isGateway(a) || slices.ContainsFunc(held[a], elsewhere) {
+			if span.isGateway(a) || l.isElsewhere(o.Name, a, node) {
 				return nil, refuse(Conflict, "Address already in use: %s of network %s belongs to a gateway or to a container on another host", a, o.Name).Refusal
 			}
-		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !slices.ContainsFunc(held[wish.Addresses[at]], elsewhere) {
+		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, wish.Addresses[at], node) {
 			a = wish.Addresses[at]
-		} else if a = span.findAddress(s, held); !a.IsValid() {
+		} else if a = span.findAddress(s, l.heldAddresses(o.Name)); !a.IsValid() {
 			return nil, refuse(Conflict, `no available addresses on network %s (%s): stopped containers keep theirs, see "ddocker ps -a --filter network=%s", or create a network with a larger --subnet`,
 				o.Name, s.Prefix, o.Name).Refusal
 		}
@@ -172,29 +166,24 @@ func (s *Span) isGateway(a netip.Addr) bool {
 }
 
 // findAddress returns the lowest address of the subnet that is free and in no host's block, or the zero address.
-func (s *Span) findAddress(in Subnet, held map[netip.Addr][]*Placement) netip.Addr {
+func (s *Span) findAddress(in Subnet, held func(netip.Addr) bool) netip.Addr {
 	end, _ := in.extent(0)
 	_, gateway := in.Block(0)
 	for offset := 1; offset < end; offset++ {
 		block := (end-offset-1)>>blockBits + 1
-		if a := in.address(offset); a != gateway && held[a] == nil && s.holder(block) == "" {
+		if a := in.address(offset); a != gateway && s.holder(block) == "" && !held(a) {
 			return a
 		}
 	}
 	return netip.Addr{}
 }
 
-// sharedAddress returns an address of the group that a container outside it has, too.
-func (l *Ledger) sharedAddress(group []*Placement) (a netip.Addr, shared bool) {
+// sharedAddress returns an address of the group that a container outside it has, too. Users counts the group.
+func (l *Ledger) sharedAddress(group []*Placement, users uses) (a netip.Addr, shared bool) {
 	for _, p := range group {
 		for _, e := range p.Endpoints {
-			o := l.Object(Network, e.Network)
-			if o == nil {
-				continue
-			}
-			held := l.heldAddresses(o, false)
 			for _, a := range e.Addresses {
-				if slices.ContainsFunc(held[a], func(q *Placement) bool { return !slices.Contains(group, q) }) {
+				if key := addressKey(e.Network, a); l.uses.count(key) > users.count(key) {
 					return a, true
 				}
 			}
@@ -211,10 +200,7 @@ func (l *Ledger) keptEndpoints(p *Placement) []Endpoint {
 		if o == nil || o.Span == nil || !slices.Contains(p.Networks, e.Network) {
 			return true
 		}
-		held := l.heldAddresses(o, false)
-		return slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool {
-			return !o.Span.contains(a) || slices.ContainsFunc(held[a], func(q *Placement) bool { return q.ID != p.ID && q.Node != p.Node })
-		})
+		return slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool { return !o.Span.contains(a) || l.isElsewhere(o.Name, a, p.Node) })
 	})
 }
 

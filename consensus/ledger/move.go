@@ -73,7 +73,7 @@ func (l *Ledger) checkMove(group []*Placement) *Refusal {
 			}
 		}
 	}
-	if a, shared := l.sharedAddress(group); shared {
+	if a, shared := l.sharedAddress(group, users); shared {
 		return refuse(Conflict, "address %s cannot move away from host %s: other containers have it, too", a, l.nodeName(group[0].Node)).Refusal
 	}
 	return nil

@@ -214,7 +214,7 @@ func (l *Ledger) attach(c *Attach) Result {
 		if c.Endpoint != nil {
 			wish := *c.Endpoint
 			wish.Network = c.Network
-			granted, refusal := l.grantEndpoint(wish, p.ID, p.Node)
+			granted, refusal := l.grantEndpoint(wish, p.Node)
 			if refusal != nil {
 				return Result{Refusal: refusal}
 			}
@@ -249,11 +249,17 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.nodeName(p.Node), network, l.nodeName(at), why).Refusal
 }
 
-// uses counts the placements that use an object, by node.
+// uses counts the placements that use an object or have an address (see addressKey), by node.
 type uses map[objectKey]map[string]int
 
 func (u uses) add(p *Placement, n int) {
-	for _, key := range p.objectKeys() {
+	keys := p.objectKeys()
+	for _, e := range p.Endpoints {
+		for _, a := range e.Addresses {
+			keys = append(keys, addressKey(e.Network, a))
+		}
+	}
+	for _, key := range keys {
 		if u[key] == nil {
 			u[key] = map[string]int{}
 		}
@@ -345,8 +351,10 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 		}
 	}
 	for _, e := range c.Endpoints {
-		if at, a := l.addressHome(e.Network, e.Asked); at != "" {
-			all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.nodeName(at))})
+		for _, a := range e.Asked {
+			if at := l.addressHome(e.Network, a); at != "" {
+				all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.nodeName(at))})
+			}
 		}
 	}
 	for _, t := range all {

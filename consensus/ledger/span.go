@@ -174,24 +174,22 @@ func (l *Ledger) findBlock(o *Object, node string) int {
 	if idle(0) && (!away(0) || l.uses.count(o.key()) == l.uses[o.key()][node]) {
 		return 0
 	}
-	taken := map[netip.Prefix]bool{} // the possible blocks in which containers have addresses
-	for a := range l.heldAddresses(o, true) {
-		taken[netip.PrefixFrom(a, a.BitLen()-blockBits).Masked()] = true
-	}
-	for _, a := range s.Gateways(0) {
-		taken[netip.PrefixFrom(a, a.BitLen()-blockBits).Masked()] = true
-	}
-	unused := NoBlock
+	held, unused := l.heldAddresses(o.Name), NoBlock
 	for block := 1; block < s.maxBlocks(); block++ {
 		isTaken := func(one Subnet) bool {
 			addresses, _ := one.Block(block)
-			return taken[addresses]
+			for a := addresses.Addr(); addresses.Contains(a); a = a.Next() {
+				if a == one.Gateway || held(a) {
+					return true
+				}
+			}
+			return false
 		}
 		switch {
-		case slices.ContainsFunc(s.Subnets, isTaken):
+		case !idle(block), slices.ContainsFunc(s.Subnets, isTaken):
 		case s.holder(block) == "":
 			return block
-		case idle(block):
+		default:
 			unused = block
 		}
 	}

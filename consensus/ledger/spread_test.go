@@ -191,6 +191,41 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	}
 }
 
+// spanned returns a ledger with this many hosts, and the network "net" on the first.
+func spanned(t *testing.T, hosts, bits int) *Ledger {
+	l := New()
+	for i := 1; i <= hosts; i++ {
+		l.register(&Register{Node: fmt.Sprint("n", i), Name: fmt.Sprint("gpu", i), Speaks: Version, Capacity: Capacity{Cores: sched.CPUs(0), Memory: 8}})
+		l.survey(&Survey{Node: fmt.Sprint("n", i)})
+	}
+	must(t, l, Command{Raise: &Raise{Version}})
+	must(t, l, Command{Define: &Define{Kind: Network, Name: "net", Home: "n1", Subnets: []Subnet{AnySubnet(bits)}}})
+	return l
+}
+
+func onNet(id, node string) Command {
+	return Command{Reserve: &Reserve{Placement: id, Name: id, Image: "debian", Candidates: []string{node}, Networks: []string{"net"}, Spread: true}}
+}
+
+func TestWhereAContainerInLineMayGoCostsTheSameOnALargeNetwork(t *testing.T) {
+	cost := func(containers int) float64 {
+		l := spanned(t, 5, SubnetBits)
+		for i := range containers {
+			must(t, l, onNet(fmt.Sprint("p", i), "n1"))
+		}
+		p := *l.Placement("p0")
+		p.Turn = &Turn{}
+		return testing.AllocsPerRun(5, func() {
+			if hosts := l.MayTake(&p); len(hosts) != 5 {
+				t.Fatalf("%d hosts may take it", len(hosts))
+			}
+		})
+	}
+	if small, large := cost(2), cost(200); large > 2*small {
+		t.Errorf("%.0f allocations with 2 containers, and %.0f with 200", small, large)
+	}
+}
+
 func TestAChosenSubnetIsTheHighestFreeOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, s := New(), &Survey{Node: "n1", Pools: []Pool{{Base: netip.MustParsePrefix("10.0.0.0/19")}}}
