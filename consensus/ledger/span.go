@@ -187,13 +187,20 @@ func (l *Ledger) findBlock(o *Object, node string) int {
 		}
 		switch {
 		case !idle(block), slices.ContainsFunc(s.Subnets, isTaken):
-		case s.holder(block) == "":
+		case l.isFreeBlock(o, block):
 			return block
 		default:
 			unused = block
 		}
 	}
 	return unused
+}
+
+// isFreeBlock reports whether no engine has an instance with the block of an idle node, or may bring one back.
+func (l *Ledger) isFreeBlock(o *Object, block int) bool {
+	node := o.Span.holder(block)
+	_, made := o.Instance(node)
+	return node == "" || !made && !slices.ContainsFunc(l.lostObjects, func(lost LostObject) bool { return lost.Object.key() == o.key() && !lost.Quiet })
 }
 
 // giveBlock makes sure that a node has a block of the network, if one is left.

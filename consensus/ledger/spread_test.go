@@ -226,6 +226,23 @@ func TestWhereAContainerInLineMayGoCostsTheSameOnALargeNetwork(t *testing.T) {
 	}
 }
 
+func TestHostsThatHaveLeftANetworkDoNotUseUpItsAddresses(t *testing.T) {
+	l := spanned(t, 10, 26)
+	must(t, l, onNet("db", "n1"))
+	for i := 2; i <= 10; i++ {
+		id, node := fmt.Sprint("job", i), fmt.Sprint("n", i)
+		must(t, l, onNet(id, node))
+		must(t, l, Command{Made: &Made{Kind: Network, Name: "net", Node: node, ID: "e" + node}})
+		must(t, l, Command{Release: &Release{Placement: id, Node: node}})
+		if i > 2 { // n2 keeps its instance, and so its block
+			must(t, l, Command{Unmade: &Unmade{Kind: Network, Name: "net", Node: node, ID: "e" + node}})
+		}
+	}
+	if got := l.Object(Network, "net").Span.Blocks; !slices.Equal(got, []string{"n1", "n2", "n10"}) {
+		t.Errorf("the blocks are those of %v", got)
+	}
+}
+
 func TestAChosenSubnetIsTheHighestFreeOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, s := New(), &Survey{Node: "n1", Pools: []Pool{{Base: netip.MustParsePrefix("10.0.0.0/19")}}}
