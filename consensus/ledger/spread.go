@@ -127,6 +127,10 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 				if t.Network != "" && t.Network != name && o.Span.overlaps(t.Prefix) {
 					return fmt.Sprintf("another network of it has %s, which overlaps with network %s", t.Prefix, name)
 				}
+				// A route to the subnet itself may be that of an instance which was just removed.
+				if own := o.chosenSubnet(); t.Network == "" && t.Prefix != own && t.Prefix.Overlaps(own) {
+					return fmt.Sprintf("it has a route to %s, which overlaps with network %s: create a new network", t.Prefix, name)
+				}
 			}
 		}
 		others := slices.DeleteFunc(l.HostsOf(o), func(node string) bool { return l.uses[o.key()][node] == leaving[o.key()][node] })

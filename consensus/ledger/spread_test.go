@@ -243,6 +243,16 @@ func TestHostsThatHaveLeftANetworkDoNotUseUpItsAddresses(t *testing.T) {
 	}
 }
 
+func TestAChosenSubnetStaysOffAHostThatHasGotARouteToIt(t *testing.T) {
+	l := spanned(t, 2, SubnetBits)
+	for route, ruledOut := range map[string]bool{"172.31.0.0/16": true, "172.31.253.0/24": true, "172.31.252.0/22": false, "172.30.0.0/16": false} {
+		l.survey(&Survey{Node: "n2", Taken: []Taken{{Prefix: netip.MustParsePrefix(route)}}})
+		if why := l.WhyUnjoinable(onNet("db", "n2").Reserve, "n2"); strings.Contains(why, "a route to "+route) != ruledOut {
+			t.Errorf("with a route to %s: %q", route, why)
+		}
+	}
+}
+
 func TestAChosenSubnetIsTheHighestFreeOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, s := New(), &Survey{Node: "n1", Pools: []Pool{{Base: netip.MustParsePrefix("10.0.0.0/19")}}}
