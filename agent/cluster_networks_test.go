@@ -326,6 +326,11 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 			made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: on}}, &container.HostConfig{NetworkMode: "shop"}, nil, nil, "on-"+on)
 			w.must(nil, err)
 			w.wantSaid(made.Warnings, words)
+			// Others still run beside db, and are not put where they would not reach it.
+			a.mustRun(wanted{name: "beside-" + on, network: "shop"})
+			w.want("the host of another container", w.holderOf("beside-"+on).name, "n1")
+			_, err = a.create(w.soon(), wanted{name: "model", gpus: 1, network: "shop"})
+			w.wantSaid(err, "network shop")
 			w.must(nil, a.docker().ContainerRemove(w.soon(), made.ID, container.RemoveOptions{}))
 		}
 

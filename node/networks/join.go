@@ -27,13 +27,20 @@ const (
 // of a network on this host, packets must have reached each of them, too. The engine must have the networks.
 func (n *Networks) Join(ctx context.Context, placement string) error {
 	var spread, first []string
-	n.Cfg.Log.View(func(l *ledger.Ledger) { spread, first = spreadNetworks(l, l.Placement(placement)) })
+	var unable error
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		p := l.Placement(placement)
+		spread, first = spreadNetworks(l, p)
+		if unable = checkAble(l, first); len(spread) > 0 && p.Apart { // it only gets a warning
+			unable = checkAble(l, spread)
+		}
+	})
 	if len(spread) == 0 || n.Cfg.Mesh == nil {
 		return nil
 	}
-	if err := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) error { return checkAble(l, spread) }); err != nil {
+	if unable != nil {
 		n.tell(ctx, spread, nil)
-		return err
+		return unable
 	}
 	return n.tell(ctx, spread, first)
 }
@@ -82,7 +89,11 @@ func spreadNetworks(l *ledger.Ledger, p *ledger.Placement) (spread, first []stri
 			continue
 		}
 		spread = append(spread, o.Name)
-		if !slices.ContainsFunc(l.OnNetwork(o), func(q *ledger.Placement) bool { return q.Node == p.Node && q.ID != p.ID && q.IsMade() }) {
+		came := func(q *ledger.Placement) bool {
+			// One that has asked for this host is here even if the host is cut off from the network's home.
+			return q.Node == p.Node && q.ID != p.ID && q.IsMade() && (!q.Apart || p.Apart || p.Node == o.Home)
+		}
+		if !slices.ContainsFunc(l.OnNetwork(o), came) {
 			first = append(first, o.Name)
 		}
 	}
