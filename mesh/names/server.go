@@ -56,14 +56,14 @@ type Server struct {
 
 	mu      sync.Mutex
 	clients map[string]*client
-	stored  []*sockets // of an earlier agent, until the first Set
 	closed  bool
 }
 
-// New takes over the sockets that systemd has stored. Their queries wait for the first [Server.Set].
+// New returns a Server that holds nothing yet. Its first [Server.Set] or [Server.Close] takes over the sockets
+// that systemd has stored; their queries wait until then.
 func New(cfg Config) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Server{cfg: cfg, in: inControlGroup, gate: gate{timeout: holdTimeout}, stored: takeStored()}
+	return &Server{cfg: cfg, in: inControlGroup, gate: gate{timeout: holdTimeout}}
 }
 
 // Set makes a table the current one. When it returns, running clients are served and all clients are
@@ -123,14 +123,15 @@ func (s *Server) replace(t Table) (unsettled []*client, err error) {
 // handOutStored gives the stored sockets to their clients, which then answer even if the engine is
 // down. It withdraws the others. The caller must hold mu.
 func (s *Server) handOutStored() {
-	if s.stored == nil {
+	all := takeStored()
+	if len(all) == 0 {
 		return
 	}
 	waiting := map[string]*client{}
 	for id, c := range s.clients {
 		waiting[shortID(id)] = c
 	}
-	for _, stored := range s.stored {
+	for _, stored := range all {
 		if c := waiting[stored.shortID()]; c != nil {
 			delete(waiting, stored.shortID())
 			c.mu.Lock()
@@ -141,7 +142,6 @@ func (s *Server) handOutStored() {
 			s.stopping.Go(stored.close)
 		}
 	}
-	s.stored = nil
 }
 
 func (s *Server) withdraw(sockets *sockets) {

@@ -23,6 +23,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("DDOCKER_TEST_NEXT_AGENT") == "" {
 		os.Exit(m.Run())
 	}
+	New(Config{}) // of an agent that fails before it runs
 	// The next agent's engine is down. Each line of the input has the clients of a table.
 	s := newTestServer(func(context.Context, string) (Container, error) { return Container{}, errors.New("down") })
 	for _, socket := range append(systemd.TakeSockets(), systemd.TakeSockets()...) {
