@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"ddocker/engine/inside"
 )
 
 const threadNamespace = "/proc/thread-self/ns/net"
@@ -29,7 +30,7 @@ func (n namespace) run(f func() error) error {
 		return err
 	}
 	defer file.Close()
-	return onNewThread(func() error {
+	return inside.OnThread(func() error {
 		if err := unix.Setns(int(file.Fd()), unix.CLONE_NEWNET); err == unix.EINVAL {
 			return errNoNamespace // a file without its mount
 		} else if err != nil {
@@ -39,25 +40,9 @@ func (n namespace) run(f func() error) error {
 	})
 }
 
-// onNewThread calls f on a thread that ends with it, so f may change the thread for good.
-func onNewThread(f func() error) error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		if unix.Gettid() == unix.Getpid() {
-			// The main thread never ends, and /proc/self shows its namespaces.
-			defer runtime.UnlockOSThread()
-			done <- onNewThread(f)
-			return
-		}
-		done <- f()
-	}()
-	return <-done
-}
-
 // inNewNamespace calls f in a network namespace that ends with the call, unless f mounts it.
 func inNewNamespace(f func() error) error {
-	return onNewThread(func() error {
+	return inside.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
 		}
