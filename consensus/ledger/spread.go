@@ -44,7 +44,9 @@ func (o *Object) WhyConfined() string {
 func (l *Ledger) KeepsSpans() bool { return l.level >= level13 }
 
 // MaySurvey reports whether all nodes read a Survey, even if the level is not raised yet.
-func (l *Ledger) MaySurvey() bool { return l.KeepsSpans() || len(l.nodes) > 0 && len(l.Behind(level13)) == 0 }
+func (l *Ledger) MaySurvey() bool {
+	return l.KeepsSpans() || len(l.nodes) > 0 && len(l.Behind(level13)) == 0
+}
 
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
