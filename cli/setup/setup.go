@@ -100,6 +100,7 @@ func (r *run) perform(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		r.copyClients(ctx)
+		r.adviseOnNetworks(ctx)
 	}
 	if ctx.Err() != nil {
 		fmt.Fprintln(r.Progress, "Interrupted. The same command goes on from here.")
@@ -107,7 +108,6 @@ func (r *run) perform(ctx context.Context) (err error) {
 	}
 	r.report()
 	if err == nil {
-		r.adviseOnNetworks(ctx)
 		fmt.Fprintf(r.Tables, "Try: ssh %s ddocker nodes\n", r.sponsor.login())
 	}
 	return cmp.Or(err, r.outcome())
