@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// The ledger gives out the addresses of networks that can spread, and never chooses one that a container has.
+// The ledger gives out the addresses of networks that can spread, and chooses none that a container has while others are free.
 // An address belongs to one host: containers that ask for the same one are placed together, where the engine
 // lets only one of them run.
 
@@ -147,6 +147,9 @@ func (l *Ledger) grantEndpoint(wish Endpoint, node string) ([]Endpoint, *Refusal
 		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, wish.Addresses[at], node) {
 			a = wish.Addresses[at]
 		} else if a = span.findAddress(s, l.heldAddresses(o.Name)); !a.IsValid() {
+			a = l.findRestingAddress(o.Name, s, node)
+		}
+		if !a.IsValid() {
 			return nil, refuse(Conflict, `no available addresses on network %s (%s): stopped containers keep theirs, see "ddocker ps -a --filter network=%s", or create a network with a larger --subnet`,
 				o.Name, s.Prefix, o.Name).Refusal
 		}
@@ -176,6 +179,25 @@ func (s *Span) findAddress(in Subnet, held func(netip.Addr) bool) netip.Addr {
 		}
 	}
 	return netip.Addr{}
+}
+
+// findRestingAddress returns the lowest address of the subnet that only resting containers on the node have, or
+// the zero address. It is the last resort, so that the history of sweeps does not use up a network.
+func (l *Ledger) findRestingAddress(network string, in Subnet, node string) (lowest netip.Addr) {
+	resting := map[netip.Addr]int{}
+	for _, p := range l.nodes[node].held {
+		if e := p.Endpoint(network); e != nil && p.State() == StateResting {
+			for _, a := range e.Chosen() {
+				resting[a]++
+			}
+		}
+	}
+	for a, n := range resting {
+		if in.Prefix.Contains(a) && n == l.uses.count(addressKey(network, a)) && (!lowest.IsValid() || a.Less(lowest)) {
+			lowest = a
+		}
+	}
+	return lowest
 }
 
 // sharedAddress returns an address of the group that a container outside it has, too. Users counts the group.

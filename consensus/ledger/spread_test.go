@@ -189,6 +189,19 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	if len(slices.Compact(got)) != 46 || !slices.IsSortedFunc(got, netip.Addr.Compare) || got[0].String() != "172.31.255.194" {
 		t.Errorf("the addresses are %v", got)
 	}
+
+	must(t, l, Command{Confirm: &Confirm{Placement: "p2", Container: "c2"}})
+	must(t, l, Command{Rest: &Rest{Placement: "p2", Node: "n1", Container: "c2"}})
+	for _, c := range []struct {
+		id, node string
+		shares   bool
+	}{{"a", "n2", false}, {"b", "n1", true}, {"c", "n1", false}} {
+		r := place(c.id, c.id, sched.Request{}).Reserve
+		r.Networks, r.Spread, r.Candidates = []string{"net"}, true, []string{c.node}
+		if p := l.reserve(r, start()).Placement; (p != nil) != c.shares || p != nil && p.Endpoint("net").Addresses[0] != got[2] {
+			t.Errorf("beside a resting container on n1, %s on %s gets %+v", c.id, c.node, p)
+		}
+	}
 }
 
 // spanned returns a ledger with this many hosts, and the network "net" on the first.
