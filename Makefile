@@ -37,14 +37,14 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker ddocker/sched ddocker/settings ddocker/test/docs
 # The build tags of the suites that have a target of their own.
-TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday
+TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training
 # What .ci/run runs, and what "make test-all" adds. Those suites mostly wait, so they run in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew. What only computes is nice.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
 ALONE     := test check test-timed sim test-release test-web
 CI_SUITES := $(ALONE) -- test-race -- test-lab
 SUITES    := $(ALONE) test-race test-lab-race test-bench test-vm \
-  -- test-metrics test-doctor test-editors test-sshd test-systemd \
+  -- test-metrics test-doctor test-editors test-training test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-wine \
   -- test-docker mutants
 
@@ -126,6 +126,11 @@ test-editors: engines build
 	test/lab/install.sh mmdebstrap
 	test/editors/build.sh bin/editors
 	@$(call gotest,-count=1 -tags editors,./test/editors)
+
+test-training: engines build
+	test/lab/install.sh mmdebstrap
+	test/training/build.sh bin/training
+	@$(call gotest,-count=1 -tags training,./test/training)
 
 test-sshd: engines build
 	test/lab/install.sh mmdebstrap python3-paramiko dropbear-bin rclone sshfs

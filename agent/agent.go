@@ -228,7 +228,8 @@ func (a *agent) buildNode() {
 		Leads:    a.Log.IsLeader,
 		Carry:    func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
 		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
-		Relay:    a.buildRelay(), Spreading: spreading,
+		TellHalt: a.tellHalt, Knock: a.knock,
+		Relay: a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
 		Crash: a.Cfg.Crash,
 	})

@@ -31,6 +31,7 @@ type kernel struct {
 	table   names.Table
 	blocked bool // a firewall drops the packets of networks
 	unable  string
+	rdma    bool // it has an active port
 }
 
 func (k *kernel) state() (mesh.Plan, names.Table) {
@@ -60,7 +61,7 @@ type kernelOf struct {
 
 func (h *member) spreading() host.Spreading {
 	k := kernelOf{h, h.lives}
-	return host.Spreading{Mesh: k, Names: k, CheckNames: func() error { return nil }, Routes: func() ([]mesh.Route, error) { return nil, nil }}
+	return host.Spreading{Mesh: k, Names: k, HasRDMA: k.hasRDMA, CheckNames: func() error { return nil }, Routes: func() ([]mesh.Route, error) { return nil, nil }}
 }
 
 func (k kernelOf) change(do func()) error {
@@ -76,6 +77,11 @@ func (k kernelOf) change(do func()) error {
 func (k kernelOf) Ability() (a mesh.Ability) {
 	k.kernel.change(func() { a = mesh.Ability{Key: "key of " + k.name, Unable: k.kernel.unable} })
 	return a
+}
+
+func (k kernelOf) hasRDMA() (has bool) {
+	k.kernel.change(func() { has = k.kernel.rdma })
+	return has
 }
 
 func (k kernelOf) Apply(_ context.Context, p mesh.Plan) error {

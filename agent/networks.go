@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ func (a *agent) buildMesh() (parts host.Spreading, end func() error) {
 		devices := newMesh(&a.Cfg)
 		server := names.New(names.Config{Find: a.findResolver, Alive: a.Alive, Logger: a.Cfg.Logger})
 		parts = host.Spreading{Mesh: devices, Names: server, CheckNames: sync.OnceValue(names.Check), Routes: mesh.Routes}
+		parts.HasRDMA = func() bool { return hasActiveRDMA(os.DirFS("/")) }
 		a.mesh, end = devices, func() error { return errors.Join(server.Close(), devices.Close()) }
 	}
 	parts.NetworksFile, parts.SyncNetworks = filepath.Join(a.Cfg.DataDir, membership.FileNetworks), a.syncNetworks

@@ -84,6 +84,9 @@ func (s *simulation) whyForbidden(t *task, i int) string {
 			return "ran after its stop was acknowledged"
 		}
 	}
+	if why := t.whyApart(r); why != "" {
+		return why
+	}
 	for _, before := range t.predecessors() {
 		// One that may have been removed before the create is no predecessor.
 		counts := before.made != never && (before.removed == never || before.removed > t.made) && !s.wasDropped(before)
@@ -111,7 +114,7 @@ func (t *task) countRounds(last int) (rounds int) {
 		if left == 0 {
 			rounds, left = rounds+1, 1+t.of.retries
 		}
-		if left--; r.succeeded() {
+		if left--; r.succeeded() && t.of.nodes == 0 { // a gang is retried as a whole
 			left = 0
 		}
 	}
@@ -139,7 +142,7 @@ func (s *simulation) undone() (wrong []string) {
 	s.batch.change(func() {
 		for _, job := range s.batch.sweeps {
 			for _, t := range job.tasks {
-				if last := t.lastRun(); last != nil && last.ended == never || t.isDue() && !s.wasDropped(t) && !slices.ContainsFunc(t.predecessors(), s.mayBar) {
+				if last := t.lastRun(); last != nil && last.ended == never || t.isDue() && !s.wasDropped(t) && !slices.ContainsFunc(t.mates(), s.wasDropped) && !slices.ContainsFunc(t.predecessors(), s.mayBar) {
 					open = append(open, t)
 				}
 			}
@@ -175,6 +178,8 @@ func (t *task) isWanted() bool {
 func (t *task) isDue() bool {
 	last := t.lastRun()
 	switch {
+	case t.of.nodes > 0:
+		return t.starves()
 	case t.made == never || t.removed != never || !t.isWanted():
 		return false
 	case last == nil || slices.ContainsFunc(t.joins, func(join request) bool { return join.acked != never && join.sent > last.ended }):
@@ -186,7 +191,7 @@ func (t *task) isDue() bool {
 // mayBar reports whether a predecessor may keep its successors waiting for ever. A removal after its success does not.
 func (s *simulation) mayBar(t *task) bool {
 	last := t.lastRun()
-	return last == nil || !last.succeeded() || last.ended > t.removed || !t.isWanted() || s.wasDropped(t) ||
+	return last == nil || !last.succeeded() || last.ended > t.removed || !t.isWanted() || s.wasDropped(t) || t.of.nodes > 0 && !t.isUntouched() ||
 		t.removed != never && (len(t.joins) > 0 || s.isAstray(last, t.removed))
 }
 
@@ -204,6 +209,9 @@ func (s *simulation) tellOf(t *task) string {
 		return err.Error()
 	}
 	for _, m := range job.Members {
+		if m.Name == t.name && job.Nodes > 0 {
+			return fmt.Sprintf("%s: %s, of %+v", m.State, m.Why, job.Members)
+		}
 		if m.Name == t.name {
 			return string(m.State) + ": " + m.Why
 		}
@@ -220,5 +228,5 @@ func (s *simulation) isListedLost(name string) bool {
 // isExcuse reports whether a user is told of a fault for which a task need not run: its host is gone, or an engine has
 // reported an error.
 func isExcuse(told string) bool {
-	return strings.Contains(told, "lost with host") || strings.Contains(told, "after the fact")
+	return strings.Contains(told, "lost with host") || strings.Contains(told, "after the fact") || isGangExcuse(told)
 }

@@ -39,6 +39,7 @@ type sweep struct {
 	name              string
 	after             *sweep // or nil
 	retries, parallel int
+	nodes             int // of a gang, or 0
 	tasks             []*task
 }
 
@@ -89,7 +90,7 @@ func (s *simulation) program(m *simHost) func(enginetest.Transition) {
 		var end func()
 		end = func() {
 			b.mu.Lock()
-			due := r.ended == never && !b.paused
+			due := r.ended == never && !b.paused && !t.hangs(r)
 			if b.paused {
 				b.over = append(b.over, end)
 			}
@@ -151,8 +152,13 @@ func (c *submitter) submit() {
 		labels.Set(types.LabelJobAfter, job.after.name)
 	}
 	c.jobs = append(c.jobs, job)
-	gpus := c.rng.IntN(2)
-	for i := range 1 + c.rng.IntN(3) {
+	gpus, size := c.rng.IntN(2), 1+c.rng.IntN(3)
+	if c.rng.IntN(3) == 0 {
+		job.nodes, job.parallel = size, 0
+		labels.Set(types.LabelJobNodes, fmt.Sprint(size))
+		labels.Del(types.LabelJobParallel)
+	}
+	for i := range size {
 		t := c.batch.add(job, types.MemberName(job.name, i+1))
 		labels.Set(types.LabelJobIndex, fmt.Sprint(i+1))
 		for range 2 {
@@ -189,6 +195,11 @@ func (c *submitter) stopMember() {
 }
 
 func (c *submitter) stopTask(t *task) {
+	c.batch.change(func() {
+		for _, mate := range t.mates() {
+			mate.stops = append(mate.stops, request{c.history.now(), never})
+		}
+	})
 	c.record(&t.stops, "stop "+t.name, func(ctx context.Context, by *simHost) error {
 		none := 0
 		return by.docker().ContainerStop(ctx, t.name, container.StopOptions{Timeout: &none})
@@ -219,6 +230,11 @@ func (c *submitter) retry() {
 	}
 	for _, m := range job.Members {
 		if m.State == types.JobFailed || m.State == types.JobStopped {
+			c.batch.change(func() {
+				for _, mate := range some.of.tasks[m.Index-1].mates() {
+					mate.joins = append(mate.joins, request{c.history.now(), never})
+				}
+			})
 			c.record(&some.of.tasks[m.Index-1].joins, "retry "+m.Name, func(ctx context.Context, by *simHost) error { return by.joinLine(ctx, m.Name) })
 		}
 	}

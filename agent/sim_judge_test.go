@@ -135,6 +135,12 @@ func (s *simulation) judgeAll() {
 	for _, w := range slices.Concat(s.judgeJobs(), s.judgeLine()) {
 		s.wrong("%s", w)
 	}
+	for end := time.Now().Add(2 * leftWithin); len(s.leftOfGangs()) > 0 && time.Now().Before(end); {
+		time.Sleep(2 * time.Second)
+	}
+	for _, w := range s.leftOfGangs() {
+		s.wrong("%s", w)
+	}
 	for end := time.Now().Add(10 * time.Second); s.differ() != "" && time.Now().Before(end); {
 		time.Sleep(200 * time.Millisecond) // the last commands may still be on their way
 	}

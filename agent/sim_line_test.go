@@ -10,7 +10,8 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// judgeLine repeats the log. It returns the containers that got a place which one before them in line needed.
+// judgeLine repeats the log. It returns the containers that got a place which one before them in line needed, and
+// the gangs that held a part of their places.
 func (s *simulation) judgeLine() (wrong []string) {
 	book, end := ledger.New(), uint64(0)
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) { end = l.Index() })
@@ -21,7 +22,7 @@ func (s *simulation) judgeLine() (wrong []string) {
 			for _, p := range book.Line(at) {
 				waited[p.ID] = true
 			}
-			wrong = append(wrong, passed(book, index, at, data)...)
+			wrong = slices.Concat(wrong, passed(book, index, at, data), findPartial(book))
 		})
 	}
 	if !slices.ContainsFunc(s.hosts, whole) {
@@ -51,7 +52,7 @@ func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []
 			continue
 		}
 		for _, before := range line {
-			if before == id {
+			if before == l.EntryOf(p).ID {
 				break
 			}
 			if w := l.Placement(before); w != nil && w.Waits() && rooms[before] != "" && now[before] == "" {

@@ -101,6 +101,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	seen.By(caller.Name, string(caller.Role), caller.From)
 	if row.May&fleet.OfWhat == fleet.OfVolume {
 		c.Ref = a.Objects.ClusterVolumeName(c, ref)
+	} else {
+		c.Ref = a.Containers.NameMember(c)
 	}
 	w, done := a.WriterFor(c)
 	defer done()

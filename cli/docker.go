@@ -73,6 +73,7 @@ func (a *app) addDocker(root *cobra.Command) {
 				a.adopt(c)
 				extendGPUs(c)
 				a.extendRun(c)
+				a.extendLogs(c)
 			})
 			addGroup(root, group.title, c)
 		}

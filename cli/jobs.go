@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -19,6 +20,7 @@ type jobRow struct {
 	Name, User                         string
 	Waits, Runs, Done, Failed, Stopped int
 	Created, CreatedAt, Note           string
+	Hosts                              string `json:",omitempty"`
 }
 
 // memberRow is one member of a job as templates and --format json see it.
@@ -39,7 +41,7 @@ func newJobs(a *app) *cobra.Command {
 		Short: "List jobs, or the members of one",
 		Long: "List the jobs of \"ddocker submit\": how many of their members wait, run, are done and have failed, and why. " +
 			"\"ddocker jobs NAME\" lists the members with their values. Members are containers: logs, exec and why work on them.\n\n" +
-			"Templates for --format can use .Name .User .Waits .Runs .Done .Failed .Stopped .Created .CreatedAt .Note, and for " +
+			"Templates for --format can use .Name .User .Waits .Runs .Done .Failed .Stopped .Created .CreatedAt .Hosts .Note, and for " +
 			"members .Name .ID .Host .Index .Values .State .ExitCode .Retried .Time .Note.",
 		Example:           "  ddocker jobs\n  ddocker jobs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
 		Args:              named(0, 1, 1),
@@ -70,14 +72,19 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 		rows[i] = jobRow{
 			Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
 			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: dash(plain(j.Note)),
+			Hosts: strings.Join(j.Hosts, ","),
 		}
 	}
 	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
-		"Done": "DONE", "Failed": "FAILED", "Stopped": "STOPPED", "Created": "CREATED", "CreatedAt": "CREATED AT", "Note": "NOTE"}}
+		"Done": "DONE", "Failed": "FAILED", "Stopped": "STOPPED", "Created": "CREATED", "CreatedAt": "CREATED AT", "Note": "NOTE", "Hosts": "HOSTS"}}
 	if slices.ContainsFunc(rows, func(r jobRow) bool { return r.User != rows[0].User }) {
 		t.columns += "\t{{.User}}"
 	}
-	t.columns += "\t{{.Waits}}\t{{.Runs}}\t{{.Done}}\t{{.Failed}}\t{{.Stopped}}\t{{.Created}}\t{{.Note}}"
+	t.columns += "\t{{.Waits}}\t{{.Runs}}\t{{.Done}}\t{{.Failed}}\t{{.Stopped}}\t{{.Created}}"
+	if slices.ContainsFunc(rows, func(r jobRow) bool { return r.Hosts != "" }) {
+		t.columns += "\t{{or .Hosts \"-\"}}"
+	}
+	t.columns += "\t{{.Note}}"
 	return write(a.Stdout, t, l, rows)
 }
 

@@ -96,10 +96,14 @@ func newJobsRetry(a *app) *cobra.Command {
 	stopped := false
 	c := newJobsChange(a, "retry [OPTIONS]", "Put the members that have failed in line again", func(ctx context.Context, cluster *connection, job *types.Job) error {
 		names := job.ListMembers(types.JobFailed)
-		if stopped {
+		if stopped || job.FailedFirst != "" {
 			names = job.ListMembers(types.JobFailed, types.JobStopped)
 		} else if job.Stopped > 0 {
 			defer fmt.Fprintf(a.Stderr, "With --stopped, it also takes the %d that someone has stopped.\n", job.Stopped)
+		}
+		again := len(names)
+		if job.Nodes > 0 && again > 0 { // one takes the others along
+			names, again = names[:1], job.Nodes
 		}
 		err := changeMembers(names, func(name string) error {
 			if _, err := cluster.read(ctx, http.MethodPost, types.FillPath(types.PathQueueJoin, name), nil, nil); err != nil {
@@ -108,7 +112,7 @@ func newJobsRetry(a *app) *cobra.Command {
 			return nil
 		})
 		if err == nil {
-			fmt.Fprintf(a.Stderr, "Put %s of job %s in line again.\n", count(len(names), "member"), job.Name)
+			fmt.Fprintf(a.Stderr, "Put %s of job %s in line again.\n", count(again, "member"), job.Name)
 		}
 		return err
 	})

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/pkg/stdcopy"
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
@@ -28,7 +26,7 @@ const (
 	// jobOutage is how long the cluster may fail to answer before a wait gives up.
 	jobOutage = 5 * time.Minute
 	// maxFollowed is how many members are followed at once. The output of the others comes later.
-	maxFollowed = 32
+	maxFollowed = types.MaxNodes
 )
 
 func newJobsWait(a *app) *cobra.Command {
@@ -172,11 +170,17 @@ func (f *follower) catchUp(ctx context.Context, job *types.Job) (complete bool) 
 			log.reading.Unlock()
 			continue
 		}
+		prefix := ""
+		if job.Nodes > 0 {
+			prefix = m.Name + " (" + m.Host + ") | "
+		} else if m.Index > 0 {
+			prefix = m.Name + " | "
+		}
 		f.slots <- struct{}{}
 		f.readers.Go(func() {
 			defer func() { <-f.slots }()
 			defer log.reading.Unlock()
-			if err := f.showLog(ctx, m, log); err != nil && ended && ctx.Err() == nil {
+			if err := f.showLog(ctx, m, log, prefix); err != nil && ended && ctx.Err() == nil {
 				f.a.warn("the output of " + m.Name + " may be incomplete: " + describe(err))
 			}
 			log.whole = ended
@@ -189,38 +193,12 @@ func (f *follower) catchUp(ctx context.Context, job *types.Job) (complete bool) 
 }
 
 // showLog shows what is new in a member's log, and follows the log if the member runs.
-func (f *follower) showLog(ctx context.Context, m types.Member, log *memberLog) error {
-	config, err := f.cluster.containerConfig(ctx, m.Name)
-	if err != nil {
-		return err
-	}
+func (f *follower) showLog(ctx context.Context, m types.Member, log *memberLog, prefix string) error {
 	o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: m.State == types.JobRuns}
 	if !log.shown.IsZero() {
 		o.Since = log.shown.Add(1).Format(time.RFC3339Nano)
 	}
-	stream, err := f.cluster.docker.ContainerLogs(ctx, m.Name, o)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	stdout, stderr := entryWriter{out: f.a.Stdout, log: log}, entryWriter{out: f.a.Stderr, log: log}
-	if m.Index > 0 {
-		stdout.prefix, stderr.prefix = m.Name+" | ", m.Name+" | "
-	}
-	if !config.Tty {
-		_, err = stdcopy.StdCopy(stdout, stderr, stream)
-		return err
-	}
-	for lines := bufio.NewReaderSize(stream, 1<<20); err == nil || err == bufio.ErrBufferFull; {
-		var line []byte
-		if line, err = lines.ReadSlice('\n'); len(line) > 0 {
-			stdout.Write(line)
-		}
-	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
+	return f.cluster.copyLog(ctx, m.Name, o, entryWriter{f.a.Stdout, log, prefix}, entryWriter{f.a.Stderr, log, prefix})
 }
 
 // entryWriter takes one entry of a log with each Write, and shows it without its time.
@@ -231,10 +209,8 @@ type entryWriter struct {
 }
 
 func (w entryWriter) Write(entry []byte) (int, error) {
-	stamp, text, _ := bytes.Cut(entry, []byte(" "))
-	if at, err := time.Parse(time.RFC3339Nano, string(stamp)); err != nil {
-		text = entry
-	} else if at.After(w.log.shown) {
+	at, text := cutTime(entry)
+	if at.After(w.log.shown) {
 		w.log.shown = at
 	}
 	if w.prefix != "" {

@@ -83,6 +83,9 @@ func (a *app) rm(ctx context.Context, o *rmOptions, names []string) error {
 			}
 		}
 		err := cluster.remove(ctx, name, o)
+		if job := cluster.gangNamed(ctx, name, err); job != nil {
+			err = cluster.removeJob(ctx, job, o)
+		}
 		if o.force && errdefs.IsNotFound(err) {
 			a.complain(err) // not a failure: the container is gone
 			return nil

@@ -30,6 +30,8 @@ type submitOptions struct {
 	each, after            []string
 	retries, parallel      uint
 	noCode, dryRun, follow bool
+	nodesFlags
+	key string // with --mpi
 }
 
 func newSubmit(a *app) *cobra.Command {
@@ -42,16 +44,22 @@ func newSubmit(a *app) *cobra.Command {
 			"Files that git ignores or that .ddockerignore names are not sent, and neither are .git and .env.\n\n" +
 			"With --each, the job has a member NAME-1, NAME-2, ... for each combination of values, at most 500. A value " +
 			"takes the place of {its name} in the command and in variables, labels, mounts and the working directory. " +
-			"If the command was interrupted, repeat it: it adds the members that are missing.",
+			"If the command was interrupted, repeat it: it adds the members that are missing.\n\n" +
+			"With --nodes, the members NAME-0, NAME-1, ... run at once, each on a host of its own and with the resources that the " +
+			"flags ask for. They share a network, and torchrun needs no flags. When one fails, the others are stopped.",
 		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
 			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
+			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py\n" +
 			"  ddocker submit --after lr --name report IMAGE python report.py",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(1, imageNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.image = args[0]; len(args) > 1 {
 				o.command = args[1:]
+			}
+			if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
+				return refused(err)
 			}
 			if err := a.submit(c.Context(), o); err != nil || !o.follow || o.dryRun {
 				return refused(err)
@@ -68,6 +76,7 @@ func newSubmit(a *app) *cobra.Command {
 	f.StringSliceVar(&o.after, "after", nil, "Start only when all members of these jobs are done")
 	f.UintVar(&o.retries, "retries", 0, "Start a member that fails again, so many times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most so many members at once")
+	o.nodesFlags.addFlags(f)
 	f.BoolVar(&o.dryRun, "dry-run", false, "List the members and the files, and send nothing")
 	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and end with the job's exit code")
 	f.BoolVarP(&o.detach, "detach", "d", false, "Changes nothing")
@@ -82,7 +91,7 @@ func newSubmit(a *app) *cobra.Command {
 // check refuses what no job can have.
 func (o *submitOptions) check() error {
 	switch h := o.request.HostConfig; {
-	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && len(o.each) == 0:
+	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && len(o.each) == 0 && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: write 2 to 128 of a-z, A-Z, 0-9 and _.-, the first a letter or digit", o.name)
 	case slices.ContainsFunc(newJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.name)
@@ -107,7 +116,7 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	if err := a.readFlags(ctx, &o.createOptions); err != nil {
 		return err
 	}
-	points, err := jobs.Expand(o.each)
+	points, err := o.listPoints()
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
 	}
@@ -133,6 +142,11 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	missing, err := a.prepareJob(ctx, cluster, o, points, tree)
 	if err != nil {
 		return err
+	}
+	if o.mpi && len(missing) > 0 {
+		if err := a.prepareMPI(ctx, cluster, o); err != nil {
+			return err
+		}
 	}
 	if err := a.createMembers(ctx, cluster, o, missing, len(points)); err != nil {
 		return err
@@ -160,6 +174,7 @@ func (o *submitOptions) completeRequest() {
 	if o.parallel > 0 {
 		config.Labels[types.LabelJobParallel] = fmt.Sprint(min(o.parallel, types.MaxMembers))
 	}
+	o.nodesFlags.labels(config.Labels)
 	public := o.createRequest()
 	public.Name, public.Config.Env = "", slices.DeleteFunc(slices.Clone(config.Env), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
@@ -182,7 +197,7 @@ func hashShort(values ...any) string {
 // memberRequest returns the request for one member, and the names of its values that it does not use.
 func (o *submitOptions) memberRequest(p jobs.Point) (request client.ContainerCreateOptions, unused []string) {
 	request = o.createRequest()
-	request.Name = types.MemberName(o.name, p.Index)
+	request.Name = o.memberName(p)
 	request.Config, request.HostConfig, unused = p.Fill(*request.Config, *request.HostConfig, o.secretNames())
 	labels := request.Config.Labels
 	if labels[types.LabelJob] = o.name; p.Index > 0 {
@@ -224,6 +239,9 @@ func (a *app) writePlan(o *submitOptions, points []jobs.Point, tree *code.Tree) 
 // can be refused beforehand is refused before anything is sent.
 func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOptions, points []jobs.Point, tree *code.Tree) (missing []jobs.Point, err error) {
 	known, err := cluster.jobs(ctx)
+	if err == nil && o.nodes > 0 {
+		err = requireFeature(ctx, cluster.creator, types.FeatureNodes, "--nodes")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -286,7 +304,7 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 		}
 		asked[m.Host] = true
 		if config, failed := c.containerConfig(ctx, m.Name); failed == nil {
-			image, hash = config.Image, config.Labels[types.LabelSubmit]
+			image, hash, o.key = config.Image, config.Labels[types.LabelSubmit], findKey(config.Env)
 		}
 	}
 	if image == "" {
@@ -339,6 +357,8 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 	switch before := size - len(points); {
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "Job %[1]s has %[2]d of its %[3]d members. The same command with --name %[1]s adds the others; \"ddocker jobs stop %[1]s\" stops them.\n", o.name, before+made, size)
+	case o.nodes > 0:
+		a.tellGang(ctx, cluster, o.name)
 	case before > 0:
 		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Of the others, %d run and %d wait.\n", o.name, before, size, made-waiting, waiting)
 	case size > 1:

@@ -137,6 +137,7 @@ type Fixed struct {
 	// Started is when it was last started, as the engine writes it; "" if never.
 	Started string
 	Running bool
+	Layout  string // label LabelLayout
 	// Failure says why its last start failed.
 	Failure string
 	Restart string // see Container
@@ -145,6 +146,10 @@ type Fixed struct {
 	ExitCode    int
 	OutOfMemory bool
 }
+
+// LabelLayout is on the members of a job over several hosts. It has a hash of what the cluster has told the container
+// about the others, and the names of the variables that the cluster has set.
+const LabelLayout = "ddocker.job.layout"
 
 // Fixed returns what a container was made with. See IsNotFound.
 func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
@@ -163,6 +168,9 @@ func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
 		err = e.resolveAliases(ctx)(&d)
 	}
 	f = Fixed{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
+	if in.Config != nil {
+		f.Layout = in.Config.Labels[LabelLayout]
+	}
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {
 		f.Way, f.Runtime = wayOf(in.HostConfig), in.HostConfig.Runtime

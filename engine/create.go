@@ -161,6 +161,16 @@ func (e *Engine) Start(ctx context.Context, id string) error {
 	return c.ContainerStart(ctx, id, container.StartOptions{})
 }
 
+// Stop stops a container, and kills it after so many seconds, or with nil after its own timeout. It is no error if it
+// does not run.
+func (e *Engine) Stop(ctx context.Context, id string, seconds *int) error {
+	c, err := e.docker(ctx)
+	if err != nil {
+		return err
+	}
+	return c.ContainerStop(ctx, id, container.StopOptions{Timeout: seconds})
+}
+
 // ErrUnanswered marks the failure of a request that went to the engine by another way than through this package.
 var ErrUnanswered = errors.New("no answer")
 
@@ -194,6 +204,15 @@ func (e *Engine) Connect(ctx context.Context, id, network string, endpoint json.
 		err = fmt.Errorf("connect container %s to network %s: %s", id, network, bytes.TrimSpace(reply))
 	}
 	return err
+}
+
+// Reconnect is [Engine.Connect] for a container that does not run, and may have been on a network of that name.
+func (e *Engine) Reconnect(ctx context.Context, id, network string, endpoint json.RawMessage) error {
+	body := encoded(map[string]any{"Container": id, "Force": true})
+	if _, _, err := e.change(ctx, callTimeout, "", "/networks/"+url.PathEscape(network)+"/disconnect", body); err != nil { // it is refused if it was not
+		return err
+	}
+	return e.Connect(ctx, id, network, endpoint)
 }
 
 // IsNotFound reports whether err is the engine's reply that an object does not exist.

@@ -25,6 +25,9 @@ func (n *Node) completeBody(body []byte, p *ledger.Placement, shared sched.CPUSe
 	if err == nil {
 		body, err = engine.WriteAddresses(body, p.ChosenAddresses())
 	}
+	if err == nil && p.Gang() != nil {
+		body, err = n.layoutOf(p).Write(body)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +55,11 @@ func WriteGrant(body []byte, p *ledger.Placement, shared sched.CPUSet, gpus GPUA
 	if err := writeGPUs(top, h, p, gpus); err != nil {
 		return nil, err
 	}
-	if err := writePorts(top, h, &p.Grant); err != nil {
+	published := p.Grant
+	if p.OnHostNetwork() {
+		published.Ports = nil
+	}
+	if err := writePorts(top, h, &published); err != nil {
 		return nil, err
 	}
 	labels := map[string]string{}

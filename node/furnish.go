@@ -111,7 +111,11 @@ func (n *Node) make(ctx context.Context, o *ledger.Object) error {
 	if err != nil {
 		return err
 	}
-	if id := before[o.Name]; id != "" {
+	if id := before[o.Name]; id != "" && ledger.IsJobNetwork(o.Name) { // of an earlier round or try
+		if err := n.Cfg.Engine.RemoveNetwork(ctx, id); err != nil {
+			return host.Busy("%v", err)
+		}
+	} else if id != "" {
 		if fits, err := n.fitInstance(ctx, o, id); fits || err != nil {
 			return err
 		}

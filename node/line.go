@@ -40,6 +40,7 @@ func (n *Node) lineLoop(ctx context.Context) {
 		}
 		hadLine = hasLine
 		n.startAllCalled()
+		n.watchGangs()
 		if hasLine && n.Cfg.Leads != nil && n.Cfg.Leads() && !n.callNext(ctx) {
 			changed = nil // a refusal is an entry of the log, too, and may come again
 		}
@@ -61,17 +62,22 @@ func (n *Node) lineLoop(ctx context.Context) {
 
 // startAllCalled starts the called containers of this host in the background.
 func (n *Node) startAllCalled() {
-	background, cancel := context.WithCancel(n.Life)
-	cancel() // Share then returns at once, and a slow start delays no other
 	for _, p := range n.called() {
-		n.Share(background, n.Creating, "start "+p.ID, func() (int, []byte, error) {
-			err := n.startCalled(p.ID)
-			if err != nil {
-				clock.Tick(n.Life, LineEvery) // the next try
-			}
-			return 0, nil, err
-		}, nil)
+		n.inBackground("start "+p.ID, func() error { return n.startCalled(p.ID) })
 	}
+}
+
+// inBackground runs do unless it is under way. After an error the next try waits.
+func (n *Node) inBackground(key string, do func() error) {
+	background, cancel := context.WithCancel(n.Life)
+	cancel() // Share then returns at once, and a slow call delays no other
+	n.Share(background, n.Creating, key, func() (int, []byte, error) {
+		err := do()
+		if err != nil {
+			clock.Tick(n.Life, LineEvery)
+		}
+		return 0, nil, err
+	}, nil)
 }
 
 // called returns the containers of this host that have their place and must be started. It forgets
@@ -134,6 +140,9 @@ func (n *Node) startCalled(id string) error {
 		}
 		n.Cfg.Crash.At(crash.TurnCarried)
 	}
+	if p.Gang() != nil {
+		return n.startMember(p)
+	}
 	if !n.callOf(p).started {
 		if err := n.start(p); errors.Is(err, errStopped) {
 			return n.freeStopped(id)
@@ -145,9 +154,14 @@ func (n *Node) startCalled(id string) error {
 		n.Mu.Unlock()
 		n.Log.Info("container from the line started", "container", p.Name)
 	}
+	return n.begin(p)
+}
+
+// begin records that a called container has been started.
+func (n *Node) begin(p *ledger.Placement) error {
 	n.Cfg.Crash.At(crash.TurnStarted)
 	_, err := n.record(ledger.Command{Begin: &ledger.Begin{Placement: p.ID, Node: n.Cfg.ID}})
-	if p = n.placement(id); p != nil {
+	if p = n.placement(p.ID); p != nil {
 		n.restSoon(p.Container) // it may have ended already
 		n.lookForEnded()
 	}
@@ -236,7 +250,7 @@ func (n *Node) notStarted(p *ledger.Placement, why error) error {
 	refusal := ledger.RefusalIn(why)
 	// Neither is the container's fault: see checkUnused. A host that did not give the GPUs has closed them by
 	// now, or gives them in another way.
-	again := refusal != nil && refusal.Code == ledger.Busy || lost == nil && n.lacksSupply(p)
+	again := refusal != nil && refusal.Code == ledger.Busy || lost == nil && n.lacksSupply(p) || errors.Is(why, errUnfurnished)
 	if again {
 		clock.Sleep(n.Life, host.RetryEvery) // it may be called to the same place at once
 	}
@@ -312,11 +326,17 @@ func (n *Node) awaitClient(p *ledger.Placement, attended bool) bool {
 // sendBack takes the place from a container that could not be started. Again says that it stands in line
 // as before.
 func (n *Node) sendBack(p *ledger.Placement, why error, again bool) error {
-	n.Log.Warn("container from the line not started", "container", p.Name, "again", again, "err", why)
 	now := n.placement(p.ID)
+	if n.isRoundOver(p, now) {
+		return why
+	}
+	n.Log.Warn("container from the line not started", "container", p.Name, "again", again, "err", why)
 	rest := &ledger.Rest{Placement: p.ID, Why: why.Error(), Quit: true} // it is back on its former host
 	if now != nil && now.Node == n.Cfg.ID && !now.Rests() {
 		rest = &ledger.Rest{Placement: p.ID, Node: n.Cfg.ID, Container: now.Container, Restart: p.Restart, Why: why.Error(), Again: again}
+		if p.Gang() != nil {
+			rest.Woke = p.Woke
+		}
 	} else if now == nil || again {
 		return why
 	}

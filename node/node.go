@@ -52,6 +52,7 @@ type Node struct {
 	imagesListed ledger.Storage
 
 	starts starts
+	rounds rounds
 
 	relaying  sync.Mutex // guards [Node.Forwarded]
 	Forwarded ForwardedPorts
@@ -84,7 +85,8 @@ func New(cfg host.Config) *Node {
 		Host: h, Cards: cards.New(h), Images: images.New(h), Networks: networks.New(h), born: time.Now(), starts: starts{trying: make(host.Mutex, 1)},
 		pinning: make(host.Mutex, 1), furnishing: make(host.Mutex, 1), ended: make(chan struct{}, 1), calls: map[string]call{}, alone: map[string]*sched.Grant{},
 		Creating: map[string]*host.Call{}, refused: map[sched.Port]bool{}, locked: map[string]chan struct{}{}, kept: map[string]bool{},
-		died: map[string]time.Time{}, runs: map[string]lastRun{}, missed: map[string]time.Time{}, listed: map[string]string{},
+		rounds: rounds{byJob: map[string]*round{}},
+		died:   map[string]time.Time{}, runs: map[string]lastRun{}, missed: map[string]time.Time{}, listed: map[string]string{},
 	}
 	n.watchID.Store(new(rand.Text()))
 	return n
@@ -143,6 +145,7 @@ func (n *Node) watch(ctx context.Context) {
 			case e.Action == "destroy":
 				n.destroyed(e.ID)
 			case e.Action == "die":
+				n.watchGangs()
 				n.restSoon(e.ID)
 				n.lookForEnded()
 			case e.Action == "create":

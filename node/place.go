@@ -18,6 +18,14 @@ import (
 // of hosts. With more, the commands in the log would grow for nothing.
 const candidates = 5
 
+// countCandidates returns how many hosts the reservation names. The members of a gang should each get another one.
+func countCandidates(c *ledger.Reserve) int {
+	if c.Job != nil && c.Job.Gang != nil {
+		return candidates + c.Job.Gang.Size
+	}
+	return candidates
+}
+
 // Place picks the best hosts for the container, and reserves a place on the first of them that
 // still fits when the ledger decides. It sets c.Candidates, and c.ImageID if the caller left that
 // empty; all other fields are the caller's. It returns the placement and its log index.
@@ -135,7 +143,7 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 		for _, h := range usable {
 			if lack, fits := l.CouldStand(h.ID, c); !fits {
 				unfit.Lacks = append(unfit.Lacks, lack)
-			} else if ids = append(ids, h.ID); len(ids) == candidates {
+			} else if ids = append(ids, h.ID); len(ids) == countCandidates(c) {
 				break
 			}
 		}
@@ -155,13 +163,13 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 		var best []*sched.Host
 		var refused *sched.Misfit
 		if sparing := l.Sparing(fetching); sparing != nil {
-			best, _ = sched.Pick(sparing, load, &c.Request, candidates)
+			best, _ = sched.Pick(sparing, load, &c.Request, countCandidates(c))
 		}
 		if len(best) == 0 {
-			best, refused = sched.Pick(fetching, load, &c.Request, candidates)
+			best, refused = sched.Pick(fetching, load, &c.Request, countCandidates(c))
 		}
 		if len(best) == 0 {
-			best, refused = sched.Pick(rotated(usable), load, &c.Request, candidates)
+			best, refused = sched.Pick(rotated(usable), load, &c.Request, countCandidates(c))
 		}
 		// Pick does not choose ports. If the cluster has too few left, that holds for all hosts.
 		if len(best) > 0 && len(c.Request.Ports) > 0 {
@@ -223,6 +231,9 @@ func spreadPenalties(l *ledger.Ledger, c *ledger.Reserve) func(node string) int 
 		}
 	}
 	return func(node string) int {
+		if c.Job != nil && l.IsSlowFor(c.Job.Gang, node) {
+			return 2 * spreadPenalty
+		}
 		if !slices.ContainsFunc(used, func(o *ledger.Object) bool { return !l.UsedOn(o, node) }) {
 			return 0
 		}

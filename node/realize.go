@@ -81,7 +81,10 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 			n.Release(id)
 			return 0, nil, err
 		}
-		if unreached = n.Networks.Join(n.Life, id); unreached != nil && !p.Apart {
+		if p.Gang() == nil { // a gang learns it before its start, and fails with the remedy
+			unreached = n.Networks.Join(n.Life, id)
+		}
+		if unreached != nil && !p.Apart {
 			return 0, nil, n.ReleaseBusy(id, "%v", unreached)
 		}
 	}

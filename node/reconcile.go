@@ -130,6 +130,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.settleObjects(ctx); err != nil {
 		return err
 	}
+	if err := n.sweepJobNetworks(ctx); err != nil {
+		return err
+	}
 	if err := n.settleNetworks(ctx, placed, list); err != nil {
 		return err
 	}

@@ -179,7 +179,10 @@ func (n *Node) restLocked(container string, ended func(*engine.Fixed) bool) bool
 	if err != nil || !ended(&has) {
 		return engine.IsNotFound(err) || err == nil
 	}
-	if err := n.giveBack(p, has.Restart, endOf(p, &has, n.runOf(container), n.Cfg.Machine.GPUs())); err != nil {
+	if err = n.recordHalt(p); err == nil {
+		err = n.giveBack(p, has.Restart, endOf(p, &has, n.runOf(container), n.Cfg.Machine.GPUs()))
+	}
+	if err != nil {
 		n.Log.Debug("place of an ended container not free yet", "container", p.Name, "err", err)
 		return false
 	}
@@ -455,7 +458,7 @@ func (n *Node) equip(p *ledger.Placement) (id string, err error) {
 			n.Log.Warn("CDI does not work for a container", "container", p.Name, "err", err)
 		}
 	}
-	if !has.Running && (!fits || p.HasTurn() && !publishes(has.Ports, p.Grant.Ports)) {
+	if !has.Running && (!fits || p.HasTurn() && (!publishes(has.Ports, p.Grant.Ports) && !p.OnHostNetwork() || !n.hasLayout(p, &has))) {
 		return n.remake(p)
 	}
 	return p.Container, nil

@@ -32,6 +32,7 @@ const (
 	AllowAnnotations    = "annotations"     // of containers, for their runtime
 	AllowPriority       = "priority"        // precedence over others' containers for cores, disks and memory
 	AllowSwap           = "swap"            // more swap than memory
+	AllowRDMA           = "rdma"            // the devices of InfiniBand and RoCE, and locked memory without a limit
 )
 
 // Rights that need a name, as in "cap-add=SYS_PTRACE".
@@ -54,7 +55,7 @@ func bareAllowances() []string {
 	return []string{
 		AllowBuild, AllowPrivileged, AllowDevices, AllowHostNetwork, AllowHostPID, AllowHostIPC, AllowHostUTS,
 		AllowHostUserns, AllowHostCgroupns, AllowCgroupParent, AllowSysctls, AllowSecurityOpts, AllowVolumeOptions,
-		AllowNetworkOptions, AllowSubnets, AllowAnnotations, AllowPriority, AllowSwap,
+		AllowNetworkOptions, AllowSubnets, AllowAnnotations, AllowPriority, AllowSwap, AllowRDMA,
 	}
 }
 

@@ -84,15 +84,22 @@ func (l *jobList) listChanges(has int) (jobs []types.Job, partial bool) {
 
 // foldLine returns the line with one row for each job, where its first member stands.
 func (p *painter) foldLine(line []containers.Waiter) (folded []containers.Waiter) {
-	placements := make(map[string]*ledger.Placement, len(line))
+	placements, gangs := make(map[string]*ledger.Placement, len(line)), map[string]*ledger.Placement{}
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, waiting := range l.Line(time.Now()) {
-			placements[waiting.Name] = waiting
+			if waiting.Gang() != nil {
+				gangs[waiting.Job.Name] = waiting
+			} else {
+				placements[waiting.Name] = waiting
+			}
 		}
 	})
 	rows, place := map[[2]string]int{}, 0 // by job and owner
 	for _, w := range line {
 		placement := placements[w.Name]
+		if w.Nodes > 0 {
+			placement = gangs[w.Name]
+		}
 		if placement == nil { // it has just left
 			continue
 		}

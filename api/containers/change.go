@@ -38,7 +38,12 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	c = c.WithBody(nil)
-	now, started, err := a.prepareStart(c, t)
+	now, started, err := t, true, error(nil)
+	if t.Placement.Gang() != nil {
+		err = a.startGang(c, t)
+	} else {
+		now, started, err = a.prepareStart(c, t)
+	}
 	switch {
 	case err != nil:
 		wire.FailWith(w, err)

@@ -198,6 +198,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := wish.CheckEnv(top); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	nameMember(top, said.Labels)
 	rules, err := wish.TakeRules(top)
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
@@ -224,7 +225,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))
-		if err == nil && (typed || ported) {
+		if err == nil && (typed || ported || w.Labels[types.LabelJobNodes] != "") {
 			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
 		o.body = wire.Raw(top)
@@ -245,7 +246,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.chooseHosts(c, rules, w, overlay, o); err != nil {
 		return nil, err
 	}
-	if err := a.orderJob(w, o); err != nil || !o.Reserve.Wait {
+	if err := a.orderJob(c, w, o); err != nil || !o.Reserve.Wait {
 		return o, err
 	}
 	o.Reserve.Start = expectStart(c, w)
@@ -310,6 +311,9 @@ const maxPortWarnings = 4
 func (a *Containers) addWarnings(answer *wire.Recorder, p *ledger.Placement, warnings []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		on, here := l.Node(p.Node), l.Host(a.Cfg.Self)
+		if p.Gang() != nil {
+			return // it always waits for its mates
+		}
 		if p.Waits() {
 			warnings = append(warnings, fmt.Sprintf("%s waits for room, %s in line: see \"ddocker queue\"", p.Name, ledger.Ordinal(l.Position(p, time.Now()))))
 			return

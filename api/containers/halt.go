@@ -27,6 +27,10 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.RefuseUnmade(w, t)
 		return
 	}
+	if t.Placement.Gang() != nil {
+		a.haltMember(w, c, t)
+		return
+	}
 	left, err := a.LeaveLine(c.Context(), c, t)
 	switch {
 	case err != nil && t.Placement != nil && t.Placement.Job != nil:

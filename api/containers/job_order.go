@@ -24,7 +24,7 @@ const maxJobBody = 16 << 10
 var passwordURL = regexp.MustCompile(`://[^/]*:[^/]*@`)
 
 // orderJob makes the order that of a job's member if its labels say so. Its body must be complete.
-func (a *Containers) orderJob(w *wish.Wish, o *Order) error {
+func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 	job, err := w.Job()
 	if err != nil {
 		return wire.Invalid("%s", err)
@@ -48,6 +48,14 @@ func (a *Containers) orderJob(w *wish.Wish, o *Order) error {
 	case !body.HostConfig.RestartPolicy.IsNone():
 		return wire.Invalid("a job cannot have --restart: give --retries")
 	}
+	if job.Index > 1 {
+		o.retry = "" // submit pulls only for the first member; the hosts of the others fetch the image themselves
+	}
+	if job.Gang != nil {
+		if err := a.orderGang(c, w, job, o); err != nil {
+			return err
+		}
+	}
 	secret := func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
 		return images.LooksSecret(name) || passwordURL.MatchString(value)
@@ -60,9 +68,12 @@ func (a *Containers) orderJob(w *wish.Wish, o *Order) error {
 }
 
 // checkKeepsJobs returns an error unless all hosts know jobs.
-func (a *Containers) checkKeepsJobs() (err error) {
+func (a *Containers) checkKeepsJobs() error { return a.checkKeeps("jobs", (*ledger.Ledger).KeepsJobs) }
+
+// checkKeeps returns an error unless the ledger keeps something.
+func (a *Containers) checkKeeps(what string, keeps func(*ledger.Ledger) bool) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.KeepsJobs() {
+		if keeps(l) {
 			return
 		}
 		var names []string
@@ -73,7 +84,7 @@ func (a *Containers) checkKeepsJobs() (err error) {
 		if len(names) > 0 {
 			advice = "upgrade " + strings.Join(names, ", ")
 		}
-		err = &wire.StatusError{Status: http.StatusConflict, Message: "jobs need this version of ddocker on all hosts: " + advice}
+		err = &wire.StatusError{Status: http.StatusConflict, Message: what + " need this version of ddocker on all hosts: " + advice}
 	})
 	return err
 }

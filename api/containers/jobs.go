@@ -113,6 +113,9 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 		}
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
+	if len(members) > 0 {
+		v.describeGang(&job, members)
+	}
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
@@ -121,6 +124,8 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 
 func (v *jobsView) stateOf(p *ledger.Placement) types.JobState {
 	switch _, lost := v.lost[p]; {
+	case p.Gang() != nil:
+		return v.stateInGang(p)
 	case p.Succeeded():
 		return types.JobDone
 	case lost && p.State() != ledger.StateResting:
@@ -147,13 +152,17 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	if p.End != nil || m.State == types.JobRuns {
 		m.Started = p.Woke
 	}
+	if p.Gang() != nil {
+		m.Why = v.explainInGang(p, m.State)
+	}
 	switch {
+	case m.Why != "":
 	case m.State == types.JobWaits:
 		m.Why = v.explainBar(p)
 	case m.State == types.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
 	case m.State != types.JobFailed:
-	case p.State() != ledger.StateResting:
+	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
 		m.Why = "lost with host " + host
 	case p.Why != "":
 		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)
@@ -170,6 +179,8 @@ func describeEnd(end *ledger.End) string {
 		return "out of memory"
 	case ledger.CauseGPU:
 		return "lost its GPU"
+	case ledger.CauseGang:
+		return "ended with its job"
 	case ledger.CauseEngine:
 		return "interrupted by its Docker Engine"
 	}
@@ -181,11 +192,20 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 	switch v.gate.Bar(p) {
 	case ledger.BarNone:
 		return ""
+	case ledger.BarMates:
+		return v.explainMates(p)
 	case ledger.BarParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}
 	var names []string
 	for _, d := range p.Job.After {
+		if members := v.members[d.Job]; len(members) > 0 && members[0].Gang() != nil {
+			if fate := v.fateOfGang(d.Job); fate != "" {
+				return fmt.Sprintf("runs after %s, which %s", d.Job, fate)
+			}
+			names = append(names, d.Job)
+			continue
+		}
 		fates := v.fatesOf(d.Job)
 		for _, index := range d.Indexes {
 			if fate, exists := fates[index]; fate != "" || !exists {

@@ -124,6 +124,9 @@ func (a *Containers) holdings(node string) *Holdings {
 				held.line = map[string]int{}
 			}
 			held.line[p.ID] = i + 1
+			for _, mate := range l.Mates(p) {
+				held.line[mate.ID] = i + 1
+			}
 		}
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p

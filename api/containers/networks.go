@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -66,12 +67,14 @@ func hideChosenAddresses(text []byte, p *ledger.Placement) []byte {
 	})
 }
 
-// explainNetworks returns a sentence for each network of the placement that spans several hosts.
-func explainNetworks(l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) (says string) {
+// explainNetworks adds each network of the placement that spans several hosts.
+func explainNetworks(x *types.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
+	x.Networks = map[string][]string{}
 	for _, e := range p.Endpoints {
 		if o := l.Object(ledger.Network, e.Network); o != nil && sees(o.Owner) && len(l.HostsOf(o)) > 1 {
-			says += fmt.Sprintf(" Its network %s spans the hosts %s.", o.Name, strings.Join(l.HostNamesOf(o), ", "))
+			if x.Networks[o.Name] = l.HostNamesOf(o); !ledger.IsJobNetwork(o.Name) { // see explainGang
+				x.Says += fmt.Sprintf(" Its network %s spans the hosts %s.", o.Name, strings.Join(x.Networks[o.Name], ", "))
+			}
 		}
 	}
-	return says
 }

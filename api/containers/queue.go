@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -54,11 +55,18 @@ func (a *Containers) Line() []Waiter {
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
 		for _, p := range l.Line(now) {
 			row := types.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since}
+			if g := p.Gang(); g != nil {
+				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
+			}
 			if p.Job != nil {
 				if row.Why = jobs().explainBar(p); row.Why != "" {
 					rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for other jobs"}})
 					continue
 				}
+			}
+			if p.Gang() != nil {
+				rows = append(rows, a.describeWaitingGang(l, p, row, now))
+				continue
 			}
 			hosts := l.MayTake(p)
 			key := string(wire.Raw(p.Request))
@@ -149,7 +157,7 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 	}
 	err := a.Cfg.Log.Read(c.Context()) // this replica may have missed that it has left the line
 	switch p := a.Refresh(t).Placement; {
-	case err != nil, p.HasTurn():
+	case err != nil, p.HasTurn() && (p.Gang() == nil || p.Gang().Outcome == nil):
 	case p.Rests():
 		_, err = a.JoinLine(c.Context(), p, ledger.StartArrived)
 	default:

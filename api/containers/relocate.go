@@ -283,6 +283,7 @@ func (a *Containers) Carry(ctx context.Context, placement string) error {
 // StartHere starts a container of this host with all checks that belong to a start. A *ledger.Refusal
 // means that another try would fail as well.
 func (a *Containers) StartHere(ctx context.Context, container string) error {
+	a.writeHostfile(ctx, container)
 	answer, err := a.Request(ctx, wire.Post, a.Cfg.Self, "/containers/"+container+"/start", nil, nil)
 	if err != nil || answer.Status < http.StatusBadRequest {
 		return err

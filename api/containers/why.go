@@ -51,8 +51,11 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		if p.Spare {
 			x.Says += " It is spare: its owner says that it can be stopped when others need its place."
 		}
-		x.Says += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return explainRuledOut(l, p) + explainNetworks(l, p, sees) })
-		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainHost(c, t) + a.explainRefusedStart(c, t)
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			x.Says += explainRuledOut(l, p)
+			explainNetworks(&x, l, p, sees)
+		})
+		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t)
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
@@ -64,9 +67,15 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 				may[h.ID] = true
 			}
 		}
-		if p.Waits() && l.Gate().Bar(p) != ledger.BarNone {
-			x.Says = `It waits for other jobs: ` + a.viewJobs(l, sees).explainBar(p) + `. See "ddocker jobs".`
+		if bar := l.Gate().Bar(p); p.Waits() && bar != ledger.BarNone {
+			if x.Says = "It waits for other jobs: "; bar == ledger.BarMates {
+				x.Says = "It waits for its job: "
+			}
+			x.Says += a.viewJobs(l, sees).explainBar(p) + `. See "ddocker jobs".`
 			return
+		}
+		for _, mate := range l.Mates(p) {
+			may[mate.Node] = may[mate.Node] || p.Waits()
 		}
 		x.Hosts = a.reasons(sees, l, r, p, may, now)
 		if p.Waits() && never(x.Hosts) {
@@ -74,11 +83,13 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		} else {
 			x.Says = a.standing(l, p, now, sees)
 		}
-		x.Says += explainNetworks(l, p, sees)
-		x.Change = a.change(l, r, p, may, now)
+		explainNetworks(&x, l, p, sees)
+		if p.Gang() == nil {
+			x.Change = a.change(l, r, p, may, now)
+		}
 	})
 	explainUnsuited(&x, &r.Request)
-	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainHost(c, t) + a.explainRefusedStart(c, t)
+	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t)
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
@@ -100,7 +111,7 @@ func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string
 	switch {
 	case end != nil && end.Cause == ledger.CauseEngine:
 		return "It was interrupted by its Docker Engine, as at a restart or a shutdown. "
-	case end == nil || end.Code == 0:
+	case end == nil || end.Code == 0 || end.Cause == ledger.CauseGang:
 		return ""
 	case end.Cause == ledger.CauseMemory:
 		return fmt.Sprintf("It has ended with exit code %d, out of memory: it needs a higher --memory. ", end.Code)
@@ -137,7 +148,7 @@ func (a *Containers) explainRefusedStart(c *fleet.Call, t ledger.Target) string 
 
 // reservationOf returns what a placement asks for, as a new container would.
 func reservationOf(p *ledger.Placement) *ledger.Reserve {
-	return &ledger.Reserve{Request: p.Request, Owner: p.Owner, Replaces: p.ID, Time: p.Time, Spare: p.Spare, Apart: p.Apart}
+	return &ledger.Reserve{Request: p.Request, Owner: p.Owner, Replaces: p.ID, Time: p.Time, Spare: p.Spare, Apart: p.Apart, Job: p.Job}
 }
 
 // standing says in a sentence where a container stands.
@@ -159,8 +170,9 @@ func (a *Containers) standing(l *ledger.Ledger, p *ledger.Placement, now time.Ti
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}
 	line := l.Line(now)
+	p = l.EntryOf(p)
 	at := slices.IndexFunc(line, func(w *ledger.Placement) bool { return w.ID == p.ID })
-	if at == 0 {
+	if at <= 0 {
 		return "It is the next in line."
 	}
 	before := line[at-1]
@@ -171,6 +183,9 @@ func (a *Containers) standing(l *ledger.Ledger, p *ledger.Placement, now time.Ti
 func shownName(p *ledger.Placement, sees func(owner string) bool) string {
 	if !sees(p.Owner) {
 		return ledger.HiddenContainer
+	}
+	if p.Gang() != nil {
+		return p.Job.Name
 	}
 	return p.Name
 }
@@ -267,7 +282,7 @@ func (a *Containers) answering(may map[string]bool) (nodes []string) {
 func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []types.HostReason {
 	list, id := []types.HostReason{}, ""
 	if p != nil {
-		id = p.ID
+		id = l.EntryOf(p).ID
 	}
 	home, why, refusal := l.RequiredHome(r)
 	ahead := l.Ahead(id, now)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"ddocker/api/local"
@@ -133,6 +134,14 @@ func (a *Fleet) watch(ctx context.Context, placement string, look func(*ledger.P
 			return ctx.Err()
 		}
 	}
+}
+
+// AwaitMates waits until done is true for all members of a placement's gang.
+func (a *Fleet) AwaitMates(ctx context.Context, p *ledger.Placement, done func(*ledger.Placement) bool) error {
+	return a.watch(ctx, p.ID, func(*ledger.Placement) (bool, error) {
+		mates := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
+		return !slices.ContainsFunc(mates, func(m *ledger.Placement) bool { return !done(m) }), nil
+	})
 }
 
 // watchPause is the shortest time between two looks of watch.

@@ -11,7 +11,8 @@ type Feature string
 const (
 	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
 	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
+	FeatureNodes       Feature = "nodes"        // LabelJobNodes
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes)

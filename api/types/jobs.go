@@ -15,11 +15,24 @@ const (
 	LabelJobAfter    = "ddocker.job.after"    // jobs that must succeed before it starts, separated by commas
 	LabelJobRetries  = "ddocker.job.retries"  // how often it is started again after a failure
 	LabelJobParallel = "ddocker.job.parallel" // how many members of the job may run at once
+	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
+	// member is its rank plus one. The next two labels need it, and have no value.
+	LabelJobNodes = "ddocker.job.nodes"
+	LabelJobMPI   = "ddocker.job.mpi"  // the job is over when rank 0 has ended
+	LabelJobRDMA  = "ddocker.job.rdma" // the members get the devices of InfiniBand or RoCE
+)
+
+// What the members of a job with LabelJobNodes find in their containers, beside the variables of frameworks.
+const (
+	Hostfile = "/ddocker/job/hostfile" // a line "HOST slots=N" for each member
+	// VariableMembers, with LabelJobMPI, has HOST:PORT for each member by rank, between spaces. The port is free for an sshd.
+	VariableMembers = "DDOCKER_JOB_MEMBERS"
 )
 
 // Limits of the labels above.
 const (
 	MaxMembers = 500
+	MaxNodes   = 64
 	MaxRetries = 100
 	MaxAfter   = 16   // jobs
 	MaxValues  = 1024 // bytes
@@ -34,7 +47,7 @@ const (
 	JobRuns    JobState = "runs"
 	JobDone    JobState = "done"    // it has ended with the code 0
 	JobFailed  JobState = "failed"  // it has ended with another code, could not start, or was lost with its host
-	JobStopped JobState = "stopped" // by a user, while it waited or ran
+	JobStopped JobState = "stopped" // by a user, or because a member that runs with it has failed
 )
 
 // Job is a group of containers that were submitted together.
@@ -46,6 +59,11 @@ type Job struct {
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
 	// what the job waits for, if that is another job.
 	Note string `json:",omitempty"`
+	// Nodes is the number of members if they run together. Hosts are then their hosts by rank, once they have had
+	// places, and FailedFirst is the member because of which the others were stopped.
+	Nodes       int      `json:",omitempty"`
+	Hosts       []string `json:",omitempty"`
+	FailedFirst string   `json:",omitempty"`
 	// Ended is when the last member ended. It is zero while one waits or runs.
 	Ended   time.Time `json:",omitzero"`
 	Members []Member  `json:",omitempty"` // by Index
@@ -54,7 +72,7 @@ type Job struct {
 // Member is a container of a job.
 type Member struct {
 	Name, ID, Host string // ID is empty while the container is being made
-	Index          int    // 0 if the job is no sweep
+	Index          int    // from 1; 0 if the job is no sweep and has no Nodes
 	Values         string `json:",omitempty"`
 	State          JobState
 	// ExitCode is that of its last run, if that has ended.
@@ -73,6 +91,9 @@ func MemberName(job string, index int) string {
 	}
 	return job + "-" + strconv.Itoa(index)
 }
+
+// RankName returns the name that submit gives to the member of this rank, in a job with [LabelJobNodes].
+func RankName(job string, rank int) string { return job + "-" + strconv.Itoa(rank) }
 
 // Size returns the number of members.
 func (j *Job) Size() int { return j.Waits + j.Runs + j.Done + j.Failed + j.Stopped }

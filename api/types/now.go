@@ -30,6 +30,9 @@ type Waiting struct {
 	// Room is when there should be room, if that is known.
 	Room *time.Time `json:",omitempty"`
 	Why  string
+	// Nodes is the number of members if the row stands for a job whose members run together. Name is then the job's,
+	// and ID that of rank 0.
+	Nodes int `json:",omitempty"`
 	// Only in a Now with jobs: the row stands for Count containers and describes the first, which is at Place
 	// in line, from 1. Job is the job of which they are members, if the caller may see that.
 	Job          string `json:",omitempty"`

@@ -9,6 +9,8 @@ type Explanation struct {
 	// Says is one sentence about its state, Change the smallest change with which it would run now.
 	Says, Change string
 	Hosts        []HostReason
+	// Networks has the hosts of those of its networks that span several, by the networks' names.
+	Networks map[string][]string `json:",omitempty"`
 }
 
 // HostReason says why a host does not take a container now.

@@ -1,6 +1,7 @@
 package wish
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -20,7 +21,7 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 func (w *Wish) Job() (*ledger.Job, error) {
 	name, member := w.Labels[types.LabelJob]
 	if !member {
-		for _, label := range []string{types.LabelJobAfter, types.LabelJobRetries, types.LabelJobParallel} {
+		for _, label := range []string{types.LabelJobAfter, types.LabelJobRetries, types.LabelJobParallel, types.LabelJobNodes} {
 			if w.Labels[label] != "" {
 				return nil, fmt.Errorf("label %s needs the label %s", label, types.LabelJob)
 			}
@@ -34,15 +35,32 @@ func (w *Wish) Job() (*ledger.Job, error) {
 	if len(job.Values) > types.MaxValues || strings.ContainsFunc(job.Values, unicode.IsControl) {
 		return nil, fmt.Errorf("the values of a job must be one line of at most %d bytes", types.MaxValues)
 	}
-	var errs [4]error
+	var errs [5]error
 	job.Index, errs[0] = w.count(types.LabelJobIndex, types.MaxMembers)
 	job.Retries, errs[1] = w.count(types.LabelJobRetries, types.MaxRetries)
 	job.Parallel, errs[2] = w.count(types.LabelJobParallel, types.MaxMembers)
 	job.After, errs[3] = parseAfter(w.Labels[types.LabelJobAfter])
+	job.Gang, errs[4] = w.gang(job)
 	if at := slices.IndexFunc(errs[:], func(err error) bool { return err != nil }); at >= 0 {
 		return nil, errs[at]
 	}
 	return job, nil
+}
+
+// gang returns what the labels say about the members of a job that run together, or nil if they do not.
+func (w *Wish) gang(job *ledger.Job) (*ledger.Gang, error) {
+	g := &ledger.Gang{}
+	var errs [3]error
+	g.Size, errs[0] = w.count(types.LabelJobNodes, types.MaxNodes)
+	g.MPI, errs[1] = w.flag(types.LabelJobMPI)
+	g.RDMA, errs[2] = w.flag(types.LabelJobRDMA)
+	switch err := cmp.Or(errs[:]...); {
+	case err != nil || *g == ledger.Gang{}:
+		return nil, err
+	case job.Index < 1 || job.Index > g.Size || job.Parallel > 0:
+		return nil, fmt.Errorf("a job over several hosts needs the label %s, and %s from 1 to that number; it cannot have %s", types.LabelJobNodes, types.LabelJobIndex, types.LabelJobParallel)
+	}
+	return g, nil
 }
 
 // count reads a label with a number from 0 to most. It is 0 if it is not set.

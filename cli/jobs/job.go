@@ -15,11 +15,17 @@ func ExitCode(j *types.Job) int {
 			return *m.ExitCode
 		}
 	}
+	if j.FailedFirst != "" {
+		return 1
+	}
 	return min(1, j.Size()-j.Done)
 }
 
 // DescribeEnd says how a job has ended, such as "lr: 5 done, 1 failed (lr-4: out of memory)".
 func DescribeEnd(j *types.Job) string {
+	if j.FailedFirst != "" {
+		return j.Name + ": " + j.Note
+	}
 	var parts []string
 	for i, n := range []int{j.Done, j.Failed, j.Stopped} {
 		if n > 0 {

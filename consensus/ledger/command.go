@@ -35,6 +35,8 @@ type Command struct {
 	First     *First             `json:"first,omitempty"`
 	Terms     *Terms             `json:"terms,omitempty"`
 	TakeStart *TakeStart         `json:"takeStart,omitempty"`
+	Ready     *Ready             `json:"ready,omitempty"`
+	Halt      *Halt              `json:"halt,omitempty"`
 	Rename    *Rename            `json:"rename,omitempty"`
 	Limit     *Limit             `json:"limit,omitempty"`
 	Configure *settings.Settings `json:"configure,omitempty"`
@@ -98,7 +100,7 @@ func (c *Command) Overrides() bool {
 
 // ofLine reports whether the command is about the line of containers that wait for room.
 func (c *Command) ofLine() bool {
-	return c.Call != nil || c.Begin != nil || c.Arrange != nil || c.First != nil || c.Terms != nil || c.TakeStart != nil
+	return c.Call != nil || c.Begin != nil || c.Arrange != nil || c.First != nil || c.Terms != nil || c.TakeStart != nil || c.Ready != nil || c.Halt != nil
 }
 
 // Encode encodes a command for the log, with the lowest version that supports it.

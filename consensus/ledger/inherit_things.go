@@ -16,7 +16,9 @@ type Things struct {
 
 // hasSpans reports whether the records have something that only level 13 can store.
 func (t *Things) hasSpans() bool {
-	return slices.ContainsFunc(t.Containers, func(c Lost) bool { return len(c.Placement.Endpoints) > 0 || c.Placement.Muted }) ||
+	return slices.ContainsFunc(t.Containers, func(c Lost) bool {
+		return len(c.Placement.Endpoints) > 0 || c.Placement.Muted || c.Placement.Gang() != nil
+	}) ||
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
 }
 

@@ -29,11 +29,13 @@ func applyChecked(t fataler, l *Ledger, index uint64, at time.Time, data []byte)
 // checkTransitions returns the transitions between the placements before and after a command, or an
 // error for one that is not listed.
 func checkTransitions(c *Command, before, after map[string]*Placement) (changes []string, err error) {
-	verbs := verbsOf(c)
 	all := maps.Clone(before)
 	maps.Copy(all, after)
 	for id := range all {
-		was, is := before[id], after[id]
+		was, is, verbs := before[id], after[id], verbsOf(c)
+		if is.Gang() != nil {
+			verbs = append(verbs, "Gang")
+		}
 		if changes, err = addTransition(changes, stateTransitions(), verbs, was.State(), is.State()); err != nil {
 			return nil, fmt.Errorf("placement %s: %w", id, err)
 		}

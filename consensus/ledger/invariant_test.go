@@ -133,6 +133,7 @@ func (held holdings) free(t fataler, l *Ledger, p *Placement) {
 func consistent(t fataler, l *Ledger) {
 	t.Helper()
 	consistentGone(t, l)
+	consistentGangs(t, l)
 	holder, names := map[string]string{}, map[string]string{}
 	for _, p := range l.placements {
 		for _, thing := range append(things(l, p.Node, &p.Grant), "name "+p.Name) {
@@ -152,7 +153,7 @@ func consistent(t fataler, l *Ledger) {
 		}
 	}
 	for id, p := range l.placements {
-		if l.waiting[id] != (p.Turn != nil && p.Last != nil) {
+		if l.waiting[id] != (p.Turn != nil && p.Last != nil && (p.Gang() == nil || p.Rank() == 0)) {
 			t.Fatalf("placement %s is in the index of those in line: %t", id, l.waiting[id])
 		}
 	}

@@ -24,6 +24,8 @@ type Job struct {
 	// Body is that of its create. With it another host can make the container while its own is down. It is
 	// empty once the container has run, and if it may have a secret.
 	Body string `json:"body,omitempty"`
+	// Gang is set if all members run at once, each on a host of its own. Index is then the rank plus one.
+	Gang *Gang `json:"gang,omitempty"`
 }
 
 // Dependency names members of a job. In a [Reserve] it has no indexes, and means all.
@@ -47,13 +49,18 @@ const (
 	CauseMemory Cause = "memory" // the kernel has killed one of its processes at the memory limit
 	CauseGPU    Cause = "gpu"    // one of its cards was lost, or has had a fatal error
 	CauseEngine Cause = "engine" // its engine has ended it, or has forgotten its start; the code may be 0
+	CauseGang   Cause = "gang"   // its gang's round was ending already
 )
 
 // KeepsJobs reports whether all nodes read Job, End and ClientStart.
 func (l *Ledger) KeepsJobs() bool { return l.level >= level12 }
 
-// Succeeded reports whether the container has ended by itself with the code 0, and is not to run again.
+// Succeeded reports whether the container has ended by itself with the code 0, and is not to run again. The
+// members of a gang succeed together.
 func (p *Placement) Succeeded() bool {
+	if g := p.Gang(); g != nil {
+		return g.Phase == "" && g.Outcome != nil && g.Outcome.Kind == OutcomeDone
+	}
 	return p.State() == StateResting && p.End != nil && p.End.Code == 0 && p.End.Cause == "" && !p.Stopped
 }
 
@@ -101,11 +108,16 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 		return nil, nil
 	}
 	for _, p := range l.Members(c.Job.Name) {
-		if p.Owner != c.Owner || p.Job.Index == c.Job.Index || (p.Job.Index == 0) != (c.Job.Index == 0) {
+		if p.Owner != c.Owner || p.Job.Index == c.Job.Index || (p.Job.Index == 0) != (c.Job.Index == 0) || p.Gang().terms() != c.Job.Gang.terms() {
 			return nil, refuse(Conflict, "the name of job %s is in use: choose another one", c.Job.Name).Refusal
 		}
 	}
 	job := *c.Job
+	if job.Gang != nil {
+		if job.Gang = new(job.Gang.terms()); job.Index < 1 || job.Index > job.Gang.Size || !c.Wait {
+			return nil, refuse(Invalid, "a member of job %s needs an index from 1 to %d, and must wait", job.Name, job.Gang.Size).Refusal
+		}
+	}
 	job.After = nil
 	for _, wanted := range c.Job.After {
 		members := slices.DeleteFunc(l.Members(wanted.Job), func(p *Placement) bool { return p.Owner != c.Owner })
@@ -149,7 +161,9 @@ func (l *Ledger) withLost(job, owner string, members []*Placement) []*Placement 
 // endJob decides what follows when a member has ended: it stands in line again, or those that wait for it
 // remember its success, which so outlives its removal. P is about to replace the member's placement.
 func (l *Ledger) endJob(p *Placement) {
-	if p.Succeeded() {
+	if p.Gang() != nil {
+		endMember(p)
+	} else if p.Succeeded() {
 		l.noteSuccess(p)
 	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
 		job.Retried++
@@ -215,6 +229,7 @@ const (
 	BarNone     Bar = iota
 	BarAfter        // see Job.After
 	BarParallel     // see Job.Parallel
+	BarMates        // not all members of its gang are made and wait
 )
 
 // Gate tells the bars of many placements. It is valid as long as its ledger does not change.
@@ -230,8 +245,11 @@ func (l *Ledger) Gate() *Gate { return &Gate{ledger: l} }
 func (g *Gate) Bar(p *Placement) Bar {
 	switch {
 	case p.Job == nil:
+	case p.Gang() != nil && !isWhole(g.ledger.Mates(p)):
+		return BarMates
 	case len(p.Job.After) > 0:
 		return BarAfter
+	case p.Gang() != nil:
 	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel:
 		return BarParallel
 	}

@@ -49,7 +49,10 @@ type Ledger struct {
 	origins    []Origin          // oldest first; replaced, never modified
 	expected   []Expected        // likewise
 	spilled    bool              // see Spilled
-	waiting    map[string]bool   // IDs of the placements that wait in line
+	waiting    map[string]bool   // IDs of the placements that are entries of the line
+
+	gangs   map[string]map[string]bool // IDs of the members, by job
+	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
 	given        map[string]string // see OutsiderOwners; replaced, never modified
 	removedGifts []removedGift     // oldest first; not part of the replicated state
@@ -189,6 +192,7 @@ func New() *Ledger {
 		users:      map[string]*User{},
 		keys:       map[string]string{},
 		waiting:    map[string]bool{},
+		gangs:      map[string]map[string]bool{},
 	}
 }
 
@@ -214,7 +218,9 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	if m, ok := l.memos.byID[c.ID]; ok && c.ID != "" {
 		return l.recall(m)
 	}
+	l.touched = nil
 	result := l.apply(&c, at)
+	l.settleGangs(&result)
 	if c.ID != "" {
 		l.memos.add(newMemo(c.ID, result))
 	}
@@ -260,6 +266,10 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.setTerms(c.Terms)
 	case c.TakeStart != nil:
 		return l.takeStart(c.TakeStart)
+	case c.Ready != nil:
+		return l.markReady(c.Ready)
+	case c.Halt != nil:
+		return l.halt(c.Halt)
 	case c.Rename != nil:
 		return l.rename(c.Rename)
 	case c.Limit != nil:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 // firstLevel is the version of everything that was written before there were levels.
@@ -47,7 +48,7 @@ const level11 = 11
 // level12 is the first level at which owners outlive faults and can be changed, and at which there are jobs.
 const level12 = 12
 
-// level13 is the first level at which networks can spread over several hosts.
+// level13 is the first level at which networks and jobs can spread over several hosts.
 const level13 = 13
 
 // KeepsAbout reports whether all nodes read Register.About.
@@ -88,6 +89,12 @@ func (c *Command) ofSpans() bool {
 		c.Reserve != nil && (c.Reserve.Spread || len(c.Reserve.Endpoints) > 0) || c.Attach != nil && c.Attach.Endpoint != nil
 }
 
+// ofGangs reports whether the command has something of jobs over several hosts.
+func (c *Command) ofGangs() bool {
+	return c.Ready != nil || c.Halt != nil || c.Reserve != nil && c.Reserve.Job != nil && c.Reserve.Job.Gang != nil ||
+		c.Arrange != nil && len(c.Arrange.More) > 0 || c.Configure != nil && c.Configure.Allows(settings.AllowRDMA)
+}
+
 // TellsFirewall reports whether a node is known to answer questions about its firewall.
 func (l *Ledger) TellsFirewall(n *Node) bool { return max(l.level, n.Speaks) >= level12 }
 
@@ -96,7 +103,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofSpans(), c.Inherit != nil && c.Inherit.hasSpans():
+	case c.ofSpans(), c.ofGangs(), c.Inherit != nil && c.Inherit.hasSpans():
 		return level13
 	case c.Chown != nil, c.AddUser != nil && needsLevel12(c.AddUser.Name):
 		return level12

@@ -37,6 +37,16 @@ type Turn struct {
 	// Host is the node that is kept for it, until the time when it should have room there.
 	Host  string    `json:"host,omitempty"`
 	Until time.Time `json:"until,omitzero"`
+	// More are the other nodes that are kept for a gang.
+	More []string `json:"more,omitempty"`
+}
+
+// Kept returns the nodes that are kept for the container.
+func (t *Turn) Kept() []string {
+	if t.Host == "" {
+		return nil
+	}
+	return append([]string{t.Host}, t.More...)
 }
 
 // Try is a failed try to make a called container on a host.
@@ -53,13 +63,19 @@ func (p *Placement) failed(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < retryAfter })
 }
 
+// noteTry records a failed try in the copy of a placement.
+func (p *Placement) noteTry(node string, at time.Time) {
+	p.Tried = append(slices.DeleteFunc(slices.Clone(p.Tried), func(t Try) bool { return t.Node == node }), Try{node, at.UTC()})
+	p.Tried = p.Tried[max(0, len(p.Tried)-maxWas):]
+}
+
 // WasTried reports whether the node has tried in vain to make the placement's container.
 func (p *Placement) WasTried(node string) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node })
 }
 
 // Call gives a place to a container in line: on the first of the candidates that has room beside
-// those that stand before it. Only the leader proposes it.
+// those that stand before it. A gang gets as many of them as it has members. Only the leader proposes it.
 type Call struct {
 	Placement  string   `json:"placement"`
 	Candidates []string `json:"candidates"`
@@ -77,6 +93,7 @@ type Arrange struct {
 	Away      bool      `json:"away,omitempty"`
 	Host      string    `json:"host,omitempty"`
 	Until     time.Time `json:"until,omitzero"`
+	More      []string  `json:"more,omitempty"`
 }
 
 // First puts a container before the others of its owner, or with All before everybody's.
@@ -97,14 +114,18 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	if old == nil {
 		return refuse(Unknown, "placement %s has been released", c.Placement)
 	}
+	if old.Gang() != nil {
+		l.changeGang(old.Job.Name, func(p *Placement, _ *Gang) { p.Time, p.Spare = c.Time, c.Spare })
+		return Result{Placement: old}
+	}
 	p := *old
 	p.Time, p.Spare = c.Time, c.Spare
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line.
+// noteTurn keeps the index of those in line, and that of gangs.
 func (l *Ledger) noteTurn(p *Placement) {
-	if p.Waits() {
+	if l.noteMember(p); p.standsInLine() {
 		l.waiting[p.ID] = true
 	} else {
 		delete(l.waiting, p.ID)
@@ -223,6 +244,9 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 // settle adds a container in line to the rooms, on the first host that may take it and has room. It
 // returns that node, or "".
 func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, may func(node string) bool) (node string) {
+	if w.Gang() != nil {
+		return l.settleAll(w, rooms, now, func(_ *Placement, node string) bool { return may(node) })
+	}
 	var taken map[string]sched.Lack // hosts that forward one of its ports
 	if len(w.Request.Ports) > 0 {
 		taken, _ = l.PortForwarders(&Reserve{Request: w.next(""), Owner: w.Owner, Replaces: w.ID})
@@ -231,8 +255,7 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, ma
 		if _, ok := taken[h.ID]; ok || w.failed(h.ID, now) {
 			continue
 		}
-		at := rooms[h.ID]
-		if at != nil {
+		if at := rooms[h.ID]; at != nil {
 			h = at.host
 		}
 		r := w.next(h.ID)
@@ -240,21 +263,26 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, ma
 		if !ok || !may(h.ID) || l.isKept(h.ID, w, &r, now) {
 			continue
 		}
-		if at == nil {
-			own := *h
-			own.Held = h.Held.Clone()
-			at = &ahead{host: &own}
-			rooms[h.ID] = at
-		}
-		at.host.Held.Add(g)
-		at.took, at.who = append(at.took, *g), append(at.who, w)
+		l.takeAhead(rooms, h.ID, w, g)
 		return h.ID
 	}
 	return ""
 }
 
-// Next says for each container in line, the next one first, where it has room now; "" means nowhere.
-// May reports whether a node can really take the container.
+// takeAhead adds to the rooms the place that a container in line is about to get.
+func (l *Ledger) takeAhead(rooms map[string]*ahead, node string, w *Placement, g *sched.Grant) {
+	if rooms[node] == nil {
+		own := *l.nodes[node].host
+		own.Held = own.Held.Clone()
+		rooms[node] = &ahead{host: &own}
+	}
+	at := rooms[node]
+	at.host.Held.Add(g)
+	at.took, at.who = append(at.took, *g), append(at.who, w)
+}
+
+// Next says for each container in line, the next one first, where it has room now; "" means nowhere. For a gang
+// that is the host of rank 0. May reports whether a node can really take the container.
 func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (line []*Placement, nodes []string) {
 	rooms := map[string]*ahead{}
 	line = l.Line(now)
@@ -275,7 +303,9 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 			_, fits := sched.Fit(h, &r)
 			return fits
 		})
-		if !nowhere[key] {
+		if !nowhere[key] && w.Gang() != nil {
+			nodes[i] = l.settleAll(w, rooms, now, may)
+		} else if !nowhere[key] {
 			nodes[i] = l.settle(w, rooms, now, func(node string) bool { return may(w, node) })
 		}
 		if nodes[i] != "" {
@@ -327,7 +357,7 @@ func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Ti
 func (l *Ledger) KeptFor(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	for id := range l.waiting {
 		w := l.placements[id]
-		if w.Turn.Host != node || w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
+		if w.Turn.Host != node && !slices.Contains(w.Turn.More, node) || w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
 			continue
 		}
 		if !l.isHarmless(l.nodes[node], w, r) {
@@ -389,10 +419,14 @@ func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 	if n == nil {
 		return false
 	}
-	h, r := emptied(n), c.Request
-	h.Closed, r.Host, r.Only = "", "", nil
-	_, fits := sched.Fit(h, &r)
+	_, fits := fitEmpty(n, c.Request)
 	return fits
+}
+
+func fitEmpty(n *Node, r sched.Request) (sched.Lack, bool) {
+	h := emptied(n)
+	h.Closed, r.Host, r.Only = "", "", nil
+	return sched.Fit(h, &r)
 }
 
 // CouldStand reports whether stand would accept the reservation on the node, which must exist. A container
@@ -415,12 +449,15 @@ func emptied(n *Node) *sched.Host {
 
 func (l *Ledger) call(c *Call, at time.Time) Result {
 	p := l.placements[c.Placement]
-	if !p.Waits() || !p.IsMade() {
+	if !p.standsInLine() || !p.IsMade() {
 		return refuse(Unknown, "placement %s does not stand in line, or its container is not made yet", c.Placement)
 	}
 	before := l.aheadOf(p.ID, at)
 	if refusal := l.refuseBarred(p, before); refusal != nil {
 		return Result{Refusal: refusal}
+	}
+	if p.Gang() != nil {
+		return l.callGang(c, l.Mates(p), before)
 	}
 	misfit := sched.Misfit{Request: &p.Request}
 	for _, h := range l.MayTake(p) {
@@ -437,19 +474,24 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
-		turn := *p.Turn
-		turn.Host, turn.Until, turn.Away = "", time.Time{}, false
-		now := *p
-		now.Turn, now.Woke = &turn, at.UTC()
-		if n.Node != p.Node {
-			delete(l.waiting, p.ID)
-			l.relocate(&now, n, *grant)
-			l.giveBlocks(l.placements[p.ID])
-			return Result{Placement: l.placements[p.ID]}
-		}
-		return l.awake(&now, grant)
+		return l.grantCalled(p, n, grant)
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
+}
+
+// grantCalled gives a waiting placement a place on the node.
+func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
+	turn := *p.Turn
+	turn.Host, turn.More, turn.Until, turn.Away = "", nil, time.Time{}, false
+	now := *p
+	now.Turn, now.Woke = &turn, l.at.UTC()
+	if n.Node == p.Node {
+		return l.awake(&now, grant)
+	}
+	delete(l.waiting, p.ID)
+	l.relocate(&now, n, *grant)
+	l.giveBlocks(l.placements[p.ID])
+	return Result{Placement: l.placements[p.ID]}
 }
 
 // awake gives a resting placement a place on its own node.
@@ -479,15 +521,15 @@ func (l *Ledger) arrange(c *Arrange) Result {
 		return Result{}
 	}
 	p, turn := *old, *old.Turn
-	turn.Away, turn.Host, turn.Until = c.Away, c.Host, c.Until
+	turn.Away, turn.Host, turn.More, turn.Until = c.Away, c.Host, c.More, c.Until
 	p.Turn = &turn
 	return l.replace(&p)
 }
 
 // putFirst exchanges the ranks of an owner's containers, so that no other user loses by it.
 func (l *Ledger) putFirst(c *First) Result {
-	chosen := l.placements[c.Placement]
-	if !chosen.Waits() {
+	chosen := l.EntryOf(l.placements[c.Placement])
+	if !chosen.standsInLine() {
 		return refuse(Unknown, "the container does not stand in line")
 	}
 	if c.All {

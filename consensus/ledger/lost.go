@@ -161,8 +161,14 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		p.Asked = node
 	}
 	// By a job's End its holder tells whether it has run since its call.
-	if was.HasTurn() && !r.Running && (was.Waits() || r.Fresh || was.Job != nil && was.End != nil) {
+	if was.HasTurn() && !r.Running && (was.Waits() || r.Fresh || was.Job != nil && was.End != nil || was.Gang() != nil && !was.Gang().IsLaunched()) {
 		p.Turn = &Turn{Since: was.Turn.Since, Rank: was.Turn.Rank, Stays: was.Turn.Stays}
+	}
+	if p.Gang() != nil {
+		p.Networks = except(p.Networks, func(name *string) bool { return IsJobNetwork(*name) })
+		if !l.fitsGang(&p) {
+			p.Job, p.Turn = nil, nil
+		}
 	}
 	place := *was.Place()
 	p.Grant, p.Last = place, nil

@@ -146,7 +146,7 @@ func (l *Ledger) instanceRecord(o *Object, n *Node) (LostObject, bool) {
 	}
 	was := *o
 	was.On = []Instance{i}
-	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC()}, here
+	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC()}, here && !l.isOfJob(o.Kind, o.Name)
 }
 
 // missObjects takes instances from the node, and remembers them.

@@ -13,6 +13,9 @@ func (l *Ledger) move(c *Move) Result {
 	var group []*Placement
 	for _, id := range c.Placements {
 		p := l.placements[id]
+		if p.Gang() != nil {
+			return refuse(Conflict, "container %s moves only with its job", p.Name)
+		}
 		if !p.IsMade() || len(group) > 0 && p.Node != group[0].Node || slices.Contains(group, p) {
 			return refuse(Unknown, "the containers to move are no longer on one host")
 		}

@@ -111,6 +111,9 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 	if c.Name == "" || (c.Kind != Network && c.Kind != Volume) {
 		return refuse(Invalid, "only a network or a volume with a name can be defined")
 	}
+	if l.isOfJob(c.Kind, c.Name) {
+		return refuseJobNetwork(c.Name)
+	}
 	if l.nodes[c.Home] == nil {
 		return refuse(Unknown, "node %s is not in the cluster", c.Home)
 	}
@@ -142,7 +145,7 @@ func (l *Ledger) made(c *Made) Result {
 	l.leftovers = slices.DeleteFunc(slices.Clone(l.leftovers), func(f Leftover) bool {
 		return f.Kind == c.Kind && f.Name == c.Name && f.Node == c.Node // it belongs to the new object now
 	})
-	found := c.Found
+	found := c.Found && !l.isOfJob(c.Kind, c.Name)
 	// A node that inspects its engine may see an object that is just being created there, and
 	// report it as found after the report of its creation. Keep it as created. A volume away from
 	// home is found on purpose: it has files, and stays.
@@ -180,6 +183,9 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	o := l.objects[key]
 	if o == nil || o.ID != c.ID {
 		return refuse(Unknown, "No such %s: %s", c.Kind, c.Name)
+	}
+	if l.isOfJob(c.Kind, c.Name) {
+		return refuseJobNetwork(c.Name)
 	}
 	l.addLeftovers(o, c.Done)
 	delete(l.objects, key)
@@ -234,6 +240,9 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 	o := l.Object(Network, network)
 	if o == nil {
 		return nil
+	}
+	if l.isOfJob(Network, network) {
+		return refuseJobNetwork(network).Refusal
 	}
 	if why := l.whyUnjoinable([]string{network}, l.nodes[p.Node], nil, p.Apart); why != "" {
 		return refuse(Conflict, "container %s is on host %s: %s", p.Name, l.nodeName(p.Node), why).Refusal

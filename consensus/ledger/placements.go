@@ -22,6 +22,9 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
+	if at := slices.IndexFunc(c.Networks, func(name string) bool { return l.isOfJob(Network, name) }); at >= 0 {
+		return refuseJobNetwork(c.Networks[at])
+	}
 	if r := l.imageChanged(c); r != nil {
 		return Result{Refusal: r}
 	}
@@ -59,7 +62,9 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		open = append(open, n)
 	}
 	roomy := open
-	if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
+	if job != nil && job.Gang != nil {
+		roomy, open = nil, l.withoutMatesFirst(job, open)
+	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
 		roomy = nil
 	}
 	n, replaces, grant := l.allocate(c, roomy, &misfit, at)
@@ -316,6 +321,7 @@ func (l *Ledger) release(c *Release) Result {
 		l.noteRemoved(p)
 		delete(l.placements, p.ID)
 		delete(l.waiting, p.ID)
+		l.noteMember(p)
 		delete(l.names, p.Name)
 		delete(l.containers, p.Container)
 		for _, old := range p.Was {

@@ -28,7 +28,7 @@ type Rest struct {
 	// Stop, with Quit, says that a user stops the container: see Placement.Stopped.
 	Stop bool `json:"stop,omitempty"`
 	// End is how the run has ended for which the placement got its place at the time Woke. If it has got
-	// another one since, the command changes nothing.
+	// another one since, the command changes nothing. For a gang, Woke also comes without End.
 	End  *End      `json:"end,omitempty"`
 	Woke time.Time `json:"woke,omitzero"`
 }
@@ -93,6 +93,9 @@ func (l *Ledger) rest(c *Rest) Result {
 	if c.Quit && old == nil && l.level >= level12 {
 		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Turn, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
 	}
+	if c.Quit && c.Stop && old.Gang() != nil {
+		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped})
+	}
 	if c.Quit && old.Waits() {
 		p := *old
 		p.Turn, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
@@ -103,7 +106,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		p.Stopped = true
 		l.replace(&p)
 	}
-	if old == nil || c.Quit || old.Node != c.Node || old.Container != c.Container || c.End != nil && !c.Woke.Equal(old.Woke) {
+	if old == nil || c.Quit || old.Node != c.Node || old.Container != c.Container || (c.End != nil || !c.Woke.IsZero()) && !c.Woke.Equal(old.Woke) {
 		return Result{}
 	}
 	if c.End != nil && old.LacksEnd() {
@@ -170,8 +173,7 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 		l.expired = newest(append(l.expired, old.ID+"@"+old.Node))
 	}
 	if c.Again {
-		p.Tried = append(slices.DeleteFunc(slices.Clone(p.Tried), func(t Try) bool { return t.Node == old.Node }), Try{old.Node, l.at.UTC()})
-		p.Tried = p.Tried[max(0, len(p.Tried)-maxWas):]
+		p.noteTry(old.Node, l.at)
 	}
 	if !c.Again || p.Stopped {
 		p.Turn = nil
@@ -222,6 +224,9 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if old.Waits() && c.Wait {
 		return Result{Placement: old}
 	}
+	if old.Gang() != nil && (c.Wait || !c.Runs) {
+		return l.wakeGang(old, c)
+	}
 	if old.Waits() && !c.Runs {
 		return refuse(Full, "container %s stands in line, and starts when it is its turn", old.Name)
 	}
@@ -230,8 +235,10 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		grant, lack, ok = l.Regain(old)
 	}
 	p := *old
-	p.Why, p.Stopped, p.Start = "", false, c.Start
-	p.changeJob(func(job *Job) { job.Retried = 0 })
+	if p.Why, p.Start = "", c.Start; p.Gang() == nil {
+		p.Stopped = false
+		p.changeJob(func(job *Job) { job.Retried = 0 })
+	}
 	if c.Wait && (l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
 		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh}
 		return l.replace(&p)

@@ -29,7 +29,7 @@ func withoutCommon(c Command) Command {
 	c.AddToken, c.UseToken, c.Revoke = nil, nil, nil
 	c.AddUser, c.ChangeUser, c.RemoveUser, c.AddKey, c.AddLogin, c.RevokeKey = nil, nil, nil, nil, nil, nil
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
-	c.First, c.Terms, c.TakeStart, c.Chown = nil, nil, nil, nil
+	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit = nil
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
@@ -91,7 +91,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if b := c.Begin; b != nil {
 		says(b.Node)
 	}
-	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin = nil, nil, nil, nil, nil, nil, nil
+	if r := c.Ready; r != nil {
+		says(r.Node)
+	}
+	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin, c.Ready = nil, nil, nil, nil, nil, nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

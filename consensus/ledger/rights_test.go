@@ -33,6 +33,8 @@ var rights = []struct {
 	{"a container of a rests", Command{Rest: &Rest{Placement: "p", Node: "a"}}, true, false},
 	{"it is called", Command{Call: &Call{Placement: "p"}}, true, true},
 	{"it runs", Command{Begin: &Begin{Placement: "p", Node: "a"}}, true, false},
+	{"it is ready on a", Command{Ready: &Ready{Placement: "p", Node: "a"}}, true, false},
+	{"its round ends", Command{Halt: &Halt{Placement: "p"}}, true, true},
 	{"it cannot be called", Command{Arrange: &Arrange{Placement: "p"}}, true, true},
 	{"it ends soon", Command{Terms: &Terms{Placement: "p", Time: 1}}, true, true},
 	{"it is first", Command{First: &First{Placement: "p"}}, true, true},

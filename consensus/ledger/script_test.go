@@ -16,7 +16,7 @@ import (
 //
 //	register NODE NAME [cores=LIST] [memory=N] [card=UUID:MODEL[/index=N][/mem=N][/mig=PROFILE][/of=UUID][/near=LIST][/far=N,N…]]… [numa=LIST]… [physical=LIST]… [keep]
 //	observe NODE [closed=WORD] [shut=UUID:WHY]… [port=N/PROTO]… [outsider=ID:NAME:CORES:MEMORY:GPU:IMAGE]… [has=IMAGE[,NAME…]]… [late=N]
-//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N]] [after=JOB]… [start=due]
+//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N][/nodes=N[/net=WORD][/mpi][/rdma]]] [after=JOB]… [start=due]
 //	confirm PLACEMENT CONTAINER [from=IMAGE] [on=NODE]
 //	release PLACEMENT [expired] [unseen] [on=NODE]
 //	rename PLACEMENT NAME
@@ -25,8 +25,10 @@ import (
 //	takestart PLACEMENT
 //	wake PLACEMENT on=NODE [wait] [fresh] [runs]
 //	call PLACEMENT on=NODE[,NODE…]
+//	ready PLACEMENT on=NODE
+//	halt PLACEMENT KIND
 //	begin PLACEMENT on=NODE
-//	arrange PLACEMENT [away] [host=NODE] [until=MINUTES]
+//	arrange PLACEMENT [away] [host=NODE] [more=NODE]… [until=MINUTES]
 //	first PLACEMENT [all]
 //	line                 lists those that wait, the next one first
 //	configure [buffer=CORES:MEMORY] [start=PORT] [replicas=N] [disk=PERCENT]
@@ -141,6 +143,12 @@ func (s *script) run(words []string) string {
 	if c.Rest != nil && c.Rest.End != nil {
 		c.Rest.Woke = s.ledger.Placement(c.Rest.Placement).Woke
 	}
+	if c.Ready != nil {
+		c.Ready.Woke = s.ledger.Placement(c.Ready.Placement).Woke
+	}
+	if c.Halt != nil {
+		c.Halt.Woke = s.ledger.Placement(c.Halt.Placement).Woke
+	}
 	data, err := Encode(c)
 	if err != nil {
 		s.t.Fatal(err)
@@ -236,8 +244,12 @@ func (a args) command(verb string) Command {
 		c.Call = &Call{Placement: a.word(0), Candidates: strings.Split(a.key("on"), ",")}
 	case "begin":
 		c.Begin = &Begin{Placement: a.word(0), Node: a.key("on")}
+	case "ready":
+		c.Ready = &Ready{Placement: a.word(0), Node: a.key("on")}
+	case "halt":
+		c.Halt = &Halt{Placement: a.word(0), Kind: OutcomeKind(a.word(1))}
 	case "arrange":
-		c.Arrange = &Arrange{Placement: a.word(0), Away: a.has("away"), Host: a.key("host")}
+		c.Arrange = &Arrange{Placement: a.word(0), Away: a.has("away"), Host: a.key("host"), More: a.keys["more"]}
 		if c.Arrange.Host != "" {
 			c.Arrange.Until = start().Add(time.Duration(a.number(a.key("until"))) * time.Minute)
 		}
@@ -276,7 +288,7 @@ func (a args) job() *Job {
 	if name == "" {
 		return nil
 	}
-	job := &Job{Name: name, Index: int(a.number(said["index"])), Retries: int(a.number(said["retries"])), Parallel: int(a.number(said["parallel"]))}
+	job := &Job{Name: name, Index: int(a.number(said["index"])), Retries: int(a.number(said["retries"])), Parallel: int(a.number(said["parallel"])), Gang: a.gang(said)}
 	for _, after := range a.keys["after"] {
 		job.After = append(job.After, Dependency{Job: after})
 	}

@@ -109,8 +109,13 @@ func (n *Node) WhyUnable() string {
 	return n.Survey.Unable
 }
 
-// WhyUnjoinable says why the reservation's networks rule out the node. It is empty if they do not.
+// WhyUnjoinable says why the reservation's networks or its gang rule out the node. It is empty if they do not.
 func (l *Ledger) WhyUnjoinable(c *Reserve, node string) string {
+	if c.Job != nil {
+		if why := c.Job.Gang.WhyUnsuited(l.nodes[node]); why != "" {
+			return why
+		}
+	}
 	return l.whyUnjoinable(c.Networks, l.nodes[node], nil, c.Apart)
 }
 

@@ -35,7 +35,7 @@ const (
 )
 
 // transition says that a command may lead from one state, or one presence, to another. By is the name
-// of its field in [Command].
+// of its field in [Command], or "Gang" for what any command may do to the members of a gang.
 type transition[T State | Presence] struct {
 	by       string
 	from, to T
@@ -87,6 +87,12 @@ func stateTransitions() []transition[State] {
 		{"Adopt", StateNone, StateHolding},
 		{"Adopt", StateNone, StateResting}, // as it was, or because others have its place
 		{"Adopt", StateNone, StateWaiting},
+
+		{"Gang", StateCalled, StateWaiting},  // its round is called off
+		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the line
+		{"Gang", StateWaiting, StateResting}, // another member has left the line
+		{"Gang", StateResting, StateWaiting}, // the last member has ended, and all are retried
+		{"Gang", StateNone, StateResting},    // a new member of a gang that rests
 	}
 }
 
@@ -116,6 +122,8 @@ func presenceTransitions() []transition[Presence] {
 		{"Miss", PresenceReserved, PresenceNone},
 		{"Miss", PresenceMade, PresenceNone},
 		{"Adopt", PresenceNone, PresenceMade},
+
+		{"Gang", PresenceMoving, PresenceMade},
 	}
 }
 

@@ -20,6 +20,9 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		waiting  = "reserve p web on=n1 cpu=1000 wait; confirm p c;"
 		called   = waiting + "release filler; call p on=n1;"
 		moving   = waiting + "call p on=n2;"
+		mate     = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
+		member   = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
+		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
 	for _, life := range [][2]string{
@@ -64,6 +67,12 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{waiting + "miss n1 root=b p; forget p; adopt n1 p:c:web", "resting made"},
 		{waiting + "remove n1; rest p - quit; adopt n2 p:c:web", "resting made"},
 		{called + "miss n1 root=b p; adopt n1 p:c:web fresh", "waiting made"},
+		{gang + "halt q again", "waiting made"},
+		{gang + "halt q stopped", "resting made"},
+		{mate + member + "halt q stopped", "resting reserved"},
+		{mate + "halt q stopped;" + member, "resting reserved"},
+		{"reserve p g-0 on=n2 wait job=g/index=1/nodes=2/net=host/retries=1; confirm p c; reserve q g-1 on=n1 wait job=g/index=2/nodes=2/net=host/retries=1; confirm q d; release filler;" +
+			"call p on=n1,n2; ready p on=n2; ready q on=n1; begin p on=n2; begin q on=n1; rest p c on=n2 exit=1; rest q d on=n1 exit=1", "waiting made"},
 	} {
 		s := &script{t: t, ledger: New(), at: start()}
 		begin := "register n1 gpu1 cores=0-3 memory=8; register n2 gpu2 cores=0-3 memory=8; configure buffer=0:0; observe n1; observe n2; reserve filler filler on=n1 cpu=4000;"

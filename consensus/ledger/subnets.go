@@ -16,6 +16,8 @@ type Survey struct {
 	Userspace bool   `json:"userspace,omitempty"`
 	// Unable says why it cannot take part. It is empty if it can.
 	Unable string `json:"unable,omitempty"`
+	// RDMA says that it has an active port of InfiniBand or RoCE.
+	RDMA bool `json:"rdma,omitempty"`
 	// Taken has its routes and its engine's networks, without the subnets that the cluster chose.
 	Taken []Taken `json:"taken,omitempty"`
 	// Pools are its engine's default-address-pools.

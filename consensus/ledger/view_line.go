@@ -11,7 +11,8 @@ import (
 
 // Position returns where the placement stands in line, from 1; 0 if it does not.
 func (l *Ledger) Position(p *Placement, now time.Time) int {
-	return 1 + slices.IndexFunc(l.Line(now), func(w *Placement) bool { return w.ID == p.ID })
+	entry := l.EntryOf(p)
+	return 1 + slices.IndexFunc(l.Line(now), func(w *Placement) bool { return w.ID == entry.ID })
 }
 
 // HasLine reports whether any container stands in line.

@@ -82,6 +82,8 @@ type Spreading struct {
 	// CheckNames says why Names cannot work on this machine, and Routes returns the machine's routes.
 	CheckNames func() error
 	Routes     func() ([]mesh.Route, error)
+	// HasRDMA reports whether the machine has an active port of InfiniBand or RoCE.
+	HasRDMA func() bool
 	// NetworksFile keeps the devices and names that the host should have.
 	NetworksFile string
 	// SyncNetworks returns when another node has applied the log up to index to its networks. Fault is what has
@@ -132,6 +134,10 @@ type Config struct {
 	// *ledger.Refusal means that another try would fail as well.
 	Carry func(ctx context.Context, placement string) error
 	Start func(ctx context.Context, container string) error
+	// TellHalt tells another holder that the round of a gang ends. Knock reports whether the machine of a node
+	// answers, with or without its agent.
+	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
+	Knock    func(ctx context.Context, node string) bool
 	// ReportLoad passes on this node's load, about every two seconds.
 	ReportLoad func(gossip.Load)
 	Logger     *slog.Logger

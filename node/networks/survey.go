@@ -60,6 +60,7 @@ func (n *Networks) takeSurvey(ctx context.Context) (now, known *ledger.Survey, e
 	if err := n.Cfg.CheckNames(); err != nil && now.Unable == "" {
 		now.Unable = err.Error()
 	}
+	now.RDMA = n.Cfg.HasRDMA != nil && n.Cfg.HasRDMA()
 	for _, pool := range about.Pools {
 		now.Pools = append(now.Pools, ledger.Pool(pool))
 	}

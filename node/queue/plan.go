@@ -31,16 +31,27 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range line {
 		// The ledger must not keep room for a container that cannot be called there.
-		away := !hosts.canCarry(p) || nodes[i] == "" && wanted[i] != ""
-		keep, until := "", time.Time{}
-		if i == first && nodes[i] == "" && !away {
-			keep, until = hosts.chooseKept(l, p, now)
+		stranded := func(p *ledger.Placement) bool { return !hosts.canCarry(p) }
+		away := stranded(p) || slices.ContainsFunc(l.Mates(p), stranded) || nodes[i] == "" && wanted[i] != ""
+		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
+		switch {
+		case i != first || nodes[i] != "" || away:
+		case p.Gang() == nil:
+			arrange.Host, arrange.Until = hosts.chooseKept(l, p, now)
+		default:
+			if kept, until := hosts.chooseKeptForGang(l, p, now); len(kept) > 0 {
+				arrange.Host, arrange.More, arrange.Until = kept[0], kept[1:], until
+			}
 		}
-		if away != p.Turn.Away || keep != p.Turn.Host || !until.Equal(p.Turn.Until) {
-			commands = append(commands, ledger.Command{Arrange: &ledger.Arrange{Placement: p.ID, Away: away, Host: keep, Until: until}})
+		if away != p.Turn.Away || arrange.Host != p.Turn.Host || !slices.Equal(arrange.More, p.Turn.More) || !arrange.Until.Equal(p.Turn.Until) {
+			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
 		if nodes[i] != "" && !away && p.IsMade() {
-			commands = append(commands, ledger.Command{Call: &ledger.Call{Placement: p.ID, Candidates: []string{nodes[i]}}})
+			call := &ledger.Call{Placement: p.ID, Candidates: []string{nodes[i]}}
+			if p.Gang() != nil {
+				call.Candidates = hosts.listCandidates(l, p)
+			}
+			commands = append(commands, ledger.Command{Call: call})
 		}
 	}
 	return commands

@@ -34,6 +34,7 @@ func build(t *testing.T, reservations ...ledger.Reserve) *ledger.Ledger {
 	for _, node := range []string{"a", "b"} {
 		apply(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: ledger.Capacity{Cores: sched.CPUs(0), Memory: 8}}})
 		apply(ledger.Command{Observe: &ledger.Observe{Node: node}})
+		apply(ledger.Command{Survey: &ledger.Survey{Node: node}})
 	}
 	for _, r := range reservations {
 		r.Placement, r.Image, r.Request.Memory, r.Wait = r.Name, "debian", 8, true
@@ -52,7 +53,7 @@ func describe(commands []ledger.Command) string {
 		case c.Arrange.Away:
 			words = append(words, c.Arrange.Placement+" is away")
 		default:
-			words = append(words, "keep "+c.Arrange.Host+" for "+c.Arrange.Placement)
+			words = append(words, "keep "+c.Arrange.Host+strings.Join(c.Arrange.More, "")+" for "+c.Arrange.Placement)
 		}
 	}
 	return strings.Join(words, ", ")
@@ -83,6 +84,36 @@ func TestPlan(t *testing.T) {
 			CanMove: func(*ledger.Ledger, string) bool { return !c.imageStays },
 		}
 		if got := describe(queue.Plan(build(t, c.reservations...), noon, facts)); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestPlanForAGang(t *testing.T) {
+	a, b := []string{"a"}, []string{"b"}
+	rank := func(rank int, on []string) ledger.Reserve {
+		return ledger.Reserve{Name: fmt.Sprint("g", rank), Candidates: on, Job: &ledger.Job{Name: "g", Index: rank + 1, Gang: &ledger.Gang{Size: 2}}}
+	}
+	g0, g1, small := rank(0, a), rank(1, b), ledger.Reserve{Name: "small", Candidates: a}
+	brief, endless := ledger.Reserve{Name: "fills", Candidates: a, Time: time.Hour}, ledger.Reserve{Name: "fills", Candidates: a}
+	for name, c := range map[string]struct {
+		reservations []ledger.Reserve
+		down         []string
+		after        time.Duration
+		want         string
+	}{
+		"one call has all hosts":                  {[]ledger.Reserve{g0, g1, small}, nil, 0, "call g0 to [a b]"},
+		"without all members it is skipped":       {[]ledger.Reserve{brief, g0, small}, nil, 0, "call small to [b]"},
+		"a member's host is down":                 {[]ledger.Reserve{g0, g1}, b, 0, "g0 is away"},
+		"the free host is kept with the busy one": {[]ledger.Reserve{brief, g0, g1}, nil, 0, "keep ab for g0"},
+		"nothing is kept for an unknown time":     {[]ledger.Reserve{endless, g0, g1, small}, nil, time.Hour, "call small to [b]"},
+		"but after a day it is":                   {[]ledger.Reserve{endless, g0, g1}, nil, 25 * time.Hour, "keep ab for g0"},
+	} {
+		facts := queue.Facts{
+			Alive:   func(node string) bool { return !slices.Contains(c.down, node) },
+			CanMove: func(*ledger.Ledger, string) bool { return true },
+		}
+		if got := describe(queue.Plan(build(t, c.reservations...), noon.Add(c.after), facts)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -14,15 +14,20 @@ export const progress = job => [
     h('div.progress', { 'aria-hidden': 'true' }, shares(job).map(([word, n]) => h('span', { key: word, class: word, vars: { part: n } }))),
     h('p.soft', facts(...shares(job).map(([word, n]) => `${n} ${word}`))),
   ],
-  job.Note && h('p.soft', { class: job.Failed > 0 && 'bad' }, job.Note),
+  job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst) && 'bad' }, job.Note),
 ];
+
+function describe(job, size) {
+  if (!job.Nodes) return size > 1 ? `sweep of ${size}` : 'job';
+  return 'job on ' + (job.Hosts?.join(', ') ?? count(job.Nodes, 'host'));
+}
 
 export function jobRow(job, { opens = true } = {}) {
   const word = job.Runs ? 'running' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
   const size = sum(shares(job), ([, n]) => n);
   return h('li', { key: ' ' + job.Name, 'data-job': job.Name },
     h('div.grow', h('b', job.Name), ' ', badge(word), ' ', job.User !== state.now.User && person(job.User),
-      h('p.soft', facts(size > 1 ? `sweep of ${size}` : 'job', 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
+      h('p.soft', facts(describe(job, size), 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
     opens && h('div.buttons', h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open')));
 }
 

@@ -32,7 +32,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
     if (!job) return empty(`There is no job ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     const { value, error } = askMembers(job);
     if (!value) return problem(error) || empty('Asking the cluster…');
-    const isSweep = value.Members[0].Index > 0;
+    const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
     const one = job.User === state.now.User && (memberName ?? (!isSweep && value.Members[0].Name));
     if (!one) return [problem(error), list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));

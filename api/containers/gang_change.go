@@ -1,0 +1,127 @@
+package containers
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// A stop, a kill, a start or a restart of one member of a gang means all of them.
+
+// gangPaths are the routes on which the name of a gang stands for its first member.
+var gangPaths = []string{fleet.PathStart, fleet.PathKill, "/containers/{}/stop", "/containers/{}/restart", types.PathWhy, types.PathQueueFirst, types.PathQueueJoin}
+
+// NameMember returns the reference of a call. If that is the name of a gang and of no container, it returns the
+// name of a member.
+func (a *Containers) NameMember(c *fleet.Call) string {
+	if !slices.Contains(gangPaths, c.Row.Path) {
+		return c.Ref
+	}
+	member := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.GangNamed(c.Ref) })
+	if member == nil || !a.Sight(c)(member.Owner) {
+		return c.Ref
+	}
+	return member.Name
+}
+
+// endSlack is how long a stop waits for the members beyond their grace. After that it asks the engine.
+const endSlack = 30 * time.Second
+
+// haltGang ends the round of a member's gang, or takes the gang out of the line. With wait it returns when the members
+// on hosts that answer have ended.
+func (a *Containers) haltGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
+	halt, patience := &ledger.Halt{Placement: p.ID, Kind: ledger.OutcomeStopped}, endSlack
+	if seconds, err := strconv.ParseInt(c.URL.Query().Get("t"), 10, 32); err == nil {
+		halt.Grace, patience = new(int(seconds)), patience+time.Duration(max(seconds, 0))*time.Second
+	}
+	if _, err := a.Decide(c.Context(), ledger.Command{Halt: halt}); err != nil || !wait {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	defer cancel()
+	a.AwaitMates(ctx, p, func(m *ledger.Placement) bool { return m.Rests() || !a.Hosts.Answers(m.Node) }) // the caller looks again
+	return nil
+}
+
+// haltMember is halt for a member of a gang. The holders stop the members, so each gets one SIGTERM.
+func (a *Containers) haltMember(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	if err := a.haltGang(c, t.Placement, c.Row.Path != fleet.PathKill); err != nil {
+		a.haltUnrecorded(w, c, a.Refresh(t), err)
+		return
+	}
+	if t = a.Refresh(t); t.Placement.Rests() {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	if t.Placement.Called() { // its start may be under way
+		if _, err := a.LeaveLine(c.Context(), c, t); err != nil {
+			wire.FailWith(w, err)
+			return
+		}
+	}
+	t, ok := a.Reach(w, c, a.Refresh(t))
+	if !ok {
+		return
+	}
+	answer := &wire.Recorder{Headers: http.Header{}}
+	if a.Send(answer, c, t.Node, t.Container); answer.Status >= http.StatusBadRequest && answer.Status != http.StatusConflict { // its holder was faster
+		wire.FailWith(w, wire.ReadError(answer.Response(nil)))
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// startGang puts the gang of a member in line unless it runs or waits, and returns when the member has been started.
+func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
+	if _, err := a.takeTerms(c, t.Placement); err != nil {
+		return err
+	}
+	t, due, err := a.TakeStart(c.Context(), t)
+	if err == nil && c.Row.Path != fleet.PathStart {
+		err, due = a.haltGang(c, t.Placement, true), false
+	}
+	if t = a.Refresh(t); err == nil && !due && (t.Placement.State() == ledger.StateResting || t.Placement.Gang().Outcome != nil) {
+		t, err = a.JoinLine(c.Context(), t.Placement, ledger.StartArrived)
+	}
+	if err == nil && t.Placement.HasTurn() {
+		_, err = a.AwaitStart(c.Context(), t)
+	}
+	return err
+}
+
+// writeHostfile copies the list of its mates into a container of this host, if it is a member of a gang.
+func (a *Containers) writeHostfile(ctx context.Context, container string) {
+	var text bytes.Buffer
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, m := range l.Mates(l.PlacementOf(container)) {
+			fmt.Fprintf(&text, "%s slots=%d\n", ledger.MemberHostName(m.Job.Name, m.Rank()), max(1, len(m.Place().GPUs)))
+		}
+	})
+	if text.Len() == 0 {
+		return
+	}
+	var files bytes.Buffer
+	archive := tar.NewWriter(&files) // cannot fail: it writes to memory
+	archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(types.Hostfile, "/"), Mode: 0o644, Size: int64(text.Len()), ModTime: time.Now()})
+	archive.Write(text.Bytes())
+	archive.Close()
+	answer, err := a.Request(ctx, wire.Put, a.Cfg.Self, "/containers/"+container+"/archive", url.Values{"path": {"/"}}, files.Bytes())
+	if err == nil && answer.Status != http.StatusOK {
+		err = wire.ReadError(answer.Response(nil))
+	}
+	if err != nil { // as with --read-only; most programs do not need it
+		a.Log.Info("member of a job starts without its hostfile", "container", ledger.Short(container), "err", err)
+	}
+}

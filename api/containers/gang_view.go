@@ -1,0 +1,203 @@
+package containers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+// stateInGang is stateOf for the member of a gang. Only the member that has ended the round counts as failed.
+func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
+	g, o := p.Gang(), p.Gang().Outcome
+	switch _, lost := v.lost[p]; {
+	case p.Succeeded():
+		return types.JobDone
+	case lost:
+		return types.JobFailed
+	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
+		return types.JobFailed // it keeps its place until its host is back
+	case !p.Rests():
+		return types.JobRuns
+	case o != nil && o.Kind != ledger.OutcomeDone && o.Kind != ledger.OutcomeStopped && o.Rank == p.Rank():
+		return types.JobFailed
+	case p.Waits() && g.Phase == "":
+		return types.JobWaits
+	case p.HasFinished():
+		return types.JobDone
+	}
+	return types.JobStopped
+}
+
+// explainInGang says why the member of a gang has failed or was stopped, if its own end does not tell. Otherwise it
+// returns "".
+func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) string {
+	switch o := p.Gang().Outcome; {
+	case o == nil || v.lost[p] != "":
+	case state == types.JobFailed && o.Kind == ledger.OutcomeSilent:
+		return "host " + v.ledger.Node(p.Node).Name + " did not answer"
+	case state == types.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):
+		return "was lost for a while"
+	case state == types.JobStopped && o.Kind != ledger.OutcomeStopped && o.Kind != ledger.OutcomeDone:
+		return "ended because of " + types.RankName(p.Job.Name, o.Rank)
+	}
+	return ""
+}
+
+// describeGang adds to a job what only a gang has.
+func (v *jobsView) describeGang(job *types.Job, members []types.Member) {
+	placements := v.members[job.Name]
+	at := slices.IndexFunc(placements, func(p *ledger.Placement) bool { return p.Gang() != nil && v.lost[p] == "" })
+	g := placements[max(at, 0)].Gang()
+	if g == nil {
+		return
+	}
+	job.Nodes = g.Size
+	for i, p := range placements {
+		if p.Gang() != nil && (p.Gang().Bound || !p.Rests()) {
+			job.Hosts = append(job.Hosts, members[i].Host)
+		}
+	}
+	o := g.Outcome
+	switch {
+	case o == nil && job.Note == "" && job.Waits > 0 && len(placements) < g.Size:
+		job.Note = members[0].Why
+	case o == nil, o.Kind == ledger.OutcomeDone, o.Kind == ledger.OutcomeStopped:
+	default:
+		job.FailedFirst = types.RankName(job.Name, o.Rank)
+		job.Note = job.FailedFirst + " was removed"
+		if at := slices.IndexFunc(members, func(m types.Member) bool { return m.Index == o.Rank+1 }); at >= 0 {
+			m := members[at]
+			job.FailedFirst, job.Note = m.Name, fmt.Sprintf("%s failed first, on %s", m.Name, m.Host)
+			if m.Why != "" {
+				job.Note += ": " + m.Why
+			}
+		}
+	}
+}
+
+// explainMates says why a gang is not whole.
+func (v *jobsView) explainMates(p *ledger.Placement) string {
+	mates := v.ledger.Mates(p)
+	if len(mates) == 0 {
+		return "its members are gone"
+	}
+	if rank := ledger.MissingRank(mates); rank >= 0 {
+		return fmt.Sprintf("lacks %s: the same submit with --name %s adds it", types.RankName(p.Job.Name, rank), p.Job.Name)
+	}
+	if ledger.HasRound(mates) {
+		return "its other members are ending"
+	}
+	return "its members are being made"
+}
+
+// explainRoom says how far a whole gang that waits is from its places.
+func (a *Containers) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
+	room, size := l.CountRoom(p, now, a.Hosts.Answers), p.Gang().Size
+	needs := fmt.Sprintf("it needs %d hosts", size)
+	switch {
+	case room == size:
+		return "there is room: it is about to start"
+	case p.Gang().Bound:
+		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Mates(p))
+	case size == 1:
+		needs = "it needs 1 host"
+	}
+	has := map[int]string{0: "none has", 1: "1 has"}[room]
+	if has == "" {
+		has = fmt.Sprint(room, " have")
+	}
+	return needs + ", and " + has + " room"
+}
+
+func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
+	names := make([]string, len(members))
+	for i, m := range members {
+		names[i] = l.Node(m.Node).Name
+	}
+	return strings.Join(names, ", ")
+}
+
+// describeWaitingGang completes the row of a whole gang in line.
+func (a *Containers) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row types.Waiting, now time.Time) Waiter {
+	row.Why = a.explainRoom(l, p, now)
+	var rooms []time.Time
+	for _, h := range l.Hosts() {
+		may := func(m *ledger.Placement) bool { return !m.Turn.Stays || m.Node == h.ID }
+		_, asked := p.Request.Admits(h)
+		if at, known := l.RoomAt(p, h.ID, now); known && asked && a.Hosts.Answers(h.ID) && p.Gang().WhyUnsuited(l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
+			rooms = append(rooms, at)
+		}
+	}
+	if slices.SortFunc(rooms, time.Time.Compare); len(rooms) >= p.Gang().Size {
+		row.Room = new(slices.MaxFunc([]time.Time{rooms[p.Gang().Size-1], now}, time.Time.Compare))
+	}
+	var kept []string
+	for _, node := range p.Turn.Kept() {
+		kept = append(kept, nameOf(l, node))
+	}
+	if slices.Sort(kept); len(kept) > 0 {
+		row.Why += "; kept for it: " + strings.Join(kept, ", ")
+	}
+	for _, m := range l.Mates(p) {
+		if !a.Hosts.Answers(m.Node) && !m.IsPortable() {
+			row.Why = "host " + nameOf(l, m.Node) + ", which has one of its members, does not answer"
+		}
+	}
+	return Waiter{row, waitReasons{row.Why, row.Why}}
+}
+
+// nameOf returns the name of a node, or its ID if it has left.
+func nameOf(l *ledger.Ledger, node string) string {
+	if n := l.Node(node); n != nil {
+		return n.Name
+	}
+	return node
+}
+
+// explainGang returns more sentences about the gang of a placement, or "" if it has none.
+func (a *Containers) explainGang(c *fleet.Call, p *ledger.Placement) (says string) {
+	if p.Gang() == nil {
+		return ""
+	}
+	sees := a.Sight(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if p = l.Placement(p.ID); p.Gang() == nil {
+			return
+		}
+		job, _ := a.viewJobs(l, sees).describe(p.Job.Name)
+		says = fmt.Sprintf(" It is rank %d of job %s", p.Rank(), job.Name)
+		switch {
+		case p.Waits() && l.Gate().Bar(p) == ledger.BarNone:
+			says += ": " + a.describeWaitingGang(l, l.EntryOf(p), types.Waiting{}, time.Now()).Why
+		case len(job.Hosts) > 0:
+			says += ", which spans the hosts " + strings.Join(job.Hosts, ", ")
+		}
+		if says += "."; job.FailedFirst != "" {
+			says += " " + job.Note + "."
+		}
+		if p.Called() && !p.Gang().IsLaunched() {
+			says += " It starts when all members have their image and reach each other."
+		}
+	})
+	return says
+}
+
+// fateOfGang says why a gang will not succeed by itself, or returns "" if it may.
+func (v *jobsView) fateOfGang(job string) string {
+	states := map[types.JobState]bool{}
+	for _, p := range v.members[job] {
+		states[v.stateOf(p)] = true
+	}
+	switch {
+	case states[types.JobWaits], states[types.JobRuns]:
+		return ""
+	case states[types.JobFailed]:
+		return "has failed"
+	}
+	return "was stopped"
+}

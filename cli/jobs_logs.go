@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/pkg/stdcopy"
+	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
+	"ddocker/cli/jobs"
+)
+
+// gangNamed returns the job with --nodes that has this name, if a request for a container of that name has failed
+// with err because there is none. Otherwise it returns nil.
+func (c *connection) gangNamed(ctx context.Context, name string, err error) *types.Job {
+	if !errdefs.IsNotFound(err) {
+		return nil
+	}
+	if job, err := c.job(ctx, name); err == nil && job.Nodes > 0 {
+		return &job
+	}
+	return nil
+}
+
+// extendLogs lets docker's logs take the name of a job with --nodes.
+func (a *app) extendLogs(c *cobra.Command) {
+	run := c.RunE
+	if c.Name() != "logs" || run == nil {
+		return
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		failed := run(c, args)
+		if !errdefs.IsNotFound(failed) {
+			return failed
+		}
+		cluster, err := a.connect()
+		if err != nil {
+			return failed
+		}
+		job := cluster.gangNamed(c.Context(), args[0], failed)
+		if job == nil {
+			return failed
+		}
+		text := func(flag string) string { return c.Flag(flag).Value.String() }
+		o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+		return a.mergeLogs(c.Context(), cluster, job, o, text("timestamps") == "true")
+	}
+}
+
+// logEntry is a line of a member's log.
+type logEntry struct {
+	at         time.Time
+	out        io.Writer
+	name       string
+	line, text []byte // with and without its time
+}
+
+// mergeLogs shows the logs of all members in the order of their hosts' clocks, or with Follow as they come. Its last
+// line says which member has failed first.
+func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job, o container.LogsOptions, stamped bool) error {
+	var reading sync.WaitGroup
+	sources := make([]chan logEntry, len(job.Members))
+	shared, failures := make(chan logEntry), make([]error, len(job.Members))
+	for i, m := range job.Members {
+		if sources[i] = shared; !o.Follow {
+			sources[i] = make(chan logEntry)
+		}
+		reading.Go(func() {
+			if failures[i] = a.readLog(ctx, cluster, m, o, sources[i]); !o.Follow {
+				close(sources[i])
+			}
+		})
+	}
+	go func() {
+		reading.Wait()
+		close(shared)
+	}()
+	show := func(e logEntry) {
+		if stamped {
+			e.text = e.line
+		}
+		fmt.Fprintf(e.out, "%s | %s\n", e.name, bytes.TrimSuffix(e.text, []byte("\n")))
+	}
+	if !o.Follow {
+		mergeByTime(sources, show)
+	}
+	for e := range shared {
+		show(e)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	code := 0
+	for i, err := range failures {
+		if err != nil {
+			a.complain(fmt.Errorf("%s: %w", job.Members[i].Name, err))
+			code = 1
+		}
+	}
+	if now, err := cluster.job(ctx, job.Name); err == nil && now.FailedFirst != "" {
+		fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(&now)))
+	}
+	return exitWith(code)
+}
+
+// mergeByTime shows the entries of sources that are each in order, and holds one entry of each.
+func mergeByTime(sources []chan logEntry, show func(logEntry)) {
+	type head struct {
+		logEntry
+		rest chan logEntry
+	}
+	var heads []head
+	next := func(source chan logEntry) {
+		if e, open := <-source; open {
+			at, _ := slices.BinarySearchFunc(heads, e.at.Add(1), func(h head, at time.Time) int { return h.at.Compare(at) })
+			heads = slices.Insert(heads, at, head{e, source})
+		}
+	}
+	for _, source := range sources {
+		next(source)
+	}
+	for len(heads) > 0 {
+		first := heads[0]
+		heads = heads[1:]
+		show(first.logEntry)
+		next(first.rest)
+	}
+}
+
+// readLog sends the entries of a member's log, which o must ask for with their times.
+func (a *app) readLog(ctx context.Context, cluster *connection, m types.Member, o container.LogsOptions, to chan<- logEntry) error {
+	sender := func(out io.Writer) writerFunc {
+		return func(entry []byte) {
+			e := logEntry{out: out, name: m.Name + " (" + m.Host + ")", line: bytes.Clone(entry)}
+			e.at, e.text = cutTime(e.line)
+			to <- e
+		}
+	}
+	return cluster.copyLog(ctx, m.Name, o, sender(a.Stdout), sender(a.Stderr))
+}
+
+type writerFunc func([]byte)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(p)
+	return len(p), nil
+}
+
+// cutTime returns the time of a log's entry, or zero if it has none, and its text.
+func cutTime(entry []byte) (time.Time, []byte) {
+	stamp, text, _ := bytes.Cut(entry, []byte(" "))
+	at, err := time.Parse(time.RFC3339Nano, string(stamp))
+	if err != nil {
+		return time.Time{}, entry
+	}
+	return at, text
+}
+
+// copyLog writes each entry of a container's log with one call.
+func (c *connection) copyLog(ctx context.Context, name string, o container.LogsOptions, stdout, stderr io.Writer) error {
+	config, err := c.containerConfig(ctx, name)
+	if err != nil {
+		return err
+	}
+	stream, err := c.docker.ContainerLogs(ctx, name, o)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	if !config.Tty {
+		_, err = stdcopy.StdCopy(stdout, stderr, stream)
+		return err
+	}
+	for lines := bufio.NewReaderSize(stream, 1<<20); err == nil || err == bufio.ErrBufferFull; {
+		var line []byte
+		if line, err = lines.ReadSlice('\n'); len(line) > 0 {
+			stdout.Write(line)
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"ddocker/api/types"
+	"ddocker/cli/jobs"
+)
+
+// nodesFlags are the flags of a job whose members run together, each on a host of its own.
+type nodesFlags struct {
+	nodes     uint // 0 for other jobs
+	mpi, rdma bool
+}
+
+func (o *nodesFlags) addFlags(f *pflag.FlagSet) {
+	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts at once, with the resources on each")
+	f.BoolVar(&o.mpi, "mpi", false, "With --nodes: run the command on the first host, and the image's sshd on the others")
+	f.BoolVar(&o.rdma, "rdma", false, "With --nodes: use hosts with InfiniBand or RoCE, and their devices")
+}
+
+// checkNodes refuses what does not go with --nodes, or needs it. Given says that the flag is on the command line.
+func (o *submitOptions) checkNodes(given bool) error {
+	switch {
+	case !given && (o.mpi || o.rdma):
+		return errors.New("--mpi and --rdma need --nodes")
+	case !given:
+	case o.nodes < 1 || o.nodes > types.MaxNodes:
+		return fmt.Errorf("--nodes takes a number from 1 to %d", types.MaxNodes)
+	case len(o.each) > 0:
+		return errors.New("--each does not go with --nodes: submit a job for each value")
+	case o.parallel > 0:
+		return errors.New("--parallel does not go with --nodes: all members run at once")
+	case o.docker.given("hostname"):
+		return errors.New("--hostname does not go with --nodes: the members find each other by their own names")
+	}
+	return nil
+}
+
+// labels adds the labels for the flags.
+func (o *nodesFlags) labels(to map[string]string) {
+	if o.nodes > 0 {
+		to[types.LabelJobNodes] = fmt.Sprint(o.nodes)
+	}
+	if o.mpi {
+		to[types.LabelJobMPI] = ""
+	}
+	if o.rdma {
+		to[types.LabelJobRDMA] = ""
+	}
+}
+
+// listPoints returns a point for each member.
+func (o *submitOptions) listPoints() ([]jobs.Point, error) {
+	if o.nodes == 0 {
+		return jobs.Expand(o.each)
+	}
+	points := make([]jobs.Point, o.nodes)
+	for rank := range points {
+		points[rank].Index = rank + 1
+	}
+	return points, nil
+}
+
+func (o *submitOptions) memberName(p jobs.Point) string {
+	if o.nodes > 0 {
+		return types.RankName(o.name, p.Index-1)
+	}
+	return types.MemberName(o.name, p.Index)
+}
+
+// prepareMPI wraps the command, and gives the members a key: that of those that exist, or a new one.
+func (a *app) prepareMPI(ctx context.Context, cluster *connection, o *submitOptions) error {
+	config, h := o.request.Config, o.request.HostConfig
+	err := a.withImage(ctx, cluster, o.image, o.pull, func() error {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+		image, err := cluster.docker.ImageInspect(ctx, o.image)
+		if err == nil && image.Config != nil && config.Entrypoint == nil {
+			if config.Entrypoint = image.Config.Entrypoint; len(o.command) == 0 {
+				o.command = image.Config.Cmd
+			}
+		}
+		return err
+	})
+	if err == nil && o.key == "" {
+		o.key, err = jobs.NewKey()
+	}
+	config.Entrypoint = jobs.WrapForMPI(slices.DeleteFunc(config.Entrypoint, func(word string) bool { return word == "" }))
+	config.Env = append(config.Env, jobs.VariableKey+"="+o.key)
+	config.Labels[types.LabelSecrets] = strings.TrimPrefix(config.Labels[types.LabelSecrets]+","+jobs.VariableKey, ",")
+	mounts := map[string]string{jobs.MPIDir: "mode=1777,size=4m"}
+	maps.Copy(mounts, h.Tmpfs)
+	h.Tmpfs = mounts
+	return err
+}
+
+// findKey returns the value of jobs.VariableKey among variables, or "".
+func findKey(env []string) string {
+	for _, variable := range env {
+		if key, ok := strings.CutPrefix(variable, jobs.VariableKey+"="); ok {
+			return key
+		}
+	}
+	return ""
+}
+
+// tellGang says how a job with --nodes fares that has just got all its members.
+func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
+	looks := 0
+	job, err := a.awaitJob(ctx, cluster, name, func(job *types.Job) bool {
+		looks++ // the leader calls it within moments if there is room
+		return job.Waits == 0 || job.Note != "" || looks > 4
+	})
+	switch {
+	case err != nil:
+		a.warn(describe(err))
+	case job.HasEnded():
+		fmt.Fprintf(a.Stderr, "Job %[1]s has ended: see \"ddocker jobs %[1]s\".\n", name)
+	case job.Waits == 0:
+		fmt.Fprintf(a.Stderr, "Job %s runs on %s.\n", name, strings.Join(job.Hosts, ", "))
+	default:
+		if position, w, err := cluster.standing(ctx, name); err == nil && position > 0 {
+			fmt.Fprintf(a.Stderr, "Job %s waits, %s in line: %s.\n", name, ordinal(position), plain(w.Why))
+		} else {
+			fmt.Fprintf(a.Stderr, "Job %s has its %s.\n", name, count(job.Size(), "member"))
+		}
+	}
+}

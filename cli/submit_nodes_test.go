@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"ddocker/api/types"
+	"ddocker/cli/jobs"
+)
+
+func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
+	g := newJobCluster(t)
+	for flags, words := range map[string]string{
+		"--nodes 0": "from 1 to 64", "--nodes 65": "from 1 to 64", "--mpi": "need --nodes", "--rdma": "need --nodes",
+		"--nodes 2 --each a=1,2": "--each does not go", "--nodes 2 --parallel 1": "--parallel does not go", "--nodes 2 --hostname x": "--hostname does not go",
+	} {
+		g.submits(t, flags+" img true").wants(t, 125, "", words)
+	}
+	old := newJobCluster(t)
+	old.features = string(types.FeatureSecrets)
+	old.submits(t, "--nodes 2 img true").wants(t, 125, "", "the agent is too old for --nodes")
+	if changes := slices.Concat(g.changes(), old.changes()); len(changes) > 0 {
+		t.Errorf("it has sent %q", changes)
+	}
+}
+
+func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
+	g := newJobCluster(t)
+	g.answers("GET /images/img/json", http.StatusOK, `{"Config":{"Entrypoint":["enter"],"Cmd":["train"]}}`)
+	const line = "--no-code --name g --nodes 2 --mpi img"
+	g.members("g-1")
+	g.submits(t, line).wants(t, 125, "", "Job g has 1 of its 2 members")
+	g.members("")
+	g.submits(t, line).wants(t, 0, "g\n", "Job g has its 2 members")
+	first, second := g.members("")["g-0"], g.members("")["g-1"]
+	if findKey(first.Env) == "" || findKey(first.Env) != findKey(second.Env) || second.Labels[types.LabelSecrets] != jobs.VariableKey {
+		t.Errorf("the members have not the same secret key: %q", second.Labels)
+	}
+	if got := slices.Concat(second.Entrypoint[3:], second.Cmd); fmt.Sprint(got) != "[ddocker-mpi enter train]" || second.Labels[types.LabelJobIndex] != "2" {
+		t.Errorf("the second member runs %q, with the labels %q", got, second.Labels)
+	}
+}
+
+func TestTheLogsOfAJobWithNodesAreMergedAndSayWhichFailedFirst(t *testing.T) {
+	g := newAgent(t)
+	job, _ := json.Marshal(types.Job{Name: "g", Nodes: 2, FailedFirst: "g-1", Note: "g-1 failed first", Members: []types.Member{{Name: "g-0", Host: "h1"}, {Name: "g-1", Host: "h2"}}})
+	g.answers("GET /ddocker/jobs/g", http.StatusOK, string(job))
+	g.answers("GET /containers/g/json", http.StatusNotFound, `{"message":"No such container: g"}`)
+	g.answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Tty":true}}`)
+	g.answers("GET /containers/g-0/logs", http.StatusOK, "2026-01-01T00:00:01Z one\n2026-01-01T00:00:04Z four\n")
+	g.answers("GET /containers/g-1/logs", http.StatusOK, "2026-01-01T00:00:02Z two\n2026-01-01T00:00:03Z three\n")
+	g.runs(t, "", "logs", "g").wants(t, 0, "g-0 (h1) | one\ng-1 (h2) | two\ng-1 (h2) | three\ng-0 (h1) | four\n", "g: g-1 failed first\n")
+}

@@ -1,0 +1,186 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/sched"
+)
+
+// A gang is one entry in the line: its member of rank 0 stands there for all.
+
+// standsInLine reports whether the placement is an entry of the line.
+func (p *Placement) standsInLine() bool { return p.Waits() && (p.Gang() == nil || p.Rank() == 0) }
+
+// EntryOf returns the placement that stands in line for p: rank 0 of its gang, or p itself.
+func (l *Ledger) EntryOf(p *Placement) *Placement {
+	if mates := l.Mates(p); len(mates) > 0 {
+		return mates[0]
+	}
+	return p
+}
+
+// isWhole reports whether all members of a gang are made and wait.
+func isWhole(members []*Placement) bool {
+	return len(members) > 0 && MissingRank(members) < 0 && !HasRound(members) &&
+		!slices.ContainsFunc(members, func(p *Placement) bool { return !p.Waits() || !p.IsMade() })
+}
+
+// WhyUnsuited says why a node takes no member of the gang. It is empty if it does, and for a nil gang.
+func (g *Gang) WhyUnsuited(n *Node) string {
+	switch {
+	case g == nil:
+	case g.RDMA && (n.Survey == nil || !n.Survey.RDMA):
+		return "it has no active RDMA port"
+	case g.Size > 1 && g.Network != GangHostNetwork && n.WhyUnable() != "":
+		return "no network spreads to it: " + n.WhyUnable()
+	}
+	return ""
+}
+
+// IsSlowFor reports whether the gang's packets would pass WireGuard outside the node's kernel.
+func (l *Ledger) IsSlowFor(g *Gang, node string) bool {
+	s := l.nodes[node].Survey
+	return g != nil && g.Size > 1 && g.Network != GangHostNetwork && s != nil && s.Userspace && !l.settings.NetworkPlain
+}
+
+// CheckGang refuses the reservation of a member if too few hosts could take one, even if they were empty.
+func (l *Ledger) CheckGang(c *Reserve) *Refusal {
+	g, could := c.Job.Gang, 0
+	var reasons []string
+	for _, h := range l.hosts {
+		n := l.nodes[h.ID]
+		why := ""
+		if lack, asked := c.Request.Admits(h); !asked {
+			why = h.Name + " " + lack.Predicate()
+		} else if lack, fits := fitEmpty(n, c.Request); !fits {
+			why = lack.Nameless().String()
+		} else if unsuited := g.WhyUnsuited(n); unsuited != "" && n.Survey != nil { // otherwise it is just joining
+			why = h.Name + ": " + unsuited
+		}
+		if why == "" {
+			could++
+		} else if len(reasons) < maxReasons {
+			reasons = append(reasons, why)
+		}
+	}
+	if could >= g.Size {
+		return nil
+	}
+	if len(reasons) == 0 {
+		reasons = []string{"the cluster has no more"}
+	}
+	return &Refusal{Code: Full, Prospect: Unfit, Message: fmt.Sprintf("job %s needs %d hosts with %s each, and only %d could ever take a member: %s",
+		c.Job.Name, g.Size, &c.Request, could, strings.Join(reasons, "; "))}
+}
+
+// maxReasons is for how many hosts CheckGang says why.
+const maxReasons = 5
+
+// withoutMatesFirst sorts the nodes on which a new member can be made. One that has no other member may keep it.
+func (l *Ledger) withoutMatesFirst(job *Job, nodes []*Node) []*Node {
+	mates := l.gangMembers(job.Name)
+	hasMate := func(n *Node) bool {
+		return slices.ContainsFunc(mates, func(p *Placement) bool { return p.Node == n.Node })
+	}
+	return slices.Concat(slices.DeleteFunc(slices.Clone(nodes), hasMate), slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasMate(n) }))
+}
+
+// MatchHosts gives as many members as it can a host of their own for which fits is true, and returns the nodes by
+// rank, or "". A member stays where its container is, unless that host is slow and a fast one is left.
+func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node string) bool) []string {
+	nodes, taken := make([]string, len(members)), map[string]bool{}
+	may := make([][]*sched.Host, len(members))
+	for i, p := range members {
+		may[i] = l.MayTake(p)
+	}
+	assign := func(choose func(i int) []*sched.Host, slow bool) {
+		for i, p := range members {
+			for _, h := range choose(i) {
+				if nodes[i] == "" && !taken[h.ID] && l.IsSlowFor(p.Gang(), h.ID) == slow && p.Gang().WhyUnsuited(l.nodes[h.ID]) == "" && fits(p, h.ID) {
+					nodes[i], taken[h.ID] = h.ID, true
+				}
+			}
+		}
+	}
+	only := func(i int) []*sched.Host {
+		if len(may[i]) > 1 {
+			return nil
+		}
+		return may[i]
+	}
+	assign(only, false)
+	assign(only, true)
+	for _, slow := range []bool{false, true} {
+		assign(func(i int) []*sched.Host { return may[i][:1] }, slow)
+		assign(func(i int) []*sched.Host { return may[i][1:] }, slow)
+	}
+	return nodes
+}
+
+// findPlaces returns the nodes and the grants that the members would get beside the rooms, by rank.
+func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
+	grants = make([]*sched.Grant, len(members))
+	full := map[string]bool{} // members differ only in their ports
+	nodes = l.MatchHosts(members, func(p *Placement, node string) bool {
+		if full[node] || !may(p, node) {
+			return false
+		}
+		h, r := l.nodes[node].host, p.next(node)
+		if at := rooms[node]; at != nil {
+			h = at.host
+		}
+		lack, fits := sched.Fit(h, &r)
+		if !fits || l.isKept(node, members[0], &r, now) || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
+			full[node] = fits || lack.Kind != sched.NoPort
+			return false
+		}
+		grants[slices.Index(members, p)], _, fits = l.grantOn(l.nodes[node], p, rooms[node])
+		return fits
+	})
+	return nodes, grants
+}
+
+// settleAll is settle for the gang whose entry in line is w. It returns the node of rank 0, or "".
+func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, now time.Time, may func(*Placement, string) bool) string {
+	nodes, grants := l.findPlaces(l.Mates(w), rooms, now, may)
+	if slices.Contains(nodes, "") {
+		return ""
+	}
+	for rank, node := range nodes {
+		l.takeAhead(rooms, node, w, grants[rank])
+	}
+	return nodes[0]
+}
+
+// CountRoom returns how many members of a waiting gang would find a host now, if may allows it.
+func (l *Ledger) CountRoom(p *Placement, now time.Time, may func(node string) bool) int {
+	members := l.Mates(p)
+	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), now, func(_ *Placement, node string) bool { return may(node) })
+	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))
+}
+
+// callGang gives all members of a whole gang their places, or none.
+func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahead) Result {
+	first := members[0]
+	nodes, grants := l.findPlaces(members, before, l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
+	if slices.Contains(nodes, "") {
+		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf("job %s needs room on %d hosts", first.Job.Name, len(members))}}
+	}
+	if first.Gang().Network == GangOwnNetwork {
+		if why := l.defineJobNetwork(first, nodes); why != "" {
+			l.changeMember(first.ID, func(p *Placement, _ *Gang) { p.Turn, p.Why = nil, why })
+			return Result{Placement: first}
+		}
+	}
+	for rank, p := range members {
+		l.changeMember(p.ID, func(p *Placement, g *Gang) { p.Why, p.End, g.Phase = "", nil, PhaseCalled })
+		l.grantCalled(l.placements[p.ID], l.nodes[nodes[rank]], grants[rank])
+	}
+	if first.Gang().Network == GangOwnNetwork {
+		l.changeGang(first.Job.Name, l.joinJobNetwork)
+	}
+	return Result{Placement: first}
+}

@@ -1,0 +1,427 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A gang is a job whose members run at the same time, each on a host of its own. One Call gives all their places, and
+// so begins a round. After every entry that touches a member, settleGang restores the rule: a gang holds all its places
+// or none, unless its round is ending or members have finished.
+
+// Gang is what a Job has if its members run together. Like a Job, it is never modified.
+type Gang struct {
+	Size    int         `json:"size"`
+	Network GangNetwork `json:"network,omitempty"`
+	// MPI says that the round is over when rank 0 has ended. RDMA says that its hosts need an active port.
+	MPI  bool `json:"mpi,omitempty"`
+	RDMA bool `json:"rdma,omitempty"`
+
+	// The fields above are the same for all members. A Reserve does not set those below.
+
+	Phase Phase `json:"phase,omitempty"`
+	// Started is when the container was last started before it was ready, as its engine writes it. With it the holder
+	// starts it once in a round, also after a crash.
+	Started string `json:"started,omitempty"`
+	// Bound says that the member may have run, and so stays on its host.
+	Bound bool `json:"bound,omitempty"`
+	// Outcome is why the round ends, or why the gang rests. All members have the same.
+	Outcome *Outcome `json:"outcome,omitempty"`
+}
+
+// GangNetwork is how the members of a gang reach each other. It is empty for networks of the user.
+type GangNetwork string
+
+// The networks of gangs.
+const (
+	GangOwnNetwork  GangNetwork = "own"  // see JobNetwork
+	GangHostNetwork GangNetwork = "host" // the last port of each member's request is reserved for the gang
+)
+
+// Phase is how far a member has come in a round. It is empty between rounds.
+type Phase string
+
+// The phases. No member starts before PhaseLaunched, so until then the ledger may take all places back at once.
+const (
+	PhaseCalled   Phase = "called"
+	PhaseReady    Phase = "ready"    // its holder has the container, the image and the network
+	PhaseLaunched Phase = "launched" // all members are ready
+	PhaseBegun    Phase = "begun"    // its holder has started it
+)
+
+// Outcome is the first thing that has ended a round.
+type Outcome struct {
+	Kind OutcomeKind `json:"kind"`
+	// Rank is that of the member to which it happened.
+	Rank int `json:"rank,omitempty"`
+	// Grace is how many seconds the members have until they are killed, if a user has said so. -1 is no limit.
+	Grace *int `json:"grace,omitempty"`
+}
+
+// OutcomeKind says what has ended a round.
+type OutcomeKind string
+
+// The kinds of outcomes.
+const (
+	OutcomeDone    OutcomeKind = "done"
+	OutcomeFailed  OutcomeKind = "failed"  // the member has failed, or could not start
+	OutcomeGone    OutcomeKind = "gone"    // it was removed, or lost with its host
+	OutcomeSilent  OutcomeKind = "silent"  // its machine does not answer
+	OutcomeStopped OutcomeKind = "stopped" // by a user
+	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in line
+)
+
+// Ready says that a member can start. Only the holder sends it.
+type Ready struct {
+	Placement string    `json:"placement"`
+	Node      string    `json:"node"`
+	Woke      time.Time `json:"woke"` // tells the round
+	Started   string    `json:"started,omitempty"`
+}
+
+// Halt ends the round of a gang because of one member, unless that has an outcome already. With OutcomeStopped it
+// also takes the gang out of the line, forbids retries, and needs no Woke.
+type Halt struct {
+	Placement string      `json:"placement"`
+	Woke      time.Time   `json:"woke,omitzero"`
+	Kind      OutcomeKind `json:"kind"`
+	Grace     *int        `json:"grace,omitempty"`
+}
+
+// KeepsGangs reports whether all nodes read Gang.
+func (l *Ledger) KeepsGangs() bool { return l.level >= level13 }
+
+// Gang returns the placement's Gang, or nil. P may be nil.
+func (p *Placement) Gang() *Gang {
+	if p == nil || p.Job == nil {
+		return nil
+	}
+	return p.Job.Gang
+}
+
+// Rank returns the number of a gang's member, from 0.
+func (p *Placement) Rank() int { return p.Job.Index - 1 }
+
+// OnHostNetwork reports whether the placement is a gang's member whose port is only reserved, not published.
+func (p *Placement) OnHostNetwork() bool {
+	return p.Gang() != nil && p.Gang().Network == GangHostNetwork
+}
+
+// IsLaunched reports whether the member may run in the present round.
+func (g *Gang) IsLaunched() bool { return g.Phase == PhaseLaunched || g.Phase == PhaseBegun }
+
+// HasFinished reports whether a gang's member has ended by itself with the code 0. Its gang may still fail.
+func (p *Placement) HasFinished() bool {
+	return p.Rests() && p.End != nil && p.End.Code == 0 && p.End.Cause == ""
+}
+
+// Mates returns the members of the placement's gang, sorted by rank. It returns none if it has no gang.
+func (l *Ledger) Mates(p *Placement) []*Placement {
+	if p.Gang() == nil {
+		return nil
+	}
+	return l.gangMembers(p.Job.Name)
+}
+
+func (l *Ledger) gangMembers(job string) (members []*Placement) {
+	for id := range l.gangs[job] {
+		members = append(members, l.placements[id])
+	}
+	slices.SortFunc(members, byIndex)
+	return members
+}
+
+// GangNamed returns the first member of the gang with this name, or nil. A container of that name or ID comes first.
+func (l *Ledger) GangNamed(name string) *Placement {
+	members := l.gangMembers(name)
+	if len(members) == 0 {
+		return nil
+	}
+	if _, refusal := l.Resolve(name); refusal == nil {
+		return nil
+	}
+	return members[0]
+}
+
+// GangsOn returns the node's members of gangs that have their places, in no order.
+func (l *Ledger) GangsOn(node string) (list []*Placement) {
+	if n := l.nodes[node]; n != nil && len(l.gangs) > 0 {
+		for _, p := range n.held {
+			if p.Gang() != nil && !p.Rests() {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+// HasRound reports whether the members of a gang are in a round.
+func HasRound(members []*Placement) bool {
+	return slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().Phase != "" || !p.Rests() })
+}
+
+// MissingRank returns the lowest rank that the members of a gang lack, or -1.
+func MissingRank(members []*Placement) int {
+	for rank := range members[0].Gang().Size {
+		if rank == len(members) || members[rank].Rank() != rank {
+			return rank
+		}
+	}
+	return -1
+}
+
+// noteMember keeps the index of gangs, after a placement was added, changed or released.
+func (l *Ledger) noteMember(p *Placement) {
+	if p.Gang() == nil {
+		return
+	}
+	name := p.Job.Name
+	if l.gangs[name] == nil {
+		l.gangs[name] = map[string]bool{}
+	}
+	if l.gangs[name][p.ID] = true; l.placements[p.ID] == nil {
+		delete(l.gangs[name], p.ID)
+	}
+	if len(l.gangs[name]) == 0 {
+		delete(l.gangs, name)
+	}
+	l.touched = append(l.touched, name)
+}
+
+// changeMember replaces a member by a changed copy.
+func (l *Ledger) changeMember(id string, change func(*Placement, *Gang)) {
+	p := *l.placements[id]
+	job, gang := *p.Job, *p.Job.Gang
+	p.Job, job.Gang = &job, &gang
+	change(&p, &gang)
+	l.replace(&p)
+}
+
+func (l *Ledger) changeGang(job string, change func(*Placement, *Gang)) {
+	for _, p := range l.gangMembers(job) {
+		l.changeMember(p.ID, change)
+	}
+}
+
+// terms returns the part of a gang that all members share, or the zero value for nil.
+func (g *Gang) terms() Gang {
+	if g == nil {
+		return Gang{}
+	}
+	return Gang{Size: g.Size, Network: g.Network, MPI: g.MPI, RDMA: g.RDMA}
+}
+
+// fitsGang reports whether a returning member still belongs to the job that has its name.
+func (l *Ledger) fitsGang(p *Placement) bool {
+	return !slices.ContainsFunc(l.Members(p.Job.Name), func(q *Placement) bool {
+		return q.Owner != p.Owner || q.Job.Index == p.Job.Index || q.Gang().terms() != p.Gang().terms()
+	})
+}
+
+func (l *Ledger) markReady(c *Ready) Result {
+	if p := l.placements[c.Placement]; p.Called() && p.IsMade() && p.Node == c.Node && p.Woke.Equal(c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseCalled {
+		l.changeMember(p.ID, func(_ *Placement, g *Gang) { g.Phase, g.Started = PhaseReady, c.Started })
+	}
+	return Result{}
+}
+
+func (l *Ledger) halt(c *Halt) Result {
+	p := l.placements[c.Placement]
+	g := p.Gang()
+	switch {
+	case g == nil:
+		return refuse(Unknown, "placement %s has been released", c.Placement)
+	case c.Kind == OutcomeStopped:
+		l.changeGang(p.Job.Name, func(p *Placement, g *Gang) {
+			if p.Stopped = !p.Succeeded(); g.IsLaunched() {
+				p.Start = "" // the next start is a new one
+			}
+		})
+	case g.Phase == "" || !p.Woke.Equal(c.Woke):
+		return Result{}
+	case c.Kind == OutcomeAgain && !g.IsLaunched():
+		l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.noteTry(p.Node, l.at) })
+	case c.Kind != OutcomeFailed && c.Kind != OutcomeSilent || !g.IsLaunched():
+		return Result{}
+	}
+	if g.Outcome == nil {
+		l.setOutcome(p.Job.Name, &Outcome{c.Kind, p.Rank(), c.Grace})
+	}
+	return Result{}
+}
+
+func (l *Ledger) setOutcome(job string, outcome *Outcome) {
+	l.changeGang(job, func(_ *Placement, g *Gang) { g.Outcome = outcome })
+}
+
+// wakeGang puts a gang in line. No member gets a place by itself.
+func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
+	members := l.Mates(p)
+	switch missing := MissingRank(members); {
+	case !c.Wait:
+		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: "container " + p.Name + " starts only with the other members of job " + p.Job.Name}}
+	case HasRound(members):
+		return refuse(Conflict, `container %s starts only with the other members of job %s, and some still run: see "ddocker jobs %[2]s"`, p.Name, p.Job.Name)
+	case missing >= 0:
+		return refuse(Conflict, `job %s lacks its member of rank %d: the same "ddocker submit" with --name %[1]s adds it`, p.Job.Name, missing)
+	}
+	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) { p.Why, p.Stopped, p.Start, p.Job.Retried = "", false, "", 0 })
+	l.enqueueGang(p.Job.Name, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
+	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })
+	return Result{Placement: l.placements[p.ID]}
+}
+
+// enqueueGang gives a turn to all members, which must rest.
+func (l *Ledger) enqueueGang(job string, turn Turn) {
+	l.changeGang(job, func(p *Placement, g *Gang) {
+		p.Turn, p.End, g.Outcome = &Turn{Since: turn.Since, Rank: turn.Rank, First: turn.First, Stays: g.Bound}, nil, nil
+	})
+}
+
+// endMember notes that a member has run. P is about to replace its placement.
+func endMember(p *Placement) {
+	gang := *p.Gang()
+	gang.Phase = PhaseBegun
+	p.changeJob(func(job *Job) { job.Gang = &gang })
+	if o, end := gang.Outcome, *p.End; o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU {
+		end.Cause = CauseGang
+		p.End = &end
+	}
+}
+
+// settleGangs settles the gangs that the entry has touched.
+func (l *Ledger) settleGangs(result *Result) {
+	if len(l.touched) == 0 {
+		return
+	}
+	for _, job := range slices.Compact(slices.Sorted(slices.Values(l.touched))) {
+		l.settleGang(job)
+	}
+	if result.Placement.Gang() != nil {
+		result.Placement = l.placements[result.Placement.ID]
+	}
+}
+
+func (l *Ledger) settleGang(job string) {
+	members := l.gangMembers(job)
+	for _, p := range members {
+		if p.State() == StateHolding && p.Gang().Phase != PhaseBegun {
+			l.changeMember(p.ID, func(p *Placement, g *Gang) { p.End, g.Phase, g.Bound = nil, PhaseBegun, true })
+		}
+	}
+	members = l.gangMembers(job)
+	switch {
+	case slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().IsLaunched() }):
+		l.settleLaunched(job, members)
+	case HasRound(members):
+		l.settleCalled(job, members)
+	}
+	if members = l.gangMembers(job); !HasRound(members) {
+		l.changeGang(job, l.leaveJobNetwork)
+		l.dropJobNetwork(job)
+		l.settleIdle(job, l.gangMembers(job))
+	}
+}
+
+// sharedOutcome returns the outcome that a member has, or that follows from a stop, or nil. A member that was lost
+// may not have it yet.
+func sharedOutcome(members []*Placement) *Outcome {
+	for _, p := range members {
+		if o := p.Gang().Outcome; o != nil {
+			return o
+		}
+	}
+	if at := slices.IndexFunc(members, isStopped); at >= 0 {
+		return &Outcome{Kind: OutcomeStopped, Rank: members[at].Rank()}
+	}
+	return nil
+}
+
+func isStopped(p *Placement) bool { return p.Stopped }
+
+// settleCalled launches a round when all members are ready, and calls it off as soon as one will not be.
+func (l *Ledger) settleCalled(job string, members []*Placement) {
+	outcome := sharedOutcome(members)
+	if outcome == nil && MissingRank(members) < 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return !p.Called() }) {
+		if !slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().Phase != PhaseReady }) {
+			l.changeGang(job, func(_ *Placement, g *Gang) { g.Phase, g.Bound = PhaseLaunched, true })
+		}
+		return
+	}
+	if outcome != nil && outcome.Kind == OutcomeAgain {
+		outcome = nil
+	}
+	for _, p := range members {
+		switch {
+		case l.mayReturn(p):
+			l.sendBack(p, &Rest{})
+		case !p.Rests():
+			l.publish(p)
+			l.replace(p.resting())
+			l.putNode(l.nodes[p.Node])
+		}
+		l.changeMember(p.ID, func(now *Placement, g *Gang) { now.Turn, g.Phase, g.Outcome = p.Turn, "", outcome })
+	}
+}
+
+// settleLaunched gives a round its outcome, and closes it when no member has a place any more.
+func (l *Ledger) settleLaunched(job string, members []*Placement) {
+	outcome := cmp.Or(sharedOutcome(members), findOutcome(members))
+	if outcome == nil {
+		return
+	}
+	if l.setOutcome(job, outcome); slices.ContainsFunc(members, func(p *Placement) bool { return !p.Rests() }) {
+		return
+	}
+	l.changeGang(job, func(p *Placement, g *Gang) { p.Turn, g.Phase = nil, "" })
+	first := members[0]
+	retried := slices.MaxFunc(members, func(a, b *Placement) int { return a.Job.Retried - b.Job.Retried }).Job.Retried
+	switch {
+	case outcome.Kind == OutcomeDone:
+		for rank := range first.Gang().Size {
+			l.noteSuccess(&Placement{Owner: first.Owner, Job: &Job{Name: job, Index: rank + 1}})
+		}
+	case outcome.Kind == OutcomeStopped, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
+	case outcome.Kind == OutcomeAgain && first.Turn != nil:
+		l.enqueueGang(job, *first.Turn)
+	case retried < first.Job.Retries:
+		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried = retried + 1 })
+		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
+	}
+}
+
+// findOutcome returns the outcome that follows from the members of a launched round, or nil if it goes on.
+func findOutcome(members []*Placement) *Outcome {
+	if rank := MissingRank(members); rank >= 0 {
+		return &Outcome{Kind: OutcomeGone, Rank: rank}
+	}
+	finished := 0
+	for _, p := range members {
+		switch g := p.Gang(); {
+		case !p.Rests():
+		case p.HasFinished() && (!g.MPI || p.Rank() == 0):
+			if finished++; g.MPI || finished == g.Size {
+				return &Outcome{Kind: OutcomeDone}
+			}
+		case g.Size == 1 && p.Waits():
+			return &Outcome{Kind: OutcomeAgain}
+		case g.Size > 1 || !p.LacksEnd(): // otherwise its holder is about to tell
+			return &Outcome{Kind: OutcomeFailed, Rank: p.Rank()}
+		}
+	}
+	return nil
+}
+
+// settleIdle takes all members out of the line if one has left it.
+func (l *Ledger) settleIdle(job string, members []*Placement) {
+	outcome := sharedOutcome(members)
+	if at := slices.IndexFunc(members, func(p *Placement) bool { return !p.Waits() }); outcome == nil && at >= 0 {
+		if outcome = (&Outcome{Kind: OutcomeStopped, Rank: members[at].Rank()}); members[at].Why != "" {
+			outcome.Kind = OutcomeFailed
+		}
+	}
+	if outcome != nil {
+		l.changeGang(job, func(p *Placement, g *Gang) { p.Turn, g.Outcome = nil, outcome })
+	}
+}

@@ -1,0 +1,66 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// listCandidates returns the nodes that can really take a member of the gang. The ledger chooses among them.
+func (f Facts) listCandidates(l *ledger.Ledger, p *ledger.Placement) (nodes []string) {
+	members := l.Mates(p)
+	for _, h := range l.Hosts() {
+		if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return f.mayCall(l, m, h.ID) }) {
+			nodes = append(nodes, h.ID)
+		}
+	}
+	return nodes
+}
+
+// prospect is how soon a host should have room for a member.
+type prospect struct {
+	node  string
+	at    time.Time // zero if that is not known
+	lacks int64
+}
+
+// chooseKeptForGang is chooseKept with a host for each member, sorted, or with none. Until is when the last of them
+// should have room. It is zero if that is not known.
+func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, now time.Time) (nodes []string, until time.Time) {
+	var list []prospect
+	for _, h := range l.Hosts() {
+		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) {
+			continue
+		}
+		r := p.Request
+		r.Ports = nil
+		lack, fits := sched.Fit(h, &r)
+		at, known := l.WhenFits(&r, h.ID, now)
+		switch {
+		case fits:
+			list = append(list, prospect{node: h.ID, at: now})
+		case known && at.Sub(now) < keepWithin:
+			list = append(list, prospect{node: h.ID, at: at})
+		case now.Sub(p.Turn.Since) >= keepWithin:
+			list = append(list, prospect{node: h.ID, lacks: lack.Need - lack.Free})
+		}
+	}
+	unknown := map[bool]int{true: 1}
+	slices.SortStableFunc(list, func(a, b prospect) int {
+		return cmp.Or(unknown[a.at.IsZero()]-unknown[b.at.IsZero()], a.at.Compare(b.at), cmp.Compare(a.lacks, b.lacks))
+	})
+	members, best := l.Mates(p), map[string]bool{}
+	for _, last := range list {
+		if best[last.node] = true; len(best) < len(members) {
+			continue
+		}
+		nodes = l.MatchHosts(members, func(m *ledger.Placement, node string) bool { return best[node] && f.mayCall(l, m, node) })
+		if slices.Sort(nodes); nodes[0] != "" {
+			return nodes, last.at.Truncate(time.Minute)
+		}
+	}
+	return nil, time.Time{}
+}

@@ -1,0 +1,13 @@
+import sys
+import time
+
+import torch
+import torch.distributed as dist
+
+dist.init_process_group("gloo")
+total = torch.tensor([dist.get_rank() + 1])
+dist.all_reduce(total)
+print("sum", total.item())
+if "--stay" in sys.argv:
+    time.sleep(3600)
+dist.destroy_process_group()
