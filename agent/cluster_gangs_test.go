@@ -115,7 +115,7 @@ func TestAGangThatCouldNeverRunIsRefused(t *testing.T) {
 		tied, alone := rankOf("g", 0, 2), rankOf("g", 0, 2)
 		tied.on, alone.network = "n1", "none"
 		for words, want := range map[string]wanted{
-			"job g needs 3 hosts with 1× GPU each, and only 2 could ever": rankOf("g", 0, 3),
+			"job g needs 3 hosts, and only 2 could ever": rankOf("g", 0, 3),
 			"no active RDMA port":                   rankOf("g", 0, 2, "rdma="),
 			"tied to host n1":                       tied,
 			"could not reach each other on network": alone,
@@ -201,6 +201,22 @@ func TestAGangOnTheHostsNetworkKnowsTheirAddressesAndAReservedPort(t *testing.T)
 		w.wantSaid(in.Config.Env, fmt.Sprint("PET_MASTER_PORT=", port), "PET_NPROC_PER_NODE=3")
 		w.want("names", strings.Join(in.HostConfig.ExtraHosts, " "), "llm-0:"+w.holderOf("llm-0").ip+" llm-1:"+w.holderOf("llm-1").ip)
 		w.want("devices", w.spread(), "")
+	})
+}
+
+func TestAGangRunsOnANetworkOfItsUser(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.mustCreateNetwork("shop", network.CreateOptions{})
+		h.mustRun(wanted{name: "db", network: "shop"})
+		for rank := range 2 {
+			want := rankOf("llm", rank, 2)
+			want.network = "shop"
+			w.must(h.create(w.soon(), want))
+		}
+		h.wantJob(5*time.Second, "llm", "runs", "runs")
+		w.want("rank 0", w.holderOf("llm-1").resolve("shop", "llm-0"), "172.31.252.3")
+		w.judgeNetworks()
 	})
 }
 

@@ -41,7 +41,7 @@ func (a *Containers) orderGang(c *fleet.Call, w *wish.Wish, job *ledger.Job, o *
 		r.Request.Ports = append(r.Request.Ports, sched.PortWish{Proto: "tcp"})
 	case mode == "" || mode == "default" || mode == "bridge":
 		g.Network = ledger.GangOwnNetwork
-	case !slices.ContainsFunc(r.Endpoints, func(e ledger.Endpoint) bool { return len(e.Asked) == 0 }):
+	case g.Size > 1 && !slices.ContainsFunc(r.Endpoints, func(e ledger.Endpoint) bool { return len(e.Asked) == 0 }):
 		return wire.Invalid("the members of job %s could not reach each other on network %s: leave out --network and --ip, or name a network that spreads over hosts%s",
 			job.Name, mode, a.explainConfined(r.Networks))
 	}

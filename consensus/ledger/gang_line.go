@@ -72,8 +72,8 @@ func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 	if len(reasons) == 0 {
 		reasons = []string{"the cluster has no more"}
 	}
-	return &Refusal{Code: Full, Prospect: Unfit, Message: fmt.Sprintf("job %s needs %d hosts with %s each, and only %d could ever take a member: %s",
-		c.Job.Name, g.Size, &c.Request, could, strings.Join(reasons, "; "))}
+	return &Refusal{Code: Full, Prospect: Unfit, Message: fmt.Sprintf("job %s needs %d hosts, and only %d could ever take a member: %s",
+		c.Job.Name, g.Size, could, strings.Join(reasons, "; "))}
 }
 
 // maxReasons is for how many hosts CheckGang says why.

@@ -43,14 +43,14 @@ export function showContainer(name, tab, find) {
 
   function spans(c) {
     const networks = c.State === 'running' && recent('/ddocker/why/' + c.ID, 15).value?.Networks;
-    return Object.entries(networks || {}).map(([network, hosts]) => h('p.soft', { key: network }, `Its network ${network} spans ${hosts.join(', ')}.`));
+    return networks && h('p.soft', Object.entries(networks).map(([network, hosts]) => `Its network ${network} spans ${hosts.join(', ')}.`).join(' '));
   }
 
   function view() {
     const c = find();
     if (!c) return empty(`You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    return [h('ul.rows.panel', containerRow(c)), h('div', spans(c)), c.ID && body(c)];
+    return [h('ul.rows.panel', containerRow(c)), spans(c), c.ID && body(c)];
   }
 
   return { title: name, view, leave: () => screen?.close() };
