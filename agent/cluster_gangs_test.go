@@ -116,10 +116,10 @@ func TestAGangThatCouldNeverRunIsRefused(t *testing.T) {
 		tied.on, alone.network = "n1", "none"
 		for words, want := range map[string]wanted{
 			"job g needs 3 hosts, and only 2 could ever": rankOf("g", 0, 3),
-			"no active RDMA port":                   rankOf("g", 0, 2, "rdma="),
-			"tied to host n1":                       tied,
-			"could not reach each other on network": alone,
-			"from 0 to 64":                          rankOf("g", 0, 65),
+			"no active RDMA port":                        rankOf("g", 0, 2, "rdma="),
+			"tied to host n1":                            tied,
+			"could not reach each other on network":      alone,
+			"from 0 to 64":                               rankOf("g", 0, 65),
 		} {
 			_, err := h.create(w.soon(), want)
 			w.wantSaid(err, words)
