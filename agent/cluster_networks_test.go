@@ -340,10 +340,31 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 			w.must(nil, a.docker().ContainerRemove(w.soon(), made.ID, container.RemoveOptions{}))
 		}
 
+		_, err = a.docker().NetworkCreate(w.soon(), "lan", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "10.0.0.0/24"}}}})
+		w.wantSaid(err, "subnet 10.0.0.0/24 has the address of host n1")
+		a.mustCreateNetwork("tiny", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "10.9.0.0/28"}}}})
+		w.must(nil, a.docker().NetworkConnect(w.soon(), "tiny", "db", nil))
+		made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: "n2"}}, &container.HostConfig{NetworkMode: "tiny"}, nil, nil, "far")
+		w.must(nil, err)
+		w.wantSaid(made.Warnings, "far does not reach the containers of network tiny on other hosts", "64 or more addresses")
+
 		a.mustCreateNetwork("alone", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "alone", "db", nil))
 		_, err = a.create(w.soon(), wanted{name: "model", gpus: 1, network: "alone"})
 		w.wantSaid(err, "network alone is on host n1 (its label ddocker.spread=false keeps it there)")
+	})
+}
+
+func TestAServiceGoesBesideItsCompanionInAProjectThatHasSpread(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		const project = "com.docker.compose.project=shop"
+		a := w.hosts[0]
+		a.mustCreateNetwork("shop", network.CreateOptions{})
+		a.mustRun(wanted{name: "db", gpus: 1, network: "shop", labels: project})
+		a.mustRun(wanted{name: "web", gpus: 1, network: "shop", labels: project})
+		config := &container.Config{Image: busybox, Labels: map[string]string{"com.docker.compose.project": "shop"}}
+		w.must(a.docker().ContainerCreate(w.soon(), config, &container.HostConfig{NetworkMode: "container:web"}, nil, nil, "side"))
+		w.want("the host of side", w.holderOf("side").name, w.holderOf("web").name)
 	})
 }
 
@@ -363,6 +384,7 @@ func TestAConnectSpreadsANetworkAndARefusedOneChangesNothing(t *testing.T) {
 		w.judgeNetworks()
 		w.want("llm", w.holderOf("db").resolve("shop", "llm"), "172.31.252.3")
 
+		w.wantSaid(a.docker().NetworkRemove(w.soon(), "shop"), "is used by container model")
 		w.must(nil, a.docker().NetworkDisconnect(w.soon(), "shop", "model", false))
 		time.Sleep(time.Second)
 		w.want("devices", w.spread(), "")

@@ -119,7 +119,8 @@ func ComputeForwarded(l *ledger.Ledger, self string, before *ForwardedPorts, now
 	}
 	own := hostOf(l.Node(self).Address)
 	first, rest := firstOf(l, self, own, before.Open)
-	if l.Settings().RelaysOff() { // ports on the loopback stay: they are open to no other machine
+	delete(first, sched.Port{Number: l.Settings().MeshPort(), Proto: "udp"}) // or one container would take it from all networks
+	if l.Settings().RelaysOff() {                                            // ports on the loopback stay: they are open to no other machine
 		first, rest = nil, nil
 	}
 	r.Kept, r.served = rest, served(l.Node(self), before.served, first)

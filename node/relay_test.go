@@ -38,6 +38,9 @@ var relayTable = map[string]struct {
 	want     string            // of n1
 }{
 	"nothing": {},
+	"the port of networks that spread": {
+		made: []bindings{{on: "n2", ports: []sched.PortWish{wish("", 7723, "udp"), wish("", 7723, "tcp")}}}, want: "7723/tcp n2",
+	},
 	"a port that the cluster chose": {
 		made: []bindings{{on: "n2", ports: []sched.PortWish{{Proto: "tcp"}}}}, want: "25000/tcp n2",
 	},

@@ -72,6 +72,10 @@ func TestUsersJoinOnlyTheirOwnContainers(t *testing.T) {
 		}
 		links := apitest.Read[struct{ HostConfig struct{ Links []string } }](w, h.Want(200, "", wire.Get, "/containers/linked/json", "")).HostConfig.Links
 		apitest.WantList(t, "links", links, id+":his", id+":db")
+
+		h.Want(201, "", wire.Post, "/networks/create", `{"Name":"linking"}`)
+		h.Create("aliased", `{"Image":"busybox","HostConfig":{"NetworkMode":"linking"},"NetworkingConfig":{"EndpointsConfig":{"linking":{"Links":["later:db"]}}}}`)
+		h.Want(200, `"later:db"`, wire.Get, "/containers/aliased/json", "")
 	})
 }
 

@@ -74,7 +74,7 @@ func (a *Containers) ownContainers(c *fleet.Call, top map[string]json.RawMessage
 		return err
 	}
 	for network := range endpoints {
-		if err := a.OwnLinks(c, endpoints, network); err != nil {
+		if err := a.OwnLinks(c, endpoints, network, network); err != nil {
 			return err
 		}
 	}

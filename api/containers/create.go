@@ -297,7 +297,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(types.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(answer, p, a.warnOfNetwork(o, p))
+		a.addWarnings(answer, p, append(a.warnOfNetwork(o, p), a.warnOfConfined(p)...))
 	}
 	return answer, err
 }

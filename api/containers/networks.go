@@ -67,6 +67,23 @@ func hideChosenAddresses(text []byte, p *ledger.Placement) []byte {
 	})
 }
 
+// warnOfConfined returns a warning for each network that does not join a container with those on other hosts,
+// unless the user has asked for that.
+func (a *Containers) warnOfConfined(p *ledger.Placement) (warnings []string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, name := range p.Networks {
+			o := l.Object(ledger.Network, name)
+			if o == nil || o.Span != nil || o.Confined == ledger.ConfinedLabel || !l.KeepsSpans() {
+				continue
+			}
+			if slices.ContainsFunc(l.HostsOf(o), func(node string) bool { return node != p.Node }) {
+				warnings = append(warnings, fmt.Sprintf("%s does not reach the containers of network %s on other hosts (%s)", p.Name, name, o.WhyConfined()))
+			}
+		}
+	})
+	return warnings
+}
+
 // explainNetworks adds each network of the placement that spans several hosts.
 func explainNetworks(x *types.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
 	x.Networks = map[string][]string{}

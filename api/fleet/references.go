@@ -3,6 +3,7 @@ package fleet
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ddocker/api/admission"
@@ -27,10 +28,15 @@ func (a *Fleet) OwnContainer(c *Call, ref string) (id string, err error) {
 	return id, nil
 }
 
-// OwnLinks applies OwnReferences to the links of the endpoint under the key.
-func (a *Fleet) OwnLinks(c *Call, of map[string]json.RawMessage, key string) error {
+// OwnLinks applies OwnReferences to the links of the endpoint under the key. On a user's network a link
+// is only another name for a name of that network, and engines do not find it by the ID.
+func (a *Fleet) OwnLinks(c *Call, of map[string]json.RawMessage, key, network string) error {
 	endpoint, err := ObjectIn(of, key)
-	if err != nil || endpoint == nil {
+	ofCluster := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		o, _ := l.FindObject(ledger.Network, network)
+		return o != nil && !slices.Contains(wire.Predefined, network)
+	})
+	if err != nil || endpoint == nil || ofCluster {
 		return err
 	}
 	if err := a.OwnReferences(c, endpoint, "Links", true); err != nil {
@@ -93,5 +99,5 @@ func (a *Fleet) AdmitAttachment(c *Call, body map[string]json.RawMessage) error 
 	if err := a.Admits(c, admission.ConnectRules(), body); err != nil {
 		return err
 	}
-	return a.OwnLinks(c, body, "EndpointConfig")
+	return a.OwnLinks(c, body, "EndpointConfig", c.Ref)
 }

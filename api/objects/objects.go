@@ -190,6 +190,9 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		if define.Subnets, define.Confined, err = wish.Subnets(body); err != nil {
 			return nil, wire.Invalid("%s", err)
 		}
+		if err := a.checkSparesHosts(define.Subnets); err != nil {
+			return nil, err
+		}
 	}
 	var refusals fleet.Refusals
 	for home := cmp.Or(a.homeFor(&r, body, nil), a.Cfg.Self); home != ""; home = a.homeFor(&r, body, refusals.Nodes) {
@@ -305,7 +308,7 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
 	}
 	if err == nil {
-		err = cmp.Or(a.checkRemoteUsers(f), a.checkLostUsers(kind, f))
+		err = cmp.Or(a.checkRemoteUsers(f, a.findIdleHosts(c.Context(), f)), a.checkLostUsers(kind, f))
 	}
 	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {
 		w.WriteHeader(http.StatusNoContent)
@@ -374,14 +377,14 @@ func (a *Objects) undefine(ctx context.Context, f Found) error {
 }
 
 // checkRemoteUsers refuses to remove an object that is used by containers on hosts other than the
-// one whose engine is asked.
-func (a *Objects) checkRemoteUsers(f Found) (err error) {
+// one whose engine is asked. On idle hosts only containers count that the cluster is about to start.
+func (a *Objects) checkRemoteUsers(f Found, idle []string) (err error) {
 	if f.Object == nil {
 		return nil
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.UsersOf(f.Object) {
-			if p.Node != f.Node {
+			if p.Node != f.Node && (!slices.Contains(idle, p.Node) || !p.IsMade() || p.HasTurn()) {
 				err = wire.Forbid(ledger.Sentencef("error while removing %s: %s %s is used by %s", f.Object.Kind, f.Object.Kind, f.Object.Name,
 					ledger.NameContainer("container "+p.Name+" on host "+l.Node(p.Node).Name, p.Owner)))
 				return

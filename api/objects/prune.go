@@ -131,7 +131,7 @@ func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Ki
 		err = &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, one.Ref)}
 	}
 	if err == nil {
-		err = cmp.Or(a.checkRemoteUsers(f), a.checkLostUsers(kind, f))
+		err = cmp.Or(a.checkRemoteUsers(f, nil), a.checkLostUsers(kind, f))
 	}
 	if err != nil {
 		return err

@@ -33,6 +33,21 @@ func hideBlock(r wire.Row, o *ledger.Object) {
 	})
 }
 
+// checkSparesHosts refuses a subnet whose bridge would take the packets for a host of the cluster: one that has
+// the host's address, and is no wider than that host's own network.
+func (a *Objects) checkSparesHosts(subnets []ledger.Subnet) error {
+	for _, n := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes) {
+		at, _ := netip.ParseAddrPort(n.Address)
+		for _, s := range subnets {
+			narrower := func(t ledger.Taken) bool { return t.Prefix.Contains(at.Addr()) && t.Prefix.Bits() > s.Prefix.Bits() }
+			if n.Survey != nil && !s.Chosen && s.Prefix.Contains(at.Addr()) && !slices.ContainsFunc(n.Survey.Taken, narrower) {
+				return wire.Invalid("subnet %s has the address of host %s, which its bridge would cut off: choose another --subnet, or leave it out", s.Prefix, n.Name)
+			}
+		}
+	}
+	return nil
+}
+
 // askEndpoint returns what a container that is being connected asks for, or nil if the network cannot spread.
 func (a *Objects) askEndpoint(ctx context.Context, t attachment) (*ledger.Endpoint, error) {
 	o := t.network.Object
@@ -72,6 +87,25 @@ func (a *Objects) restoreEndpoint(ctx context.Context, t attachment) {
 	if _, err := a.Decide(ctx, ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: name, Endpoint: p.Endpoint(name)}}); err != nil {
 		a.Log.Warn("other hosts may have wrong names for a container", "container", p.Name, "network", name, "err", err)
 	}
+}
+
+// findIdleHosts returns the other hosts of a network that can spread whose engines say that no container runs on it.
+// As on one engine, stopped containers do not keep a network from being removed.
+func (a *Objects) findIdleHosts(ctx context.Context, f Found) (idle []string) {
+	if f.Object == nil || f.Object.Span == nil {
+		return nil
+	}
+	for _, i := range f.Object.On {
+		used := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.UsedOn(f.Object, i.Node) })
+		if i.Node == f.Node || !used || !a.Hosts.Answers(i.Node) {
+			continue
+		}
+		var in struct{ Containers wire.Row }
+		if body, err := a.Hosts.Get(ctx, i.Node, pathOf(ledger.Network, i.ID), nil); err == nil && json.Unmarshal(body, &in) == nil && len(in.Containers) == 0 {
+			idle = append(idle, i.Node)
+		}
+	}
+	return idle
 }
 
 // isSpread reports whether containers use the network on several hosts.

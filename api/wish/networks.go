@@ -110,18 +110,29 @@ const (
 // endpoint, and may be empty.
 func Endpoint(network string, settings json.RawMessage, hostname string) (ledger.Endpoint, error) {
 	var asked struct {
-		Aliases    []string
-		IPAMConfig struct{ IPv4Address, IPv6Address string }
+		Aliases, Links []string
+		IPAMConfig     struct{ IPv4Address, IPv6Address string }
 	}
 	json.Unmarshal(settings, &asked) // the body was read strictly before
-	if len(asked.Aliases) > maxAliases {
-		return ledger.Endpoint{}, fmt.Errorf("a container can have %d aliases on network %s, not %d", maxAliases, network, len(asked.Aliases))
+	if n := len(asked.Aliases) + len(asked.Links); n > maxAliases {
+		return ledger.Endpoint{}, fmt.Errorf("a container can have %d aliases and links on network %s, not %d", maxAliases, network, n)
 	}
 	e := ledger.Endpoint{Network: network}
 	for _, name := range append(asked.Aliases, hostname) {
 		if name != "" && len(name) <= maxDNSBytes && !slices.Contains(e.Aliases, name) {
 			e.Aliases = append(e.Aliases, name)
 		}
+	}
+	for _, link := range asked.Links {
+		name, alias, _ := strings.Cut(strings.ToLower(link), ":")
+		name, alias = strings.TrimPrefix(name, "/"), alias[strings.LastIndex(alias, "/")+1:] // engines report the alias as a path
+		if alias == "" || alias == name || max(len(name), len(alias)) > maxDNSBytes {
+			continue
+		}
+		if e.Links == nil {
+			e.Links = map[string]string{}
+		}
+		e.Links[alias] = name
 	}
 	for _, text := range []string{asked.IPAMConfig.IPv4Address, asked.IPAMConfig.IPv6Address} {
 		a, err := netip.ParseAddr(text)

@@ -62,7 +62,7 @@ func TestAnEndpointHasTheNamesAndAddressesThatWereAskedFor(t *testing.T) {
 		`null`: "[] [box]",
 		`{"Aliases":["db","box","","` + strings.Repeat("x", 254) + `"],"IPAMConfig":{"IPv4Address":"10.5.0.9","IPv6Address":"fd01::9"}}`: "[10.5.0.9 fd01::9] [db box]",
 		`{"IPAMConfig":{"IPv4Address":"10.5.0"}}`:              `invalid address "10.5.0" on network shop`,
-		`{"Aliases":["a"` + strings.Repeat(`,"a"`, 256) + `]}`: "a container can have 256 aliases on network shop, not 257",
+		`{"Aliases":["a"` + strings.Repeat(`,"a"`, 256) + `]}`: "a container can have 256 aliases and links on network shop, not 257",
 	} {
 		e, err := Endpoint("shop", json.RawMessage(settings), "box")
 		got := fmt.Sprint(e.Asked, e.Aliases)

@@ -19,6 +19,8 @@ type Endpoint struct {
 	Asked []netip.Addr `json:"asked,omitempty"`
 	// Aliases are its names besides the container's name and ID.
 	Aliases []string `json:"aliases,omitempty"`
+	// Links has the names of other containers, by the aliases under which this one alone knows them.
+	Links map[string]string `json:"links,omitempty"`
 }
 
 // Mute takes the names of containers that have ended from networks that spread, or with Undo gives them back.

@@ -83,7 +83,8 @@ func (l *Ledger) ties(o *Object, c *Reserve) bool {
 	case Network:
 		return !c.Apart && (!c.Spread || o.Span == nil)
 	case Project:
-		return !c.Apart && (!c.Spread || !l.CanSpread(c.Networks))
+		spread := l.KeepsSpans() && len(l.uses[o.key()]) > 1 && c.Request.FollowsCompanion()
+		return !c.Apart && !spread && (!c.Spread || !l.CanSpread(c.Networks))
 	}
 	return true
 }

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -55,6 +56,7 @@ func newZone(n Network) *zone {
 // view is what one client sees. It does not change.
 type view struct {
 	zones []*zone
+	links map[string]string
 	alive func(node string) bool
 }
 
@@ -102,7 +104,8 @@ func (v *view) answer(query *dns.Msg, overTCP bool) *dns.Msg {
 	reply := newReply(query, dns.RcodeSuccess)
 	switch q.Qtype {
 	case dns.TypeA, dns.TypeAAAA, dns.TypeMX:
-		records := v.find(strings.TrimSuffix(name, "."))
+		name = strings.TrimSuffix(name, ".")
+		records := v.find(cmp.Or(v.links[name], name))
 		if records == nil {
 			return nil
 		}

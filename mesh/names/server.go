@@ -101,7 +101,7 @@ func (s *Server) replace(t Table) (unsettled []*client, err error) {
 		}
 		delete(former, id)
 		s.clients[id] = c
-		v := &view{alive: s.cfg.Alive}
+		v := &view{alive: s.cfg.Alive, links: wanted.Links}
 		for _, name := range wanted.Networks {
 			if z := zones[name]; z != nil {
 				v.zones = append(v.zones, z)

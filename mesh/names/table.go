@@ -27,6 +27,8 @@ type Client struct {
 	Container string `json:"container"` // the engine's full ID
 	// Networks are the names of its networks. The first one that has a name answers for it.
 	Networks []string `json:"networks"`
+	// Links has names of members, by the aliases under which only this client knows them. All are in lower case.
+	Links map[string]string `json:"links,omitempty"`
 	// Gateways are this host's addresses on those networks.
 	Gateways []netip.Addr `json:"gateways"`
 }

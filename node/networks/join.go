@@ -145,6 +145,8 @@ func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
 	}
 	if fault := describeFault(failed); fault != "" {
 		err = errors.New(fault)
+	} else if errors.Is(err, errNoPacket) && current.Mesh.Plain { // the port must not be open to all
+		err = fmt.Errorf(`%w on UDP port %d: "ddocker doctor --notes" has the commands that open it for the cluster's hosts alone`, err, current.Mesh.Port)
 	} else if errors.Is(err, errNoPacket) {
 		err = fmt.Errorf(`%w on UDP port %[2]d: open it on both hosts, with "ufw allow %[2]d/udp" or "firewall-cmd --permanent --add-port=%[2]d/udp && firewall-cmd --reload", and see "ddocker doctor"`,
 			err, current.Mesh.Port)

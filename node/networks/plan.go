@@ -84,6 +84,10 @@ func makeTable(l *ledger.Ledger, self string, clients map[string]*ledger.Placeme
 				internal[o.Name] = 1
 			}
 			all[o.Name] = o
+			if c.Links == nil && len(e.Links) > 0 {
+				c.Links = map[string]string{}
+			}
+			maps.Copy(c.Links, e.Links)
 			c.Networks, c.Gateways = append(c.Networks, o.Name), append(c.Gateways, o.Span.Gateways(o.Span.BlockOf(self))...)
 		}
 		slices.SortFunc(c.Networks, func(a, b string) int { return cmp.Or(internal[a]-internal[b], cmp.Compare(a, b)) })
