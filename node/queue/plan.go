@@ -32,16 +32,17 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	for i, p := range line {
 		// The ledger must not keep room for a container that cannot be called there.
 		stranded := func(p *ledger.Placement) bool { return !hosts.canCarry(p) }
-		away := stranded(p) || slices.ContainsFunc(l.Mates(p), stranded) || nodes[i] == "" && wanted[i] != ""
+		stuck := stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
+		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
 		switch {
-		case i != first || nodes[i] != "" || away:
-		case p.Gang() == nil:
-			arrange.Host, arrange.Until = hosts.chooseKept(l, p, now)
-		default:
+		case i != first || nodes[i] != "" || stuck:
+		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
 			if kept, until := hosts.chooseKeptForGang(l, p, now); len(kept) > 0 {
 				arrange.Host, arrange.More, arrange.Until = kept[0], kept[1:], until
 			}
+		case !away:
+			arrange.Host, arrange.Until = hosts.chooseKept(l, p, now)
 		}
 		if away != p.Turn.Away || arrange.Host != p.Turn.Host || !slices.Equal(arrange.More, p.Turn.More) || !arrange.Until.Equal(p.Turn.Until) {
 			commands = append(commands, ledger.Command{Arrange: arrange})

@@ -17,6 +17,10 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // build returns a ledger with the hosts a and b. Each reservation takes a whole host, and is made.
 func build(t *testing.T, reservations ...ledger.Reserve) *ledger.Ledger {
+	return buildOn(t, []string{"a", "b"}, reservations...)
+}
+
+func buildOn(t *testing.T, nodes []string, reservations ...ledger.Reserve) *ledger.Ledger {
 	l := ledger.New()
 	apply := func(c ledger.Command) {
 		data, err := ledger.Encode(c)
@@ -31,7 +35,7 @@ func build(t *testing.T, reservations ...ledger.Reserve) *ledger.Ledger {
 	set.Buffer = settings.Buffer{}
 	apply(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	apply(ledger.Command{Configure: &set})
-	for _, node := range []string{"a", "b"} {
+	for _, node := range nodes {
 		apply(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: ledger.Capacity{Cores: sched.CPUs(0), Memory: 8}}})
 		apply(ledger.Command{Observe: &ledger.Observe{Node: node}})
 		apply(ledger.Command{Survey: &ledger.Survey{Node: node}})
@@ -50,7 +54,7 @@ func describe(commands []ledger.Command) string {
 		switch {
 		case c.Call != nil:
 			words = append(words, fmt.Sprint("call ", c.Call.Placement, " to ", c.Call.Candidates))
-		case c.Arrange.Away:
+		case c.Arrange.Away && c.Arrange.Host == "":
 			words = append(words, c.Arrange.Placement+" is away")
 		default:
 			words = append(words, "keep "+c.Arrange.Host+strings.Join(c.Arrange.More, "")+" for "+c.Arrange.Placement)
@@ -116,5 +120,9 @@ func TestPlanForAGang(t *testing.T) {
 		if got := describe(queue.Plan(build(t, c.reservations...), noon.Add(c.after), facts)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+	facts := queue.Facts{Alive: func(node string) bool { return node != "c" }, CanMove: func(*ledger.Ledger, string) bool { return true }}
+	if got := describe(queue.Plan(buildOn(t, []string{"a", "b", "c"}, brief, g0, g1), noon, facts)); got != "keep ab for g0" {
+		t.Errorf("beside an empty host that is down: got %q", got)
 	}
 }
