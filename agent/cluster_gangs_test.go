@@ -231,6 +231,25 @@ func TestAGangBehindAFirewallFailsWithTheRemedyAndHoldsNothing(t *testing.T) {
 	})
 }
 
+func TestAFailureInARoundThatWasCalledOffDoesNotEndTheGang(t *testing.T) {
+	for _, slow := range []string{"llm-0", "llm-1"} {
+		t.Run(slow, func(t *testing.T) {
+			inCluster(t, 2, func(t *testing.T, w *world) {
+				h := w.hosts[0]
+				h.kernel.change(func() { h.kernel.blocked = true })
+				h.submitGang("llm", 2)
+				time.Sleep(time.Second) // the holders wait for packets
+				p := h.placement(slow)
+				_, _, err := h.inside().Log.Propose(w.soon(), ledger.Command{Halt: &ledger.Halt{Placement: p.ID, Woke: p.Woke, Kind: ledger.OutcomeAgain}})
+				w.must(nil, err)
+				h.wantJob(30*time.Second, "llm", "waits", "waits")
+				h.kernel.change(func() { h.kernel.blocked = false })
+				h.wantJob(time.Minute, "llm", "runs", "runs")
+			})
+		})
+	}
+}
+
 // The holder of one member dies at a step, and stays away until the others have acted. Its member has to be carried there.
 func TestAGangRunsOnceWhicheverStepItsHolderOrLeaderDiesAt(t *testing.T) {
 	for _, step := range []crash.Step{crash.TurnCalled, crash.CreateMaking, crash.CreateMade, crash.CreateConfirmed, crash.TurnCarried, crash.TurnStarted} {

@@ -237,6 +237,9 @@ func (n *Node) hasUnconfirmed(p *ledger.Placement) bool {
 // start: then the next look tries again.
 func (n *Node) notStarted(p *ledger.Placement, why error) error {
 	if now := n.placement(p.ID); now != nil {
+		if p.Gang() != nil && (now.Rests() || !now.Woke.Equal(p.Woke)) {
+			return why // the failure belongs to a round that has been called off
+		}
 		p = now // it may have been made anew
 	}
 	c, lost := n.container(p.Container)
