@@ -45,7 +45,16 @@ type round struct {
 }
 
 // absence is a time in which gossip calls a node dead.
-type absence struct{ since, answered, asked time.Time }
+type absence struct {
+	since, asked time.Time
+	unanswered   int // knocks in a row
+}
+
+// isSilent reports whether the machine has answered no knock for SilentFor. It counts knocks, because a time in
+// which this agent has stood still proves nothing.
+func (a *absence) isSilent(now time.Time) bool {
+	return a.unanswered >= int(SilentFor/knockEvery) && now.Sub(a.asked) >= knockEvery
+}
 
 // withRound calls do with the round of a member, under the lock.
 func (n *Node) withRound(p *ledger.Placement, do func(*round)) {
@@ -109,17 +118,17 @@ func (n *Node) findHalt(p *ledger.Placement) (halt *ledger.Halt) {
 			if m.Rests() || m.Node == n.Cfg.ID || n.Cfg.Peers.Alive(m.Node) {
 				a = nil
 			} else if a == nil {
-				a = &absence{since: now, answered: now}
+				a = &absence{since: now}
 			}
 			switch r.absences[m.Node] = a; {
 			case r.halt != nil:
 			case !launched && (a != nil && now.Sub(a.since) >= awayFor || m.Gang().Phase == ledger.PhaseCalled && now.Sub(r.seen) >= readyWithin):
 				r.halt = &ledger.Halt{Placement: m.ID, Woke: p.Woke, Kind: ledger.OutcomeAgain}
 			case !launched || a == nil:
-			case now.Sub(a.answered) >= SilentFor:
+			case a.isSilent(now):
 				r.halt, r.found = &ledger.Halt{Placement: m.ID, Woke: p.Woke, Kind: ledger.OutcomeSilent}, true
 			case now.Sub(a.asked) >= knockEvery:
-				a.asked, knock = now, append(knock, m.Node)
+				a.asked, a.unanswered, knock = now, a.unanswered+1, append(knock, m.Node)
 			}
 		}
 		halt = r.halt
@@ -136,7 +145,7 @@ func (n *Node) knock(p *ledger.Placement, node string) {
 		n.rounds.mu.Lock()
 		defer n.rounds.mu.Unlock()
 		if r := n.rounds.byJob[p.Job.Name]; r != nil && r.absences[node] != nil {
-			r.absences[node].answered = time.Now()
+			r.absences[node].unanswered = 0
 		}
 	}
 }
