@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -157,6 +159,27 @@ func TestAGangOutlivesAnAgentButNotAMachine(t *testing.T) {
 			t.Error("the member on the host that is back still runs")
 		}
 		w.judgeGangs()
+	})
+}
+
+func (k kernelOf) ping(ctx context.Context, node string) error {
+	works := false
+	if k.kernel.change(func() { works = k.kernel.pings }); !works {
+		return errors.New("no answer")
+	}
+	return k.Probe(ctx, node)
+}
+
+func TestAGangGoesOnWhileOnlyItsAgentsAreApart(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		first, second := w.runningGang("llm")
+		for _, h := range w.hosts {
+			h.kernel.change(func() { h.kernel.pings = true })
+		}
+		w.split(second)
+		time.Sleep(node.SilentFor + time.Minute)
+		w.net.Heal()
+		first.wantJob(time.Minute, "llm", "runs", "runs")
 	})
 }
 

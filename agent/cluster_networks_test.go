@@ -32,6 +32,7 @@ type kernel struct {
 	blocked bool // a firewall drops the packets of networks
 	unable  string
 	rdma    bool // it has an active port
+	pings   bool // its tunnel works when its agent reaches no other
 }
 
 func (k *kernel) state() (mesh.Plan, names.Table) {
@@ -61,7 +62,7 @@ type kernelOf struct {
 
 func (h *member) spreading() host.Spreading {
 	k := kernelOf{h, h.lives}
-	return host.Spreading{Mesh: k, Names: k, HasRDMA: k.hasRDMA, CheckNames: func() error { return nil }, Routes: func() ([]mesh.Route, error) { return nil, nil }}
+	return host.Spreading{Mesh: k, Names: k, HasRDMA: k.hasRDMA, Ping: k.ping, CheckNames: func() error { return nil }, Routes: func() ([]mesh.Route, error) { return nil, nil }}
 }
 
 func (k kernelOf) change(do func()) error {

@@ -141,13 +141,20 @@ func (n *Node) findHalt(p *ledger.Placement) (halt *ledger.Halt) {
 
 // knock finds out whether only the agent of a node is away.
 func (n *Node) knock(p *ledger.Placement, node string) {
-	if n.Cfg.Knock(n.Life, node) {
+	if n.Cfg.Knock(n.Life, node) || n.ping(node) {
 		n.rounds.mu.Lock()
 		defer n.rounds.mu.Unlock()
 		if r := n.rounds.byJob[p.Job.Name]; r != nil && r.absences[node] != nil {
 			r.absences[node].unanswered = 0
 		}
 	}
+}
+
+// ping reports whether packets of networks reach a node. They may while a firewall keeps the agents apart.
+func (n *Node) ping(node string) bool {
+	ctx, cancel := context.WithTimeout(n.Life, tellTimeout)
+	defer cancel()
+	return n.Cfg.Ping != nil && n.Cfg.Ping(ctx, node) == nil
 }
 
 // noticeEnd halts the round of a member whose container has ended, unless it has finished its work.
