@@ -11,6 +11,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 )
 
 // member is the body of a create of a job's member. More are further labels, and then further fields.
@@ -105,6 +106,45 @@ func TestWhySaysHowAContainerHasFailedAlsoIfItKeepsItsPlace(t *testing.T) {
 			h.Twin.Exit("big", code)
 			time.Sleep(time.Second)
 			h.Want(http.StatusOK, words, wire.Get, "/ddocker/why/big", "")
+		}
+	})
+}
+
+// rank is the body of a create of a gang's only member.
+func rank(job, labels, fields string) string {
+	return member(job, `,"ddocker.job.index":"1","ddocker.job.nodes":"1"`+labels, fields)
+}
+
+func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 12}})
+		h.Want(http.StatusConflict, "jobs with --nodes need this version", wire.Post, "/containers/create", rank("g", "", ""))
+		w.Newest()
+		w.As("bob", "member")
+		h.Want(http.StatusForbidden, "rdma", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))
+		h.Want(http.StatusForbidden, "host-network", wire.Post, "/containers/create", rank("g", "", `,"HostConfig":{"NetworkMode":"host"}`))
+	})
+}
+
+func TestGangsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		w.SetVisibility("own")
+		h := w.Hosts[0]
+		w.As("bob", "member")
+		h.Create("secret-0", rank("secret", "", ""))
+		h.Want(http.StatusOK, `"Name":"secret"`, wire.Get, "/ddocker/queue", "")
+		h.Want(http.StatusOK, "rank 0 of job secret", wire.Get, "/ddocker/why/secret", "")
+		w.As("eve", "member")
+		h.Create("mine-0", rank("mine", "", ""))
+		if got := h.Want(http.StatusNotFound, "", wire.Post, "/containers/secret/stop", "").Body; strings.Contains(got, "secret-0") {
+			t.Errorf("a stop says %s", got)
+		}
+		for _, path := range []string{types.PathJobs, "/ddocker/queue", "/ddocker/why/mine"} {
+			if got := h.Want(http.StatusOK, "mine", wire.Get, path, "").Body; strings.Contains(got, "secret") || strings.Contains(got, "bob") {
+				t.Errorf("%s shows %s", path, got)
+			}
 		}
 	})
 }
