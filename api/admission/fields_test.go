@@ -243,7 +243,7 @@ func TestEveryWordOfTheSettingsAllowsSomething(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	used := []string{settings.AllowBuild} // tested with the builds
+	used := []string{settings.AllowBuild, settings.AllowRDMA} // tested with the builds, and with the jobs in api/containers
 	for _, line := range strings.Split(string(text), "\n") {
 		_, word, _ := strings.Cut(line, ": by ")
 		used = append(used, word)

@@ -12,6 +12,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 // member is the body of a create of a job's member. More are further labels, and then further fields.
@@ -124,6 +125,25 @@ func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
 		w.As("bob", "member")
 		h.Want(http.StatusForbidden, "rdma", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))
 		h.Want(http.StatusForbidden, "host-network", wire.Post, "/containers/create", rank("g", "", `,"HostConfig":{"NetworkMode":"host"}`))
+
+		allowed := settings.Default()
+		allowed.Allow = []string{settings.AllowRDMA}
+		w.Configure(allowed)
+		h.Want(http.StatusServiceUnavailable, "it has no active RDMA port", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))
+		w.Propose(ledger.Command{Survey: &ledger.Survey{Node: h.ID, RDMA: true}})
+		h.Create("g-0", rank("g", `,"ddocker.job.rdma":""`, ""))
+		h.Want(http.StatusOK, `"PathOnHost":"/dev/infiniband"`, wire.Get, "/containers/g-0/json", "")
+	})
+}
+
+func TestTheNameOfAGangComesBeforeTheStartOfAnID(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		name := h.Create("other", apitest.Busybox)[:12]
+		h.Create("member", rank(name, "", ""))
+		h.Want(http.StatusOK, "rank 0 of job "+name, wire.Get, "/ddocker/why/"+name, "")
+		h.Want(http.StatusNotFound, "No such container", wire.Del, "/containers/"+name, "")
 	})
 }
 

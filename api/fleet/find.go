@@ -38,6 +38,9 @@ func (a *Fleet) ReadSoon(ctx context.Context) {
 }
 
 func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refusal *ledger.Refusal) {
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.GangNamed(ref) != nil }) { // a name such as e2e may begin an ID
+		return t, &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + ref}
+	}
 	look := func(l *ledger.Ledger) { t, refusal = l.Resolve(ref) }
 	a.Cfg.Log.View(look)
 	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.Rests() && len(p.Last.GPUs) > 0) {

@@ -132,13 +132,14 @@ func (l *Ledger) gangMembers(job string) (members []*Placement) {
 	return members
 }
 
-// GangNamed returns the first member of the gang with this name, or nil. A container of that name or ID comes first.
+// GangNamed returns the first member of the gang with this name, or nil. A container of that name comes first,
+// but not one whose ID only begins so.
 func (l *Ledger) GangNamed(name string) *Placement {
 	members := l.gangMembers(name)
 	if len(members) == 0 {
 		return nil
 	}
-	if _, refusal := l.Resolve(name); refusal == nil {
+	if t, refusal := l.Resolve(name); refusal == nil && (t.Name == name || t.Container == name) {
 		return nil
 	}
 	return members[0]
