@@ -170,6 +170,24 @@ func (k kernelOf) ping(ctx context.Context, node string) error {
 	return k.Probe(ctx, node)
 }
 
+func TestAGangWithRetriesWaitsForItsMachineAndAStoppedOneIsNotDone(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		first, second := w.runningGang("llm", "retries=1")
+		second.kill()
+		first.wantJob(node.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "waits: host "+second.name+" did not answer, and the retry waits for it")
+		second.start()
+		w.whole()
+		first.wantJob(time.Minute, "llm", "runs", "runs")
+
+		first.mustPost("/ddocker/nodes/" + second.name + "/drain")
+		w.wantSaid(first.docker().ContainerRestart(w.soon(), "llm", container.StopOptions{}), "host "+second.name+", which has llm-1, is drained")
+		w.exit("llm-1", 0)
+		first.wantJob(time.Minute, "llm", "runs", "done")
+		first.halt("llm")
+		first.wantJob(0, "llm", "stopped", "stopped")
+	})
+}
+
 func TestAGangGoesOnWhileOnlyItsAgentsAreApart(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		first, second := w.runningGang("llm")

@@ -356,6 +356,24 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 	})
 }
 
+func TestAHostThatLeavesTheNetworkDuringAProbeIsNoFault(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		a := w.hosts[0]
+		a.mustCreateNetwork("shop", network.CreateOptions{})
+		a.mustRun(wanted{name: "db", gpus: 1, on: "n1", network: "shop"})
+		a.kernel.change(func() { a.kernel.blocked = true })
+		made := make(chan error)
+		go func() {
+			_, err := a.create(w.soon(), wanted{name: "model", gpus: 1, network: "shop"})
+			made <- err
+		}()
+		time.Sleep(time.Second)
+		w.must(nil, a.docker().ContainerRemove(w.soon(), "db", container.RemoveOptions{Force: true}))
+		w.must(nil, <-made)
+		w.want("the host of model", w.holderOf("model").name, "n2")
+	})
+}
+
 func TestAServiceGoesBesideItsCompanionInAProjectThatHasSpread(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		const project = "com.docker.compose.project=shop"

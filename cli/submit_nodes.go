@@ -125,7 +125,7 @@ func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
 	case job.HasEnded():
 		fmt.Fprintf(a.Stderr, "Job %[1]s has ended: see \"ddocker jobs %[1]s\".\n", name)
 	case job.Waits == 0:
-		fmt.Fprintf(a.Stderr, "Job %s runs on %s.\n", name, strings.Join(job.Hosts, ", "))
+		fmt.Fprintf(a.Stderr, "Job %s starts on %s.\n", name, strings.Join(job.Hosts, ", "))
 	default:
 		if position, w, err := cluster.standing(ctx, name); err == nil && position > 0 {
 			fmt.Fprintf(a.Stderr, "Job %s waits, %s in line: %s.\n", name, ordinal(position), plain(w.Why))

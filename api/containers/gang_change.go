@@ -88,6 +88,9 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 	if _, err := a.takeTerms(c, t.Placement); err != nil {
 		return err
 	}
+	if err := a.checkHostsOpen(t.Placement); err != nil && (c.Row.Path != fleet.PathStart || t.Placement.State() == ledger.StateResting) {
+		return err
+	}
 	t, due, err := a.TakeStart(c.Context(), t)
 	if err == nil && c.Row.Path != fleet.PathStart {
 		err, due = a.haltGang(c, t.Placement, true), false
@@ -98,6 +101,18 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 	if err == nil && t.Placement.HasTurn() {
 		_, err = a.AwaitStart(c.Context(), t)
 	}
+	return err
+}
+
+// checkHostsOpen refuses to put a gang in line that would wait for a host which takes no containers.
+func (a *Containers) checkHostsOpen(p *ledger.Placement) (err error) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, m := range l.Mates(p) {
+			if n := l.Node(m.Node); m.Gang().Bound && n.Drained != "" {
+				err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`job %s cannot start again while host %s, which has %s, is drained: see "ddocker nodes"`, p.Job.Name, n.Name, m.Name)}
+			}
+		}
+	})
 	return err
 }
 

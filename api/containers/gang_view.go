@@ -19,6 +19,8 @@ func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
 		return types.JobDone
 	case lost:
 		return types.JobFailed
+	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank() && !p.Stopped && p.Job.Retried < p.Job.Retries:
+		return types.JobWaits
 	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
 		return types.JobFailed // it keeps its place until its host is back
 	case !p.Rests():
@@ -27,7 +29,7 @@ func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
 		return types.JobFailed
 	case p.Waits() && g.Phase == "":
 		return types.JobWaits
-	case p.HasFinished():
+	case p.HasFinished() && (o == nil || o.Kind != ledger.OutcomeStopped): // a training may end with 0 when it has saved its state
 		return types.JobDone
 	}
 	return types.JobStopped
@@ -38,6 +40,8 @@ func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
 func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) string {
 	switch o := p.Gang().Outcome; {
 	case o == nil || v.lost[p] != "":
+	case state == types.JobWaits && o.Kind == ledger.OutcomeSilent:
+		return "host " + v.ledger.Node(p.Node).Name + " did not answer, and the retry waits for it"
 	case state == types.JobFailed && o.Kind == ledger.OutcomeSilent:
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer"
 	case state == types.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):

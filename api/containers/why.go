@@ -47,7 +47,10 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
 	now, sees := time.Now(), a.Sight(c)
 	if !p.Rests() {
-		x.Says = fmt.Sprintf("It has %s on host %s.", wish.TypeWords(&p.Grant, p.Request.GPUs), a.Hosts.Name(p.Node))
+		x.Says = fmt.Sprintf("It is on host %s.", a.Hosts.Name(p.Node))
+		if has := wish.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
+			x.Says = fmt.Sprintf("It has %s on host %s.", has, a.Hosts.Name(p.Node))
+		}
 		if p.Spare {
 			x.Says += " It is spare: its owner says that it can be stopped when others need its place."
 		}
@@ -62,6 +65,9 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	r := reservationOf(p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
+		for _, m := range l.Mates(p) {
+			may[m.Node] = true
+		}
 		if p.Turn != nil {
 			for _, h := range l.MayTake(p) {
 				may[h.ID] = true

@@ -19,6 +19,8 @@ const (
 	linkTimeout = 12 * time.Second
 	// tellTimeout is how long a start waits until the ledger and the other hosts know the container's names.
 	tellTimeout = 2 * time.Second
+	// probeRound is how often it looks meanwhile whether that host is still in the network.
+	probeRound = 2 * time.Second
 	// maxAsked is how many hosts are asked at a time.
 	maxAsked = 64
 )
@@ -136,7 +138,7 @@ func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
 	all.SetLimit(maxAsked)
 	for _, peer := range current.peersOf(networks) {
 		if n.Cfg.Peers.Alive(peer.Node) {
-			all.Go(func() error { return n.tellPeer(ctx, peer, index, probes[peer.Node]) })
+			all.Go(func() error { return n.tellPeer(ctx, peer, index, probes[peer.Node], probed) })
 		}
 	}
 	err := all.Wait()
@@ -157,7 +159,7 @@ func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
 var errNoPacket = errors.New("no packet reaches host")
 
 // tellPeer returns an error only with probe, and only if the peer's agent has answered.
-func (n *Networks) tellPeer(ctx context.Context, peer mesh.Peer, index uint64, probe bool) error {
+func (n *Networks) tellPeer(ctx context.Context, peer mesh.Peer, index uint64, probe bool, networks []string) error {
 	limit := tellTimeout
 	if probe {
 		limit = linkTimeout
@@ -169,12 +171,25 @@ func (n *Networks) tellPeer(ctx context.Context, peer mesh.Peer, index uint64, p
 		n.Log.Debug("a host does not know of a container's networks yet", "host", peer.Name, "err", err)
 	}
 	switch {
-	case err != nil || !probe || n.Cfg.Mesh.Probe(ctx, peer.Node) == nil:
+	case err != nil || !probe || n.awaitLink(ctx, peer, networks):
 		return nil
 	case fault != "":
 		return fmt.Errorf("host %s: %s", peer.Name, fault)
 	}
 	return fmt.Errorf("%w %s", errNoPacket, peer.Name)
+}
+
+// awaitLink reports whether a packet has reached the peer, or one of the two hosts has left the networks meanwhile.
+func (n *Networks) awaitLink(ctx context.Context, peer mesh.Peer, networks []string) bool {
+	for ctx.Err() == nil {
+		round, cancel := context.WithTimeout(ctx, probeRound)
+		err := n.Cfg.Mesh.Probe(round, peer.Node)
+		cancel()
+		if err == nil || !slices.Contains(n.current.Load().peersOf(networks), peer) {
+			return true
+		}
+	}
+	return false
 }
 
 // Follow answers the SyncNetworks of another node.
