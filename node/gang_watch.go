@@ -168,7 +168,7 @@ func (n *Node) noticeEnd(p *ledger.Placement) error {
 	return nil
 }
 
-// HearHalt is told by another holder that a round ends.
+// HearHalt takes the message of another holder that a round ends.
 func (n *Node) HearHalt(halt ledger.Halt) {
 	for _, p := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(l.Placement(halt.Placement)) }) {
 		if p.Node == n.Cfg.ID && !p.Rests() && p.Woke.Equal(halt.Woke) {

@@ -100,7 +100,7 @@ func (w *networkWish) givenSubnets() (subnets []ledger.Subnet, usable bool) {
 	return subnets, true
 }
 
-// Limits of the names that every node keeps of a container on one network. DNS has no longer names.
+// Limits of the names that every node keeps of a container on one network. The second is that of DNS.
 const (
 	maxAliases  = 256
 	maxDNSBytes = 253

@@ -177,7 +177,7 @@ func (n *Networks) save(s *stored) error {
 	return durable.Write(n.Cfg.NetworksFile, text)
 }
 
-// Notice is told each event of the engine. It does not block.
+// Notice handles an event of the engine. It does not block.
 func (n *Networks) Notice(e engine.Event) {
 	if n.Cfg.Mesh == nil || e.Kind != "container" || e.Action != "start" && e.Action != "die" && e.Action != "destroy" {
 		return
@@ -197,7 +197,7 @@ func (n *Networks) Notice(e engine.Event) {
 	}
 }
 
-// NoticeGap is told when events of the engine may have been missed. It does not block.
+// NoticeGap looks at devices and clients again, because events of the engine may have been missed. It does not block.
 func (n *Networks) NoticeGap() {
 	if n.Cfg.Mesh == nil || len(n.current.Load().Mesh.Networks) == 0 {
 		return

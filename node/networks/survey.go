@@ -13,7 +13,7 @@ import (
 	"ddocker/node/host"
 )
 
-// NoteEngine is told what the engine says about itself.
+// NoteEngine records what the engine says about itself.
 func (n *Networks) NoteEngine(c engine.Capacity) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
