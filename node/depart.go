@@ -35,8 +35,21 @@ func (n *Node) leftHere(volume string) (is bool) {
 	return is
 }
 
-// KeepHere makes a container of this node that never ran stay here, because files are about to be
-// copied into it. The log decides whether this or a move came first. KeepHere returns a refusal if
+// ExamineForMove returns what would be lost if a container were made anew on another host. If that is nothing,
+// the container's first start goes through [Node.KeepHere].
+func (n *Node) ExamineForMove(ctx context.Context, container string) (what string, err error) {
+	if err := n.lockContainer(ctx, container); err != nil { // a start may be under way
+		return "", err
+	}
+	defer n.unlockContainer(container)
+	if what, err = n.Cfg.Engine.FindChanges(ctx, container); what == "" && err == nil && n.placementOf(container) != nil {
+		n.changeRun(container, func(run *lastRun) { run.examined = true })
+	}
+	return what, err
+}
+
+// KeepHere makes a container of this node that never ran stay here, because it is about to start or files
+// are about to be copied into it. The log decides whether this or a move came first. KeepHere returns a refusal if
 // the container has moved.
 func (n *Node) KeepHere(ctx context.Context, container string) error {
 	p := n.placementOf(container)

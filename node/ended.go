@@ -33,6 +33,7 @@ type lastRun struct {
 	killed     bool      // it has got a signal
 	terminated bool      // that was SIGTERM
 	starved    bool      // it has run out of memory
+	examined   bool      // it has not run, and a move may be under way: see ExamineForMove
 }
 
 // changeRun changes what is known of a container's latest run, and returns that.

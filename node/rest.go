@@ -277,6 +277,12 @@ func (n *Node) Ready(ctx context.Context, container string) (id string, done fun
 	if err := n.lockContainer(ctx, container); err != nil {
 		return "", nil, err
 	}
+	if n.runOf(container).examined {
+		if err := n.KeepHere(ctx, container); err != nil {
+			n.unlockContainer(container)
+			return "", nil, err
+		}
+	}
 	// A replica that is older than this node's entry may also be older than the setting.
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Rests() || l.Node(n.Cfg.ID) == nil }) || n.isJob(container) {
 		err = n.catchUp()

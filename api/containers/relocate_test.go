@@ -318,3 +318,34 @@ func TestACopyThatComesWhileItsContainerMovesIsNotLost(t *testing.T) {
 		})
 	}
 }
+
+func TestAStartThatComesWhileItsContainerMovesLeavesItInTheCluster(t *testing.T) {
+	for name, late := range map[string]bool{"just before the move": false, "just after": true} {
+		t.Run(name, func(t *testing.T) {
+			inShop(t, func(w *apitest.World) {
+				w.Newest()
+				old := w.Hosts[0].Create("db", service("shop", ""))
+				w.MakeRoom()
+				started := httptest.NewRecorder()
+				other, first := w.Log.Replica(), true
+				w.Hosts[0].Replica.Before(func(c ledger.Command) {
+					if c.Move == nil || !first {
+						return
+					}
+					if first = false; late {
+						other.Propose(w.Context(), c)
+					}
+					w.Hosts[0].API.ForNodes().ServeHTTP(started, httptest.NewRequest(wire.Post, "/containers/"+old+"/start", nil))
+				})
+				wanted, home := http.StatusServiceUnavailable, "id-n1"
+				if late {
+					wanted, home = http.StatusCreated, "id-n3"
+				}
+				w.Hosts[0].Want(wanted, "", wire.Post, "/containers/create?name=web", service("shop", twoCores))
+				if got := w.Placement("db").Node; got != home || (started.Code == http.StatusNoContent) == late {
+					t.Errorf("the start got %d, and db is on %s", started.Code, got)
+				}
+			})
+		})
+	}
+}

@@ -67,7 +67,7 @@ func (l *Local) written(w http.ResponseWriter, r *http.Request, depart bool) {
 	case depart:
 		what, err = l.Cfg.Node.RemoveMoved(r.Context(), container)
 	case container != "":
-		what, err = l.Cfg.Engine.FindChanges(r.Context(), container)
+		what, err = l.Cfg.Node.ExamineForMove(r.Context(), container)
 	default:
 		what, err = l.Cfg.Engine.FindFile(r.Context(), query["volume"])
 	}

@@ -244,7 +244,7 @@ type Confirm struct {
 	Container string `json:"container"` // the engine's full ID
 	// ImageID is the image that the container was made from. Empty if the placement's is right.
 	ImageID string `json:"imageID,omitempty"`
-	// Written says that files are being copied into the container, although it has never run.
+	// Written says that files are being copied into the container, or that it starts, before it has ever run.
 	Written bool `json:"written,omitempty"`
 }
 
