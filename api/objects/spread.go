@@ -62,6 +62,11 @@ func (a *Objects) askEndpoint(ctx context.Context, t attachment) (*ledger.Endpoi
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	for _, asked := range e.Asked { // engine 20.10 refuses it, too, but leaves it on the container
+		if !slices.ContainsFunc(o.Span.Subnets, func(s ledger.Subnet) bool { return s.Prefix.Contains(asked) }) {
+			return nil, wire.Invalid(`no subnet of network %s has the address %s: see "ddocker network inspect %[1]s"`, o.Name, asked)
+		}
+	}
 	if had := t.container.Placement.Endpoint(o.Name); had != nil {
 		e.Addresses = had.Addresses
 	}
