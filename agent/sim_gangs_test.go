@@ -66,7 +66,7 @@ func findPartial(l *ledger.Ledger) (wrong []string) {
 	return wrong
 }
 
-// isGangExcuse is isExcuse for what only a gang is told.
+// isGangExcuse is isExcuse for the reasons that only gangs have.
 func isGangExcuse(told string) bool {
 	return strings.Contains(told, "was lost for a while") || strings.Contains(told, "did not answer")
 }
