@@ -23,6 +23,7 @@ import (
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/types"
 	"ddocker/audit"
 	"ddocker/clock"
 	"ddocker/consensus"
@@ -228,7 +229,10 @@ func (a *agent) buildNode() {
 		Leads:    a.Log.IsLeader,
 		Carry:    func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
 		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
-		TellHalt: a.tellHalt, Knock: a.knock,
+		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
+			return a.api.Activities(ctx, node)
+		},
+		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption,
 		Relay: a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
 		Crash: a.Cfg.Crash,

@@ -3,10 +3,12 @@ package agent
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"time"
 
 	"ddocker/agent/membership"
 	"ddocker/api/types"
+	"ddocker/consensus/ledger"
 	"ddocker/identity"
 )
 
@@ -16,6 +18,21 @@ const (
 	dirUsage    = "usage"
 	dirAdmitted = "admitted"
 )
+
+// clusterUser stands in the audit log for what the cluster does by itself. No user can have this name.
+const clusterUser = "(cluster)"
+
+// recordPreemption writes to the audit log that a container is stopped to make way.
+func (a *agent) recordPreemption(p *ledger.Placement) {
+	args := url.Values{"reason": {string(p.Preemption.Reason)}, "owner": {p.Owner}, "for": {p.Preemption.Name}, "user": {p.Preemption.Owner}}
+	e := types.AuditEntry{
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: clusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
+		Object: p.Name, Args: args.Encode(), Status: http.StatusNoContent,
+	}
+	if err := a.audit.Append(e); err != nil {
+		a.Cfg.Logger.Error("cannot write a preemption to the audit log", "container", p.Name, "err", err)
+	}
+}
 
 // recordedJoin serves requests to join, and writes each to the audit log. The user in the entry is
 // the start of the token's ID, as the client has no name.

@@ -42,6 +42,14 @@ const (
 	TurnStarted     Step = "turn.started"     // it runs, and the ledger takes it for one in line
 )
 
+// Steps of a container that makes way for one in line.
+const (
+	PreemptNoticed Step = "preempt.noticed" // leader: a notice is in the log, or taken back
+	PreemptLooked  Step = "preempt.looked"  // holder: the notice is over and it has looked once more, the ledger does not know
+	PreemptDecided Step = "preempt.decided" // holder: the ledger says that the container stops, it has got no signal
+	PreemptStopped Step = "preempt.stopped" // holder: the container has ended, and still has its place
+)
+
 // Steps of committing a container to an image.
 const (
 	CommitAsked     Step = "commit.asked"     // entry node: the request is valid, the name is not claimed

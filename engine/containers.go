@@ -134,6 +134,8 @@ type Fixed struct {
 	Attended bool
 	// AutoRemove says that the engine removes it when it has ended, and also when a start has failed.
 	AutoRemove bool
+	// StopTimeout is its --stop-timeout in seconds: 0 if it has none, and negative for no limit.
+	StopTimeout int
 	// Started is when it was last started, as the engine writes it; "" if never.
 	Started string
 	Running bool
@@ -170,6 +172,9 @@ func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
 	f = Fixed{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
 	if in.Config != nil {
 		f.Layout = in.Config.Labels[LabelLayout]
+		if in.Config.StopTimeout != nil {
+			f.StopTimeout = *in.Config.StopTimeout
+		}
 	}
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {

@@ -33,6 +33,7 @@ type lastRun struct {
 	killed     bool      // it has got a signal
 	terminated bool      // that was SIGTERM
 	starved    bool      // it has run out of memory
+	preempted  bool      // the audit log says that it makes way
 	examined   bool      // it has not run, and a move may be under way: see ExamineForMove
 }
 
@@ -70,7 +71,7 @@ func (n *Node) isDue(container string) bool {
 	p, run := n.placementOf(container), n.runOf(container)
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		// Older hosts would take a container that rests so soon for one that has left the line without a start.
-		return l.KeepsJobs() && l.MayRest(p) && (p.Job != nil || l.HasLine() || run.starved)
+		return l.KeepsJobs() && l.MayRest(p) && (p.Job != nil || l.HasLine() || run.starved || p.Stopped)
 	})
 }
 

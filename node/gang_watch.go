@@ -228,7 +228,9 @@ func (n *Node) stopMember(p *ledger.Placement) error {
 		return err
 	}
 	var err error
-	if now := n.placement(p.ID); now.Gang() != nil && !now.Rests() && now.Woke.Equal(p.Woke) {
+	if now := n.placement(p.ID); now.IsStopping() && now.Woke.Equal(p.Woke) {
+		err = n.terminate(now)
+	} else if now.Gang() != nil && !now.Rests() && now.Woke.Equal(p.Woke) {
 		var grace *int
 		if outcome := now.Gang().Outcome; outcome != nil {
 			grace = outcome.Grace

@@ -41,8 +41,12 @@ func (n *Node) lineLoop(ctx context.Context) {
 		hadLine = hasLine
 		n.startAllCalled()
 		n.watchGangs()
-		if hasLine && n.Cfg.Leads != nil && n.Cfg.Leads() && !n.callNext(ctx) {
-			changed = nil // a refusal is an entry of the log, too, and may come again
+		n.watchPreemptions()
+		if n.Cfg.Leads != nil && n.Cfg.Leads() {
+			if hasLine && !n.callNext(ctx) {
+				changed = nil // a refusal is an entry of the log, too, and may come again
+			}
+			n.leadPreemptions()
 		}
 		tick := time.NewTimer(clock.Until(LineEvery))
 		select {
@@ -102,7 +106,7 @@ func (n *Node) called() (list []*ledger.Placement) {
 
 // callNext proposes what the leader has decided about the line, and reports whether the ledger has accepted it all.
 func (n *Node) callNext(ctx context.Context) (accepted bool) {
-	facts := queue.Facts{Alive: n.Cfg.Peers.Alive, CanMove: n.Images.CanMove}
+	facts := n.facts()
 	accepted = true
 	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Command { return queue.Plan(l, time.Now(), facts) }) {
 		soon, cancel := context.WithTimeout(ctx, host.ProposeTimeout)

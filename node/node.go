@@ -53,6 +53,7 @@ type Node struct {
 
 	starts starts
 	rounds rounds
+	stages stages
 
 	relaying  sync.Mutex // guards [Node.Forwarded]
 	Forwarded ForwardedPorts

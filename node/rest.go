@@ -179,6 +179,9 @@ func (n *Node) restLocked(container string, ended func(*engine.Fixed) bool) bool
 	if err != nil || !ended(&has) {
 		return engine.IsNotFound(err) || err == nil
 	}
+	if p.IsStopping() {
+		n.auditPreemption(p) // it may have ended before its signal
+	}
 	if err = n.recordHalt(p); err == nil {
 		err = n.giveBack(p, has.Restart, endOf(p, &has, n.runOf(container), n.Cfg.Machine.GPUs()))
 	}
@@ -284,7 +287,7 @@ func (n *Node) Ready(ctx context.Context, container string) (id string, done fun
 		}
 	}
 	// A replica that is older than this node's entry may also be older than the setting.
-	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Rests() || l.Node(n.Cfg.ID) == nil }) || n.isJob(container) {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Rests() || l.Settings().Limits != nil || l.Node(n.Cfg.ID) == nil }) || n.isJob(container) {
 		err = n.catchUp()
 	}
 	p := n.placementOf(container)

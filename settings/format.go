@@ -40,6 +40,9 @@ func (s Settings) Format() []byte {
 	if s.NetworkPlain {
 		b.WriteString("  \"network_encryption\": \"off\",\n\n")
 	}
+	if s.Limits != nil {
+		block(&b, `"limits": {`, "}", formatLimits(s.Limits))
+	}
 	block(&b, `"additional_options": [`, "]", quoteAll(s.Options))
 	return append(bytes.TrimSuffix(b.Bytes(), []byte(",\n\n")), "\n}\n"...)
 }

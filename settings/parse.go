@@ -125,6 +125,7 @@ func (r *reader) file(c cursor, f *File) {
 		field{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},
 		field{"network_port", func(c cursor) { f.NetworkPort = r.networkPort(c) }},
 		field{"network_encryption", func(c cursor) { f.NetworkPlain = r.plain(c) }},
+		field{"limits", func(c cursor) { f.Limits = r.limits(c) }},
 	)
 	f.Hosts = append(master, workers...)
 }

@@ -33,7 +33,7 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 	}
 	left, err := a.LeaveLine(c.Context(), c, t)
 	switch {
-	case err != nil && t.Placement != nil && t.Placement.Job != nil:
+	case err != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) }):
 		a.haltUnrecorded(w, c, a.Refresh(t), err)
 	case err != nil:
 		wire.FailWith(w, err)
@@ -48,7 +48,7 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-// haltUnrecorded ends a job's program although the cluster may not know of the stop, and answers with an error.
+// haltUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.
 func (a *Containers) haltUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledger.Target, why error) {
 	answer := &wire.Recorder{Headers: http.Header{}}
 	if t.Placement.IsMade() && !t.Placement.Rests() && a.Hosts.Answers(t.Node) {

@@ -72,7 +72,7 @@ func (a *Fleet) addClosure(node string, err error) error {
 
 // LeaveLine takes a container out of the line, and reports whether it has left it without a start. If its turn has
 // just come, that is known only when its holder has acted. It may then be another container, also for the call.
-// A job is marked as stopped in any state, so that no retry follows.
+// A job or a spare container is marked as stopped in any state, so that the cluster does not start it again.
 func (a *Fleet) LeaveLine(ctx context.Context, c *Call, t ledger.Target) (left bool, err error) {
 	c.targets = nil
 	if t.Placement == nil {
@@ -80,10 +80,10 @@ func (a *Fleet) LeaveLine(ctx context.Context, c *Call, t ledger.Target) (left b
 			return false, err
 		}
 	}
-	told := false
+	told, requeues := false, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) })
 	err = a.watch(ctx, t.Placement.ID, func(p *ledger.Placement) (done bool, err error) {
 		switch {
-		case !p.HasTurn() && (told || t.Placement.Job == nil):
+		case !p.HasTurn() && (told || !requeues):
 			left = told && p.State() == ledger.StateResting && p.End == nil
 			return true, nil
 		case told && p.Called() && !a.Hosts.Answers(p.Node):

@@ -138,6 +138,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathReadings:
 		l.readings(w, r)
 		return
+	case PathActivities:
+		l.activities(w, r)
+		return
 	case PathBring:
 		l.bring(w, r)
 		return

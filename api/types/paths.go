@@ -41,6 +41,8 @@ const (
 	PathQueueAwait = "/ddocker/queue/{}/await"
 	PathQueueJoin  = "/ddocker/queue/{}/join"
 	PathQueueFirst = "/ddocker/queue/{}/first"
+	PathKeep       = "/ddocker/keep/{}"             // a POST, with the query "for" such as 8h, answers with a [Standing]
+	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
 	PathWhy        = "/ddocker/why/{}"              // [Explanation]
 	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create
 	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first

@@ -176,14 +176,8 @@ const maxTime = 366 * 24 * time.Hour
 
 // ParseTime reads how long a container needs, such as 90m, 8h or 3d.
 func ParseTime(text string) (time.Duration, error) {
-	plain := strings.ToLower(strings.TrimSpace(text))
-	if days, ok := strings.CutSuffix(plain, "d"); ok {
-		if n, err := strconv.ParseFloat(days, 64); err == nil {
-			plain = fmt.Sprint(n*24, "h")
-		}
-	}
-	d, err := time.ParseDuration(plain)
-	if err != nil || d < time.Minute || d > maxTime {
+	d, ok := settings.ParseDuration(text)
+	if !ok || d < time.Minute || d > maxTime {
 		return 0, fmt.Errorf("%q is not a time from 1m to 366d: write it like 90m, 8h or 3d", text)
 	}
 	return d, nil

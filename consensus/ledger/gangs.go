@@ -70,6 +70,8 @@ const (
 	OutcomeSilent  OutcomeKind = "silent"  // its machine does not answer
 	OutcomeStopped OutcomeKind = "stopped" // by a user
 	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in line
+	// OutcomePreempted says that the gang makes way for another container, and then stands in line again.
+	OutcomePreempted OutcomeKind = "preempted"
 )
 
 // Ready says that a member can start. Only the holder sends it.
@@ -267,7 +269,9 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	case missing >= 0:
 		return refuse(Conflict, `job %s lacks its member of rank %d: the same "ddocker submit" with --name %[1]s adds it`, p.Job.Name, missing)
 	}
-	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) { p.Why, p.Stopped, p.Start, p.Job.Retried = "", false, "", 0 })
+	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
+		p.Why, p.Stopped, p.Start, p.Job.Retried, p.Preemption = "", false, "", 0, nil
+	})
 	l.enqueueGang(p.Job.Name, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
 	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })
 	return Result{Placement: l.placements[p.ID]}
@@ -285,7 +289,7 @@ func endMember(p *Placement) {
 	gang := *p.Gang()
 	gang.Phase = PhaseBegun
 	p.changeJob(func(job *Job) { job.Gang = &gang })
-	if o, end := gang.Outcome, *p.End; o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU {
+	if o, end := gang.Outcome, *p.End; o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU && end.Cause != CausePreempted {
 		end.Cause = CauseGang
 		p.End = &end
 	}
@@ -386,6 +390,10 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 	case outcome.Kind == OutcomeStopped, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
 	case outcome.Kind == OutcomeAgain && first.Turn != nil:
 		l.enqueueGang(job, *first.Turn)
+	case outcome.Kind == OutcomePreempted:
+		at := max(0, slices.IndexFunc(members, (*Placement).WasPreempted)) // rank 0 may have finished before
+		l.changeGang(job, func(p *Placement, _ *Gang) { p.Preemption = members[at].Preemption })
+		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: first.Created})
 	case retried < first.Job.Retries:
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried = retried + 1 })
 		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})

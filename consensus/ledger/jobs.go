@@ -50,6 +50,8 @@ const (
 	CauseGPU    Cause = "gpu"    // one of its cards was lost, or has had a fatal error
 	CauseEngine Cause = "engine" // its engine has ended it, or has forgotten its start; the code may be 0
 	CauseGang   Cause = "gang"   // its gang's round was ending already
+	// CausePreempted says that it has made way for another container. The code may be 0.
+	CausePreempted Cause = "preempted"
 )
 
 // KeepsJobs reports whether all nodes read Job, End and ClientStart.
@@ -165,7 +167,7 @@ func (l *Ledger) endJob(p *Placement) {
 		endMember(p)
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
-	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
+	} else if job := *p.Job; !p.Stopped && !p.WasPreempted() && job.Retried < job.Retries {
 		job.Retried++
 		p.Job, p.Turn = &job, &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: true}
 	}
@@ -235,7 +237,7 @@ const (
 // Gate tells the bars of many placements. It is valid as long as its ledger does not change.
 type Gate struct {
 	ledger *Ledger
-	placed map[string]int // how many members have a place, by job; nil until it is needed
+	placed map[string]int // how many members have a place or an earmark, by job; nil until it is needed
 }
 
 // Gate returns a Gate for the present state.
@@ -250,7 +252,7 @@ func (g *Gate) Bar(p *Placement) Bar {
 	case len(p.Job.After) > 0:
 		return BarAfter
 	case p.Gang() != nil:
-	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel:
+	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel+map[bool]int{true: 1}[p.IsEarmarked()]:
 		return BarParallel
 	}
 	return BarNone
@@ -258,7 +260,7 @@ func (g *Gate) Bar(p *Placement) Bar {
 
 // pass counts a placement as if it had its place.
 func (g *Gate) pass(p *Placement) {
-	if p.Job != nil && p.Job.Parallel > 0 {
+	if p.Job != nil && p.Job.Parallel > 0 && !p.IsEarmarked() {
 		g.counts()[p.Job.Name]++
 	}
 }
@@ -267,7 +269,7 @@ func (g *Gate) counts() map[string]int {
 	if g.placed == nil {
 		g.placed = map[string]int{}
 		for _, p := range g.ledger.placements {
-			if p.Job != nil && !p.Rests() {
+			if p.Job != nil && (!p.Rests() || p.IsEarmarked()) {
 				g.placed[p.Job.Name]++
 			}
 		}

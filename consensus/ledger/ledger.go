@@ -50,6 +50,8 @@ type Ledger struct {
 	expected   []Expected        // likewise
 	spilled    bool              // see Spilled
 	waiting    map[string]bool   // IDs of the placements that are entries of the line
+	earmarks   map[string]bool   // IDs of those for which room is being made
+	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
@@ -155,8 +157,8 @@ type Placement struct {
 	Job *Job `json:"job,omitempty"`
 	// End says how its last run has ended, until it is started again.
 	End *End `json:"end,omitempty"`
-	// Stopped says that a user has stopped it while it had a Turn, or as a member of a job. The cluster does not
-	// start it then.
+	// Stopped says that a user has stopped it while it had a Turn, as a member of a job, or as a spare container
+	// under limits. The cluster does not start it then.
 	Stopped bool `json:"stopped,omitempty"`
 	// Start says whether the start of the client that has put it in line is still to come.
 	Start ClientStart `json:"start,omitempty"`
@@ -164,6 +166,9 @@ type Placement struct {
 	Tried []Try `json:"tried,omitempty"`
 	// Given is the leader's time when it last got another owner. The label of its container may name a former one.
 	Given time.Time `json:"given,omitzero"`
+	// Preemption is set if it must make way, or has done so. Kept is its owner's answer.
+	Preemption *Preemption `json:"preemption,omitempty"`
+	Kept       *Kept       `json:"kept,omitempty"`
 }
 
 // Had reports whether the container is one that the placement had before it moved or was made anew.
@@ -192,6 +197,8 @@ func New() *Ledger {
 		users:      map[string]*User{},
 		keys:       map[string]string{},
 		waiting:    map[string]bool{},
+		earmarks:   map[string]bool{},
+		leaving:    map[string]bool{},
 		gangs:      map[string]map[string]bool{},
 	}
 }
@@ -270,6 +277,14 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.markReady(c.Ready)
 	case c.Halt != nil:
 		return l.halt(c.Halt)
+	case c.Preempt != nil:
+		return l.preempt(c.Preempt)
+	case c.Yield != nil:
+		return l.yield(c.Yield)
+	case c.Reprieve != nil:
+		return l.reprieve(c.Reprieve)
+	case c.Keep != nil:
+		return l.keep(c.Keep)
 	case c.Rename != nil:
 		return l.rename(c.Rename)
 	case c.Limit != nil:

@@ -51,6 +51,9 @@ const level12 = 12
 // level13 is the first level at which networks and jobs can spread over several hosts.
 const level13 = 13
 
+// level14 is the first level at which containers make way for others, and at which there are webhooks.
+const level14 = 14
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -103,6 +106,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofPreemption(), c.Configure != nil && c.Configure.SetsTurns():
+		return level14
 	case c.ofSpans(), c.ofGangs(), c.Inherit != nil && c.Inherit.hasSpans():
 		return level13
 	case c.Chown != nil, c.AddUser != nil && needsLevel12(c.AddUser.Name):

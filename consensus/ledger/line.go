@@ -39,6 +39,10 @@ type Turn struct {
 	Until time.Time `json:"until,omitzero"`
 	// More are the other nodes that are kept for a gang.
 	More []string `json:"more,omitempty"`
+	// Earmarked are the nodes on which room is being made for it, by rank: see Preempt. Freed is the leader's time
+	// when a container was last stopped for it, or ended.
+	Earmarked []string  `json:"earmarked,omitempty"`
+	Freed     time.Time `json:"freed,omitzero"`
 }
 
 // Kept returns the nodes that are kept for the container.
@@ -123,8 +127,9 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line, and that of gangs.
+// noteTurn keeps the index of those in line, and those of gangs and preemption.
 func (l *Ledger) noteTurn(p *Placement) {
+	l.notePreemption(p.ID)
 	if l.noteMember(p); p.standsInLine() {
 		l.waiting[p.ID] = true
 	} else {
@@ -142,6 +147,7 @@ const (
 // rank is what decides about a place in line. Lower ones come first.
 type rank struct {
 	first uint64    // as in Turn; higher ones come first
+	extra bool      // it is not covered by its owner's share: these come last
 	long  bool      // it has waited for longWait: these come first, by their time alone
 	plain bool      // it wants no GPU
 	share int64     // GPUs that the owner's other containers hold; for a plain one thousandths of cores
@@ -151,20 +157,21 @@ type rank struct {
 
 func (a *rank) compare(b *rank) int {
 	yes := map[bool]int{true: 1}
-	return cmp.Or(cmp.Compare(b.first, a.first), yes[b.long]-yes[a.long], yes[a.plain]-yes[b.plain],
+	return cmp.Or(cmp.Compare(b.first, a.first), yes[a.extra]-yes[b.extra], yes[b.long]-yes[a.long], yes[a.plain]-yes[b.plain],
 		cmp.Compare(a.share, b.share), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 }
 
 // Line returns the containers in line, the next one first: those of the owner whose containers hold
-// the fewest GPUs, and among equals the one that has waited longest.
+// the fewest GPUs, and among equals the one that has waited longest. With limits, what is beyond a share comes last.
 func (l *Ledger) Line(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil
 	}
 	gpus, cores := l.shares()
+	shares := l.Shares()
 	ranks := make([]rank, 0, len(l.waiting))
 	for id := range l.waiting {
-		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, now))
+		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, shares, now))
 	}
 	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
 	line := make([]*Placement, len(ranks))
@@ -174,8 +181,8 @@ func (l *Ledger) Line(now time.Time) []*Placement {
 	return line
 }
 
-func rankOf(p *Placement, gpus, cores map[string]int64, now time.Time) rank {
-	r := rank{first: p.Turn.First, since: p.Turn.Rank, id: p.ID}
+func rankOf(p *Placement, gpus, cores map[string]int64, shares *Shares, now time.Time) rank {
+	r := rank{first: p.Turn.First, extra: !shares.Covers(p), since: p.Turn.Rank, id: p.ID}
 	if r.long = now.Sub(p.Turn.Since) >= longWait; !r.long {
 		r.plain = !p.Request.AllGPUs && len(p.Request.GPUs) == 0
 		r.share = gpus[p.Owner]
@@ -189,10 +196,11 @@ func rankOf(p *Placement, gpus, cores map[string]int64, now time.Time) rank {
 // WouldStand returns where a new container would stand in line, from 1.
 func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
 	gpus, cores := l.shares()
-	asks := rankOf(&Placement{Owner: c.Owner, Request: c.Request, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, now)
+	shares := l.Shares()
+	asks := rankOf(&Placement{Owner: c.Owner, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, shares, now)
 	at := 1
 	for id := range l.waiting {
-		if r := rankOf(l.placements[id], gpus, cores, now); r.compare(&asks) < 0 {
+		if r := rankOf(l.placements[id], gpus, cores, shares, now); r.compare(&asks) < 0 {
 			at++
 		}
 	}
@@ -348,13 +356,17 @@ func (p *Placement) next(node string) sched.Request {
 }
 
 // isKept reports whether the node is kept for another container in line than p, so that p must not run there
-// with the request r. It may if it ends before, or takes nothing that the other one lacks.
+// with the request r. It may if it ends before, or takes nothing that the other one lacks. Room that is earmarked is
+// kept against all, and a host that is kept is open for those with an earmark there.
 func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Time) bool {
 	return l.KeptFor(node, p, r, now) != nil
 }
 
 // KeptFor returns that other container of isKept, or nil.
 func (l *Ledger) KeptFor(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
+	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) {
+		return w
+	}
 	for id := range l.waiting {
 		w := l.placements[id]
 		if w.Turn.Host != node && !slices.Contains(w.Turn.More, node) || w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
@@ -482,7 +494,7 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 // grantCalled gives a waiting placement a place on the node.
 func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 	turn := *p.Turn
-	turn.Host, turn.More, turn.Until, turn.Away = "", nil, time.Time{}, false
+	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
 	now := *p
 	now.Turn, now.Woke = &turn, l.at.UTC()
 	if n.Node == p.Node {
@@ -497,7 +509,7 @@ func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 // awake gives a resting placement a place on its own node.
 func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
 	if p.Grant, p.Last = *grant, nil; p.Turn == nil {
-		p.Restart, p.End = "", nil // otherwise its holder needs them for the start
+		p.Restart, p.End, p.Preemption = "", nil, nil // otherwise its holder needs them for the start
 	}
 	done := l.replace(p)
 	l.putNode(l.nodes[p.Node])
@@ -510,7 +522,7 @@ func (l *Ledger) begin(c *Begin) Result {
 		return Result{}
 	}
 	p := *old
-	p.Turn, p.Restart, p.End = nil, "", nil
+	p.Turn, p.Restart, p.End, p.Preemption = nil, "", nil, nil
 	p.changeJob(func(job *Job) { job.Body = "" })
 	return l.replace(&p)
 }

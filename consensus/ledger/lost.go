@@ -171,7 +171,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		}
 	}
 	place := *was.Place()
-	p.Grant, p.Last = place, nil
+	p.Grant, p.Last, p.Preemption = place, nil, was.Preemption.endRun()
 	if was.Rests() && !r.Running || was.Waits() || p.Turn != nil || l.clashes(&n, &place) {
 		kept := was.Grant.Ports
 		if !was.Rests() {
@@ -179,8 +179,9 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		}
 		taken := func(b *sched.Binding) bool { return l.clashes(&n, &sched.Grant{Ports: []sched.Binding{*b}}) }
 		p.Grant, p.Last = sched.Grant{Ports: except(kept, taken)}, &place
-	} else {
-		p.Restart = ""
+		p.Kept = nil
+	} else if p.Restart, p.Preemption = "", nil; was.IsStopping() { // it may have got its signal
+		p.Preemption = was.Preemption
 	}
 	p.Networks = except(p.Networks, func(name *string) bool { return l.isOthers(Network, *name, node) })
 	p.Volumes = except(p.Volumes, func(name *string) bool { return l.isOthers(Volume, *name, node) })

@@ -322,6 +322,7 @@ func (l *Ledger) release(c *Release) Result {
 		delete(l.placements, p.ID)
 		delete(l.waiting, p.ID)
 		l.noteMember(p)
+		l.notePreemption(p.ID)
 		delete(l.names, p.Name)
 		delete(l.containers, p.Container)
 		for _, old := range p.Was {

@@ -59,7 +59,13 @@ func (l *Ledger) Rests() bool {
 
 // MayRest reports whether a placement, which may be nil, gives back what it holds when its container has ended.
 func (l *Ledger) MayRest(p *Placement) bool {
-	return p.State() == StateHolding && p.IsMade() && (p.Job != nil || l.Rests() && p.Occupies())
+	return p.State() == StateHolding && p.IsMade() && (p.Job != nil || p.IsStopping() || l.Rests() && p.Occupies())
+}
+
+// MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
+// stop must then be recorded. P may be nil.
+func (l *Ledger) MayRequeue(p *Placement) bool {
+	return p != nil && (p.Job != nil || p.Spare && (l.settings.Limits != nil || p.IsStopping()))
 }
 
 // Occupies reports whether the placement holds something that another container may need.
@@ -101,7 +107,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		p.Turn, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
 		return l.replace(&p)
 	}
-	if c.Stop && (old.Called() || old.State() == StateHolding && old.Job != nil) {
+	if c.Stop && (old.Called() || old.State() == StateHolding && l.MayRequeue(old)) {
 		p := *old
 		p.Stopped = true
 		l.replace(&p)
@@ -111,7 +117,9 @@ func (l *Ledger) rest(c *Rest) Result {
 	}
 	if c.End != nil && old.LacksEnd() {
 		p := *old
-		p.End = c.End
+		if p.End = c.End; p.WasPreempted() {
+			l.endPreempted(&p)
+		}
 		l.endJob(&p)
 		return l.replace(&p)
 	}
@@ -134,6 +142,9 @@ func (l *Ledger) rest(c *Rest) Result {
 	if !c.Again || p.Stopped {
 		p.Turn = nil
 	}
+	if old.IsStopping() {
+		l.endPreempted(p)
+	}
 	if p.Job != nil && p.End != nil {
 		l.endJob(p)
 	}
@@ -147,6 +158,7 @@ func (l *Ledger) rest(c *Rest) Result {
 func (p *Placement) resting() *Placement {
 	now, last := *p, p.Grant
 	now.Last, now.Grant = &last, sched.Grant{Ports: chosenPorts(&p.Request, &last, true)}
+	now.Preemption, now.Kept = p.Preemption.endRun(), nil
 	return &now
 }
 
@@ -236,7 +248,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	}
 	p := *old
 	if p.Why, p.Start = "", c.Start; p.Gang() == nil {
-		p.Stopped = false
+		p.Stopped, p.Preemption = false, nil
 		p.changeJob(func(job *Job) { job.Retried = 0 })
 	}
 	if c.Wait && (l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn

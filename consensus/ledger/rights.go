@@ -30,9 +30,12 @@ func withoutCommon(c Command) Command {
 	c.AddUser, c.ChangeUser, c.RemoveUser, c.AddKey, c.AddLogin, c.RevokeKey = nil, nil, nil, nil, nil, nil
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
-	c.Inherit = nil
+	c.Inherit, c.Keep = nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
-	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
+	c.Call, c.Arrange, c.Rotate, c.Advance, c.Preempt = nil, nil, nil, nil, nil
+	if c.Reprieve != nil && c.Reprieve.Node == "" {
+		c.Reprieve = nil
+	}
 	if c.Release != nil && c.Release.Expired && c.Release.Node == "" {
 		c.Release = nil // its proposer gives up its own reservation; the ledger checks that there is no container
 	}
@@ -95,6 +98,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 		says(r.Node)
 	}
 	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin, c.Ready = nil, nil, nil, nil, nil, nil, nil, nil
+	if y := c.Yield; y != nil {
+		says(y.Node)
+	}
+	if r := c.Reprieve; r != nil {
+		says(r.Node)
+	}
+	c.Yield, c.Reprieve = nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

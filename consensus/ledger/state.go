@@ -50,7 +50,7 @@ func stateTransitions() []transition[State] {
 		{"Reserve", StateNone, StateCalled},  // a job that finds room
 
 		{"Rest", StateHolding, StateResting}, // the container has ended
-		{"Rest", StateHolding, StateWaiting}, // a job has failed, and is retried
+		{"Rest", StateHolding, StateWaiting}, // a job has failed and is retried, or it or a spare container has made way
 		{"Rest", StateWaiting, StateResting}, // with Quit
 		{"Rest", StateCalled, StateResting},  // the container did not start
 		{"Rest", StateCalled, StateWaiting},  // the same, with Again

@@ -92,21 +92,20 @@ func (p *Placement) EndsAt() time.Time {
 	if p.Time == 0 {
 		return time.Time{}
 	}
-	since := p.Created
-	if p.Woke.After(since) {
-		since = p.Woke
-	}
-	return since.Add(p.Time)
+	return p.HeldSince().Add(p.Time)
 }
 
 // WhyBefore says why one container stands in line before another one.
 func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	gpus, cores := l.shares()
+	shares := l.Shares()
 	long := func(p *Placement) bool { return now.Sub(p.Turn.Since) >= longWait }
 	plain := func(p *Placement) bool { return !p.Request.AllGPUs && len(p.Request.GPUs) == 0 }
 	switch {
 	case first.Turn.First > second.Turn.First:
 		return "an administrator put it first"
+	case shares.Covers(first) != shares.Covers(second):
+		return "it is within its owner's share"
 	case long(first):
 		return "it has waited for more than a day"
 	case plain(first) != plain(second):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine"
@@ -140,6 +141,10 @@ type Config struct {
 	// answers, with or without its agent.
 	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
 	Knock    func(ctx context.Context, node string) bool
+	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
+	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
+	Activities func(ctx context.Context, node string) (map[string]types.Activity, error)
+	Preempted  func(*ledger.Placement)
 	// ReportLoad passes on this node's load, about every two seconds.
 	ReportLoad func(gossip.Load)
 	Logger     *slog.Logger

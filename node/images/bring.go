@@ -203,6 +203,18 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	return own, nil
 }
 
+// Prefetch brings the image of a container in line that is about to be called here.
+func (n *Images) Prefetch(p *ledger.Placement) error {
+	if p.ImageID == "" {
+		return nil
+	}
+	n.Cfg.Images.Used(p.ImageID)
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(n.Cfg.ID) != nil && l.Node(n.Cfg.ID).HasImage(p.ImageID) }) {
+		return nil
+	}
+	return n.bringFor(p)
+}
+
 // An image for a container must arrive within BringAtLeast, and a second more for every slowestRate
 // bytes that are missing.
 const (

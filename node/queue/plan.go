@@ -36,7 +36,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
 		switch {
-		case i != first || nodes[i] != "" || stuck:
+		case i != first || nodes[i] != "" || stuck || p.IsEarmarked():
 		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
 			if kept, until := hosts.chooseKeptForGang(l, p, now); len(kept) > 0 {
 				arrange.Host, arrange.More, arrange.Until = kept[0], kept[1:], until

@@ -1,0 +1,77 @@
+package types
+
+import "time"
+
+// Activity is what a host says about a running container of the cluster.
+type Activity struct {
+	// Asleep is for how long it has done no work. It is 0 while it works, and if a reading is missing.
+	Asleep time.Duration `json:",omitempty"`
+	// AutoRemove says that its engine would remove it at its end. It is never preempted.
+	AutoRemove bool `json:",omitempty"`
+}
+
+// Reason is why a container makes way.
+type Reason string
+
+// The reasons.
+const (
+	ReasonSpare  Reason = "spare"
+	ReasonShare  Reason = "share" // it runs on more GPUs than its owner can count on
+	ReasonAsleep Reason = "asleep"
+	ReasonTime   Reason = "time" // it is over its time
+)
+
+// Standing has the figures that decide whether a container makes way. The members of a job over several hosts all
+// have those of the job.
+type Standing struct {
+	// AsleepSince is zero while it works, and if that is not known.
+	AsleepSince time.Time `json:",omitzero"`
+	// Reasons are those for which it would make way if somebody waited for its place, the one that counts first.
+	Reasons []Reason `json:",omitempty"`
+	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never.
+	SleepsAt time.Time `json:",omitzero"`
+	OverAt   time.Time `json:",omitzero"`
+	// Kept is how often its owner has kept it in this run, and KeptUntil the time that was given.
+	Kept      int       `json:",omitempty"`
+	KeptUntil time.Time `json:",omitzero"`
+	// Stop is set from its notice until it is started again.
+	Stop *Stop `json:",omitempty"`
+}
+
+// Stop says that a container must make way, or has done so.
+type Stop struct {
+	Stage  StopStage
+	Reason Reason
+	// At is when it gets SIGTERM, or has got it.
+	At time.Time
+	// For is the container or job that waits for its place, and User its owner. Both are empty if the caller may not
+	// see them.
+	For, User string `json:",omitempty"`
+}
+
+// StopStage is how far a [Stop] has come.
+type StopStage string
+
+// The stages.
+const (
+	StopNoticed  StopStage = "noticed"
+	StopStopping StopStage = "stopping"
+	StopStopped  StopStage = "stopped"
+)
+
+// Notice is something that a user waits for, or can still change.
+type Notice struct {
+	// ID is the same for as long as it is the same news.
+	ID    string
+	Event NoticeEvent
+	At    time.Time
+	// User is empty for a notice to the administrators. Container is the name of a container or job, if it is about one.
+	User, Container string `json:",omitempty"`
+	// Text is one line of plain text for that user.
+	Text string
+	// Keep says that [PathKeep] answers it.
+	Keep bool `json:",omitempty"`
+}
+
+// NoticeEvent is what a [Notice] is about.
+type NoticeEvent string

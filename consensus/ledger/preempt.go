@@ -1,0 +1,374 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// A container is preempted in two steps. The leader gives notice to all that must go for one entry of the line. When
+// the notice is over, each of their holders looks once more and agrees. With the last one, all are stopping.
+
+// agreedFor is how long a holder's look counts.
+const agreedFor = 10 * time.Second
+
+// Preemption says that a container must make way, or has done so. It stays until the container is started again.
+// Like a Placement, it is never modified.
+type Preemption struct {
+	Stage  StopStage `json:"stage"`
+	Reason Reason    `json:"reason"`
+	// For is the entry of the line that waits for its place: see [Ledger.WaiterOf]. Name and Owner are that entry's.
+	For   string `json:"for,omitempty"`
+	Name  string `json:"name"`
+	Owner string `json:"owner,omitempty"`
+	// At is the leader's time of the notice, and from StageStopping on that of the stop. Notice is how long the owner
+	// has to answer, and Grace how long the container has after SIGTERM.
+	At     time.Time     `json:"at"`
+	Notice time.Duration `json:"notice,omitempty"`
+	Grace  time.Duration `json:"grace"`
+	// Agreed is the leader's time of its holder's last [Yield].
+	Agreed time.Time `json:"agreed,omitzero"`
+}
+
+// StopStage is how far a preemption has come.
+type StopStage string
+
+// The stages.
+const (
+	StageNoticed  StopStage = "noticed"
+	StageStopping StopStage = "stopping" // it may have got its signal
+	StageStopped  StopStage = "stopped"  // it has given its place back
+)
+
+// Kept is what an owner has said with [Keep] during the present run.
+type Kept struct {
+	At    time.Time `json:"at"`
+	Until time.Time `json:"until,omitzero"`
+	Count int       `json:"count"`
+}
+
+// Preempt earmarks room for an entry of the line, on one node for each rank, and gives notice to the containers that
+// must go for it. A notice that one of them has already runs on. Other notices for this entry stay without a waiter,
+// until another entry takes them over or a Reprieve follows. Without nodes it ends the earmark. Only the leader
+// proposes it.
+type Preempt struct {
+	For     string   `json:"for"`
+	Nodes   []string `json:"nodes,omitempty"`
+	Victims []Victim `json:"victims,omitempty"`
+}
+
+// Victim is a container as its holder has seen it, in the run that began at Woke. It has done no work for the time Asleep.
+type Victim struct {
+	Placement string        `json:"placement"`
+	Woke      time.Time     `json:"woke,omitzero"`
+	Reason    Reason        `json:"reason"`
+	Asleep    time.Duration `json:"asleep,omitempty"`
+}
+
+// Yield says that the notices for an entry of the line are over, and how the node's containers are now. At is that of
+// the newest notice. Unable says instead that the node cannot get the entry's image. Only the node sends it.
+type Yield struct {
+	For     string    `json:"for"`
+	Node    string    `json:"node"`
+	At      time.Time `json:"at,omitzero"`
+	Victims []Victim  `json:"victims,omitempty"`
+	Unable  bool      `json:"unable,omitempty"`
+}
+
+// Reprieve takes back a notice that has no waiter. With Node, it calls off a stop for which the container has got no
+// signal: only the holder sends that.
+type Reprieve struct {
+	Placement string `json:"placement"`
+	Node      string `json:"node,omitempty"`
+}
+
+// Keep says that a container is needed. Its time and its sleep count from now on, and neither is a reason to preempt it
+// for the time For. It holds for all members of a gang.
+type Keep struct {
+	Placement string        `json:"placement"`
+	For       time.Duration `json:"for,omitempty"`
+}
+
+// KeepsTurns reports whether all nodes read limits and the commands of preemption.
+func (l *Ledger) KeepsTurns() bool { return l.level >= level14 }
+
+func (p *Placement) isAt(stage StopStage) bool {
+	return p != nil && p.Preemption != nil && p.Preemption.Stage == stage
+}
+
+// IsNoticed reports whether the placement, which may be nil, is in [StageNoticed].
+func (p *Placement) IsNoticed() bool { return p.isAt(StageNoticed) }
+
+// IsStopping reports whether the placement, which may be nil, is in [StageStopping].
+func (p *Placement) IsStopping() bool { return p.isAt(StageStopping) }
+
+// WasPreempted reports whether the placement, which may be nil, is in [StageStopped].
+func (p *Placement) WasPreempted() bool { return p.isAt(StageStopped) }
+
+// Leaving returns the placements that are noticed or stopping, sorted by ID.
+func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
+
+// LeavingFor returns those of Leaving that make way for an entry of the line.
+func (l *Ledger) LeavingFor(entry string) []*Placement {
+	return slices.DeleteFunc(l.Leaving(), func(p *Placement) bool { return p.Preemption.For != entry })
+}
+
+// WaiterOf returns the entry of the line that waits for the place of a noticed or stopping container, or nil.
+func (l *Ledger) WaiterOf(p *Placement) *Placement {
+	if l.leaving[p.ID] && l.earmarks[p.Preemption.For] {
+		return l.placements[p.Preemption.For]
+	}
+	return nil
+}
+
+// DueAt returns when the containers that make way for an entry of the line get their signal: all at once, after the
+// last notice. It is zero if there are none.
+func (l *Ledger) DueAt(entry string) (due time.Time) {
+	for _, p := range l.LeavingFor(entry) {
+		due = later(due, p.Preemption.At.Add(p.Preemption.Notice))
+	}
+	return due
+}
+
+// notePreemption keeps the indexes of preemption, after a placement was added, changed or released.
+func (l *Ledger) notePreemption(id string) {
+	delete(l.earmarks, id)
+	delete(l.leaving, id)
+	switch p := l.placements[id]; {
+	case p.IsEarmarked():
+		l.earmarks[id] = true
+	case p.IsNoticed(), p.IsStopping():
+		l.leaving[id] = true
+	}
+}
+
+func (l *Ledger) setPreemption(id string, to *Preemption) {
+	p := *l.placements[id]
+	p.Preemption = to
+	l.replace(&p)
+}
+
+// changeTurn replaces a placement that stands in line by a copy with a changed Turn.
+func (l *Ledger) changeTurn(id string, change func(*Turn)) {
+	if old := l.placements[id]; old.standsInLine() {
+		p, turn := *old, *old.Turn
+		change(&turn)
+		p.Turn = &turn
+		l.replace(&p)
+	}
+}
+
+// MayPreempt reports whether a container may be preempted for an entry of the line, if the reason applies.
+//
+// An entry that is in line because it has made way does not get its place back in the same manner: two jobs that
+// run too long, or sleep, would stop each other for ever.
+func MayPreempt(w, p *Placement, r Reason) bool {
+	var own Reason
+	if w.WasPreempted() {
+		own = w.Preemption.Reason
+	}
+	switch r {
+	case ReasonShare:
+		return p.Owner != w.Owner && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
+	case ReasonAsleep:
+		return own != ReasonAsleep
+	case ReasonTime:
+		return p.Owner != w.Owner && !own.NeedsNotice()
+	}
+	return true
+}
+
+// isDue reports whether a container is still as its holder has seen it, and may be preempted for an entry of the line.
+func (l *Ledger) isDue(shares *Shares, w *Placement, v Victim) bool {
+	p := l.placements[v.Placement]
+	return p != nil && p.Woke.Equal(v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
+		MayPreempt(w, p, v.Reason) && shares.Applies(v.Reason, p, v.Asleep, l.at)
+}
+
+// mayGetRoom reports whether others make way for an entry of the line.
+func (l *Ledger) mayGetRoom(shares *Shares, w *Placement) bool {
+	return shares != nil && w.standsInLine() && shares.Covers(w) && l.Gate().Bar(w) == BarNone
+}
+
+// areWhole reports whether the placements have all members of their gangs.
+func (l *Ledger) areWhole(list []*Placement) bool {
+	return !slices.ContainsFunc(list, func(p *Placement) bool {
+		return slices.ContainsFunc(l.Together(p), func(m *Placement) bool { return !slices.Contains(list, m) })
+	})
+}
+
+// refuseOutdated is the result of a command of preemption that was decided on an older state.
+func refuseOutdated(entry string) Result {
+	return refuse(Conflict, "the containers in the way of placement %s have changed", entry)
+}
+
+func (l *Ledger) preempt(c *Preempt) Result {
+	w, shares := l.placements[c.For], l.Shares()
+	if len(c.Nodes)+len(c.Victims) > 0 && !l.mayGetRoom(shares, w) {
+		return refuseOutdated(c.For)
+	}
+	var victims []*Placement
+	for _, v := range c.Victims {
+		p := l.placements[v.Placement]
+		if !l.isDue(shares, w, v) || l.WaiterOf(p) != nil && p.Preemption.For != w.ID {
+			return refuseOutdated(c.For)
+		}
+		victims = append(victims, p)
+	}
+	gone := func(p *Placement) bool { return slices.Contains(victims, p) }
+	if len(c.Nodes)+len(c.Victims) > 0 && (!l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, gone)) {
+		return refuseOutdated(c.For)
+	}
+	l.earmark(c.For, c.Nodes)
+	for _, v := range c.Victims {
+		p := l.placements[v.Placement]
+		limit := shares.Of(p.Owner)
+		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.Name, Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
+		if w.Gang() != nil {
+			notice.Name = w.Job.Name
+		}
+		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
+			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
+		} else if v.Reason.NeedsNotice() {
+			notice.Notice = limit.Notice
+		}
+		l.setPreemption(p.ID, &notice)
+	}
+	return Result{}
+}
+
+// earmark changes the nodes that are earmarked for an entry of the line, and leaves its notices without a waiter.
+func (l *Ledger) earmark(entry string, nodes []string) {
+	l.changeTurn(entry, func(t *Turn) { t.Earmarked = nodes })
+	for _, p := range l.LeavingFor(entry) {
+		if notice := *p.Preemption; p.IsNoticed() {
+			notice.For, notice.Agreed = "", time.Time{}
+			l.setPreemption(p.ID, &notice)
+		}
+	}
+}
+
+// NewestNotice returns when the last of some noticed containers has got its notice.
+func NewestNotice(noticed []*Placement) (at time.Time) {
+	for _, p := range noticed {
+		at = later(at, p.Preemption.At)
+	}
+	return at
+}
+
+func (l *Ledger) yield(c *Yield) Result {
+	w, shares := l.placements[c.For], l.Shares()
+	if !w.IsEarmarked() {
+		return refuseOutdated(c.For)
+	}
+	if c.Unable {
+		tried := *w
+		tried.noteTry(c.Node, l.at)
+		l.replace(&tried)
+		l.earmark(w.ID, nil)
+		return Result{}
+	}
+	noticed := slices.DeleteFunc(l.LeavingFor(w.ID), (*Placement).IsStopping)
+	gone := func(p *Placement) bool { return slices.Contains(noticed, p) }
+	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w) || !l.areWhole(noticed) ||
+		!l.fitsAfter(w, w.Turn.Earmarked, false, gone) || l.fitsAfter(w, w.Turn.Earmarked, false, func(*Placement) bool { return false }) {
+		return refuseOutdated(c.For)
+	}
+	all := true
+	for _, p := range noticed {
+		seen := Victim{Placement: p.ID, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: shares.Of(p.Owner).Idle}
+		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
+			return refuseOutdated(c.For)
+		} else if p.Node == c.Node {
+			seen.Woke, seen.Asleep = c.Victims[at].Woke, c.Victims[at].Asleep
+		} else if l.at.Sub(p.Preemption.Agreed).Abs() > agreedFor {
+			all = false
+		}
+		if !l.isDue(shares, w, seen) {
+			return refuseOutdated(c.For)
+		}
+	}
+	for _, p := range noticed {
+		if now := *p.Preemption; all {
+			l.stop(p.ID)
+		} else if p.Node == c.Node {
+			now.Agreed = l.at.UTC()
+			l.setPreemption(p.ID, &now)
+		}
+	}
+	return Result{}
+}
+
+// stop makes the holder of a noticed container stop it.
+func (l *Ledger) stop(id string) {
+	p := l.placements[id]
+	now := *p.Preemption
+	now.Stage, now.At, now.Notice, now.Agreed = StageStopping, l.at.UTC(), 0, time.Time{}
+	l.setPreemption(id, &now)
+	l.noteFreed(&now)
+	if g := p.Gang(); g != nil && g.Outcome == nil {
+		l.setOutcome(p.Job.Name, &Outcome{Kind: OutcomePreempted})
+	}
+}
+
+// noteFreed records that a container is stopped for an entry of the line, or has just ended for it.
+func (l *Ledger) noteFreed(by *Preemption) {
+	l.changeTurn(by.For, func(t *Turn) { t.Freed = l.at.UTC() })
+}
+
+// endRun returns what is left of a preemption, which may be nil, when its container rests.
+func (p *Preemption) endRun() *Preemption {
+	if p == nil || p.Stage == StageNoticed {
+		return nil
+	}
+	over := *p
+	over.Stage = StageStopped
+	return &over
+}
+
+// endPreempted decides what follows when a preempted container has ended: a job or a spare container stands in
+// line again. P is about to replace its placement. The members of a gang wait for the end of their round.
+func (l *Ledger) endPreempted(p *Placement) {
+	if p.End != nil {
+		p.End = &End{Code: p.End.Code, Cause: CausePreempted, At: p.End.At}
+	}
+	if p.Start = ""; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
+		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
+	}
+	l.noteFreed(p.Preemption)
+}
+
+func (l *Ledger) reprieve(c *Reprieve) Result {
+	p := l.placements[c.Placement]
+	if p.IsNoticed() && l.WaiterOf(p) == nil || p.IsStopping() && p.Node == c.Node && p.Gang() == nil {
+		l.setPreemption(p.ID, nil)
+	}
+	return Result{}
+}
+
+func (l *Ledger) keep(c *Keep) Result {
+	old := l.placements[c.Placement]
+	if old == nil {
+		return refuse(Unknown, "placement %s has been released", c.Placement)
+	}
+	together := l.Together(old)
+	switch {
+	case slices.ContainsFunc(together, (*Placement).IsStopping):
+		return refuse(Conflict, `container %s is being stopped already, and its files stay: see "ddocker why %[1]s"`, old.Name)
+	case old.Rests() && (old.Gang() == nil || len(together) == 0):
+		return refuse(Conflict, `container %s does not run, so it holds nothing to keep: see "ddocker why %[1]s"`, old.Name)
+	}
+	for _, m := range together {
+		p, kept := *m, Kept{}
+		if p.Kept != nil {
+			kept = *p.Kept
+		}
+		if kept.At, kept.Count = l.at.UTC(), kept.Count+1; c.For > 0 {
+			kept.Until = kept.At.Add(c.For)
+		}
+		if p.Kept = &kept; p.IsNoticed() && p.Preemption.Reason.NeedsNotice() {
+			p.Preemption = nil
+		}
+		l.replace(&p)
+	}
+	return Result{Placement: l.placements[old.ID]}
+}

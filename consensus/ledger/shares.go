@@ -1,0 +1,233 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+	"ddocker/settings"
+)
+
+// Reason is why a container may be preempted.
+type Reason string
+
+// The reasons. The last two come with a notice.
+const (
+	ReasonSpare  Reason = "spare"  // its owner has said so
+	ReasonShare  Reason = "share"  // it runs on more GPUs than its owner can count on
+	ReasonAsleep Reason = "asleep" // it has done no work for as long as the limit idle says
+	ReasonTime   Reason = "time"   // it is over its time
+)
+
+// NeedsNotice reports whether the owner has time to answer before the container is stopped.
+func (r Reason) NeedsNotice() bool { return r == ReasonAsleep || r == ReasonTime }
+
+// labelProject is the label that compose gives to the containers of a project.
+const labelProject = "com.docker.compose.project"
+
+// IsComposed reports whether the container is a part of a compose project. Those are never preempted.
+func (p *Placement) IsComposed() bool { return p.Project != "" || p.Labels[labelProject] != "" }
+
+// HeldSince returns the leader's time when the placement got its present place.
+func (p *Placement) HeldSince() time.Time { return later(p.Created, p.Woke) }
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// Shares applies limits to the containers. It is valid as long as its ledger does not change. All its methods
+// may be called on nil, which stands for a cluster without limits.
+type Shares struct {
+	ledger *Ledger
+	limits settings.Limits
+	// All of these leave out spare containers, and those that are being stopped.
+	held      map[string]int          // GPUs by owner
+	holders   map[string][]*Placement // of those GPUs, by owner
+	earmarked map[string]int          // GPUs that containers in line are about to get, by owner
+	beyond    map[string]bool         // by placement; nil until it is needed
+}
+
+// Shares returns the Shares of the present state, or nil if the settings have no limits.
+func (l *Ledger) Shares() *Shares {
+	if l.settings.Limits == nil {
+		return nil
+	}
+	s := &Shares{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
+	for _, p := range l.placements {
+		if len(p.Grant.GPUs) > 0 && !p.Spare && !p.IsStopping() {
+			s.holders[p.Owner] = append(s.holders[p.Owner], p)
+		}
+	}
+	for owner, holders := range s.holders {
+		gpus := map[string]bool{}
+		for _, p := range holders {
+			l.addGPUs(gpus, p.Node, &p.Grant)
+		}
+		s.held[owner] = len(gpus)
+	}
+	for id := range l.earmarks {
+		s.earmarked[l.placements[id].Owner] += l.countWanted(l.placements[id])
+	}
+	return s
+}
+
+// addGPUs adds the GPUs of a grant on a node to a set. MIG devices of one GPU count as one.
+func (l *Ledger) addGPUs(set map[string]bool, node string, g *sched.Grant) {
+	cards := l.nodes[node].host.Cards
+	for _, uuid := range g.GPUs {
+		if at := slices.IndexFunc(cards, func(c sched.Card) bool { return c.UUID == uuid }); at >= 0 {
+			uuid = cmp.Or(cards[at].Of, uuid)
+		}
+		set[node+"/"+uuid] = true
+	}
+}
+
+// countWanted returns how many GPUs an entry of the line waits for. It may be one that is not reserved yet.
+func (l *Ledger) countWanted(w *Placement) int {
+	each := len(w.Request.GPUs)
+	if w.Last != nil && (w.Request.AllGPUs || len(w.Last.Of) > 0) {
+		gpus := map[string]bool{}
+		l.addGPUs(gpus, w.Node, w.Last)
+		each = len(gpus)
+	} else if w.Request.AllGPUs {
+		each = 1
+	}
+	if g := w.Gang(); g != nil {
+		return each * g.Size
+	}
+	return each
+}
+
+// Of returns the limit of a user.
+func (s *Shares) Of(user string) settings.Allowance {
+	if s == nil {
+		return settings.Limits{}.Of(user)
+	}
+	return s.limits.Of(user)
+}
+
+// Held returns how many GPUs count for a user's share.
+func (s *Shares) Held(user string) int {
+	if s == nil {
+		return 0
+	}
+	return s.held[user]
+}
+
+// Covers reports whether an entry of the line would be within its owner's share. Only for those do others make
+// way. Without limits all are.
+func (s *Shares) Covers(w *Placement) bool {
+	return s == nil || s.CoversGPUs(w, s.ledger.countWanted(w))
+}
+
+// CoversGPUs is [Shares.Covers] if the entry gets this many GPUs.
+func (s *Shares) CoversGPUs(w *Placement, wanted int) bool {
+	if s == nil {
+		return true
+	}
+	taken, share := s.held[w.Owner]+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
+	if w.IsEarmarked() {
+		taken -= s.ledger.countWanted(w)
+	}
+	return !w.Spare && (wanted == 0 || share == settings.Unlimited || taken+wanted <= share)
+}
+
+// IsBeyond reports whether a container runs on more than its owner's share: the oldest ones fill that.
+func (s *Shares) IsBeyond(p *Placement) bool {
+	if s == nil {
+		return false
+	}
+	if s.beyond == nil {
+		s.beyond = map[string]bool{}
+		for owner, holders := range s.holders {
+			if share := s.Of(owner).GPUs; share != settings.Unlimited && s.held[owner] > share {
+				s.markBeyond(holders, share)
+			}
+		}
+	}
+	return s.beyond[p.ID]
+}
+
+func (s *Shares) markBeyond(holders []*Placement, share int) {
+	yes := map[bool]int{true: 1}
+	slices.SortFunc(holders, func(a, b *Placement) int {
+		return cmp.Or(yes[b.IsComposed()]-yes[a.IsComposed()], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
+	})
+	gpus := map[string]bool{}
+	for _, p := range holders {
+		if s.ledger.addGPUs(gpus, p.Node, &p.Grant); len(gpus) > share {
+			for _, m := range s.ledger.Together(p) {
+				s.beyond[m.ID] = true
+			}
+		}
+	}
+}
+
+// OverAt returns from when a container is over its time, or zero for never.
+func (s *Shares) OverAt(p *Placement) time.Time {
+	if s == nil {
+		return time.Time{}
+	}
+	limit := s.Of(p.Owner).Time
+	if limit == 0 || p.Time > 0 && p.Time < limit {
+		limit = p.Time
+	}
+	if limit == 0 {
+		return time.Time{}
+	}
+	if k := p.Kept; k != nil {
+		return later(k.At.Add(limit), k.Until)
+	}
+	return p.HeldSince().Add(limit)
+}
+
+// SleepsAt returns from when a container counts as a sleeper if it does no more work, or zero for never. It has
+// done none for the time asleep.
+func (s *Shares) SleepsAt(p *Placement, asleep time.Duration, now time.Time) time.Time {
+	idle := s.Of(p.Owner).Idle
+	if idle == 0 {
+		return time.Time{}
+	}
+	at := now.Add(idle - asleep)
+	if k := p.Kept; k != nil {
+		return later(at, later(k.At.Add(idle), k.Until))
+	}
+	return at
+}
+
+// Applies reports whether a container may be preempted for the reason. It has done no work for the time asleep.
+func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
+	if s == nil || p.State() != StateHolding || !p.IsMade() || p.IsComposed() {
+		return false
+	}
+	var from time.Time
+	switch r {
+	case ReasonSpare:
+		return p.Spare
+	case ReasonShare:
+		return s.IsBeyond(p)
+	case ReasonAsleep:
+		from = s.SleepsAt(p, asleep, now)
+	case ReasonTime:
+		from = s.OverAt(p)
+	}
+	return !from.IsZero() && !from.After(now)
+}
+
+// Reasons returns all for which a container may be preempted, the one that counts first.
+func (s *Shares) Reasons(p *Placement, asleep time.Duration, now time.Time) []Reason {
+	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonShare, ReasonAsleep, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, asleep, now) })
+}
+
+// Together returns the placements that make way together with this one: the members of its gang that have their
+// places, or itself.
+func (l *Ledger) Together(p *Placement) []*Placement {
+	if p.Gang() == nil {
+		return []*Placement{p}
+	}
+	return slices.DeleteFunc(l.Mates(p), (*Placement).Rests)
+}

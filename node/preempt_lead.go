@@ -1,0 +1,94 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/clock"
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+	"ddocker/node/queue"
+)
+
+// The leader's part of a preemption: it asks the hosts who sleeps, and proposes what package queue decides.
+
+const (
+	// preemptEvery is how often the leader does so while somebody waits. Each host that it asks adds askPause.
+	preemptEvery = 2 * time.Second
+	askPause     = 20 * time.Millisecond
+	// askTimeout limits one question, and maxAsking how many are open at a time.
+	askTimeout = 3 * time.Second
+	maxAsking  = 32
+	// maxPreemptions is how many commands are proposed with the answers of one round.
+	maxPreemptions = 64
+)
+
+// leadPreemptions does the leader's part in the background, if there is anything to do.
+func (n *Node) leadPreemptions() {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.HasLine() && l.Settings().Limits != nil || len(l.Leaving())+len(l.Earmarked()) > 0
+	}) {
+		n.inBackground("lead preemptions", n.planPreemptions)
+	}
+}
+
+func (n *Node) planPreemptions() error {
+	facts, seen := n.facts(), n.askActivities()
+	defer clock.Sleep(n.Life, preemptEvery+time.Duration(len(seen))*askPause)
+	for range maxPreemptions {
+		var next ledger.Command
+		var due bool
+		if n.Cfg.Log.View(func(l *ledger.Ledger) { next, due = queue.PlanPreemption(l, time.Now(), facts, seen) }); !due {
+			break
+		}
+		if _, err := n.record(next); err != nil {
+			n.Log.Debug("containers in the way of the line have changed meanwhile", "err", err)
+			break
+		}
+		n.Cfg.Crash.At(crash.PreemptNoticed)
+	}
+	return nil
+}
+
+// facts returns what this node knows of the others apart from the ledger.
+func (n *Node) facts() queue.Facts {
+	return queue.Facts{Alive: n.Cfg.Peers.Alive, CanMove: n.Images.CanMove}
+}
+
+// askActivities asks the hosts that hold anything about their containers, if any may have to make way.
+func (n *Node) askActivities() queue.Activities {
+	var nodes []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if queue.NeedsActivities(l, time.Now()) {
+			for _, h := range l.Hosts() {
+				if h.Held.Containers > 0 && n.Cfg.Peers.Alive(h.ID) {
+					nodes = append(nodes, h.ID)
+				}
+			}
+		}
+	})
+	seen := queue.Activities{}
+	var mu sync.Mutex // guards seen
+	var asking errgroup.Group
+	asking.SetLimit(maxAsking)
+	for _, node := range nodes {
+		asking.Go(func() error {
+			ctx, cancel := context.WithTimeout(n.Life, askTimeout)
+			defer cancel()
+			running, err := n.Cfg.Activities(ctx, node)
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				seen[node] = running
+			}
+			return err
+		})
+	}
+	if err := asking.Wait(); err != nil {
+		n.Log.Debug("a host does not say which of its containers sleep", "err", err)
+	}
+	return seen
+}

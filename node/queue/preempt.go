@@ -1,0 +1,152 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+const (
+	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a card
+	// needs a moment until it is free. After a start that has failed all the same, it is calmAfterFailure.
+	calmFor          = time.Minute
+	calmAfterFailure = time.Hour
+	// maxSought is for how many different entries of the line room is sought at a time.
+	maxSought = 256
+)
+
+// Activities has what hosts have said about their running containers: by node, and then by container. A node that
+// has not answered is missing.
+type Activities map[string]map[string]types.Activity
+
+// NeedsActivities reports whether [PlanPreemption] has any use for them.
+func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
+	shares, gate := l.Shares(), l.Gate()
+	return shares != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
+		return shares.Covers(w) && gate.Bar(w) == ledger.BarNone
+	})
+}
+
+// planner is one look at the line.
+type planner struct {
+	Facts
+	l      *ledger.Ledger
+	now    time.Time
+	seen   Activities
+	shares *ledger.Shares
+	gate   *ledger.Gate
+	// calling has the nodes to which an entry of the line is about to be called.
+	calling map[string]bool
+}
+
+// PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
+// is as it should be. The caller asks again when the ledger shows that command.
+func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
+	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}}
+	line, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
+	var roomless []*ledger.Placement
+	for i, w := range line {
+		if nodes[i] == "" {
+			roomless = append(roomless, w)
+		} else if w.IsMade() {
+			p.calling[nodes[i]] = true
+		}
+	}
+	for _, w := range slices.Backward(roomless) { // where two cannot both have room, the later one gives up
+		if w.IsEarmarked() && !p.isSound(w) {
+			if other := p.findRoom(w); other != nil {
+				return ledger.Command{Preempt: other}, true
+			}
+			return ledger.Command{Preempt: &ledger.Preempt{For: w.ID}}, true
+		}
+	}
+	if first := p.findRoomForNext(roomless); first != nil {
+		return ledger.Command{Preempt: first}, true
+	}
+	for _, v := range l.Leaving() {
+		if v.IsNoticed() && l.WaiterOf(v) == nil {
+			return ledger.Command{Reprieve: &ledger.Reprieve{Placement: v.ID}}, true
+		}
+	}
+	return ledger.Command{}, false
+}
+
+// findRoomForNext returns how to make room for the first entry of the line for which that is possible, or nil.
+func (p *planner) findRoomForNext(line []*ledger.Placement) *ledger.Preempt {
+	type kind struct { // the members of a sweep are alike
+		name, node     string
+		stays, stopped bool
+	}
+	sought := map[kind]bool{}
+	for _, w := range line {
+		k := kind{w.ID, w.Node, w.Turn.Stays, w.WasPreempted()}
+		if w.Job != nil {
+			k.name = w.Job.Name
+		}
+		if w.IsEarmarked() || sought[k] || len(sought) == maxSought || !p.mayGetRoom(w) {
+			continue
+		}
+		if found := p.findRoom(w); found != nil {
+			return found
+		}
+		sought[k] = true
+	}
+	return nil
+}
+
+// mayGetRoom reports whether others should make way for an entry of the line.
+func (p *planner) mayGetRoom(w *ledger.Placement) bool {
+	return p.shares != nil && p.shares.Covers(w) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
+		(w.Why == "" || p.now.Sub(w.Turn.Freed).Abs() >= calmAfterFailure)
+}
+
+// isServed reports whether containers are being stopped for an entry of the line, or have just ended for it.
+func (p *planner) isServed(w *ledger.Placement) bool {
+	return p.now.Sub(w.Turn.Freed).Abs() < calmFor ||
+		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.Alive(v.Node) })
+}
+
+// isSound reports whether the earmark of an entry, and its notices, should stay as they are.
+func (p *planner) isSound(w *ledger.Placement) bool {
+	nodes, entrants := w.Turn.Earmarked, p.l.Entrants(w)
+	if len(nodes) != len(entrants) {
+		return false
+	}
+	for rank, node := range nodes {
+		if !p.mayCall(p.l, entrants[rank], node) {
+			return false
+		}
+	}
+	if p.isServed(w) {
+		return true
+	}
+	noticed := slices.DeleteFunc(p.l.LeavingFor(w.ID), (*ledger.Placement).IsStopping)
+	fitsWithout := func(kept []*ledger.Placement) bool {
+		return p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(kept, v) })
+	}
+	return p.mayGetRoom(w) && fitsWithout(nil) && (len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
+		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) || fitsWithout(p.l.Together(v)) })
+}
+
+// isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
+// itself before it stops anything.
+func (p *planner) isStillDue(w, v *ledger.Placement) bool {
+	asleep, reason := p.shares.Of(v.Owner).Idle, v.Preemption.Reason
+	if running, answered := p.seen[v.Node]; answered {
+		activity, runs := running[v.Container]
+		if asleep = activity.Asleep; !runs {
+			return false
+		}
+	}
+	return p.Alive(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.shares.Applies(reason, v, asleep, p.now)
+}
+
+func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }
+
+// isVacating reports whether a container leaves a node in any case, or for another entry of the line than w.
+func (p *planner) isVacating(node string, w *ledger.Placement) bool {
+	leaves := p.l.Vacancy(node, w).Leaves
+	return p.Alive(node) && slices.ContainsFunc(p.l.Leaving(), func(v *ledger.Placement) bool { return v.Node == node && leaves(v) })
+}

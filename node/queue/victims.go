@@ -1,0 +1,205 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// rank says which containers make way first, among choices that stop equally many.
+type rank uint8
+
+const (
+	rankNoticed rank = iota // its notice runs already
+	rankAsleep
+	rankSpare
+	rankShare
+	rankTime
+)
+
+// candidate is a container that may make way, or all members of a gang.
+type candidate struct {
+	victims []ledger.Victim
+	rank    rank
+	since   time.Time // when it got its place
+}
+
+func (c *candidate) has(p *ledger.Placement) bool {
+	return slices.ContainsFunc(c.victims, func(v ledger.Victim) bool { return v.Placement == p.ID })
+}
+
+// compare puts the one first that should go first: by rank, and then the newest.
+func (c *candidate) compare(other *candidate) int {
+	return cmp.Or(cmp.Compare(c.rank, other.rank), other.since.Compare(c.since))
+}
+
+// offer is what it costs to make room on a node.
+type offer struct {
+	node   string
+	chosen []*candidate // the one that should go last is last
+	cost   int          // in containers
+}
+
+func (o offer) compare(other offer) int {
+	if o.cost != other.cost || o.cost == 0 {
+		return cmp.Compare(o.cost, other.cost)
+	}
+	return o.chosen[len(o.chosen)-1].compare(other.chosen[len(other.chosen)-1])
+}
+
+// findRoom returns the fewest containers that must go for an entry of the line, or nil if none can or need to.
+func (p *planner) findRoom(w *ledger.Placement) *ledger.Preempt {
+	if !p.mayGetRoom(w) {
+		return nil
+	}
+	entrants, offers := p.l.Entrants(w), p.listOffers(w)
+	slices.SortStableFunc(offers, offer.compare)
+	best := map[string]offer{}
+	for _, o := range offers {
+		if best[o.node] = o; len(best) < len(entrants) {
+			continue
+		}
+		nodes := p.l.MatchHosts(entrants, func(m *ledger.Placement, node string) bool { return best[node].node != "" && p.mayCall(p.l, m, node) })
+		if slices.Contains(nodes, "") {
+			continue
+		}
+		var chosen []*candidate
+		for _, node := range nodes {
+			chosen = append(chosen, best[node].chosen...)
+		}
+		return p.trim(w, nodes, chosen)
+	}
+	return nil
+}
+
+// trim leaves out the candidates that need not go, because a gang on one node makes room on another one, too.
+func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate) *ledger.Preempt {
+	fits := func(chosen []*candidate) bool {
+		return p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool {
+			return slices.ContainsFunc(chosen, func(c *candidate) bool { return c.has(v) })
+		})
+	}
+	if !fits(chosen) {
+		return nil
+	}
+	for i := len(chosen) - 1; i >= 0; i-- {
+		if others := slices.Delete(slices.Clone(chosen), i, i+1); fits(others) {
+			chosen = others
+		}
+	}
+	if len(chosen) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
+		return nil
+	}
+	preempt := &ledger.Preempt{For: w.ID, Nodes: nodes}
+	for _, c := range chosen {
+		preempt.Victims = append(preempt.Victims, c.victims...)
+	}
+	return preempt
+}
+
+// listOffers returns the nodes on which there can be room for an entry of the line, or for a member of its gang.
+func (p *planner) listOffers(w *ledger.Placement) (offers []offer) {
+	entrants, asked := p.l.Entrants(w), map[string]bool{}
+	for _, m := range entrants {
+		for _, h := range p.l.MayTake(m) {
+			if asked[h.ID] || p.calling[h.ID] || h.Closed != "" || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
+				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants)) {
+				continue
+			}
+			asked[h.ID] = true
+			// If a single container has room and is not called, the host is kept for another one.
+			if o, ok := p.findOffer(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
+				offers = append(offers, o)
+			}
+		}
+	}
+	return offers
+}
+
+// hasFailedOn reports whether a node could not make one of the containers a while ago.
+func (p *planner) hasFailedOn(entrants []*ledger.Placement, node string) bool {
+	return slices.ContainsFunc(entrants, func(m *ledger.Placement) bool {
+		return slices.ContainsFunc(m.Tried, func(t ledger.Try) bool { return t.Node == node && p.now.Sub(t.At) < calmAfterFailure })
+	})
+}
+
+// findOffer returns the fewest containers that must leave a node for m, which is the entry w or a member of its gang.
+func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
+	vacancy := p.l.Vacancy(node, w)
+	var candidates []*candidate
+	for _, v := range p.l.Placed(node) {
+		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) {
+			if c := p.findCandidate(w, v); c != nil {
+				candidates = append(candidates, c)
+			}
+		}
+	}
+	slices.SortStableFunc(candidates, (*candidate).compare)
+	costs, index := make([]int, len(candidates)), map[string]int{}
+	for i, c := range candidates {
+		costs[i] = len(c.victims)
+		for _, v := range c.victims {
+			index[v.Placement] = i
+		}
+	}
+	chosen, ok := sched.Fewest(costs, func(chosen []bool) bool {
+		return vacancy.Fits(m, func(v *ledger.Placement) bool {
+			i, is := index[v.ID]
+			return is && chosen[i]
+		})
+	})
+	o := offer{node: node}
+	for i, goes := range chosen {
+		if goes {
+			o.chosen, o.cost = append(o.chosen, candidates[i]), o.cost+costs[i]
+		}
+	}
+	return o, ok
+}
+
+// findCandidate returns why a container, with its gang, may make way for an entry of the line, or nil.
+func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
+	together := p.l.Together(v)
+	victims := make([]ledger.Victim, len(together))
+	for i, m := range together {
+		activity, runs := p.seen[m.Node][m.Container]
+		if !runs || activity.AutoRemove || !p.Alive(m.Node) || hasOutcome(m) {
+			return nil
+		}
+		victims[i] = ledger.Victim{Placement: m.ID, Woke: m.Woke, Asleep: activity.Asleep}
+	}
+	applies := func(r ledger.Reason) bool {
+		for i, m := range together {
+			if !ledger.MayPreempt(w, m, r) || !p.shares.Applies(r, m, victims[i].Asleep, p.now) {
+				return false
+			}
+		}
+		return true
+	}
+	c := &candidate{victims: victims, since: v.HeldSince()}
+	var reason ledger.Reason
+	switch {
+	case applies(ledger.ReasonSpare):
+		reason, c.rank = ledger.ReasonSpare, rankSpare
+	case applies(ledger.ReasonShare):
+		reason, c.rank = ledger.ReasonShare, rankShare
+	case v.IsNoticed() && applies(v.Preemption.Reason):
+		reason, c.rank = v.Preemption.Reason, rankNoticed
+	case applies(ledger.ReasonAsleep):
+		reason, c.rank = ledger.ReasonAsleep, rankAsleep
+	case applies(ledger.ReasonTime):
+		reason, c.rank = ledger.ReasonTime, rankTime
+	default:
+		return nil
+	}
+	if applies(ledger.ReasonAsleep) {
+		c.rank = min(c.rank, rankAsleep)
+	}
+	for i := range victims {
+		victims[i].Reason = reason
+	}
+	return c
+}

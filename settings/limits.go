@@ -1,0 +1,178 @@
+package settings
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tailscale/hujson"
+)
+
+// Everybody is the line of [Limits] for what a user's own line leaves out.
+const Everybody = "*"
+
+// Unlimited, in a [Limit], says that there is no limit.
+const Unlimited = -1
+
+// How long a container has after its notice, and after SIGTERM, unless the limits say otherwise.
+const (
+	DefaultNotice = 15 * time.Minute
+	DefaultGrace  = 2 * time.Minute
+)
+
+// Bounds of the values of a limit.
+const (
+	MaxGrace  = time.Hour
+	maxNotice = 24 * time.Hour
+	maxTime   = 366 * 24 * time.Hour
+	maxGPUs   = 1 << 20
+)
+
+// Limits has what users can count on, by their names and for [Everybody]. While it is nil, the cluster stops nothing.
+type Limits map[string]Limit
+
+// Limit is one line of [Limits]. What is nil or 0 is left to the line for [Everybody].
+type Limit struct {
+	GPUs   *int          `json:",omitempty"`
+	Time   time.Duration `json:",omitempty"`
+	Idle   time.Duration `json:",omitempty"`
+	Notice time.Duration `json:",omitempty"`
+	Grace  time.Duration `json:",omitempty"`
+}
+
+// Allowance is the limit that holds for one user.
+type Allowance struct {
+	// GPUs is the user's share, or [Unlimited].
+	GPUs int
+	// Time is how long a container may run, and Idle how long it may sleep, before it can be asked to make way.
+	// 0 is for ever.
+	Time, Idle time.Duration
+	// Notice is the time from that request to SIGTERM, and Grace from then to SIGKILL.
+	Notice, Grace time.Duration
+}
+
+// Of returns what holds for a user.
+func (l Limits) Of(user string) Allowance {
+	own, all := l[user], l[Everybody]
+	return Allowance{
+		GPUs: *cmp.Or(own.GPUs, all.GPUs, new(Unlimited)),
+		Time: max(0, cmp.Or(own.Time, all.Time)), Idle: max(0, cmp.Or(own.Idle, all.Idle)),
+		Notice: cmp.Or(own.Notice, all.Notice, DefaultNotice), Grace: cmp.Or(own.Grace, all.Grace, DefaultGrace),
+	}
+}
+
+// SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.
+func (s *Settings) SetsTurns() bool { return s.Limits != nil || len(s.Notify) > 0 }
+
+// ParseDuration reads a length of time as people write it, such as 90m, 8h, 3d or 1d12h. It is false for anything else.
+func ParseDuration(text string) (time.Duration, bool) {
+	plain := strings.ToLower(strings.Join(strings.Fields(text), ""))
+	var days float64
+	if number, rest, ok := strings.Cut(plain, "d"); ok {
+		var err error
+		if days, err = strconv.ParseFloat(number, 64); err != nil || !(days >= 0 && days <= 1e4) {
+			return 0, false
+		}
+		plain = cmp.Or(rest, "0")
+	}
+	rest, err := time.ParseDuration(plain)
+	whole := time.Duration(math.Round(days * float64(24*time.Hour)))
+	return whole + rest, err == nil && rest >= 0 && whole+rest >= 0
+}
+
+func (r *reader) limits(c cursor) Limits {
+	limits := Limits{}
+	c.named(strings.TrimSpace, func(user string, at place, c cursor) {
+		_, isLine := c.value.Value.(*hujson.Object)
+		switch {
+		case !isLine && user != "" && strings.ContainsAny(user[:1], "_/#$"): // a comment, as in other objects
+		case !isLine && slices.Contains([]string{"gpus", "time", "idle", "notice", "grace"}, fieldName(user)):
+			r.fail(at, `limits are given by user: write "limits": {"*": {%s: …}} for everybody`, quote(user))
+		case user != Everybody && !ValidUser(user):
+			r.fail(at, `must be "*" or the name of a user: %s`, UserNameRule)
+		default:
+			limits[user] = r.limit(c)
+		}
+	})
+	return limits
+}
+
+func (r *reader) limit(c cursor) (l Limit) {
+	c.fields(
+		field{"gpus", func(c cursor) {
+			if l.GPUs = new(Unlimited); !c.saysNone() {
+				*l.GPUs = int(c.whole(0, maxGPUs))
+			}
+		}},
+		field{"time", func(c cursor) { l.Time = c.durationOrNone() }},
+		field{"idle", func(c cursor) { l.Idle = c.durationOrNone() }},
+		field{"notice", func(c cursor) { l.Notice = c.duration(maxNotice, "") }},
+		field{"grace", func(c cursor) { l.Grace = c.duration(MaxGrace, "") }},
+	)
+	return l
+}
+
+// saysNone reports whether the value lifts a limit.
+func (c cursor) saysNone() bool {
+	lit, ok := c.value.Value.(hujson.Literal)
+	return ok && (lit.Kind() == 'n' || lit.Kind() == '"' && slices.Contains([]string{"none", "unlimited"}, fieldName(lit.String())))
+}
+
+func (c cursor) durationOrNone() time.Duration {
+	if c.saysNone() {
+		return Unlimited
+	}
+	return c.duration(maxTime, `, or "none"`)
+}
+
+// duration reads a length of time of at least a second. Other ends the error with what else is allowed.
+func (c cursor) duration(longest time.Duration, other string) time.Duration {
+	if lit, ok := c.value.Value.(hujson.Literal); ok && lit.Kind() == '"' {
+		if d, ok := ParseDuration(lit.String()); ok && d >= time.Second && d <= longest {
+			return d
+		}
+	}
+	c.fail(`must be a time from 1s to %s with its unit, such as "30m", "2h" or "3d"%s`, formatDuration(longest), other)
+	return 0
+}
+
+// formatDuration writes a length of time without the parts that are zero.
+func formatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d == Unlimited:
+		return "none"
+	case d%day == 0 && d > 3*day:
+		return fmt.Sprint(int64(d/day), "d")
+	case d%time.Hour == 0:
+		return strings.TrimSuffix(d.String(), "0m0s")
+	case d%time.Minute == 0:
+		return strings.TrimSuffix(d.String(), "0s")
+	}
+	return d.String()
+}
+
+// formatLimits returns a row of info.json for each line, that for everybody first.
+func formatLimits(limits Limits) (rows []string) {
+	for _, user := range slices.Sorted(maps.Keys(limits)) {
+		l := limits[user]
+		var parts []string
+		if l.GPUs != nil && *l.GPUs == Unlimited {
+			parts = append(parts, `"gpus": "none"`)
+		} else if l.GPUs != nil {
+			parts = append(parts, fmt.Sprintf(`"gpus": %d`, *l.GPUs))
+		}
+		for i, d := range []time.Duration{l.Time, l.Idle, l.Notice, l.Grace} {
+			if d != 0 {
+				parts = append(parts, fmt.Sprintf(`"%s": "%s"`, []string{"time", "idle", "notice", "grace"}[i], formatDuration(d)))
+			}
+		}
+		rows = append(rows, fmt.Sprintf("%s: {%s}", quote(user), strings.Join(parts, ", ")))
+	}
+	return rows
+}
