@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,9 +70,12 @@ func (l Limits) Of(user string) Allowance {
 // SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.
 func (s *Settings) SetsTurns() bool { return s.Limits != nil || len(s.Notify) > 0 }
 
+// unitSpace matches a unit of time with the spaces around it.
+var unitSpace = regexp.MustCompile(` *([dhms]) *`)
+
 // ParseDuration reads a length of time as people write it, such as 90m, 8h, 3d or 1d12h. It is false for anything else.
 func ParseDuration(text string) (time.Duration, bool) {
-	plain := strings.ToLower(strings.Join(strings.Fields(text), ""))
+	plain := unitSpace.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "$1")
 	var days float64
 	if number, rest, ok := strings.Cut(plain, "d"); ok {
 		var err error
@@ -86,6 +90,9 @@ func ParseDuration(text string) (time.Duration, bool) {
 }
 
 func (r *reader) limits(c cursor) Limits {
+	if c.saysNone() {
+		return nil
+	}
 	limits := Limits{}
 	c.named(strings.TrimSpace, func(user string, at place, c cursor) {
 		_, isLine := c.value.Value.(*hujson.Object)

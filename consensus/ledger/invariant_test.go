@@ -156,6 +156,10 @@ func consistent(t fataler, l *Ledger) {
 		if l.waiting[id] != (p.Turn != nil && p.Last != nil && (p.Gang() == nil || p.Rank() == 0)) {
 			t.Fatalf("placement %s is in the index of those in line: %t", id, l.waiting[id])
 		}
+		if l.earmarks[id] != p.IsEarmarked() || l.leaving[id] != (p.IsNoticed() || p.IsStopping()) || l.leaving[id] && p.State() != StateHolding ||
+			p.WasPreempted() && p.State() == StateHolding {
+			t.Fatalf("placement %s is %v with %+v; in the indexes it is earmarked %t, leaving %t", id, p.State(), p.Preemption, l.earmarks[id], l.leaving[id])
+		}
 	}
 	if !maps.Equal(names, l.names) {
 		t.Fatalf("names are %v, want %v", l.names, names)

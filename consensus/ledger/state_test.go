@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ddocker/sched"
+	"ddocker/settings"
 
 	"pgregory.net/rapid"
 )
@@ -130,7 +131,7 @@ func TestATransitionThatIsNotListedFails(t *testing.T) {
 func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := New()
-		l.raise(&Raise{rapid.IntRange(level8, Version).Draw(t, "level")})
+		l.raise(&Raise{min(Version, rapid.IntRange(level8, Version+4).Draw(t, "level"))})
 		apply := func(c Command) {
 			data, err := Encode(c)
 			if err != nil {
@@ -139,7 +140,11 @@ func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 			applyChecked(t, l, l.Index()+1, start(), data)
 			consistent(t, l)
 		}
-		apply(Command{Configure: withBuffer(0)})
+		set := withBuffer(0)
+		if l.KeepsTurns() {
+			set.Limits = settings.Limits{}
+		}
+		apply(Command{Configure: set})
 		for _, node := range []string{"n1", "n2", "n3"} {
 			apply(Command{Register: &Register{Node: node, Name: node, Speaks: l.level, Capacity: Capacity{Cores: sched.CPUs(0, 1), Memory: 8}}})
 			apply(Command{Observe: &Observe{Node: node}})
@@ -156,11 +161,16 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 	flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
 	p := l.Placement(id)
 	if p == nil {
-		c := &Reserve{Placement: id, Name: id, Image: "debian", Request: sched.Request{Memory: 5}, Candidates: []string{node}, Wait: flag("wait")}
+		c := &Reserve{Placement: id, Name: id, Image: "debian", Request: sched.Request{Memory: 5}, Candidates: []string{node}, Wait: flag("wait"), Spare: flag("spare")}
 		if l.KeepsJobs() && flag("job") {
 			c.Job, c.Wait = &Job{Name: "j", Index: 1 + int(id[1]), Retries: 1, Parallel: 1}, true
 		}
 		return Command{Reserve: c}
+	}
+	if l.KeepsTurns() && flag("preemption") {
+		if c, ok := drawPreemption(t, l, p); ok {
+			return c
+		}
 	}
 	switch rapid.IntRange(0, 13).Draw(t, "step") {
 	case 0, 1:
@@ -183,4 +193,18 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 		return Command{Remove: &Remove{Node: node, Left: flag("left")}}
 	}
 	return Command{Release: &Release{Placement: id, Expired: flag("expired")}}
+}
+
+// drawPreemption draws the next step by which a spare container makes way, if there is one.
+func drawPreemption(t *rapid.T, l *Ledger, p *Placement) (Command, bool) {
+	seen, line := []Victim{{Placement: p.ID, Woke: p.Woke, Reason: ReasonSpare}}, l.Line(start())
+	switch {
+	case p.Preemption != nil && rapid.IntRange(0, 3).Draw(t, "reprieve") == 0:
+		return Command{Reprieve: &Reprieve{Placement: p.ID, Node: p.Node}}, true
+	case p.IsNoticed():
+		return Command{Yield: &Yield{For: p.Preemption.For, Node: p.Node, At: p.Preemption.At, Victims: seen}}, true
+	case p.Spare && !p.Rests() && len(line) > 0:
+		return Command{Preempt: &Preempt{For: line[0].ID, Nodes: []string{p.Node}, Victims: seen}}, true
+	}
+	return Command{}, false
 }
