@@ -129,6 +129,7 @@ var floors = map[string]int{
 	"api/local":        8,
 	"api/admission":    7,
 	"api/wish":         6,
+	"api/standing":     3,
 	"api/wire":         5,
 	"api/options":      2,
 	"node":             7,

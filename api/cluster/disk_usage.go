@@ -131,7 +131,7 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	}
 	sees := a.Sight(c)
 	if told.Containers != nil {
-		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}) // the only error is an engine's refusal, and this one has answered
+		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, nil) // the only error is an engine's refusal, and this one has answered
 		for _, r := range rows {
 			if sees(r.Owner) {
 				all.containers = append(all.containers, r.Data)

@@ -13,6 +13,7 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 )
@@ -117,7 +118,8 @@ func (h *hostPart) onlyOf(user string) []byte {
 	seen := h.NowHost
 	seen.Containers = slices.DeleteFunc(slices.Clone(h.Containers), func(c types.NowContainer) bool { return hides(c.Owner) })
 	for i := range seen.Containers {
-		seen.Containers[i].Why = fleet.Nameless(seen.Containers[i].Why)
+		c := &seen.Containers[i]
+		c.Why, c.Standing = fleet.Nameless(c.Why), standing.Hide(c.Standing, func(owner string) bool { return !hides(owner) })
 	}
 	seen.Reason, seen.Cards = h.NamelessReason, slices.Clone(h.Cards)
 	for i := range seen.Cards {

@@ -9,10 +9,12 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -30,6 +32,9 @@ type hostFacts struct {
 	gone   bool
 	row    nodeRow
 	said   hostAnswer
+	// running is from said, and standings are those of placed, by their IDs.
+	running   standing.Running
+	standings map[string]*types.Standing
 }
 
 // hostAnswer is the outcome of a question to a host.
@@ -37,6 +42,7 @@ type hostAnswer struct {
 	local.Readings
 	note   string // why something is missing
 	silent bool
+	at     time.Time
 	placed []*ledger.Placement // of the host, when it was asked
 	// tooOld is the node if it lacks the route of readings. An upgrade replaces the node in the ledger.
 	tooOld *ledger.Node
@@ -56,7 +62,7 @@ func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said h
 	if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status == http.StatusNotFound && !old {
 		return a.askHost(ctx, n, true)
 	}
-	switch {
+	switch said.at = time.Now(); {
 	case err != nil || json.Unmarshal(body, into) != nil:
 		return silentHost()
 	case old:
@@ -135,7 +141,7 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 		if p.Job != nil && p.Rests() { // there may be thousands, and the row of their job stands for them
 			continue
 		}
-		c := types.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs)}
+		c := types.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
 		if p.Job != nil {
 			c.Job = p.Job.Name
 		}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -12,6 +13,8 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/standing"
+	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
@@ -33,6 +36,8 @@ const (
 	// shortPatience is how long a picture waits for a host that has recent readings. A later answer goes
 	// into the next picture.
 	shortPatience = 300 * time.Millisecond
+	// sameSleep is how far two answers may differ about the start of a sleep and still mean the same: each takes its time.
+	sameSleep = 15 * time.Second
 )
 
 // painter makes the pictures. It works only while somebody looks.
@@ -105,6 +110,7 @@ func (p *painter) paint(ctx context.Context) *picture {
 	}
 	p.listen(ctx)
 	p.askHosts(ctx, time.Since(p.last.made) >= longPause)
+	p.readStandings()
 	for _, h := range p.hosts {
 		if h.changed {
 			shown := h.show()
@@ -177,7 +183,7 @@ func (p *painter) askHosts(ctx context.Context, all bool) {
 			h.take(<-h.answer)
 		}
 		if all { // what it said before the pause is out of date
-			h.said, h.changed = hostAnswer{note: "it has not answered yet", tooOld: h.said.tooOld}, true
+			h.said, h.running, h.changed = hostAnswer{note: "it has not answered yet", tooOld: h.said.tooOld}, nil, true
 		}
 		if h.gone || h.answer != nil || turns <= 0 && h.urgent == 0 {
 			continue
@@ -206,7 +212,40 @@ func (p *painter) askHosts(ctx context.Context, all bool) {
 	}
 }
 
-func (h *watchedHost) take(said hostAnswer) { h.said, h.answer, h.changed = said, nil, true }
+func (h *watchedHost) take(said hostAnswer) {
+	before := h.running
+	h.said, h.answer, h.changed, h.running = said, nil, true, standing.Running{}
+	h.running.Add(said.Activities, said.at)
+	for id, run := range h.running {
+		if was := before[id]; run.AsleepSince.Sub(was.AsleepSince).Abs() < sameSleep {
+			h.running[id] = was
+		}
+	}
+}
+
+// readStandings brings the standings up to date. They change with the time, and with containers of other hosts.
+func (p *painter) readStandings() {
+	running := standing.Running{}
+	for _, h := range p.hosts {
+		maps.Copy(running, h.running)
+	}
+	p.Cfg.Log.View(func(l *ledger.Ledger) {
+		view := standing.NewView(l, running, time.Now())
+		for _, h := range p.hosts {
+			var standings map[string]*types.Standing
+			for _, placed := range h.placed {
+				if s := view.Of(placed); s != nil && standings == nil {
+					standings = map[string]*types.Standing{placed.ID: s}
+				} else if s != nil {
+					standings[placed.ID] = s
+				}
+			}
+			if !reflect.DeepEqual(standings, h.standings) {
+				h.standings, h.changed = standings, true
+			}
+		}
+	})
+}
 
 // sameOwners reports whether the node's containers from outside the cluster still have these owners.
 func sameOwners(l *ledger.Ledger, n *ledger.Node, before map[string]string) bool {

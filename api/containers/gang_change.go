@@ -24,12 +24,15 @@ import (
 var gangPaths = []string{fleet.PathStart, fleet.PathKill, "/containers/{}/stop", "/containers/{}/restart", types.PathWhy, types.PathQueueFirst, types.PathQueueJoin}
 
 // NameMember returns the reference of a call. If that is the name of a gang and of no container, it returns the
-// name of a member.
+// name of a member. A keep takes the name of any job.
 func (a *Containers) NameMember(c *fleet.Call) string {
-	if !slices.Contains(gangPaths, c.Row.Path) {
+	find := (*ledger.Ledger).GangNamed
+	if c.Row.Path == types.PathKeep {
+		find = findKeptMember
+	} else if !slices.Contains(gangPaths, c.Row.Path) {
 		return c.Ref
 	}
-	member := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.GangNamed(c.Ref) })
+	member := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return find(l, c.Ref) })
 	if member == nil || !a.Sight(c)(member.Owner) {
 		return c.Ref
 	}

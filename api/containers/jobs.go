@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -29,9 +30,15 @@ func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	sees := a.Sight(c)
+	sees, running := a.Sight(c), standing.Running(nil)
+	if wire.ParseBool(c.URL.Query().Get("standing")) {
+		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
+		running = a.askHolders(c.Context(), members)
+	}
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) types.Job {
-		job, members := a.viewJobs(l, sees).describe(c.Ref)
+		view := a.viewJobs(l, sees)
+		view.standings = standing.NewView(l, running, time.Now())
+		job, members := view.describe(c.Ref)
 		job.Members = members
 		return job
 	})
@@ -64,18 +71,19 @@ func (a *Containers) Jobs(sees func(owner string) bool) []types.Job {
 
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.
 type jobsView struct {
-	ledger  *ledger.Ledger
-	gate    *ledger.Gate
-	sees    func(owner string) bool
-	answers func(node string) bool
-	members map[string][]*ledger.Placement // by job, sorted by index
-	lost    map[*ledger.Placement]string   // the hosts with which members were lost
-	fates   map[string]map[int]string      // by job: see fatesOf
+	ledger    *ledger.Ledger
+	gate      *ledger.Gate
+	sees      func(owner string) bool
+	answers   func(node string) bool
+	members   map[string][]*ledger.Placement // by job, sorted by index
+	lost      map[*ledger.Placement]string   // the hosts with which members were lost
+	fates     map[string]map[int]string      // by job: see fatesOf
+	standings *standing.View
 }
 
 func (a *Containers) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
 	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(),
-		lost: map[*ledger.Placement]string{}, fates: map[string]map[int]string{}}
+		lost: map[*ledger.Placement]string{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
 	for i := range lost {
 		p := &lost[i].Placement
@@ -108,6 +116,11 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 		} else if job.Note == "" && m.State == types.JobWaits && len(p.Job.After) > 0 {
 			job.Note = m.Why
 		}
+		if s := m.Standing; s != nil && s.Stop != nil && (s.Stop.Stage != types.StopStopped && (job.Stop == nil || job.Stop.Stage == types.StopStopped) || job.Stop == nil && m.State == types.JobWaits) {
+			if job.Stop = s.Stop; p.Gang() == nil {
+				job.StopOf = m.Name
+			}
+		}
 		if job.Created.IsZero() || p.Created.Before(job.Created) {
 			job.Created, job.User = p.Created, p.Owner
 		}
@@ -134,7 +147,7 @@ func (v *jobsView) stateOf(p *ledger.Placement) types.JobState {
 		return types.JobWaits
 	case !p.Rests():
 		return types.JobRuns
-	case p.Stopped, p.LacksEnd():
+	case p.Stopped, p.LacksEnd(), p.WasPreempted() && p.Why == "":
 		return types.JobStopped
 	}
 	return types.JobFailed
@@ -144,10 +157,12 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	m := types.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried}
 	host, lost := v.lost[p]
 	if m.Host = host; !lost {
-		m.Host = v.ledger.Node(p.Node).Name
+		m.Host, m.Standing = v.ledger.Node(p.Node).Name, standing.Hide(v.standings.Of(p), v.sees)
 	}
 	if p.End != nil {
-		m.ExitCode, m.Ended = &p.End.Code, p.End.At
+		if m.Ended = p.End.At; p.End.Cause != ledger.CausePreempted {
+			m.ExitCode = &p.End.Code
+		}
 	}
 	if p.End != nil || m.State == types.JobRuns {
 		m.Started = p.Woke
@@ -179,6 +194,8 @@ func describeEnd(end *ledger.End) string {
 		return "out of memory"
 	case ledger.CauseGPU:
 		return "lost its GPU"
+	case ledger.CausePreempted:
+		return "made way"
 	case ledger.CauseGang:
 		return "ended with its job"
 	case ledger.CauseEngine:

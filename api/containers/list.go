@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -65,11 +67,14 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	var rows []containerRow
 	sight := a.Sight(c)
 	sees := func(owner string) bool { return sight(owner) && owners.Matches(owner) }
-	for _, one := range a.Hosts.Each(c.Context(), c.EnginePath(""), query) {
+	awaitStandings := a.askStandings(c)
+	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
+	standings := awaitStandings()
+	for _, one := range answers {
 		if len(nodes) > 0 && !slices.Contains(nodes, one.Name) {
 			continue
 		}
-		list, err := a.HostRows(one, f)
+		list, err := a.HostRows(one, f, standings)
 		if err != nil {
 			wire.FailWith(w, err)
 			return
@@ -102,16 +107,37 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	w.Write(merged.Bytes())
 }
 
+// askStandings begins to ask the hosts, if the client is ddocker's own: others would not read the answer. The returned
+// function waits for the standings of all placements, by their IDs.
+func (a *Containers) askStandings(c *fleet.Call) (await func() map[string]*types.Standing) {
+	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
+		return func() map[string]*types.Standing { return nil }
+	}
+	answer, sees := make(chan standing.Running, 1), a.Sight(c)
+	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
+	return func() map[string]*types.Standing {
+		running := <-answer
+		all := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]*types.Standing {
+			return standing.NewView(l, running, time.Now()).All()
+		})
+		for id, s := range all {
+			all[id] = standing.Hide(s, sees)
+		}
+		return all
+	}
+}
+
 // Holdings is what the ledger and a host's agent know about the host's containers, in addition to
 // what its engine reports.
 type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	outsiders []ledger.Outsider
-	given     map[string]string // owners of outsiders, by container
-	index     map[string]string // indexes of the host's cards, by UUID
-	line      map[string]int    // positions of those that wait, by placement
-	busy      map[string]int    // utilization of the cards in percent, by UUID
-	nameless  bool              // visibility is "own"
+	given     map[string]string          // owners of outsiders, by container
+	index     map[string]string          // indexes of the host's cards, by UUID
+	line      map[string]int             // positions of those that wait, by placement
+	busy      map[string]int             // utilization of the cards in percent, by UUID
+	standings map[string]*types.Standing // by placement
+	nameless  bool                       // visibility is "own"
 }
 
 // holdings returns what the ledger knows about a node's containers.
@@ -147,14 +173,14 @@ func (a *Containers) holdings(node string) *Holdings {
 func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
 	x := types.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
-		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare,
+		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Standing: h.standings[p.ID],
 	}
 	if p.Rests() {
 		if x.Why = p.Why; h.nameless {
 			x.Why = fleet.Nameless(p.Why)
 		}
 	}
-	if p.End != nil && p.End.Cause != "" {
+	if p.End != nil && p.End.Cause != "" && p.End.Cause != ledger.CausePreempted {
 		x.Failure = describeEnd(p.End)
 	}
 	if end := p.EndsAt(); !end.IsZero() && !p.Rests() {
@@ -171,8 +197,9 @@ func (h *Holdings) outsider(id string, g *sched.Grant) types.ContainerExtra {
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
-func (a *Containers) HostRows(one fleet.Answer, f wire.Filters) ([]containerRow, error) {
+func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, standings map[string]*types.Standing) ([]containerRow, error) {
 	known := a.holdings(one.ID)
+	known.standings = standings
 	var list []json.RawMessage
 	if one.Err == nil {
 		var ok bool

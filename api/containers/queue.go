@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -42,7 +43,9 @@ func (a *Containers) LineFor(c *fleet.Call, line []Waiter) []types.Waiting {
 		case onlyOwn:
 			w.Why = w.why.owner
 		}
-		rows[i] = w.Waiting
+		if rows[i] = w.Waiting; onlyOwn {
+			rows[i].Prospect = standing.HideProspect(w.Prospect, sees)
+		}
 	}
 	return rows
 }
@@ -53,8 +56,9 @@ func (a *Containers) Line() []Waiter {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		known := map[string]outlook{} // many ask for the same
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
+		view := standing.NewView(l, nil, now)
 		for _, p := range l.Line(now) {
-			row := types.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since}
+			row := types.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
@@ -85,6 +89,11 @@ func (a *Containers) Line() []Waiter {
 			rows = append(rows, Waiter{row, why})
 		}
 	})
+	for i := range rows {
+		if is := rows[i].Prospect; is != nil && len(is.Leaving) > 0 && (rows[i].Room == nil || is.At.Before(*rows[i].Room)) {
+			rows[i].Room = &is.At
+		}
+	}
 	return rows
 }
 

@@ -33,6 +33,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: types.PathQueueAwait, May: fleet.OwnContainer, Verb: a.awaitPlace},
 		{Method: wire.Post, Path: types.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinLine},
 		{Method: wire.Post, Path: types.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
+		{Method: wire.Post, Path: types.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Get, Path: types.PathJobs, May: fleet.Lists, Verb: a.listJobs},
 		{Method: wire.Get, Path: types.PathJob, May: fleet.Lists, Verb: a.inspectJob},
 		{Method: wire.Get, Path: types.PathWhy, May: fleet.SeeContainer, Verb: a.explainContainer},

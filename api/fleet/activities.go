@@ -3,9 +3,13 @@ package fleet
 import (
 	"context"
 	"encoding/json"
+	"sync"
+	"time"
 
 	"ddocker/api/local"
+	"ddocker/api/standing"
 	"ddocker/api/types"
+	"ddocker/consensus/ledger"
 )
 
 // Activities asks a node which of its containers run and sleep, by their IDs. It is the figure that decides who makes way.
@@ -16,3 +20,44 @@ func (a *Fleet) Activities(ctx context.Context, node string) (running map[string
 	}
 	return running, err
 }
+
+// AskRunning asks some of the nodes for their activities, all at once. It leaves out those that hold nothing, are late
+// or too old, and asks none in a cluster without limits.
+func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) standing.Running {
+	running := standing.Running{}
+	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits != nil {
+		a.AskActivities(ctx, wanted, func(_ string, activities map[string]types.Activity) { running.Add(activities, time.Now()) })
+	}
+	return running
+}
+
+// AskActivities is [Fleet.AskRunning] also without limits. It calls take for one answer at a time.
+func (a *Fleet) AskActivities(ctx context.Context, wanted func(node string) bool, take func(node string, activities map[string]types.Activity)) {
+	var nodes []string
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, h := range l.Hosts() {
+			if h.Held.Containers > 0 {
+				nodes = append(nodes, h.ID)
+			}
+		}
+	})
+	var mu sync.Mutex // guards the calls of take
+	var asking sync.WaitGroup
+	for _, node := range nodes {
+		if !wanted(node) || !a.Hosts.Answers(node) {
+			continue
+		}
+		asking.Go(func() {
+			defer a.Hosts.AwaitConnecting(ctx, node)()
+			if activities, err := a.Activities(ctx, node); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				take(node, activities)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// EveryNode wants all nodes.
+func EveryNode(string) bool { return true }

@@ -36,6 +36,8 @@ type Readings struct {
 	Cards []types.CardReading
 	// Containers is nil if the engine does not answer. It may lack members of jobs that wait or have ended.
 	Containers []ContainerState
+	// Activities is the answer of [PathActivities].
+	Activities map[string]types.Activity `json:",omitempty"`
 }
 
 // ContainerState is a part of a row in an engine's list.

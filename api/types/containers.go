@@ -17,4 +17,6 @@ type ContainerExtra struct {
 	Failure     string `json:",omitempty"`
 	Unreachable bool
 	Lost        bool `json:",omitempty"` // its host was removed from the cluster
+	// Standing is only in the lists that ddocker's own command line asks for.
+	Standing *Standing `json:",omitempty"`
 }

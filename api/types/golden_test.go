@@ -83,6 +83,12 @@ var all = []any{
 	types.User{},
 	types.Votes{},
 	types.Waiting{},
+	types.Activity{},
+	types.Leaver{},
+	types.Notice{},
+	types.Prospect{},
+	types.Standing{},
+	types.Stop{},
 }
 
 // fill gives every field a value that is not left out.

@@ -67,6 +67,10 @@ type Job struct {
 	// Ended is when the last member ended. It is zero while one waits or runs.
 	Ended   time.Time `json:",omitzero"`
 	Members []Member  `json:",omitempty"` // by Index
+	// Stop is that of the first member that must make way, or else of the first that has done so and waits. StopOf is
+	// that member's name, unless the members run together.
+	Stop   *Stop  `json:",omitempty"`
+	StopOf string `json:",omitempty"`
 }
 
 // Member is a container of a job.
@@ -82,6 +86,8 @@ type Member struct {
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
+	// Standing has only Kept and Stop, unless [PathJob] is asked with "standing=1": then the hosts are asked, too.
+	Standing *Standing `json:",omitempty"`
 }
 
 // MemberName returns the name that submit gives to the container of a job with this index.

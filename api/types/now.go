@@ -30,6 +30,8 @@ type Waiting struct {
 	// Room is when there should be room, if that is known.
 	Room *time.Time `json:",omitempty"`
 	Why  string
+	// Prospect is only set in a cluster with limits.
+	Prospect *Prospect `json:",omitempty"`
 	// Nodes is the number of members if the row stands for a job whose members run together. Name is then the job's,
 	// and ID that of rank 0.
 	Nodes int `json:",omitempty"`
@@ -99,4 +101,5 @@ type NowContainer struct {
 	Until         time.Time `json:",omitzero"`
 	Why           string    `json:",omitempty"` // why it could not start when its turn had come
 	Job           string    `json:",omitempty"` // of which it is a member
+	Standing      *Standing `json:",omitempty"`
 }

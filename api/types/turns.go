@@ -24,11 +24,12 @@ const (
 // Standing has the figures that decide whether a container makes way. The members of a job over several hosts all
 // have those of the job.
 type Standing struct {
-	// AsleepSince is zero while it works, and if that is not known.
+	// AsleepSince is zero while it works, for a pause of less than a minute, and if it is not known.
 	AsleepSince time.Time `json:",omitzero"`
 	// Reasons are those for which it would make way if somebody waited for its place, the one that counts first.
 	Reasons []Reason `json:",omitempty"`
-	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never.
+	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never,
+	// and SleepsAt also without AsleepSince.
 	SleepsAt time.Time `json:",omitzero"`
 	OverAt   time.Time `json:",omitzero"`
 	// Kept is how often its owner has kept it in this run, and KeptUntil the time that was given.
@@ -36,6 +37,38 @@ type Standing struct {
 	KeptUntil time.Time `json:",omitzero"`
 	// Stop is set from its notice until it is started again.
 	Stop *Stop `json:",omitempty"`
+	// Exempt says why it never makes way.
+	Exempt Exemption `json:",omitempty"`
+}
+
+// Exemption is why a container never makes way.
+type Exemption string
+
+// The exemptions. Only [PathKeep] answers with the last two.
+const (
+	ExemptAutoRemove Exemption = "rm" // its files would go with it
+	ExemptCompose    Exemption = "compose"
+	ExemptSmall      Exemption = "small" // it holds nothing that others need
+	ExemptOutside    Exemption = "outside"
+	ExemptNoLimits   Exemption = "no-limits"
+)
+
+// Prospect says who makes way for a container in line, or why none does.
+type Prospect struct {
+	// Leaving get SIGTERM at At, or have got it then.
+	Leaving []Leaver  `json:",omitempty"`
+	At      time.Time `json:",omitzero"`
+	// None makes way for one that would be Beyond its owner's share, or is Spare.
+	Beyond, Spare bool `json:",omitempty"`
+	// MadeWay is set if it stands in line because it has made way itself.
+	MadeWay *Stop `json:",omitempty"`
+}
+
+// Leaver is a container, or a job over several hosts, that makes way. If the caller may not see it, its Name is empty
+// and its User "somebody".
+type Leaver struct {
+	Name, User string
+	Reason     Reason
 }
 
 // Stop says that a container must make way, or has done so.

@@ -11,6 +11,9 @@ type Explanation struct {
 	Hosts        []HostReason
 	// Networks has the hosts of those of its networks that span several, by the networks' names.
 	Networks map[string][]string `json:",omitempty"`
+	// Standing is that of a container that runs or has made way, Prospect that of one in line.
+	Standing *Standing `json:",omitempty"`
+	Prospect *Prospect `json:",omitempty"`
 }
 
 // HostReason says why a host does not take a container now.
@@ -34,6 +37,7 @@ type InWay struct {
 	Until      *time.Time `json:",omitempty"`
 	Spare      bool       `json:",omitempty"`
 	// Stopped says that it does not run, and keeps its place until it is removed.
-	Stopped bool   `json:",omitempty"`
-	ID      string `json:"-"`
+	Stopped  bool      `json:",omitempty"`
+	ID       string    `json:"-"`
+	Standing *Standing `json:",omitempty"`
 }

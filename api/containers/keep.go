@@ -1,0 +1,128 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/api/fleet"
+	"ddocker/api/standing"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/settings"
+)
+
+const (
+	// maxKeep is the longest time for which a container can be kept at once.
+	maxKeep = 30 * 24 * time.Hour
+	// maxKeeping is how many members of a job are kept at a time.
+	maxKeeping = 16
+)
+
+// keep renews the clocks of a container, or of a job's running members. It answers with the standing that is closest
+// to making way.
+func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
+	var lasts time.Duration
+	if text, valid := c.URL.Query().Get("for"), true; text != "" {
+		if lasts, valid = settings.ParseDuration(text); !valid || lasts < time.Minute || lasts > maxKeep {
+			wire.FailWith(w, wire.Invalid("%q is not a time from 1m to 30d: write it like 90m, 8h or 3d", text))
+			return
+		}
+	}
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	a.ReadSoon(c.Context())
+	switch {
+	case ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
+		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptNoLimits})
+		return
+	case t.Placement == nil:
+		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptOutside})
+		return
+	}
+	kept := a.listKept(c, t.Placement)
+	var keeping errgroup.Group
+	keeping.SetLimit(maxKeeping)
+	for _, p := range kept {
+		keeping.Go(func() error {
+			_, err := a.Decide(c.Context(), ledger.Command{Keep: &ledger.Keep{Placement: p.ID, For: lasts}})
+			if len(kept) > 1 {
+				return ledger.ExceptRefusal(err) // this member has just ended
+			}
+			return err
+		})
+	}
+	if err := keeping.Wait(); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	var closest types.Standing
+	for _, s := range a.readStandings(c, kept) {
+		if cmp.Or(len(s.Reasons)-len(closest.Reasons), s.Kept-closest.Kept) > 0 && closest.Stop == nil || s.Stop != nil {
+			closest = *s
+		}
+	}
+	wire.Reply(w, http.StatusOK, closest)
+}
+
+// listKept returns the placements that a keep means. If it names the job of p, these are the members that run.
+func (a *Containers) listKept(c *fleet.Call, p *ledger.Placement) []*ledger.Placement {
+	if p.Job == nil || p.Gang() != nil || path.Base(c.URL.Path) != p.Job.Name {
+		return []*ledger.Placement{p}
+	}
+	c.Audit.On(p.Job.Name)
+	members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(p.Job.Name) })
+	return slices.DeleteFunc(members, func(m *ledger.Placement) bool {
+		return m.ID != p.ID && (!mayBeKept(m) || m.Owner != p.Owner && !a.Who(c).Admin())
+	})
+}
+
+func mayBeKept(p *ledger.Placement) bool { return !p.Rests() && !p.IsStopping() }
+
+// findKeptMember returns a member of the job with this name, one that runs if there is any. It returns nil if there is
+// no such job, or a container has the name.
+func findKeptMember(l *ledger.Ledger, job string) *ledger.Placement {
+	members := l.Members(job)
+	if len(members) == 0 || l.NameTaken(job) != nil && l.GangNamed(job) == nil {
+		return nil
+	}
+	return members[max(0, slices.IndexFunc(members, mayBeKept))]
+}
+
+// readStandings asks the holders, and returns the standings of placements as the caller may see them, by their IDs.
+func (a *Containers) readStandings(c *fleet.Call, list []*ledger.Placement) map[string]*types.Standing {
+	running, all, sees := a.askHolders(c.Context(), list), map[string]*types.Standing{}, a.Sight(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		view := standing.NewView(l, running, time.Now())
+		for _, p := range list {
+			if p = l.Placement(p.ID); p == nil {
+				continue
+			}
+			if s := view.Of(p); s != nil {
+				all[p.ID] = standing.Hide(s, sees)
+			}
+		}
+	})
+	return all
+}
+
+// askHolders returns what runs on the hosts that hold these placements, or other members of their gangs.
+func (a *Containers) askHolders(ctx context.Context, list []*ledger.Placement) standing.Running {
+	nodes := map[string]bool{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range list {
+			for _, m := range l.Together(p) {
+				nodes[m.Node] = nodes[m.Node] || !m.Rests()
+			}
+		}
+	})
+	return a.AskRunning(ctx, func(node string) bool { return nodes[node] })
+}

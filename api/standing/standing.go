@@ -1,0 +1,200 @@
+package standing
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// shortestSleep is how long a pause must be to be shown, unless it is a reason before.
+const shortestSleep = time.Minute
+
+// Run is what a host has said about a running container.
+type Run struct {
+	AsleepSince time.Time // zero while it works
+	AutoRemove  bool
+}
+
+// Running has the runs by the IDs of their containers. It lacks those of hosts that have not answered.
+type Running map[string]Run
+
+// Add adds the answer that a host has given at this time.
+func (r Running) Add(activities map[string]types.Activity, at time.Time) {
+	for id, a := range activities {
+		run := Run{AutoRemove: a.AutoRemove}
+		if a.Asleep > 0 {
+			run.AsleepSince = at.Add(-a.Asleep).UTC()
+		}
+		r[id] = run
+	}
+}
+
+// View is the standings at one moment. It is valid as long as its ledger does not change.
+type View struct {
+	ledger  *ledger.Ledger
+	shares  *ledger.Shares
+	running Running
+	now     time.Time
+}
+
+// NewView returns a View. If running is nil, its standings have only what the ledger knows: Kept and Stop.
+func NewView(l *ledger.Ledger, running Running, now time.Time) *View {
+	return &View{l, l.Shares(), running, now}
+}
+
+// All returns the standings that are not nil, by the IDs of their placements.
+func (v *View) All() map[string]*types.Standing {
+	all := map[string]*types.Standing{}
+	for _, h := range v.ledger.Hosts() {
+		for _, p := range v.ledger.Placed(h.ID) {
+			if s := v.Of(p); s != nil {
+				all[p.ID] = s
+			}
+		}
+	}
+	return all
+}
+
+// Of returns the standing of a placement, or nil if there is nothing to say.
+func (v *View) Of(p *ledger.Placement) *types.Standing {
+	if v.shares == nil && p.Preemption == nil || p.Rests() && p.Preemption == nil {
+		return nil
+	}
+	s := &types.Standing{Stop: v.stopOf(p)}
+	if p.Kept != nil && v.shares != nil {
+		if s.Kept = p.Kept.Count; p.Kept.Until.After(v.now) {
+			s.KeptUntil = p.Kept.Until
+		}
+	}
+	if v.shares != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
+		v.addClocks(s, p)
+	}
+	if s.Stop == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.AsleepSince.IsZero() && s.OverAt.IsZero() {
+		return nil
+	}
+	return s
+}
+
+// addClocks adds what depends on the hosts' answers. What holds for a gang holds for all of its members.
+func (v *View) addClocks(s *types.Standing, p *ledger.Placement) {
+	together := v.ledger.Together(p)
+	var since time.Time
+	works := false
+	for _, m := range together {
+		run, runs := v.running[m.Container]
+		if !runs {
+			return
+		}
+		if run.AutoRemove {
+			s.Exempt = types.ExemptAutoRemove
+		}
+		since, works = later(since, run.AsleepSince), works || run.AsleepSince.IsZero()
+	}
+	switch {
+	case !p.Occupies() && p.Gang() == nil:
+		s.Exempt = types.ExemptSmall
+		return
+	case p.IsComposed():
+		s.Exempt = types.ExemptCompose
+	}
+	var asleep time.Duration
+	if !works {
+		asleep = v.now.Sub(since)
+	}
+	if idle := v.shares.Of(p.Owner).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
+		s.AsleepSince = since.Truncate(time.Second)
+	}
+	if s.Exempt != "" {
+		return
+	}
+	reasons := v.shares.Reasons(p, asleep, v.now)
+	for _, m := range together {
+		reasons = slices.DeleteFunc(reasons, func(r ledger.Reason) bool { return !v.shares.Applies(r, m, asleep, v.now) })
+		if s.OverAt = later(s.OverAt, v.shares.OverAt(m)); !s.AsleepSince.IsZero() {
+			s.SleepsAt = later(s.SleepsAt, v.shares.SleepsAt(m, asleep, v.now).UTC().Truncate(time.Second))
+		}
+	}
+	for _, r := range reasons {
+		s.Reasons = append(s.Reasons, types.Reason(r))
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// stopOf returns nil also for a notice that has lost its waiter: it is about to be taken back.
+func (v *View) stopOf(p *ledger.Placement) *types.Stop {
+	by := p.Preemption
+	if by == nil || p.IsNoticed() && v.ledger.WaiterOf(p) == nil {
+		return nil
+	}
+	stop := &types.Stop{Stage: types.StopStage(by.Stage), Reason: types.Reason(by.Reason), At: by.At, For: by.Name, User: by.Owner}
+	if p.IsNoticed() {
+		stop.At = v.ledger.DueAt(by.For)
+	}
+	return stop
+}
+
+// Prospect returns who makes way for an entry of the line, or why none does. It is nil if there is nothing to say.
+func (v *View) Prospect(w *ledger.Placement) *types.Prospect {
+	var is types.Prospect
+	if w.IsEarmarked() {
+		for _, p := range v.ledger.LeavingFor(w.ID) {
+			one := types.Leaver{Name: p.Name, User: p.Owner, Reason: types.Reason(p.Preemption.Reason)}
+			if p.Gang() != nil {
+				one.Name = p.Job.Name
+			}
+			if !slices.Contains(is.Leaving, one) {
+				is.Leaving = append(is.Leaving, one)
+			}
+		}
+		is.At = v.ledger.DueAt(w.ID)
+	}
+	if !v.shares.Covers(w) {
+		is.Spare, is.Beyond = w.Spare, !w.Spare
+	}
+	if is.MadeWay = v.stopOf(w); is.MadeWay == nil && len(is.Leaving) == 0 && !is.Spare && !is.Beyond {
+		return nil
+	}
+	return &is
+}
+
+// Hide returns a standing, which may be nil, without the names that a reader may not see.
+func Hide(s *types.Standing, sees func(owner string) bool) *types.Standing {
+	if s == nil || s.Stop == nil {
+		return s
+	}
+	seen := *s
+	seen.Stop = HideStop(s.Stop, sees)
+	return &seen
+}
+
+// HideStop is [Hide] for a stop.
+func HideStop(stop *types.Stop, sees func(owner string) bool) *types.Stop {
+	if stop == nil || sees(stop.User) {
+		return stop
+	}
+	return &types.Stop{Stage: stop.Stage, Reason: stop.Reason, At: stop.At}
+}
+
+// HideProspect is [Hide] for a prospect.
+func HideProspect(is *types.Prospect, sees func(owner string) bool) *types.Prospect {
+	if is == nil {
+		return nil
+	}
+	seen := *is
+	seen.MadeWay, seen.Leaving = HideStop(is.MadeWay, sees), slices.Clone(is.Leaving)
+	for i := range seen.Leaving {
+		if one := &seen.Leaving[i]; !sees(one.User) {
+			one.Name, one.User = "", sched.Somebody
+		}
+	}
+	return &seen
+}
