@@ -87,6 +87,9 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 		}
 		h.Network("needed")
 		h.Network("unused")
+		if _, _, err := h.Docker.CreateNetwork(w.Context(), []byte(`{"Name":"byhand"}`)); err != nil {
+			t.Fatal(err)
+		}
 		h.Create("report", member("report", `,"ddocker.job.after":"lr"`, `,"HostConfig":{"NetworkMode":"needed"}`))
 		time.Sleep(time.Second)
 		h.Twin.Exit("done", 0)
@@ -94,7 +97,7 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 		time.Sleep(time.Second)
 		h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
 		apitest.WantList(t, "containers", slices.Sorted(slices.Values(h.ContainerNames())), "failed", "report", "runs")
-		h.Want(http.StatusOK, `"NetworksDeleted":["unused"]`, wire.Post, "/networks/prune", "")
+		h.Want(http.StatusOK, `"NetworksDeleted":["byhand","unused"]`, wire.Post, "/networks/prune", "")
 	})
 }
 
