@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // openJob is the job whose members are shown in place of a list.
@@ -37,7 +38,7 @@ func jobCell(name string, members int) cell {
 }
 
 // jobRow stands for all members of a job in the list of containers.
-func jobRow(j *types.Job) []cell {
+func jobRow(j *types.Job, note string) []cell {
 	state := "done"
 	switch {
 	case j.Runs > 0:
@@ -53,7 +54,7 @@ func jobRow(j *types.Job) []cell {
 	if !j.HasEnded() {
 		state += fmt.Sprintf(" %d%%", 100*ended/j.Size())
 	}
-	return []cell{jobCell(j.Name, j.Size()), word(j.User), blank, word(state), blank, blank, blank, word(describeProgress(j))}
+	return []cell{jobCell(j.Name, j.Size()), word(j.User), blank, word(state), blank, blank, blank, word(joinNotes(note, describeProgress(j)))}
 }
 
 // describeProgress returns a text such as "2 waiting, 5 done, 1 failed (lr-4: out of memory)".
@@ -73,7 +74,18 @@ func describeProgress(j *types.Job) string {
 
 func (o *openJob) table() table {
 	return table{o.name, strings.Split("NAME,STATE,HOST,TIME,VALUES,NOTE", ","), func(p *Picture, _ []rune) (rows [][]cell) {
+		placed := map[string]*types.Standing{} // the picture knows more about those that run, and sooner
+		for _, h := range p.Hosts {
+			for _, c := range h.Containers {
+				if c.Job == o.name {
+					placed[c.Name] = c.Standing
+				}
+			}
+		}
 		for _, m := range o.members {
+			if s, has := placed[m.Name]; has {
+				m.Standing = s
+			}
 			took, note := word(""), m.Why
 			if m.State != types.JobWaits && !m.Started.IsZero() {
 				d := max(0, cmp.Or(m.Ended, p.Time).Sub(m.Started)).Round(time.Second)
@@ -82,7 +94,7 @@ func (o *openJob) table() table {
 			if m.Retried > 0 {
 				note = strings.TrimPrefix(note+", retried "+count(m.Retried, "time"), ", ")
 			}
-			rows = append(rows, []cell{word(m.Name), word(string(m.State)), word(m.Host), took, word(m.Values), word(note)})
+			rows = append(rows, []cell{word(m.Name), word(string(m.State)), word(m.Host), took, word(m.Values), word(joinNotes(turns.Note(m.Standing, p.Time), note))})
 		}
 		return rows
 	}}

@@ -52,7 +52,11 @@ func shortModel(c *types.NowCard) string {
 
 // summary answers what people ask first.
 func (p *Picture) summary() []string {
-	return []string{"Free now  " + p.free(), "In line   " + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
+	lines := []string{"Free now  " + p.free(), "In line   " + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
+	if warning := p.warnOfStops(); warning != "" {
+		lines = append(lines, "NOTICE    "+warning)
+	}
+	return lines
 }
 
 func (p *Picture) free() string {

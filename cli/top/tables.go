@@ -11,6 +11,7 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // table is one of the lists between which the user switches.
@@ -44,10 +45,14 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 			if c.Used != nil && c.Memory > 0 {
 				memory = gigabytes(*c.Used, c.Memory)
 			}
+			standing := findStanding(&h, c.Container)
+			if standing != nil {
+				c.Until = cmp.Or(standing.OverAt, c.Until)
+			}
 			rows = append(rows, []cell{
 				word(h.Name), word(c.Index), word(shortModel(&c)), word(stateOn(&c, &h)), word(c.Owner), word(c.Container),
 				reading(c.Utilization, 1, "%"), memory, lastHour(c.Hour, levels), reading(c.Temperature, 1, "C"), reading(c.Power, 1000, "W"),
-				p.clock(c.Until), word(cmp.Or(c.Reason, h.Note)),
+				p.clock(c.Until), word(joinNotes(turns.Note(standing, p.Time), cmp.Or(c.Reason, h.Note))),
 			})
 		}
 	}
@@ -56,9 +61,9 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 
 func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 	for i, w := range p.Line {
-		waited, name, why := p.Time.Sub(w.Since), word(w.Name), w.Why
+		waited, name, why := p.Time.Sub(w.Since), word(w.Name), turns.ExplainWait(&w, p.Time)
 		if j, known := p.jobs[w.Job]; known {
-			if j.Note == why {
+			if j.Note == w.Why {
 				j.Note = ""
 			}
 			name, why = jobCell(w.Job, w.Count), describeProgress(&j)+"; "+why
@@ -74,8 +79,9 @@ func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 }
 
 func containerRows(p *Picture, _ []rune) (rows [][]cell) {
+	notes := p.noteJobs()
 	for _, name := range slices.Sorted(maps.Keys(p.jobs)) {
-		rows = append(rows, jobRow(new(p.jobs[name])))
+		rows = append(rows, jobRow(new(p.jobs[name]), notes[name]))
 	}
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
@@ -84,7 +90,7 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 			}
 			rows = append(rows, []cell{
 				word(c.Name), word(c.Owner), word(h.Name), word(c.State), word(c.Type), word(c.Image),
-				word(strings.Join(c.Ports, ", ")), word(cmp.Or(c.Why, c.Status)),
+				word(strings.Join(c.Ports, ", ")), word(joinNotes(turns.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status))),
 			})
 		}
 	}
@@ -102,7 +108,7 @@ func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 		rows = append(rows, []cell{
 			word(h.Name), word(h.State), word(h.Role), {text: fmt.Sprintf("%g/%d", free, len(h.Cards)), rank: -free},
 			{text: fmt.Sprintf("%g/%d", float64(h.FreeMilliCPU)/1000, h.Cores), rank: -float64(h.FreeMilliCPU)}, gigabytes(h.FreeMemory, h.Memory),
-			word(h.Version), word(strings.Trim(h.Reason+"; "+h.Note, "; ")),
+			word(h.Version), word(joinNotes(h.Reason, h.Note)),
 		})
 	}
 	return rows

@@ -137,7 +137,7 @@ func ExplainOutlook(s *types.Standing, name string, now time.Time) string {
 		return explainStop(s.Stop, name, now)
 	case s.Exempt != "":
 		return "It is never stopped for others: " + DescribeExemption(s.Exempt) + "."
-	case len(s.Reasons) > 0 && !needsNotice(s.Reasons[0]):
+	case len(s.Reasons) > 0 && !NeedsNotice(s.Reasons[0]):
 		return "It makes way without notice when somebody waits for its place: it is " + explainReason(s.Reasons[0]) + ". Keeping does not help against that."
 	case len(s.Reasons) > 0:
 		return fmt.Sprintf(`It gets a notice when somebody waits for its place: it is %s. Type "ddocker keep %s" if you need it.`, explainReason(s.Reasons[0]), name)
@@ -149,7 +149,8 @@ func ExplainOutlook(s *types.Standing, name string, now time.Time) string {
 	return ""
 }
 
-func needsNotice(r types.Reason) bool { return r == types.ReasonAsleep || r == types.ReasonTime }
+// NeedsNotice reports whether the owner is asked before a stop for this reason, so that a keep can answer.
+func NeedsNotice(r types.Reason) bool { return r == types.ReasonAsleep || r == types.ReasonTime }
 
 func explainReason(r types.Reason) string {
 	if r == types.ReasonShare {
@@ -165,7 +166,7 @@ func explainStop(s *types.Stop, name string, now time.Time) string {
 		return fmt.Sprintf("It made way at %s for %s: it was %s.", FormatClock(s.At, now), waiter, reason)
 	case s.Stage == types.StopStopping:
 		return fmt.Sprintf("It is being stopped for %s: it is %s. Its files stay.", waiter, reason)
-	case needsNotice(s.Reason):
+	case NeedsNotice(s.Reason):
 		return fmt.Sprintf(`It stops %s for %s: it is %s. Its files stay, what is only in memory is lost. Type "ddocker keep %s" if you need it.`,
 			formatDue(s.At, now), waiter, reason, name)
 	}

@@ -1,0 +1,94 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ddocker/api/types"
+	"ddocker/cli/turns"
+)
+
+// rankUrgency returns a number that is the higher the closer a container is to making way. S may be nil.
+func rankUrgency(s *types.Standing) int {
+	switch {
+	case s == nil:
+		return 0
+	case s.Stop != nil:
+		return 4
+	case len(s.Reasons) > 0:
+		return 3
+	case !s.AsleepSince.IsZero():
+		return 2
+	}
+	return min(s.Kept, 1)
+}
+
+// findStanding returns that of a host's container, or nil.
+func findStanding(h *types.NowHost, name string) *types.Standing {
+	if at := slices.IndexFunc(h.Containers, func(c types.NowContainer) bool { return c.Name == name }); at >= 0 {
+		return h.Containers[at].Standing
+	}
+	return nil
+}
+
+// noteJobs returns, by the names of jobs, the note of the member that is closest to making way.
+func (p *Picture) noteJobs() map[string]string {
+	closest := map[string]types.NowContainer{}
+	for _, h := range p.Hosts {
+		for _, c := range h.Containers {
+			if c.Job != "" && rankUrgency(c.Standing) > rankUrgency(closest[c.Job].Standing) {
+				closest[c.Job] = c
+			}
+		}
+	}
+	notes := map[string]string{}
+	for name, j := range p.jobs {
+		c := closest[name]
+		if j.Stop != nil && (c.Standing == nil || c.Standing.Stop == nil) {
+			c = types.NowContainer{Name: j.StopOf, Standing: &types.Standing{Stop: j.Stop}}
+		}
+		if notes[name] = turns.Note(c.Standing, p.Time); notes[name] != "" && j.Nodes == 0 && j.Size() > 1 {
+			notes[name] = c.Name + " " + notes[name]
+		}
+	}
+	return notes
+}
+
+// warnOfStops says which of the user's containers stops next and what helps, or returns "".
+func (p *Picture) warnOfStops() string {
+	stops := map[string]*types.Stop{}
+	for _, h := range p.Hosts {
+		for _, c := range h.Containers {
+			if s := c.Standing; c.Owner != p.User || s == nil || s.Stop == nil || s.Stop.Stage == types.StopStopped {
+				continue
+			}
+			if p.jobs[c.Job].Nodes > 0 {
+				c.Name = c.Job
+			}
+			stops[c.Name] = c.Standing.Stop
+		}
+	}
+	if len(stops) == 0 {
+		return ""
+	}
+	name := slices.MinFunc(slices.Collect(maps.Keys(stops)), func(a, b string) int {
+		return cmp.Or(stops[a].At.Compare(stops[b].At), cmp.Compare(a, b))
+	})
+	next := stops[name]
+	text := name + " " + turns.DescribeStop(next, p.Time)
+	if next.Stage == types.StopNoticed && turns.NeedsNotice(next.Reason) {
+		text += fmt.Sprintf(`; "ddocker keep %s" keeps it`, name)
+	}
+	if len(stops) > 1 {
+		text += fmt.Sprintf("; %d more of yours must make way", len(stops)-1)
+	}
+	return text
+}
+
+// joinNotes puts those that are not empty between semicolons.
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
+}

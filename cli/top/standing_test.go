@@ -1,0 +1,65 @@
+package top
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/types"
+)
+
+func TestEveryListShowsWhoMakesWay(t *testing.T) {
+	at := func(hour, minute int) time.Time { return time.Date(2026, 1, 1, hour, minute, 0, 0, time.Local) }
+	noticed := &types.Stop{Stage: types.StopNoticed, Reason: types.ReasonAsleep, At: at(12, 15), For: "\033[2J", User: "bob"}
+	stopped := &types.Stop{Stage: types.StopStopped, Reason: types.ReasonShare, At: at(11, 0)}
+	p := Picture{Now: types.Now{
+		Time: at(12, 0), User: "alice",
+		Line: []types.Waiting{
+			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{At: at(12, 15), Leaving: []types.Leaver{{Name: "nb", User: "alice"}}}},
+			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{Beyond: true}},
+		},
+		Jobs: []types.Job{{Name: "lr", Runs: 2}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
+		Hosts: []types.NowHost{{
+			Name:  "h",
+			Cards: []types.NowCard{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
+			Containers: []types.NowContainer{
+				{Name: "nb", Owner: "alice", Status: "Up", Standing: &types.Standing{AsleepSince: at(9, 30), Stop: noticed}},
+				{Name: "long", Owner: "alice", Standing: &types.Standing{Kept: 2, OverAt: at(20, 0)}},
+				{Name: "old", Owner: "alice", Standing: &types.Standing{Stop: stopped}},
+				{Name: "lr-1", Job: "lr", Standing: &types.Standing{Kept: 1}},
+				{Name: "lr-2", Job: "lr", Standing: &types.Standing{Reasons: []types.Reason{types.ReasonTime}}},
+			},
+		}},
+	}}
+	var out strings.Builder
+	if err := (&Screen{Out: &out}).Print(p); err != nil {
+		t.Fatal(err)
+	}
+	v := &view{picture: p.after(Picture{}), open: &openJob{name: "lr", members: []types.Member{{Name: "lr-2"}, {Name: "lr-3", Standing: &types.Standing{Stop: stopped}}}}}
+	lines := map[string]bool{}
+	for _, line := range append(strings.Split(out.String(), "\n"), v.frame(24, 200)...) {
+		lines[strings.Join(strings.Fields(strings.ReplaceAll(line, " - ", " ")), " ")] = true
+	}
+	for _, want := range []string{
+		`NOTICE nb stops at 12:15 for ?[2J (bob): asleep; "ddocker keep nb" keeps it`,
+		"h nb stops at 12:15 for ?[2J (bob): asleep since 09:30",
+		"h long 20:00 kept 2 times",
+		"1 train bob 3 hours nb (alice) makes way at 12:15",
+		"2 more bob 3 hours it is beyond its owner's share, so none makes way for it; full",
+		"nb alice h stops at 12:15 for ?[2J (bob): asleep since 09:30; Up",
+		"old alice h made way at 11:00 for another user: beyond share",
+		"lr (2) running 0% lr-2 over its time; 2 running",
+		"once (1) waiting 0% made way at 11:00 for another user: beyond share; 1 waiting",
+		"lr-2 over its time",
+		"lr-3 made way at 11:00 for another user: beyond share",
+	} {
+		if !lines[want] {
+			t.Errorf("no line %q in\n%s", want, &out)
+		}
+	}
+
+	p.User = "bob"
+	if got := p.warnOfStops(); got != "" {
+		t.Errorf("bob is warned: %s", got)
+	}
+}
