@@ -155,7 +155,7 @@ func (a *agent) build(ctx context.Context) (err error) {
 		return errors.Join(err, a.audit.Close())
 	}
 	a.Transport = a.NewTransport()
-	if a.engine, err = engine.New(engine.Config{Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, Logger: a.Cfg.Logger}); err != nil {
+	if a.engine, err = engine.New(engine.Config{Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Logger: a.Cfg.Logger}); err != nil {
 		return err
 	}
 	tcp, err := link.BatchedNetwork{Network: a.Cfg.Net, Pieces: &a.Buffers}.Listen(a.Cfg.Listen)
@@ -217,14 +217,15 @@ func (a *agent) buildNode() {
 		own := &machine{gpus: a.gpus, topology: readTopology("/sys/devices/system")}
 		m, smi = own, func(ctx context.Context, args []string) (string, error) { return own.SMI(ctx, a.Cfg.Name, args) }
 	}
+	meter := usage.NewMeter(filepath.Join(a.Cfg.DataDir, dirUsage), a.ID.NodeID(), a.Log.View, m.GPUs, a.engine, a.Cfg.Logger)
 	var spreading host.Spreading
 	spreading, a.endMesh = a.buildMesh()
 	a.node = node.New(host.Config{
 		ID: a.ID.NodeID(), Name: a.Cfg.Name, Address: a.Cfg.Advertise, Version: a.Cfg.Version, Key: a.ID.Key(),
 		Log: a.Log, Changed: a.Log.Changed, Engine: a.engine, Peers: clusterPeers{a}, Machine: m, OutgoingPorts: outgoing, ReportLoad: a.Gossip.SetLoad, Logger: a.Cfg.Logger,
 		Started:  func(ctx context.Context, container string) { a.api.Containers.CheckStarted(ctx, container) },
-		Watching: func() { a.api.Containers.CheckAgain() },
-		Event:    func(e engine.Event) { a.checkup.Notice(e) },
+		Watching: func() { a.api.Containers.CheckAgain(); meter.NoticeGap() },
+		Event:    func(e engine.Event) { a.checkup.Notice(e); meter.Notice(e) },
 		About:    func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
 		Leads:    a.Log.IsLeader,
 		Carry:    func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
@@ -245,7 +246,7 @@ func (a *agent) buildNode() {
 			SMI: smi, GPUs: m.GPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
 			SSHDir:      "/etc/ssh",
-			Usage:       usage.NewMeter(filepath.Join(a.Cfg.DataDir, dirUsage), a.ID.NodeID(), a.Log.View, m.GPUs, a.Cfg.Logger),
+			Usage:       meter,
 		},
 		Version: a.Cfg.Version, Raft: a.Log, Members: a.members, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },

@@ -217,6 +217,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		DataDir: data, Listen: ":" + link.DefaultPort, Advertise: h.ip, Name: h.name,
 		Logger: slog.New(slog.NewTextHandler(&h.of.logs, &slog.HandlerOptions{Level: slog.LevelInfo})).With("on", h.name),
 		Net:    life, RelayNet: life, Stores: stores, Machine: h.machine, Listener: socket, PeerUser: func(net.Conn) (uint32, error) { return 0, nil },
+		CPUTime:    h.twin.CPUTime,
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
 		Spreading:  spreading,

@@ -63,7 +63,7 @@ func (a *API) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { a.Streams.Open.Run(ctx, a.Streams) })
-	running.Go(func() { a.Local.KeepLastHour(ctx) })
+	running.Go(func() { a.Cfg.Usage.Watch(ctx) })
 	running.Go(func() { a.Containers.GuardRunning(ctx) })
 	running.Go(func() { a.Local.HangUpOrphans(ctx) })
 	a.Hosts.Run(ctx, &running)

@@ -35,6 +35,8 @@ type Config struct {
 	Host string
 	// Dial opens connections to the engine. If it is set, Host is ignored.
 	Dial func(ctx context.Context) (net.Conn, error)
+	// CPUTime replaces the control groups in [Engine.CPUTime], for an engine that is simulated. It may be nil.
+	CPUTime func(container string) (time.Duration, error)
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -46,7 +48,8 @@ type Engine struct {
 	remote    bool // dial goes to a TCP address
 	transport *http.Transport
 	log       *slog.Logger
-	root      string // directory with /proc and /sys; "/" in production
+	root      string                                        // directory with /proc and /sys; "/" in production
+	cpuTime   func(container string) (time.Duration, error) // see Config
 	inspected inspectCache
 	aliasing  chan struct{} // has an entry while the aliases of cards are changed
 	doubts    chan struct{} // see Doubts
@@ -82,7 +85,7 @@ func New(cfg Config) (*Engine, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	e := &Engine{dial: dial, local: local, remote: cfg.Dial == nil && !local, log: log, root: "/", aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
+	e := &Engine{dial: dial, local: local, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.transport = &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)

@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -44,6 +45,9 @@ type Card struct {
 	// Utilization is the share of the last sample during which a kernel ran, 0 to 100 per cent, or
 	// Unread.
 	Utilization int `json:"utilization"`
+	// Bursts grows with each reading before which a kernel has run, also one that Utilization has missed. It begins
+	// anew with each child process.
+	Bursts int `json:"bursts,omitempty"`
 	// Temperature is in degrees Celsius, Power in milliwatts; either may be Unread.
 	Temperature int `json:"temperature"`
 	Power       int `json:"power"`
@@ -57,9 +61,8 @@ type Card struct {
 	// Record is the file that keeps the card closed after a fatal Xid, if the driver will not show the reset.
 	// An administrator removes it after the reset.
 	Record string `json:"-"`
-	// Idle is the time since when no process has used the card and nothing has run on it, as far as
-	// this reader knows; zero while the card is in use. Use between two readings goes unnoticed. If
-	// the child process is replaced within half a minute, Idle stays as it is.
+	// Idle is the time since when no process has used the card and no kernel has run on it; zero while the card is
+	// in use. A [Source] leaves it to package usage, which follows the readings.
 	Idle time.Time `json:"idle,omitzero"`
 }
 
@@ -153,6 +156,22 @@ func (s *Simulated) State() State { return s.last.get() }
 
 // Set replaces the host's cards.
 func (s *Simulated) Set(cards ...Card) { s.last.set(State{Cards: cards, Known: true}) }
+
+// SetUtilization changes the utilization of one of the cards that were set. It may be Unread.
+func (s *Simulated) SetUtilization(uuid string, percent int) {
+	s.last.mu.Lock()
+	defer s.last.mu.Unlock()
+	cards := slices.Clone(s.last.state.Cards)
+	for i := range cards {
+		if c := &cards[i]; c.UUID == uuid {
+			if c.Utilization > 0 {
+				c.Bursts++
+			}
+			c.Utilization = percent
+		}
+	}
+	s.last.state.Cards = cards
+}
 
 // SetDriver changes the versions of the driver and of CUDA, until the cards are set again.
 func (s *Simulated) SetDriver(driver, cuda string) {

@@ -2,9 +2,7 @@ package gpu
 
 import (
 	"context"
-	"maps"
 	"os/exec"
-	"slices"
 	"time"
 
 	"ddocker/clock"
@@ -19,9 +17,6 @@ const (
 	firstRetry  = time.Second
 	lastRetry   = time.Minute
 	absentRetry = time.Hour // GPUs are rarely added to a running host
-	// maxGap is how long a card may be missing from the readings and still count as idle for the
-	// whole time. It is long enough to replace a child that hangs.
-	maxGap = 30 * time.Second
 )
 
 // Config configures a [Reader]. All fields are optional.
@@ -46,14 +41,10 @@ type Reader struct {
 	changed  func() // called after each change of the state
 	drained  func() bool
 
-	idle   map[string]idleTime // by UUID: cards on which nothing runs; used only in Run
-	unused bool                // no process used a card at the last reading; used only in Run
+	unused bool // no process used a card at the last reading; used only in Run
 	last   lastState
 	resets resets // used only in Run
 }
-
-// idleTime is since when nothing has run on a card, and when the card was last read.
-type idleTime struct{ since, seen time.Time }
 
 // New returns a reader. The cards are unknown until [Reader.Run] has read them.
 func New(cfg Config) *Reader {
@@ -63,7 +54,6 @@ func New(cfg Config) *Reader {
 		retry:    firstRetry,
 		changed:  func() {},
 		drained:  cfg.Drained,
-		idle:     map[string]idleTime{},
 		resets:   resets{dir: cfg.Dir, boot: bootID(), byUUID: map[string]*reset{}},
 	}
 	if r.drained == nil {
@@ -136,25 +126,6 @@ func (p *pace) after(went outcome) time.Duration {
 		p.last = min(2*p.last, lastRetry)
 	}
 	return p.last
-}
-
-// stamp sets Idle of each card that is idle now. A card that was missing for longer than maxGap
-// counts as idle only from now on, as it may have been used meanwhile.
-func (r *Reader) stamp(cards []Card, now time.Time) {
-	maps.DeleteFunc(r.idle, func(_ string, was idleTime) bool { return now.Sub(was.seen) > maxGap })
-	for i := range cards {
-		c := &cards[i]
-		if slices.ContainsFunc(c.Processes, func(p Process) bool { return !p.Bystander() }) || c.Utilization > 0 {
-			delete(r.idle, c.UUID)
-			continue
-		}
-		was, known := r.idle[c.UUID]
-		if !known {
-			was.since = now
-		}
-		was.seen = now
-		r.idle[c.UUID], c.Idle = was, was.since
-	}
 }
 
 func (r *Reader) set(s State) {

@@ -270,39 +270,6 @@ func TestTheDriverOfADrainedHostIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestIdleIsSinceWhenNothingRan(t *testing.T) {
-	r, start := New(Config{}), time.Now()
-	used := []Process{{PID: 1}}
-	for _, step := range []struct {
-		at    time.Duration
-		cards []Card
-		idle  string // of each card, in seconds after the start
-	}{
-		{0, []Card{{UUID: "a", Processes: []Process{{PID: 2, Graphics: true}}}, {UUID: "b", Processes: used}, {UUID: "m", Utilization: Unread}}, "0 - 0"},
-		{2, []Card{{UUID: "a"}, {UUID: "b"}, {UUID: "m", Utilization: Unread}}, "0 2 0"},
-		{4, []Card{{UUID: "a", Utilization: 3}, {UUID: "b"}}, "- 2"},
-		{6, []Card{{UUID: "b"}, {UUID: "a"}}, "2 6"},
-		{30, []Card{{UUID: "b"}, {UUID: "m"}}, "2 0"}, // m was missing for 28 seconds
-		{70, []Card{{UUID: "b"}, {UUID: "m"}}, "70 70"},
-	} {
-		r.stamp(step.cards, start.Add(step.at*time.Second))
-		var idle []string
-		for _, c := range step.cards {
-			said := "-"
-			if !c.Idle.IsZero() {
-				said = fmt.Sprint(c.Idle.Sub(start).Seconds())
-			}
-			idle = append(idle, said)
-		}
-		if got := strings.Join(idle, " "); got != step.idle {
-			t.Errorf("after %d s the cards are idle since %s, want %s", step.at, got, step.idle)
-		}
-	}
-	if len(r.idle) != 2 {
-		t.Errorf("cards that are gone are remembered: %v", r.idle)
-	}
-}
-
 func TestADeadChildIsStartedAgain(t *testing.T) {
 	begin := child(t, "dies")
 	ctx, cancel := context.WithCancel(t.Context())

@@ -23,7 +23,7 @@ func record(t *testing.T, meter string, daysLater int, ms int64) Record {
 }
 
 func TestACopyOnlyGrowsAndIsDroppedOnlyIfItIsSafe(t *testing.T) {
-	m := NewMeter(t.TempDir(), "", nil, nil, slog.New(slog.DiscardHandler))
+	m := NewMeter(t.TempDir(), "", nil, nil, nil, slog.New(slog.DiscardHandler))
 	if err := m.Keep(t.Context(), []Record{record(t, otherMeter, 0, 5), record(t, otherMeter, 0, 9), record(t, otherMeter, 0, 7), record(t, otherMeter, 1, 1)}); err != nil {
 		t.Fatal(err)
 	}

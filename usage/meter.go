@@ -25,40 +25,47 @@ const (
 	maxPause = time.Minute
 )
 
-// Meter counts the usage of one host. Its methods may be called from any goroutine.
+// Meter follows what the cards and containers of one host do, and counts their usage. Its methods may be called
+// from any goroutine.
 type Meter struct {
-	shelf shelf
-	look  func() Moment
-	wall  func() time.Time
-	log   *slog.Logger
+	*watch
+	shelf  shelf
+	moment func() Moment
+	wall   func() time.Time
+	log    *slog.Logger
 
 	files  sync.Mutex       // guards totals and the writing of files; it is taken before mu
 	totals map[shelf]Totals // of the files that were read and have not changed since
 
-	mu      sync.Mutex         // guards what follows; only Run changes it, and reads it without mu
-	unsaved map[time.Time]*day // whole days that are newer than their files
-	asleep  map[tenancy]time.Duration
-	trouble error // why counting or saving fails at present
+	mu      sync.Mutex                // guards what follows; only Run changes it, and reads it without mu
+	unsaved map[time.Time]*day        // whole days that are newer than their files
+	unused  map[tenancy]time.Duration // for how long no kernel has run
+	trouble error                     // why counting or saving fails at present
 }
 
 // tenancy is a card while it has the same holder.
 type tenancy struct{ uuid, user, container string }
 
 // NewMeter returns a meter that counts for a node. It makes dir when it has something to keep.
-func NewMeter(dir, node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, log *slog.Logger) *Meter {
-	look := func() (m Moment) {
-		state := gpus()
-		view(func(l *ledger.Ledger) { m = Look(l, node, state) })
-		return m
-	}
-	return &Meter{shelf: shelf(dir), look: look, wall: time.Now, log: log, totals: map[shelf]Totals{}, unsaved: map[time.Time]*day{}}
+func NewMeter(dir, node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, e Engine, log *slog.Logger) *Meter {
+	m := &Meter{watch: newWatch(node, view, gpus, e), shelf: shelf(dir), wall: time.Now, log: log, totals: map[shelf]Totals{}, unsaved: map[time.Time]*day{}}
+	m.moment = m.Moment
+	return m
+}
+
+// Moment returns who holds the cards now, and who waits.
+func (m *Meter) Moment() (now Moment) {
+	state := m.gpus()
+	m.view(func(l *ledger.Ledger) { now = join(l, m.node, state) })
+	m.markSleepers(&now)
+	return now
 }
 
 // Run counts until ctx ends, and saves before it returns. A disk that fails does not end it.
 func (m *Meter) Run(ctx context.Context) {
 	looked, saved := time.Now(), time.Now()
 	for running := true; running; {
-		moment, at := m.look(), m.wall().UTC()
+		moment, at := m.moment(), m.wall().UTC()
 		running = clock.Sleep(ctx, lookEvery)
 		now := time.Now()
 		if err := m.count(moment, at, min(now.Sub(looked), maxPause)); err != nil {
@@ -83,17 +90,17 @@ func (m *Meter) count(moment Moment, at time.Time, lasted time.Duration) (err er
 			return err
 		}
 	}
-	asleep := map[tenancy]time.Duration{}
+	unused := map[tenancy]time.Duration{}
 	for _, c := range moment.Cards {
 		if percent, known := c.Utilization(); known && percent == 0 && c.User != "" {
 			t := tenancy{c.UUID, c.User, c.Container}
-			asleep[t] = m.asleep[t] + lasted
+			unused[t] = m.unused[t] + lasted
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d.count(moment, int(at.Sub(midnight)/quarter), lasted)
-	m.unsaved[midnight], m.asleep = d, asleep
+	m.unsaved[midnight], m.unused = d, unused
 	if len(m.unsaved) > keptDays {
 		delete(m.unsaved, slices.MinFunc(slices.Collect(maps.Keys(m.unsaved)), time.Time.Compare))
 	}
@@ -124,11 +131,15 @@ func (m *Meter) note(err error) {
 	m.trouble = err
 }
 
-// Asleep returns for how long the card's holder has run no kernel on it, as far as Run has seen.
+// Asleep returns for how long the holder of a card of a [Meter.Moment] has done no work. Of a holder that is no
+// running container of the cluster, only the kernels are known, as far as Run has seen them.
 func (m *Meter) Asleep(c *Card) time.Duration {
+	if c.runs {
+		return c.asleep
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.asleep[tenancy{c.UUID, c.User, c.Container}]
+	return m.unused[tenancy{c.UUID, c.User, c.Container}]
 }
 
 // Report returns the rows that a query selects, without the host's name. With an error, they have

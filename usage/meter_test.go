@@ -42,8 +42,8 @@ func onMachine(t *testing.T, play func(h *machine)) {
 // start starts an agent that sees nothing yet. The test then acts just before each look.
 func (h *machine) start() {
 	h.moment = Moment{}
-	m := NewMeter(h.dir, "", nil, nil, slog.New(slog.DiscardHandler))
-	m.look = func() Moment { h.mu.Lock(); defer h.mu.Unlock(); return h.moment }
+	m := NewMeter(h.dir, "", nil, nil, nil, slog.New(slog.DiscardHandler))
+	m.moment = func() Moment { h.mu.Lock(); defer h.mu.Unlock(); return h.moment }
 	m.wall = func() time.Time { h.mu.Lock(); defer h.mu.Unlock(); return time.Now().Add(h.wrong) }
 	ctx, cancel := context.WithCancel(h.Context())
 	var running sync.WaitGroup
@@ -115,7 +115,7 @@ func TestACrashLosesAtMostAMinute(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		h.pass(10*time.Minute+31*time.Second, nil, card("T4", "alice", 100))
 		h.want("", "", "alice: 10.5 10.5 10.5 0 0")
-		h.meter = NewMeter(h.dir, "", nil, nil, nil) // has only what is on the disk
+		h.meter = NewMeter(h.dir, "", nil, nil, nil, nil) // has only what is on the disk
 		h.want("", "", "alice: 10 10 10 0 0")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/gpu"
@@ -25,13 +26,17 @@ type Card struct {
 	// neither held nor free.
 	Free    bool
 	Reading *gpu.Card // nil if the driver does not show it
+
+	id     string        // of Container, if it is the cluster's
+	runs   bool          // that container runs
+	asleep time.Duration // and has done no work for so long
 }
 
 // Waiter is a container in line. It is counted by the host that has it meanwhile.
 type Waiter struct{ User, Model string }
 
-// Look joins what the ledger and the driver say about a node.
-func Look(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
+// join puts together what the ledger and the driver say about a node.
+func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	n, h := l.Node(node), l.Host(node)
 	if n == nil {
 		return m
@@ -47,11 +52,11 @@ func Look(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		m.Cards = append(m.Cards, card)
 	}
 	for _, o := range n.Observed.Containers {
-		m.hold(o.Grant.GPUs, cmp.Or(l.OutsiderOwners()[o.ID], Outside), o.Name)
+		m.hold(o.Grant.GPUs, cmp.Or(l.OutsiderOwners()[o.ID], Outside), o.Name, "")
 	}
 	for _, p := range l.Placed(node) {
 		user := cmp.Or(p.Owner, Outside)
-		m.hold(p.Grant.GPUs, user, p.Name)
+		m.hold(p.Grant.GPUs, user, p.Name, p.Container)
 		if p.Waits() {
 			m.Waiters = append(m.Waiters, Waiter{user, awaited(&p.Request, h.Cards)})
 		}
@@ -59,10 +64,10 @@ func Look(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	return m
 }
 
-func (m *Moment) hold(uuids []string, user, container string) {
+func (m *Moment) hold(uuids []string, user, container, id string) {
 	for i := range m.Cards {
 		if c := &m.Cards[i]; slices.Contains(uuids, c.UUID) {
-			c.User, c.Container, c.Free = user, container, false
+			c.User, c.Container, c.id, c.Free = user, container, id, false
 		}
 	}
 }

@@ -33,6 +33,7 @@ type Config struct {
 	// Only tests set the following fields. The agent uses its own values for those that are empty.
 	Stores          *consensus.Stores
 	DialEngine      func(context.Context) (net.Conn, error)
+	CPUTime         func(container string) (time.Duration, error)
 	Machine         host.Machine
 	Listener        net.Listener
 	MaxFiles        int                                    // limit of open file descriptors

@@ -122,13 +122,14 @@ func (w *World) Add(name string) {
 		return pipe.Dial(ctx)
 	}
 	var err error
-	if h.Docker, err = engine.New(engine.Config{Dial: dial}); err != nil {
+	if h.Docker, err = engine.New(engine.Config{Dial: dial, CPUTime: h.Twin.CPUTime}); err != nil {
 		w.Fatal(err)
 	}
 	if h.Audit, err = audit.Open(w.TempDir()); err != nil {
 		w.Fatal(err)
 	}
 	mover, library := w.images(h)
+	meter := usage.NewMeter(w.TempDir(), h.ID, h.Replica.View, h.Machine.GPUs, h.Docker, slog.New(slog.DiscardHandler)) // counts hours only if a test runs it
 	h.Node = node.New(host.Config{
 		ID: h.ID, Name: name, Address: h.ID + ":7000", Version: "test", Log: h.Replica, Engine: h.Docker,
 		Images: mover, Library: library, Disk: func() (free, total int64, err error) { return 1 << 40, 2 << 40, nil },
@@ -137,7 +138,8 @@ func (w *World) Add(name string) {
 			Address: func(string) (string, bool) { return "", false }, Gate: nodetest.OpenGate{},
 		}),
 		Started:  func(ctx context.Context, container string) { h.API.Containers.CheckStarted(ctx, container) },
-		Watching: func() { h.API.Containers.CheckAgain() },
+		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
+		Event:    meter.Notice,
 		Start:    func(ctx context.Context, container string) error { return h.API.Containers.StartHere(ctx, container) },
 		Peers:    gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -147,7 +149,7 @@ func (w *World) Add(name string) {
 			SMI:      func(context.Context, []string) (string, error) { return "cards of " + name, nil },
 			Accounts: accounts.Open(filepath.Join(w.TempDir(), "accounts.json"), w.directory(), slog.New(slog.DiscardHandler)),
 			GPUs:     h.Machine.GPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
-			Usage:       usage.NewMeter(w.TempDir(), h.ID, h.Replica.View, h.Machine.GPUs, slog.New(slog.DiscardHandler)), // counts only if a test runs it
+			Usage:       meter,
 			AdmittedDir: w.TempDir(),
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h},

@@ -135,14 +135,13 @@ func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 			{PID: 312, User: "bob", Command: "cuda", Memory: gpu.Unread},
 		}
 		idle := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
-		idle.Idle = time.Now()
 		w.Hosts[0].Machine.Plug(idle, busy)
 		for _, h := range w.Hosts {
 			rows := h.Cards()
 			if len(rows) != 3 {
 				t.Fatalf("%d rows", len(rows))
 			}
-			if r := rows[0]; r.State != types.CardFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || !r.Idle.Equal(idle.Idle) {
+			if r := rows[0]; r.State != types.CardFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || time.Since(*r.Idle).Round(time.Minute) != 3*time.Minute {
 				t.Errorf("the first row is %+v", r)
 			}
 			r := rows[1]

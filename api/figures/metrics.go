@@ -31,12 +31,8 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) {
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
 
-	var moment usage.Moment
-	state := a.Cfg.GPUs()
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		moment = usage.Look(l, a.Cfg.Self, state)
-		s.room(l, a.Cfg.Self)
-	})
+	a.Cfg.Log.View(func(l *ledger.Ledger) { s.room(l, a.Cfg.Self) })
+	moment := a.Cfg.Usage.Moment()
 	for i := range moment.Cards {
 		s.card(&moment.Cards[i], a.Cfg.Usage)
 	}
@@ -108,7 +104,7 @@ func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
 	}
 	if percent, known := c.Utilization(); known {
 		add("utilization_ratio", "Part of the latest sample in which a kernel ran, from 0 to 1.", float64(percent)/100)
-		add("asleep_seconds", "For how long the card has been held without running a kernel.", meter.Asleep(c).Seconds())
+		add("asleep_seconds", "For how long the holder of the card has done no work.", meter.Asleep(c).Seconds())
 	}
 	if r.Memory > 0 && r.Used != gpu.Unread {
 		add("memory_bytes", "Memory of the card.", float64(r.Memory))

@@ -114,7 +114,7 @@ type Config struct {
 	GPUs func() gpu.State
 	// Audit records who did what through this node.
 	Audit *audit.Log
-	// Usage counts who held this machine's GPUs.
+	// Usage knows which containers sleep, and counts who held this machine's GPUs.
 	Usage *usage.Meter
 	// Accounts has this machine's users.
 	Accounts *accounts.Book

@@ -45,5 +45,5 @@ func ReadLoads(h http.Header) map[string]int {
 // cards sends what this node knows about its cards.
 func (l *Local) cards(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(l.Cfg.GPUs())
+	json.NewEncoder(w).Encode(l.Cfg.Usage.GPUs())
 }

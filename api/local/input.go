@@ -35,6 +35,7 @@ type input struct {
 	io.ReadWriteCloser
 	local           *Local
 	exec, container string
+	presence        *presence
 	begun           atomic.Bool // a part of the input was sent
 	ended           atomic.Bool // all input was sent
 	over            atomic.Bool // the program's output has ended
@@ -51,6 +52,9 @@ func (l *Local) watchInput(r *http.Response) {
 		return
 	}
 	in := &input{ReadWriteCloser: way.ReadWriteCloser, local: l, exec: names[2], container: names[3], reading: make(chan struct{}, 1)}
+	if in.presence = (&presence{local: l, exec: in.exec}); in.exec == "" {
+		in.presence = l.presenceIn(in.container)
+	}
 	l.inputs.Store(in, nil)
 	way.ReadWriteCloser = in
 }
@@ -59,6 +63,7 @@ func (l *Local) watchInput(r *http.Response) {
 // so that the client reads first that the program has ended.
 func (in *input) Write(p []byte) (int, error) {
 	in.begun.Store(true)
+	in.presence.noteInput(p)
 	n, err := in.ReadWriteCloser.Write(p)
 	if err != nil && in.over.Load() {
 		return len(p), nil
@@ -81,6 +86,7 @@ func (in *input) Read(p []byte) (int, error) {
 	in.reading <- struct{}{}
 	n, err := in.ReadWriteCloser.Read(p)
 	<-in.reading
+	in.presence.noteOutput(n)
 	if err != nil {
 		in.over.Store(true)
 		if n == 0 {

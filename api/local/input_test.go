@@ -30,7 +30,7 @@ func (p deafProgram) Close() error {
 }
 
 func TestAClientThatSendsMoreThanAProgramTakesIsReadToItsEnd(t *testing.T) {
-	way := wire.NewHijackedConn(&input{ReadWriteCloser: deafProgram{make(chan struct{})}, local: new(Local), reading: make(chan struct{}, 1)}, new(wire.Buffers))
+	way := wire.NewHijackedConn(&input{ReadWriteCloser: deafProgram{make(chan struct{})}, local: new(Local), presence: new(presence), reading: make(chan struct{}, 1)}, new(wire.Buffers))
 	sent := make(chan error)
 	client := bytes.NewReader(make([]byte, 1<<20))
 	go func() {

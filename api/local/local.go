@@ -68,7 +68,6 @@ type Local struct {
 	Mounted      func(container string, pid int) ([]inside.Mount, error)
 	looks        singleflight.Group
 
-	lastHour lastHour
 	ways     wayCount
 	arrivals sync.Map // by arrival: a func() net.Conn that takes the connection
 	attended sync.Map // the keys are the IDs of exec sessions with a stream for signals
@@ -102,6 +101,7 @@ func New(cfg Config) *Local {
 		if err := l.nameHostIn(r); err != nil {
 			return err
 		}
+		l.watchPresence(r)
 		return modify(r)
 	}
 	return l
@@ -208,6 +208,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			wire.FailWith(w, err)
 			return
 		}
+		l.watchUpload(r, archivePath.FindStringSubmatch(path)[1])
 		l.pass(w, r, version, path)
 	case r.Method == http.MethodPost && execPath.MatchString(path):
 		if err := l.nameCards(r, execPath.FindStringSubmatch(path)[1]); err != nil {

@@ -1,20 +1,15 @@
 package local
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
-	"sync"
 	"time"
 
 	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/gpu"
 )
@@ -23,8 +18,6 @@ import (
 const PathReadings = "/ddocker/local/readings"
 
 const (
-	// samplesAMinute is how often the utilization of the cards is noted.
-	samplesAMinute = 12
 	// listPatience is how long the readings wait for the engine. Those of the cards are sent without it.
 	listPatience = 3 * time.Second
 	// maxListedIDs keeps a filter well below the size that an engine allows for a request's head.
@@ -36,7 +29,7 @@ type Readings struct {
 	Cards []types.CardReading
 	// Containers is nil if the engine does not answer. It may lack members of jobs that wait or have ended.
 	Containers []ContainerState
-	// Activities is the answer of [PathActivities].
+	// Activities has the running containers of the cluster, by ID. It is empty if the host cannot tell.
 	Activities map[string]types.Activity `json:",omitempty"`
 }
 
@@ -45,11 +38,14 @@ type ContainerState struct{ ID, State, Status string }
 
 func (l *Local) readings(w http.ResponseWriter, r *http.Request) {
 	all := Readings{Containers: l.containerStates(r.Context())}
-	for _, c := range l.Cfg.GPUs().Cards {
+	if all.Containers != nil {
+		all.Activities, _ = l.Cfg.Usage.Activities(r.Context()) // the cards are sent all the same
+	}
+	for _, c := range l.Cfg.Usage.GPUs().Cards {
 		all.Cards = append(all.Cards, types.CardReading{
 			UUID: c.UUID, Index: c.Index, Model: c.Model, Profile: c.Profile, Memory: c.Memory,
 			Used: ifRead(c.Used), Utilization: ifRead(c.Utilization), Temperature: ifRead(c.Temperature), Power: ifRead(c.Power),
-			Idle: c.Idle, Hour: l.lastHour.of(c.UUID),
+			Idle: c.Idle, Hour: l.Cfg.Usage.LastHour(c.UUID),
 		})
 	}
 	wire.Reply(w, http.StatusOK, all)
@@ -108,60 +104,4 @@ func (l *Local) chooseContainers() url.Values {
 		return nil
 	}
 	return url.Values{"all": {"1"}, "filters": {string(wire.Raw(map[string]any{"id": ids}))}}
-}
-
-// KeepLastHour notes the utilization of this host's cards until ctx ends.
-func (l *Local) KeepLastHour(ctx context.Context) {
-	for clock.Tick(ctx, time.Minute/samplesAMinute) {
-		l.lastHour.note(l.Cfg.GPUs().Cards)
-	}
-}
-
-// lastHour is the utilization of the cards by the minute, in memory. It counts samples instead of
-// reading the clock, which may jump.
-type lastHour struct {
-	mu      sync.Mutex // guards the fields below
-	samples int
-	cards   map[string]*cardHour // by UUID
-}
-
-type cardHour struct {
-	minutes []byte // see wire.CardReading.Hour
-	sum, n  int    // of the samples of the present minute
-}
-
-func (h *lastHour) note(cards []gpu.Card) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.cards == nil {
-		h.cards = map[string]*cardHour{}
-	}
-	if h.samples%samplesAMinute == 0 {
-		for _, c := range h.cards {
-			*c = cardHour{minutes: append(c.minutes[1:], types.NoReading)}
-		}
-		maps.DeleteFunc(h.cards, func(_ string, c *cardHour) bool { return slices.Min(c.minutes) == types.NoReading })
-	}
-	h.samples++
-	for _, card := range cards {
-		if card.Utilization == gpu.Unread {
-			continue
-		}
-		c := h.cards[card.UUID]
-		if c == nil {
-			c = &cardHour{minutes: bytes.Repeat([]byte{types.NoReading}, 60)}
-			h.cards[card.UUID] = c
-		}
-		c.sum, c.n = c.sum+min(card.Utilization, 100), c.n+1
-		c.minutes[len(c.minutes)-1] = byte(c.sum / c.n)
-	}
-}
-
-func (h *lastHour) of(uuid string) []byte {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if c := h.cards[uuid]; c != nil {
-		return slices.Clone(c.minutes)
-	}
-	return nil
 }

@@ -104,7 +104,12 @@ func (l *Local) service(c *inside.Container, way string, query url.Values, port 
 	user, file := query.Get("user"), query.Get("path")
 	switch way {
 	case "sftp":
-		return c.SFTP(user)
+		serve, err := c.SFTP(user)
+		return func(conn io.ReadWriteCloser) {
+			p := l.presenceIn(c.ID)
+			p.touch()
+			serve(transferConn{conn, p})
+		}, err
 	case "login":
 		login, err := c.Login(user)
 		if err == nil && query.Has("profile") {

@@ -27,6 +27,7 @@ type box struct {
 	failure            string   // why the last start failed
 	starved            bool     // its last run has run out of memory
 	gpus               []string // UUIDs of the cards that the last start gave it
+	cpu                cpuUse
 	ports              nat.PortMap
 	held               []hostPort // the keys of its bindings in Twin.bound
 	out                []byte     // its output, in stdcopy's frames unless it has a tty

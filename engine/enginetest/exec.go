@@ -49,9 +49,11 @@ func (t *Twin) inspectExec(c call) reply {
 	return reply{http.StatusOK, struct {
 		container.ExecInspect
 		OpenStdin, OpenStdout, OpenStderr bool
+		ProcessConfig                     map[string]bool
 	}{
 		container.ExecInspect{ExecID: e.id, ContainerID: e.in.id, Running: e.running, ExitCode: e.code},
 		e.opts.AttachStdin, e.opts.AttachStdout, e.opts.AttachStderr,
+		map[string]bool{"tty": e.opts.Tty},
 	}}
 }
 

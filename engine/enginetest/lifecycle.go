@@ -33,7 +33,7 @@ func (t *Twin) startBox(_ call, b *box) reply {
 		return *r
 	}
 	t.pids++
-	b.starved = false
+	b.starved, b.cpu = false, cpuUse{}
 	b.running, b.started, b.finished, b.exit, b.failure, b.pid = true, time.Now(), time.Time{}, 0, "", t.pids
 	t.judge(b)
 	t.report(b)

@@ -22,6 +22,9 @@ type Machine struct {
 // Plug gives the machine these GPUs.
 func (m *Machine) Plug(cards ...gpu.Card) { m.gpus.Set(cards...) }
 
+// SetUtilization makes kernels run on a plugged GPU for this part of the time. It may be [gpu.Unread].
+func (m *Machine) SetUtilization(uuid string, percent int) { m.gpus.SetUtilization(uuid, percent) }
+
 // SetDriver gives the plugged GPUs a driver that supports this version of CUDA.
 func (m *Machine) SetDriver(driver, cuda string) { m.gpus.SetDriver(driver, cuda) }
 

@@ -10,6 +10,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/gpu"
 	"ddocker/sched"
+	"ddocker/usage"
 )
 
 const (
@@ -60,11 +61,16 @@ func (f *mockedFleet) behindAgents() {
 		s.agent = api.New(fleet.Config{
 			Config: local.Config{
 				Self: s.id, Name: s.name, Log: f.log, Engine: s.engine, Logger: slog.New(slog.DiscardHandler),
-				GPUs: s.state(f.gpus),
+				GPUs: s.state(f.gpus), Usage: f.newMeter(s),
 			},
 			Version: "bench",
 		}).ForNodes()
 	}
+}
+
+// newMeter returns a meter for a host. It counts no hours, so it needs no directory.
+func (f *mockedFleet) newMeter(s *mocked) *usage.Meter {
+	return usage.NewMeter("", s.id, f.log.View, s.state(f.gpus), s.engine, slog.New(slog.DiscardHandler))
 }
 
 // cards returns the first n cards of the host, as in the ledger.
