@@ -37,6 +37,7 @@ import (
 	"ddocker/mesh"
 	"ddocker/node"
 	"ddocker/node/host"
+	"ddocker/notice/webhook"
 	"ddocker/relay"
 	"ddocker/sched"
 	"ddocker/usage"
@@ -250,7 +251,7 @@ func (a *agent) buildNode() {
 		},
 		Version: a.Cfg.Version, Raft: a.Log, Members: a.members, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		Alive: a.Alive, Caller: a.caller,
+		Alive: a.Alive, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 	})
 }
 
@@ -320,6 +321,7 @@ func (a *agent) run(ctx context.Context) error {
 	all.Go(func() error { a.members.CloseDead(ctx); return nil })
 	all.Go(func() error { return a.members.AwaitRefusal(ctx) })
 	all.Go(func() error { a.checkup.Run(ctx); return nil })
+	all.Go(func() error { a.api.Notices.Run(ctx, webhook.NewTransport(a.Cfg.Net.Dial)); return nil })
 	all.Go(func() error { a.relayGate.Run(ctx); return nil })
 	all.Go(func() error { a.rememberPeers(ctx); return nil })
 	all.Go(func() error { a.learnAccounts(ctx); return nil })

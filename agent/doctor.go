@@ -35,6 +35,7 @@ func (a *agent) buildCheckup() {
 		m.Address = netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
 	}
 	a.checkup = checkup.New(a.Links, a.node.Cards, a.node.Networks, a.mesh, a.node.StartFault, m)
+	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
 }
 
 func lookAt(e *engine.Engine, dataDir string) *look.Machine {

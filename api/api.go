@@ -13,6 +13,7 @@ import (
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/notices"
 	"ddocker/api/objects"
 	"ddocker/api/streams"
 	"ddocker/api/types"
@@ -29,6 +30,7 @@ type API struct {
 	Images     *images.Images
 	Containers *containers.Containers
 	Cluster    *cluster.Cluster
+	Notices    *notices.Board
 	Table      []fleet.Route // all routes; the first one that matches a request serves it
 }
 
@@ -40,6 +42,7 @@ func New(cfg fleet.Config) *API {
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams)
+	a.Notices = notices.New(f, a.Containers)
 	a.Table = a.routes()
 	return a
 }
@@ -50,6 +53,10 @@ func (a *API) ForNodes() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if asked, caller := fleet.TakeOver(w, r); asked != nil {
 			a.serve(w, asked, func(*http.Request) (fleet.Caller, error) { return caller, nil }, true)
+			return
+		}
+		if r.URL.Path == notices.PathMarks {
+			a.Notices.ServeMarks(w, r)
 			return
 		}
 		a.Local.ServeHTTP(w, r)
@@ -72,7 +79,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Cluster.Routes(), backup.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Cluster.Routes(), a.Notices.Routes(), backup.Routes(a.Fleet), figures.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -60,9 +60,10 @@ type app struct {
 
 	leavesInLine bool // run has --wait and --detach
 
-	dialed   *atomic.Bool // the command has turned to an agent
-	router   *router      // for a login through ssh
-	warnings io.Writer    // takes warnings instead of Stderr, unless it is nil
+	dialed   *atomic.Bool                  // the command has turned to an agent
+	router   *router                       // for a login through ssh
+	warnings io.Writer                     // takes warnings instead of Stderr, unless it is nil
+	reached  *atomic.Pointer[reachedAgent] // the last one
 }
 
 // Execute runs the command that env.Args name and returns the exit code for the process. It blocks
@@ -72,12 +73,15 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 
-	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter()}
+	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent])}
 	defer a.router.close()
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, env.Args...))
 	a.awaitUpgrade(ctx, root)
-	return a.exit(ctx, root.ExecuteContext(ctx))
+	ran, err := root.ExecuteContextC(ctx)
+	exitCode = a.exit(ctx, err)
+	a.showNotices(ctx, ran)
+	return exitCode
 }
 
 func newRoot(a *app) *cobra.Command {

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/docker/client"
@@ -77,14 +79,45 @@ func (a *app) transport() *http.Transport {
 		return a.hosts()
 	}
 	d := &dialer{hosts: hosts, tls: a.clientTLS}
+	way := &reachedAgent{}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if login := a.routedLogin(); login != nil {
+		login := a.routedLogin()
+		switch up, _ := d.remembered(); {
+		case way.endLogins.Load() && (login != nil || up.network == "ssh"):
+			return a.redialRoute(ctx)
+		case way.endLogins.Load():
+			return d.dialOne(ctx, up)
+		case login != nil:
 			a.dialed.Store(true)
 			return a.router.dial(ctx, a, login)
 		}
 		return d.dial(ctx, network, address)
 	}
-	return &http.Transport{DialContext: dial, DisableCompression: true, IdleConnTimeout: readTimeout, MaxIdleConnsPerHost: atOnce}
+	way.transport = &http.Transport{DisableCompression: true, IdleConnTimeout: readTimeout, MaxIdleConnsPerHost: atOnce}
+	way.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			a.reached.Store(way)
+		}
+		return conn, err
+	}
+	return way.transport
+}
+
+// reachedAgent is a transport that has had a connection.
+type reachedAgent struct {
+	transport *http.Transport
+	endLogins atomic.Bool // it starts no further ssh
+}
+
+// redialRoute connects over the route that is open already.
+func (a *app) redialRoute(ctx context.Context) (net.Conn, error) {
+	if config, err := a.clientTLS(); err == nil {
+		if conn := a.router.up.Load().dial(ctx, config); conn != nil {
+			return conn, nil
+		}
+	}
+	return nil, errors.New("another connection would need another ssh")
 }
 
 // userAgent returns "ddocker/" and a version that always starts with a digit. The cluster

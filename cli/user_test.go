@@ -157,7 +157,7 @@ func TestLoginTakesTheFileForDdockerAndDocker(t *testing.T) {
 		if got.code != 0 || !strings.Contains(got.stdout, "tcp://127.0.0.1:1,tcp://"+host+", as alice\n") {
 			t.Fatalf("login %s: exit code %d, %s%s", args, got.code, got.stdout, got.stderr)
 		}
-		a := &app{dialed: new(atomic.Bool), Env: Env{Getenv: func(name string) string { return env[name] }}}
+		a := &app{dialed: new(atomic.Bool), reached: new(atomic.Pointer[reachedAgent]), Env: Env{Getenv: func(name string) string { return env[name] }}}
 		if c, err := a.connect(); err != nil {
 			t.Fatal(err)
 		} else if _, err := c.nodes(context.WithoutCancel(t.Context())); err != nil {

@@ -46,6 +46,7 @@ var checks = []check{
 	{"versions", nil, mixedVersions},
 	{"zones", nil, votersInOneZone},
 	{"certificate", oldCertificate, nil},
+	{"notify", failingWebhooks, nil},
 }
 
 type complaint = types.Complaint

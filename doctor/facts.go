@@ -19,6 +19,8 @@ type Facts struct {
 	Traits
 	// Unread says why the facts of a check are missing, by its name.
 	Unread map[string]string
+	// Webhooks says for each address of "notify" why this host cannot send to it. Most are empty.
+	Webhooks []string
 
 	AgentDown    string // why the command line got no answer from the agent
 	Outsider     string // with AgentDown: why this machine does not count as a host of a cluster

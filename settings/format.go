@@ -43,6 +43,9 @@ func (s Settings) Format() []byte {
 	if s.Limits != nil {
 		block(&b, `"limits": {`, "}", formatLimits(s.Limits))
 	}
+	if len(s.Notify) > 0 {
+		block(&b, `"notify": [`, "]", quoteAll(s.Notify))
+	}
 	block(&b, `"additional_options": [`, "]", quoteAll(s.Options))
 	return append(bytes.TrimSuffix(b.Bytes(), []byte(",\n\n")), "\n}\n"...)
 }

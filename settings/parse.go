@@ -88,7 +88,8 @@ func syntaxError(name string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) { // not wrapped: callers would take it for the end of a connection
 		return fmt.Errorf("%s:%d:%d: the file ends too early: it is empty or cut off, or a bracket, quote or comment is not closed", name, line, column)
 	}
-	return fmt.Errorf("%s:%d:%d: %w", name, line, column, errors.Unwrap(err))
+	// It quotes a broken string, which may be a secret.
+	return fmt.Errorf("%s:%d:%d: %s", name, line, column, anyAddress.ReplaceAllString(fmt.Sprint(errors.Unwrap(err)), "…"))
 }
 
 func (r *reader) file(c cursor, f *File) {
@@ -126,6 +127,7 @@ func (r *reader) file(c cursor, f *File) {
 		field{"network_port", func(c cursor) { f.NetworkPort = r.networkPort(c) }},
 		field{"network_encryption", func(c cursor) { f.NetworkPlain = r.plain(c) }},
 		field{"limits", func(c cursor) { f.Limits = r.limits(c) }},
+		field{"notify", func(c cursor) { f.Notify = r.webhooks(c) }},
 	)
 	f.Hosts = append(master, workers...)
 }

@@ -32,6 +32,9 @@ const (
 
 // Checkup looks after one host. It is safe for concurrent use.
 type Checkup struct {
+	// Webhooks returns [doctor.Facts.Webhooks]. It must be set before the first look.
+	Webhooks func() []string
+
 	links      *link.Links
 	cards      *cards.Cards
 	networks   *networks.Networks
@@ -129,7 +132,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 		CertificateEnd: c.links.ID.NotAfter(), CertificateLife: c.links.Cfg.CertificateLife, Unread: map[string]string{},
 	}
 	f.Registered, _ = c.cards.Registered()
-	f.GuardsRelays = true
+	f.GuardsRelays, f.Webhooks = true, c.Webhooks()
 	var all sync.WaitGroup
 	var unread error
 	var rules *firewall.Host

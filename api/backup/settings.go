@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -58,6 +59,7 @@ func (p *plan) restoreSettings() {
 	if p.own && saved.Stopped == "" && now.Stopped == settings.StoppedRests {
 		next.Stopped = settings.StoppedHolds // which is what no value means
 	}
+	next.Notify = p.restoreWebhooks(saved.Notify, had.Notify, now.Notify)
 	p.add(ledger.Command{Configure: &next})
 	if len(taken) == 0 {
 		p.did("Settings", "all")
@@ -72,13 +74,38 @@ func (p *plan) restoreSettings() {
 	p.warn(`these rights were taken from users, and stay so: %s; to give them again, add them to the output of "ddocker config show" and run "ddocker config apply"`, taken)
 }
 
+// restoreWebhooks returns the present webhooks, and those of the snapshot that were not removed: their readers would
+// see everybody's names again.
+func (p *plan) restoreWebhooks(saved, had, now []string) []string {
+	next := slices.Clone(now)
+	var left []string
+	for i, address := range saved {
+		switch {
+		case slices.Contains(now, address):
+		case slices.Contains(had, digest(address)), p.past(), len(next) == settings.MaxWebhooks:
+			left = append(left, fmt.Sprint("number ", i+1))
+		default:
+			next = append(next, address)
+		}
+	}
+	p.warn(`these webhooks of the snapshot are not in "notify" now, and do not come back: %s; "ddocker config apply" adds one`, left)
+	return next
+}
+
+// digest stands for the address of a webhook where it need only be recognized.
+func digest(address string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(address))) }
+
 // inheritedRights returns the rights of all snapshots of the other cluster that were restored, this one included.
 func (p *plan) inheritedRights() *settings.Settings {
 	saved, before := p.saved.Settings(), cmp.Or(p.origin.Rights, &settings.Settings{})
 	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	var webhooks []string
+	for _, address := range saved.Notify {
+		webhooks = append(webhooks, digest(address))
+	}
 	return &settings.Settings{
 		Allow: union(before.Allowed(), saved.Allowed()), BindRoots: union(before.BindRoots, saved.BindRoots),
-		Options: union(joinFlags(before.Options), joinFlags(saved.Options)),
+		Options: union(joinFlags(before.Options), joinFlags(saved.Options)), Notify: union(before.Notify, webhooks),
 	}
 }
 

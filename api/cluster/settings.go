@@ -19,6 +19,9 @@ func (a *Cluster) showSettings(w http.ResponseWriter, c *fleet.Call) {
 		a.Log.Debug("settings may be outdated", "err", err) // without a quorum, old ones are better than none
 	}
 	s := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings)
+	if !a.Who(c).Admin() {
+		s = s.WithoutSecrets()
+	}
 	if c.URL.Query().Get("format") == "file" {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(s.Format())
@@ -59,6 +62,6 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
 		wire.Reply(w, http.StatusOK, struct {
 			settings.Settings
 			Warnings []string `json:",omitempty"`
-		}{s.Settings, s.Warnings})
+		}{s.Settings.WithoutSecrets(), s.Warnings})
 	}
 }

@@ -69,6 +69,23 @@ func (a *Containers) Jobs(sees func(owner string) bool) []types.Job {
 	return jobs
 }
 
+// EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, with their members.
+func (a *Containers) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []types.Job) {
+	view := a.viewJobs(l, sees)
+	isOpen := func(p *ledger.Placement) bool {
+		state := view.stateOf(p)
+		return state == types.JobWaits || state == types.JobRuns
+	}
+	for name, placements := range view.members {
+		if !slices.ContainsFunc(placements, isOpen) {
+			job, members := view.describe(name)
+			job.Members = members
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs
+}
+
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.
 type jobsView struct {
 	ledger    *ledger.Ledger

@@ -55,4 +55,6 @@ type Config struct {
 	// OwnChecks returns what this host found at its last look. It does not block. Tests may leave it
 	// nil.
 	OwnChecks func() types.Checks
+	// NoticesFile remembers what has been told. Tests may leave it empty.
+	NoticesFile string
 }

@@ -43,6 +43,7 @@ const (
 	PathQueueFirst = "/ddocker/queue/{}/first"
 	PathKeep       = "/ddocker/keep/{}"             // a POST, with the query "for" such as 8h, answers with a [Standing]
 	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
+	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has
 	PathWhy        = "/ddocker/why/{}"              // [Explanation]
 	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create
 	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first

@@ -91,20 +91,3 @@ const (
 	StopStopping StopStage = "stopping"
 	StopStopped  StopStage = "stopped"
 )
-
-// Notice is something that a user waits for, or can still change.
-type Notice struct {
-	// ID is the same for as long as it is the same news.
-	ID    string
-	Event NoticeEvent
-	At    time.Time
-	// User is empty for a notice to the administrators. Container is the name of a container or job, if it is about one.
-	User, Container string `json:",omitempty"`
-	// Text is one line of plain text for that user.
-	Text string
-	// Keep says that [PathKeep] answers it.
-	Keep bool `json:",omitempty"`
-}
-
-// NoticeEvent is what a [Notice] is about.
-type NoticeEvent string

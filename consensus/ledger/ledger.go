@@ -151,6 +151,8 @@ type Placement struct {
 	Patient bool `json:"patient,omitempty"`
 	// Woke is the leader's time when it last got its place again.
 	Woke time.Time `json:"woke,omitzero"`
+	// Waited is how long it had stood in line by then.
+	Waited time.Duration `json:"waited,omitempty"`
 	// Why says why the container could not be started when its turn had come.
 	Why string `json:"why,omitempty"`
 	// Job is set if it is a member of a job.

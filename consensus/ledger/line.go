@@ -496,7 +496,9 @@ func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 	turn := *p.Turn
 	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
 	now := *p
-	now.Turn, now.Woke = &turn, l.at.UTC()
+	if now.Turn, now.Woke = &turn, l.at.UTC(); l.KeepsTurns() {
+		now.Waited = now.Woke.Sub(turn.Since)
+	}
 	if n.Node == p.Node {
 		return l.awake(&now, grant)
 	}

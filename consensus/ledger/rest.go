@@ -262,7 +262,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return Result{Refusal: refusal}
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
-	p.Woke, p.Turn, p.Start = at.UTC(), nil, ""
+	p.Woke, p.Waited, p.Turn, p.Start = at.UTC(), 0, nil, ""
 	return l.awake(&p, grant)
 }
 

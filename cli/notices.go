@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
+)
+
+const (
+	// noticeTime bounds each of the two requests for notices. The second is only made if there are any.
+	noticeTime = 400 * time.Millisecond
+	// maxNoticeLines is how many notices are shown under one command.
+	maxNoticeLines = 5
+	// freshTime is the age from which a notice is shown with it.
+	freshTime = 10 * time.Minute
+)
+
+// takesNotices reports whether a person has typed the command, and reads what stands below its output.
+func (a *app) takesNotices(c *cobra.Command) bool {
+	if c == nil || !isTerminal(a.Stderr) || !isTerminal(a.Stdout) || a.Getenv("DDOCKER_NOTICES") == "off" {
+		return false
+	}
+	for ; c != nil; c = c.Parent() {
+		if c.Hidden || slices.Contains(a.Extra, c) {
+			return false
+		}
+	}
+	return true
+}
+
+// showNotices prints the user's new notices after a command. It asks only an agent that the command has reached, and
+// is silent about every failure.
+func (a *app) showNotices(ctx context.Context, c *cobra.Command) {
+	reached := a.reached.Load()
+	if reached == nil || ctx.Err() != nil || !a.takesNotices(c) {
+		return
+	}
+	reached.endLogins.Store(true)
+	cluster := &connection{http: &http.Client{Transport: reached.transport}, name: userAgent(a.Version)}
+	asking, cancel := context.WithTimeout(ctx, noticeTime)
+	defer cancel()
+	var list []types.Notice
+	if cluster.get(asking, types.PathUnseen, nil, &list) != nil || len(list) == 0 {
+		return
+	}
+	lines, told := formatNotices(list, time.Now())
+	fmt.Fprint(a.Stderr, lines)
+	body, _ := json.Marshal(told) // strings always encode
+	telling, cancel := context.WithTimeout(ctx, noticeTime)
+	defer cancel()
+	cluster.read(telling, http.MethodPost, types.PathUnseen, nil, body) // otherwise they are shown once more
+}
+
+// formatNotices returns the lines for a list that has the oldest first, and the IDs of those that are done with. It
+// prefers warnings of a stop, and then the newest. The others are counted.
+func formatNotices(list []types.Notice, now time.Time) (lines string, told []string) {
+	var warnings, others []types.Notice
+	for _, n := range list {
+		if told = append(told, n.ID); n.Event == types.NoticeMakeWay {
+			warnings = append(warnings, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	list = append(others, warnings...)
+	var b strings.Builder
+	if more := len(list) - maxNoticeLines; more > 0 {
+		fmt.Fprintf(&b, "! %s: see \"ddocker web\", or \"ddocker ps -a\" and \"ddocker jobs\"\n", count(more, "more notice"))
+		list = list[more:]
+	}
+	for _, n := range list {
+		age := ""
+		if n.User != "" && n.Due.IsZero() && now.Sub(n.At) >= freshTime {
+			age = strings.ToLower(units.HumanDuration(now.Sub(n.At))) + " ago: "
+		}
+		fmt.Fprintf(&b, "! %s%s\n", age, plain(n.Text))
+	}
+	return b.String(), told
+}

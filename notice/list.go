@@ -1,0 +1,138 @@
+package notice
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+// minWait is how long a container must have stood in line for its start to be news.
+const minWait = time.Minute
+
+// Reader is those for whom a list is made.
+type Reader struct {
+	// Gets reports whether they get the notices of an owner, and Sees whether they may read the names of its things.
+	Gets, Sees func(owner string) bool
+}
+
+// List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended, with
+// their members.
+func List(l *ledger.Ledger, ended []types.Job, r Reader, now time.Time) (list []Notice) {
+	hasEnded := make(map[string]bool, len(ended))
+	for i := range ended {
+		hasEnded[ended[i].Name] = true
+		list = append(list, tellEnd(l, &ended[i], now)...)
+	}
+	for _, node := range l.NodeIDs() {
+		for _, p := range l.Placed(node) {
+			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
+				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(p, r), tellFailure(p))...)
+			}
+		}
+	}
+	return slices.DeleteFunc(list, func(n Notice) bool { return now.Sub(n.At) > MaxAge })
+}
+
+// nameOf returns the name by which commands take the container, or its whole gang.
+func nameOf(p *ledger.Placement) string {
+	if p.Gang() != nil {
+		return p.Job.Name
+	}
+	return p.Name
+}
+
+func tellOwner(p *ledger.Placement, event types.NoticeEvent, at time.Time, text Text) []Notice {
+	return []Notice{{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: nameOf(p), Text: text}}
+}
+
+// tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
+func tellTurn(l *ledger.Ledger, p *ledger.Placement) []Notice {
+	if p.Waited < minWait || p.Job != nil && (p.Job.Index > 1 || p.Job.Retried > 0) {
+		return nil
+	}
+	waited := sayLength(p.Waited)
+	switch isSweep := p.Job != nil && p.Job.Index == 1 && p.Gang() == nil; {
+	case isSweep && !p.Called() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
+		told := tellOwner(p, types.NoticeTurn, p.Woke, say("sweep %s has its turn after %s in line", p.Job.Name, waited))
+		told[0].Container = p.Job.Name
+		return told
+	case isSweep, p.State() != ledger.StateHolding, p.Preemption != nil:
+		return nil
+	case p.Gang() != nil:
+		return tellOwner(p, types.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %d hosts", p.Job.Name, waited, p.Gang().Size))
+	}
+	return tellOwner(p, types.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %s", p.Name, waited, l.Node(p.Node).Name))
+}
+
+// tellMakeWay tells of a stop that is to come. One that comes without notice is told when it is over.
+func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
+	if !p.IsNoticed() || l.WaiterOf(p) == nil || l.Together(p)[0] != p {
+		return nil
+	}
+	by, due := p.Preemption, l.DueAt(p.Preemption.For)
+	if !by.Reason.NeedsNotice() && !due.After(now) {
+		return nil
+	}
+	when := say("now")
+	if left := due.Sub(now); left >= time.Second {
+		when = say("in %s", sayLength(left))
+	}
+	text := say("%s %s and must make way for %s: it stops %s, and what is only in memory is lost", nameOf(p), sayReason(by.Reason), sayWaiter(by, r), when)
+	if by.Reason.NeedsNotice() {
+		text = text.then(". If you need it: %s", command("ddocker keep "+nameOf(p)))
+	}
+	told := tellOwner(p, types.NoticeMakeWay, by.At, text)
+	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
+	return told
+}
+
+// tellMadeWay tells of a stop that is over. A gang's is over when it stands in line again.
+func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
+	if !p.WasPreempted() || p.Stopped || p.Gang() != nil && (p.Rank() != 0 || !p.HasTurn()) {
+		return nil
+	}
+	by := p.Preemption
+	text := say("%s has made way for %s, because it %s. Its files stay", nameOf(p), sayWaiter(by, r), sayFormerReason(by.Reason))
+	if p.HasTurn() {
+		return tellOwner(p, types.NoticeMadeWay, by.At, text.then(", and it is back in line"))
+	}
+	return tellOwner(p, types.NoticeMadeWay, by.At, text.then(": %s", command("ddocker start --wait "+p.Name)))
+}
+
+func sayWaiter(by *ledger.Preemption, r Reader) Text {
+	switch {
+	case !r.Sees(by.Owner):
+		return say("another user's container")
+	case by.Owner == "":
+		return say("%s", by.Name)
+	}
+	return say("%s of %s", by.Name, by.Owner)
+}
+
+func sayReason(r ledger.Reason) Text {
+	return say(map[ledger.Reason]string{
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "is beyond your share", ledger.ReasonAsleep: "sleeps", ledger.ReasonTime: "is over its time",
+	}[r])
+}
+
+func sayFormerReason(r ledger.Reason) Text {
+	return say(map[ledger.Reason]string{
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "was beyond your share", ledger.ReasonAsleep: "slept", ledger.ReasonTime: "was over its time",
+	}[r])
+}
+
+// tellFailure tells of a container that is no job, and has ended in a way that its owner does not expect.
+func tellFailure(p *ledger.Placement) []Notice {
+	switch why := command("ddocker why " + p.Name); {
+	case p.Job != nil, p.State() != ledger.StateResting, p.Stopped:
+	case p.Why != "":
+		return tellOwner(p, types.NoticeFailed, p.Woke, say("%s had its turn and could not start: %s", p.Name, why))
+	case p.End != nil && p.End.Cause == ledger.CauseMemory:
+		return tellOwner(p, types.NoticeMemory, p.End.At, say("%s has run out of memory: %s", p.Name, why))
+	case p.End != nil && p.End.Cause == ledger.CauseGPU:
+		return tellOwner(p, types.NoticeFailed, p.End.At, say("%s has lost its GPU: %s", p.Name, why))
+	}
+	return nil
+}
