@@ -50,6 +50,8 @@ type Env struct {
 	// CheckAlone is optional, too. It checks this machine while its agent does not answer, for the
 	// reason why, and returns what /ddocker/checks would.
 	CheckAlone func(ctx context.Context, why string) ([]byte, error)
+
+	noticeTime time.Duration // replaces the constant in tests
 }
 
 // app holds the state that all commands of one invocation share.

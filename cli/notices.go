@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,7 +47,7 @@ func (a *app) showNotices(ctx context.Context, c *cobra.Command) {
 	}
 	reached.endLogins.Store(true)
 	cluster := &connection{http: &http.Client{Transport: reached.transport}, name: userAgent(a.Version)}
-	asking, cancel := context.WithTimeout(ctx, noticeTime)
+	asking, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
 	var list []types.Notice
 	if cluster.get(asking, types.PathUnseen, nil, &list) != nil || len(list) == 0 {
@@ -55,7 +56,7 @@ func (a *app) showNotices(ctx context.Context, c *cobra.Command) {
 	lines, told := formatNotices(list, time.Now())
 	fmt.Fprint(a.Stderr, lines)
 	body, _ := json.Marshal(told) // strings always encode
-	telling, cancel := context.WithTimeout(ctx, noticeTime)
+	telling, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
 	cluster.read(telling, http.MethodPost, types.PathUnseen, nil, body) // otherwise they are shown once more
 }

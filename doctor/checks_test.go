@@ -84,6 +84,7 @@ func TestOneHost(t *testing.T) {
 		"group":                {Facts{Groups: map[string][]string{"docker": {"root", "bob"}}}, "docker-group: * $ gpasswd -d bob docker"},
 		"unread":               {Facts{Unread: map[string]string{"user-ids": "no answer"}}, "user-ids: could not check *"},
 		"certificate just due": {Facts{CertificateEnd: now.Add(24 * time.Hour / 5), CertificateLife: 24 * time.Hour}, ""},
+		"a failing webhook":    {Facts{Webhooks: []string{"", "it answers 404"}}, "notify: webhook 2 of *: it answers 404 $"},
 		"many":                 {Facts{Denied: make([]survey.Container, 25)}, strings.Repeat("*\n", 20) + "card-access: 5 more *"},
 	} {
 		c.Now = now

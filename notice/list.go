@@ -93,12 +93,17 @@ func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
 	if !p.WasPreempted() || p.Stopped || p.Gang() != nil && (p.Rank() != 0 || !p.HasTurn()) {
 		return nil
 	}
-	by := p.Preemption
+	by, at := p.Preemption, p.Preemption.At
+	if p.End != nil {
+		at = latest(at, p.End.At)
+	} else if p.HasTurn() {
+		at = latest(at, p.Turn.Since)
+	}
 	text := say("%s has made way for %s, because it %s. Its files stay", nameOf(p), sayWaiter(by, r), sayFormerReason(by.Reason))
 	if p.HasTurn() {
-		return tellOwner(p, types.NoticeMadeWay, by.At, text.then(", and it is back in line"))
+		return tellOwner(p, types.NoticeMadeWay, at, text.then(", and it is back in line"))
 	}
-	return tellOwner(p, types.NoticeMadeWay, by.At, text.then(": %s", command("ddocker start --wait "+p.Name)))
+	return tellOwner(p, types.NoticeMadeWay, at, text.then(": %s", command("ddocker start --wait "+p.Name)))
 }
 
 func sayWaiter(by *ledger.Preemption, r Reader) Text {

@@ -1,0 +1,68 @@
+package notices_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.Newest()
+		list := func(h *apitest.Host, path string) []types.Notice {
+			return apitest.Read[[]types.Notice](w, h.Want(http.StatusOK, "", http.MethodGet, path, ""))
+		}
+		one, other := w.Hosts[1], w.Hosts[2]
+		w.As("bob", ledger.Member)
+		one.Create("train", `{"Image":"busybox","Labels":{"ddocker.job":"train"}}`)
+		time.Sleep(time.Second)
+		w.Host(w.Placement("train").Node).Twin.Exit("train", 0)
+		time.Sleep(time.Second)
+		bobs := list(one, types.PathUnseen)
+		if len(bobs) != 1 || bobs[0].Text != "job train is done" || bobs[0].User != "bob" {
+			t.Fatalf("%+v", bobs)
+		}
+		ids := `["` + bobs[0].ID + `"]`
+		for _, role := range []ledger.Role{ledger.Member, ledger.Admin} {
+			w.As("eve", role)
+			one.Want(http.StatusNoContent, "", http.MethodPost, types.PathUnseen, ids)
+			if got := list(one, types.PathNotices); len(got) > 0 {
+				t.Errorf("another %s gets %+v", role, got)
+			}
+		}
+		w.As("bob", ledger.Member)
+		if len(list(other, types.PathUnseen)) != 1 {
+			t.Error("another user has marked the notice")
+		}
+		one.Want(http.StatusBadRequest, "list of the IDs", http.MethodPost, types.PathUnseen, "{}")
+		one.Want(http.StatusNoContent, "", http.MethodPost, types.PathUnseen, ids)
+		if unseen, all := list(other, types.PathUnseen), list(other, types.PathNotices); len(unseen) != 0 || len(all) != 1 {
+			t.Errorf("on another host %+v of %+v are unseen", unseen, all)
+		}
+	})
+}
+
+func TestOnlyAdministratorsReadTheAddresses(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		h.Want(http.StatusBadRequest, "", http.MethodPost, types.PathSettings, `{"notify": ["http://chat.invalid/hush"]}`)
+		h.Want(http.StatusOK, "", http.MethodPost, types.PathSettings, `{"notify": ["https://chat.invalid/hush"]}`)
+		h.Want(http.StatusOK, `"https://chat.invalid/hush"`, http.MethodGet, types.PathSettings+"?format=file", "")
+		wantNone := func(paths ...string) {
+			for _, path := range paths {
+				if body := h.Want(http.StatusOK, "", http.MethodGet, path, "").Body; strings.Contains(string(body), "hush") {
+					t.Errorf("%s: %s", path, body)
+				}
+			}
+		}
+		wantNone(types.PathAudit, "/metrics")
+		w.As("bob", ledger.Member)
+		wantNone(types.PathSettings, types.PathSettings+"?format=file", "/info", types.PathNow, types.PathRaft)
+	})
+}
