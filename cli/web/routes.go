@@ -36,6 +36,8 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"GET /api/ddocker/settings":               s.pass,
 		"GET /api/ddocker/why/{name}":             s.pass,
 		"GET /api/ddocker/jobs/{name}":            s.pass,
+		"GET /api/ddocker/notices":                s.pass,
+		"POST /api/ddocker/keep/{name}":           s.pass,
 		"POST /api/ddocker/queue/{name}/join":     s.pass,
 		"GET /api/images/json":                    s.pass,
 		"POST /api/ddocker/nodes/{name}/drain":    s.pass,

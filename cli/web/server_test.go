@@ -80,6 +80,7 @@ func TestAnswers(t *testing.T) {
 		{"POST", here + "/key", s.ticket, "", 200, s.key},
 		{"POST", here + "/key", s.ticket, "", 401, "needs its key"},
 		{"GET", "http://localhost:9/api/ddocker/now?since=3", s.key, "", 200, "GET /ddocker/now?since=3"},
+		{"POST", here + "/api/ddocker/keep/nb?for=8h", s.key, "", 200, "POST /ddocker/keep/nb?for=8h"},
 		{"GET", here + "/api/ddocker/tokens", s.key, "", 404, "not found"},
 		{"POST", here + "/api/containers/theirs/stop", s.key, "", 403, "belongs to bob"},
 		{"POST", here + "/api/forward/nb/70000", s.key, "", 400, "1 to 65535"},

@@ -195,6 +195,44 @@ const plays = {
     await click(alice, 'Back to the overview');
   },
 
+  // A keep without a time lasts for a second here. A notice lasts for an hour.
+  async 'Keep takes a notice back'(alice, open) {
+    const limit = limits => execFileSync(script, ['exec', '1', process.env.DDOCKER_BIN, 'config', 'apply', '-'],
+      { input: JSON.stringify({ buffer: { cpu: 0, mem: 0 }, stopped: 'rest', limits }), timeout: 120_000 });
+    limit({ alice: { idle: '1s', notice: '1h' }, bob: { time: '1s' } });
+    member('run', '-d', '--init', '--gpus', '3:TITAN Xp', '--name', 'nb', 'busybox', 'sleep', '999');
+    ddocker('run', '-d', '--wait', '--gpus', '1:TITAN Xp', '--name', 'paper', 'busybox', 'sleep', '999');
+    const run = () => ddocker('inspect', '--format', '{{.State.Status}} {{.State.StartedAt}}', 'nb');
+    const [before, carol] = [run(), await open(adminAddress)];
+    const news = alice.getByRole('log', { name: 'Notices' });
+    const notice = news.locator('li', { has: alice.getByRole('button', { name: 'Keep nb' }) });
+    const first = await notice.elementHandle();
+    await see(alice, '[data-name=nb]', /Stops at .* for paper \(root\): asleep since/);
+    await see(alice, '#line li', /paper.*nb \(alice\) makes way at/);
+    await see(alice, '.tile', /evaluate.*over its time/);
+    assert.equal(await alice.locator('.tile button').count(), 0);
+    await look(alice, 'notice');
+
+    await click(notice, 'Keep nb');
+    await see(alice, '#notices', 'nb is kept');
+    await first.waitForElementState('hidden');
+    await click(carol.locator('.tile', { hasText: /nb.*asleep/, has: carol.getByRole('button') }).first(), 'Keep for a time');
+    await see(alice, '[data-name=nb]', /Asleep since .* kept 2 times until/);
+    await notice.waitFor({ state: 'detached' });
+    await alice.locator('#line li', { hasText: 'paper', hasNotText: 'makes way' }).waitFor();
+    assert.match(before, /^running/);
+    assert.equal(run(), before);
+    await carol.close();
+
+    limit({ alice: { gpus: 0 } });
+    await see(alice, '[data-name=nb]', /Made way at .* for paper \(root\): beyond share/);
+    assert.equal(await alice.getByRole('button', { name: 'Keep' }).count(), 0);
+    ddocker('rm', '-f', 'paper');
+    await click(news, 'Start nb');
+    await see(alice, '[data-name=nb]', /running.*Beyond share/);
+    ddocker('rm', '-f', 'nb');
+  },
+
   async 'hosts, raft and checks'(alice, open) {
     const carol = await open(adminAddress);
     await click(carol, 'Hosts');
@@ -240,7 +278,7 @@ const plays = {
     const page = await (await browser.newContext()).newPage();
     pages.push(page);
     page.context().setDefaultTimeout(60_000);
-    page.on('dialog', dialog => dialog.accept());
+    page.on('dialog', dialog => dialog.accept(dialog.defaultValue()));
     page.on('pageerror', error => complaints.push(error.stack));
     page.on('console', m => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && complaints.push(m.text()));
     page.on('request', r => new URL(r.url()).origin === new URL(address).origin || complaints.push('loaded ' + r.url()));
@@ -256,7 +294,7 @@ const plays = {
     }
   } catch (error) {
     complaints.push(error.stack);
-    for (const [i, page] of pages.entries()) await page.screenshot({ path: `${dir}/failed-${i}.png`, fullPage: true });
+    for (const [i, page] of pages.filter(page => !page.isClosed()).entries()) await page.screenshot({ path: `${dir}/failed-${i}.png`, fullPage: true });
   }
   await browser.close();
   for (const complaint of new Set(complaints)) console.error(complaint);

@@ -2,8 +2,10 @@
 import { ask } from './api.js';
 import { h } from './dom.js';
 import { findMember } from './jobs.js';
-import { badge, count, facts, problem, until } from './parts.js';
+import { standingLine } from './keep.js';
+import { badge, count, facts, problem } from './parts.js';
 import { services } from './services.js';
+import { describeTime } from './standing.js';
 import { redraw, state, tell, watch } from './state.js';
 
 const pending = new Map(); // by name: the action whose outcome the picture does not show yet
@@ -40,19 +42,23 @@ const stop = (c, question) => act(c, 'Stopping…', question, () => ask('POST', 
 const retry = c => act(c, 'Joining the line…', '', () => ask('POST', `/ddocker/queue/${c.ID}/join`));
 const remove = c => act(c, 'Removing…', `Remove ${c.Name} and its files?`, () => ask('DELETE', `/containers/${c.ID}`));
 
+const buttonOf = (c, text, onclick) => h('button', { onclick, 'aria-label': `${text} ${c.Name}`, 'aria-disabled': !onclick }, text);
+
+export const startButton = c => (pending.has(c.Name) ? buttonOf(c, pending.get(c.Name).word) : buttonOf(c, 'Start', () => start(c)));
+
 function buttons(c) {
-  const button = (text, onclick) => h('button', { onclick, 'aria-label': `${text} ${c.Name}`, 'aria-disabled': !onclick }, text);
+  const button = (text, onclick) => buttonOf(c, text, onclick);
   if (pending.has(c.Name)) return button(pending.get(c.Name).word);
   switch (c.State) {
     case 'waiting': return button('Leave the line', () => stop(c, `Take ${c.Name} out of the line?`));
     case 'starting': case 'running': case 'paused': case 'restarting': return button('Stop', () => stop(c, `Stop ${c.Name}?`));
-    case 'created': case 'exited': case 'dead': return [button('Start', () => start(c)), button('Remove', () => remove(c))];
+    case 'created': case 'exited': case 'dead': return [startButton(c), button('Remove', () => remove(c))];
     case 'failed': case 'stopped': return [button('Retry', () => retry(c)), button('Remove', () => remove(c))];
     case 'done': return button('Remove', () => remove(c));
   }
 }
 
-// containerRow shows a container, or a member of a job. Those of other users have no buttons.
+// containerRow shows a container, or a member of a job. Those of other users have no buttons, but Keep for administrators.
 export function containerRow(c, { ports = true } = {}) {
   const href = c.member ? `#/job/${c.Job}/${c.Name}` : '#/container/' + c.Name;
   const own = c.Owner === state.now.User;
@@ -61,7 +67,8 @@ export function containerRow(c, { ports = true } = {}) {
   const waits = c.State === 'waiting';
   return h('li', { key: c.Name, 'data-name': c.Name },
     h('div.grow', h('b', c.Name), ' ', badge(c.State), c.member?.Values && h('p', c.member.Values),
-      h('p.soft', facts(!waits && c.host.Name, size, c.Image, c.member ? c.Status : !waits && (c.Status || c.host.Note), until(c.Until))), problem(c.Why)),
+      h('p.soft', facts(!waits && c.host.Name, size, c.Image, c.member ? c.Status : !waits && (c.Status || c.host.Note), describeTime(c.Standing, c.Until))), problem(c.Why)),
     own && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), c.State === 'running' && link('Terminal', href + '/terminal'), buttons(c)),
+    standingLine(c.Standing, c.Name, c.Owner),
     own && ports && c.State === 'running' && services(c));
 }

@@ -2,9 +2,10 @@
 import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
-import { empty, explanation, problem, section, sentence } from './parts.js';
+import { empty, problem, section, sentence } from './parts.js';
 import { recent, redraw, state, watch } from './state.js';
 import { showTerminal } from './terminal.js';
+import { explanation } from './why.js';
 
 export const containerPage = (name = 'without a name', tab) => showContainer(name, tab, () => state.mine.find(c => c.Name === name));
 

@@ -1,8 +1,9 @@
 // "ddocker create" as a form, with the answer of "ddocker why" beside it.
 import { ask, steps } from './api.js';
 import { h } from './dom.js';
-import { empty, explanation, problem, section, sum } from './parts.js';
+import { empty, problem, section, sum } from './parts.js';
 import { recent, redraw, state, tell } from './state.js';
+import { explanation } from './why.js';
 
 export function createPage() {
   const form = { Ports: '1', Wait: true }; // see web.Form

@@ -1,6 +1,8 @@
 // A job as one row, and its members in the form of containers.
 import { h } from './dom.js';
+import { standingLine } from './keep.js';
 import { badge, clock, count, facts, person, since, sum } from './parts.js';
+import { findClosest } from './standing.js';
 import { recent, state } from './state.js';
 
 const words = { waits: 'waiting', runs: 'running', done: 'done', failed: 'failed', stopped: 'stopped' };
@@ -25,10 +27,12 @@ function describe(job, size) {
 export function jobRow(job, { opens = true } = {}) {
   const word = job.Runs ? 'running' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
   const size = sum(shares(job), ([, n]) => n);
+  const closest = findClosest(job);
   return h('li', { key: ' ' + job.Name, 'data-job': job.Name },
     h('div.grow', h('b', job.Name), ' ', badge(word), ' ', job.User !== state.now.User && person(job.User),
       h('p.soft', facts(describe(job, size), 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
-    opens && h('div.buttons', h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open')));
+    opens && h('div.buttons', h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open')),
+    standingLine(closest.Standing, job.Name, job.User, { subject: !job.Nodes && size > 1 && closest.Name }));
 }
 
 // askMembers returns {value, error} with the job's members. They are asked for only while a page shows them.
@@ -45,6 +49,7 @@ export function asContainer(job, member) {
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
     Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !failed && member.Why),
     Why: failed && member.Why,
+    Standing: (placed || member).Standing,
   };
 }
 

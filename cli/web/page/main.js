@@ -6,6 +6,7 @@ import { createPage } from './create.js';
 import { h, patch } from './dom.js';
 import { hostsPage } from './hosts.js';
 import { jobPage } from './members.js';
+import { notices } from './notices.js';
 import { overviewPage } from './overview.js';
 import { clock, empty, sentence } from './parts.js';
 import { dropUnseenServices } from './services.js';
@@ -13,6 +14,7 @@ import { follow, state, tell } from './state.js';
 
 const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage]]);
 const main = document.querySelector('main');
+const news = document.getElementById('news');
 let page;
 
 function header() {
@@ -31,8 +33,12 @@ function draw() {
   patch(document.getElementById('top'), header());
   patch(document.getElementById('notices'), [
     state.trouble && h('p.problem', sentence(state.trouble), state.now && ` This is the picture of ${clock(state.now.Time)}.`),
-    state.notice && h('p.problem', h('span.grow', sentence(state.notice)), h('button', { onclick: () => tell('') }, 'Close')),
+    state.notice && h('p.problem', { class: state.good && 'solved' },
+      h('span.grow', state.good ? state.notice : sentence(state.notice)), h('button', { onclick: () => tell('') }, 'Close')),
   ]);
+  const hadFocus = news.matches(':focus-within');
+  patch(news, state.now && notices());
+  if (hadFocus && !news.matches(':focus-within')) main.focus({ preventScroll: true }); // its notice has gone
   main.classList.toggle('stale', state.trouble !== '');
   patch(main, state.now ? page.view() : !state.trouble && empty('Asking the cluster…'));
   dropUnseenServices();

@@ -2,9 +2,11 @@
 import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { hasEnded, jobRow, progress } from './jobs.js';
+import { keeping, standingLine } from './keep.js';
 import { badge, clock, count, empty, facts, folder, gib, hue, minutesSince, model, person, problem, room, rounded, section, since, sum } from './parts.js';
+import { describeProspect, isPressing, note } from './standing.js';
 import { recent, redraw, state } from './state.js';
-import { available, tile } from './tile.js';
+import { available, findStanding, tile } from './tile.js';
 
 const shortList = 6; // rows before "Show all"
 
@@ -43,7 +45,8 @@ function line(fold) {
     h('span.place', place(i)),
     h('div.grow', title(w), ' ', person(w.User),
       h('p.soft', { title: w.Why }, facts(w.Count > 1 && !w.Job && count(w.Count, 'container'), w.Wants, 'has waited ' + since(w.Since))),
-      (i === 0 || i === first) && w.Why !== state.jobs.get(w.Job)?.Note && h('p.soft', w.Why.split(/[:;] /)[0]),
+      w.Prospect && h('p.note', { class: w.Prospect.Leaving ? 'good' : 'soft' }, describeProspect(w.Prospect)),
+      (i === 0 || i === first) && !w.Prospect?.Leaving && w.Why !== state.jobs.get(w.Job)?.Note && h('p.soft', w.Why.split(/[:;] /)[0]),
       state.jobs.has(w.Job) && progress(state.jobs.get(w.Job))),
     h('span.when', room(w.Room)));
   return section('line', 'In line', first >= 0 && h('span.soft', first ? `${place(first) - 1} before you` : 'you are next'),
@@ -64,13 +67,14 @@ function yours(fold) {
     : empty('You have no container. ', h('a', { href: '#/new' }, 'Create one.')));
 }
 
-// Racks shows each host's cards. A host's row is described anew only when the host, the filter or the minute changes.
+// Racks shows each host's cards. A host's row is described anew only when the host, the filter or the minute changes,
+// or with a keep.
 class Racks {
   filter = '';
   rows = new WeakMap();
 
   view() {
-    const stamp = this.filter + state.now.Time.slice(0, 16);
+    const stamp = [this.filter, state.now.Time.slice(0, 16), ...keeping].join();
     const rows = state.now.Hosts.map(host => {
       if (this.rows.get(host)?.stamp !== stamp) this.rows.set(host, { stamp, row: this.row(host) });
       return this.rows.get(host).row;
@@ -86,15 +90,18 @@ class Racks {
 
   row(host) {
     const matches = (...words) => facts(host.Name, ...words).toLowerCase().includes(this.filter);
-    const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, (c.State !== 'free' || available(c, host)) && c.State));
-    const others = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name) && matches(c.Name, c.Owner));
-    return (cards.length + others.length > 0 || matches()) && h('div.rack', { key: host.Name },
+    const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, note(findStanding(c, host)), (c.State !== 'free' || available(c, host)) && c.State));
+    const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name) && matches(c.Name, c.Owner, note(c.Standing)));
+    const [pressing, others] = [cardless.filter(c => isPressing(c.Standing)), cardless.filter(c => !isPressing(c.Standing))];
+    const describe = c => c.Name + (c.Owner && ` (${facts(c.Owner, note(c.Standing))})`);
+    return (cards.length + cardless.length > 0 || matches()) && h('div.rack', { key: host.Name },
       h('div', h('h3', host.Name), host.State === 'alive'
         ? h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')}, ${gib(host.FreeMemory)} GiB free`) : badge(host.State)),
       h('div.stack', facts(host.Reason, host.Note) && h('p.soft', facts(host.Reason, host.Note)),
         cards.length > 0 && h('ul.tiles', cards.map(card => tile(card, host))),
-        others.length > 0 ? h('p.soft', 'Without a GPU: ', others.slice(0, shortList).map(c => c.Name + (c.Owner && ` (${c.Owner})`)).join(', '),
-          others.length > shortList && ` and ${others.length - shortList} more`) : !host.Cards.length && h('p.soft', 'No GPUs.')));
+        others.length > 0 ? h('p.soft', 'Without a GPU: ', others.slice(0, shortList).map(describe).join(', '),
+          others.length > shortList && ` and ${others.length - shortList} more`) : !host.Cards.length && h('p.soft', 'No GPUs.'),
+        pressing.map(c => standingLine(c.Standing, c.Name, c.Owner, { subject: `${c.Name} (${c.Owner})`, buttons: c.Owner !== state.now.User }))));
   }
 }
 

@@ -7,12 +7,13 @@ export const state = {
   jobs: new Map(), // all that the user sees, by name
   trouble: '', // why now is out of date
   notice: '', // the outcome of the user's last action
+  good: false, // it is no complaint
 };
 
 export const redraw = () => dispatchEvent(new Event('redraw'));
 
-export function tell(notice) {
-  state.notice = notice;
+export function tell(notice, { good = false } = {}) {
+  Object.assign(state, { notice, good });
   redraw();
 }
 

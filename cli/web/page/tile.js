@@ -1,10 +1,18 @@
 // A card as a tile. Its state is a word and a kind of border; colour only repeats it.
 import { h } from './dom.js';
-import { facts, gib, hue, minutesSince, model, person, since, sum, until } from './parts.js';
+import { keepButtons, mayKeep } from './keep.js';
+import { facts, gib, hue, minutesSince, model, person, since, sum } from './parts.js';
+import { describeTime, isPressing, note } from './standing.js';
+import { state } from './state.js';
 
 export const available = (card, host) => card.State === 'free' && host.State === 'alive';
 
+export const findStanding = (card, host) => host.Containers.find(c => c.Name === card.Container)?.Standing;
+
 export function tile(card, host) {
+  const standing = findStanding(card, host);
+  // A container that works on the CPU does not sleep, so the card's own figure has another word.
+  const unused = !standing?.AsleepSince && minutesSince(card.Idle) >= 10 && 'GPU unused for ' + since(card.Idle);
   const held = card.State === 'held';
   const kind = held ? 'held' : available(card, host) ? 'free' : 'closed';
   const title = held ? card.Container ?? 'Held' : kind === 'free' ? 'Free' : { free: 'Closed', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
@@ -14,7 +22,9 @@ export function tile(card, host) {
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
     h('p.title', h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
     held && h('p.soft', person(card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
-      h('span', minutesSince(card.Idle) >= 10 ? 'idle for ' + since(card.Idle) : until(card.Until))),
+      h('span', unused || describeTime(standing, card.Until))),
+    note(standing) && h('p.note', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
+    card.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, card.Owner) && h('div.buttons', keepButtons(card.Container)),
     card.Reason && h('p.soft', card.Reason),
     lastHour(card.Hour ?? ''));
 }

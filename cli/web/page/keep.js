@@ -1,0 +1,51 @@
+// The buttons that keep a container or a job, and the line that shows them beside its standing.
+import { ask } from './api.js';
+import { h } from './dom.js';
+import { clock, sentence } from './parts.js';
+import { explainOutlook, isPressing, needsNotice, note } from './standing.js';
+import { redraw, state, tell } from './state.js';
+
+export const keeping = new Set(); // the names whose keep the picture does not show yet
+
+// mayKeep reports whether the user may keep what belongs to owner, and whether that would change anything.
+export function mayKeep(s, owner) {
+  if (!s || owner !== state.now.User && !state.now.Admin) return false;
+  if (s.Stop) return s.Stop.Stage === 'noticed' && needsNotice(s.Stop.Reason);
+  return Boolean(s.SleepsAt || s.OverAt) && (s.Reasons ?? []).every(needsNotice);
+}
+
+async function keep(name, time) {
+  keeping.add(name);
+  tell('');
+  try {
+    const s = await ask('POST', `/ddocker/keep/${encodeURIComponent(name)}?` + new URLSearchParams({ for: time }));
+    const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its sleep and its time count from now'}.`;
+    tell(isPressing(s) ? `${done} That does not help it now: ${note(s)}.` : done, { good: true });
+    await new Promise(resolve => setTimeout(resolve, 3000)); // until the picture has it
+  } catch (error) {
+    tell(error.message);
+  }
+  keeping.delete(name);
+  redraw();
+}
+
+function keepForTime(name) {
+  const time = prompt(`Keep ${name} for how long? Write it like 90m, 8h or 3d.`, '8h')?.trim();
+  if (time) keep(name, time);
+}
+
+export function keepButtons(name, { urgent } = {}) {
+  const busy = keeping.has(name);
+  const button = (text, label, act, kind) => h('button', { class: kind, 'aria-label': label, 'aria-disabled': busy, onclick: () => busy || act() }, text);
+  return [button('Keep', 'Keep ' + name, () => keep(name, ''), urgent && 'urgent'), button('Keep for…', `Keep for a time: ${name}`, () => keepForTime(name))];
+}
+
+// standingLine shows the standing of a container or job. Subject stands before its words, and without buttons the
+// line only tells.
+export function standingLine(s, name, owner, { subject, buttons = true } = {}) {
+  const words = note(s), keeps = buttons && mayKeep(s, owner);
+  return (words || keeps) && h('div.standing', { key: 'standing ' + name, class: isPressing(s) && 'pressing' },
+    h('p.grow', words && h('b', subject ? `${subject} ${words}.` : sentence(words)), ' ',
+      h('span.soft', explainOutlook(s) || !words && 'After its time it can be asked to make way.')),
+    keeps && keepButtons(name));
+}

@@ -1,0 +1,54 @@
+// The user's notices, above every page.
+import { startButton } from './actions.js';
+import { h } from './dom.js';
+import { keepButtons } from './keep.js';
+import { clock } from './parts.js';
+import { recent, redraw, state } from './state.js';
+
+const shortList = 3; // notices before "Show all"
+const mostDismissed = 1000;
+
+let all = false;
+let dismissed = []; // IDs, the last dismissed first
+
+function readDismissed() {
+  try {
+    dismissed = JSON.parse(localStorage.dismissed ?? '[]');
+  } catch {
+    // Storage is turned off: they are remembered until the page is loaded again.
+  }
+  return new Set(dismissed);
+}
+
+function dismiss(list) {
+  dismissed = [...list.map(n => n.ID), ...readDismissed()].slice(0, mostDismissed);
+  try {
+    localStorage.dismissed = JSON.stringify(dismissed);
+  } catch {
+    // See readDismissed.
+  }
+  redraw();
+}
+
+function row(n) {
+  const rests = n.Event === 'made-way' && state.mine.find(c => c.Name === n.Container && c.State === 'exited');
+  return h('li', { key: n.ID, class: n.Keep && 'pressing' },
+    h('p.grow', n.Text, ' ', h('span.soft.when', clock(n.At))),
+    h('div.buttons', n.Keep && keepButtons(n.Container, { urgent: true }), rests && startButton(rests),
+      h('button', { onclick: () => dismiss([n]), 'aria-label': n.Container ? 'Dismiss the notice about ' + n.Container : 'Dismiss the notice' }, 'Dismiss')));
+}
+
+// notices shows those first that Keep answers, and then the newest. An error shows nothing: an older agent has no
+// notices, and the page says elsewhere that an agent does not answer.
+export function notices() {
+  const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? '').join(''); // a stop brings its notice at once
+  const hidden = readDismissed();
+  const list = (recent('/ddocker/notices', 5, version).value || []).filter(n => !hidden.has(n.ID)).reverse().sort((a, b) => !!b.Keep - !!a.Keep);
+  const toggle = () => {
+    all = !all;
+    redraw();
+  };
+  return list.length > 0 && h('ul.rows.panel', (all ? list : list.slice(0, shortList)).map(row),
+    list.length > shortList && h('li', { key: ' more', 'aria-live': 'off' },
+      h('button', { onclick: toggle }, all ? 'Show fewer' : `Show all ${list.length}`), h('button', { onclick: () => dismiss(list) }, 'Dismiss all')));
+}

@@ -1,0 +1,59 @@
+// Words for how close a container is to making way, and for who makes way for one in line. They are those of
+// package cli/turns. A standing is undefined if there is nothing to say, and with an older agent.
+import { clock, facts, minutesSince, until } from './parts.js';
+import { state } from './state.js';
+
+const shownLeavers = 3;
+
+export const needsNotice = reason => reason === 'asleep' || reason === 'time';
+const describeReason = reason => ({ share: 'beyond share', time: 'over its time' })[reason] ?? reason;
+const describeDue = time => (minutesSince(time) >= 0 ? 'now' : 'at ' + clock(time));
+const nameContainer = (name, user) => (!name ? 'a container of ' + user : user ? `${name} (${user})` : name);
+
+// isPressing reports whether it must make way, or would have to if somebody waited.
+export const isPressing = s => (s?.Stop ? s.Stop.Stage !== 'stopped' : s?.Reasons?.length > 0);
+
+function describeStop(stop) {
+  const verb = { stopping: 'is making way', stopped: 'made way at ' + clock(stop.At) }[stop.Stage] ?? 'stops ' + describeDue(stop.At);
+  return `${verb} for ${stop.For ? nameContainer(stop.For, stop.User) : 'another user'}: ${describeReason(stop.Reason)}`;
+}
+
+// note returns words such as "asleep since 12:00 · kept once", the most urgent first, or ''.
+export function note(s) {
+  if (!s) return '';
+  const since = s.AsleepSince && ' since ' + clock(s.AsleepSince);
+  if (s.Stop) return describeStop(s.Stop) + (s.Stop.Reason === 'asleep' && since || '');
+  return facts(...(s.Reasons ?? []).filter(reason => reason !== 'asleep').map(describeReason), since && 'asleep' + since,
+    s.Kept && (s.Kept > 1 ? `kept ${s.Kept} times` : 'kept once') + (s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ''));
+}
+
+// describeTime says how long a container's time lasts: by the limits if they apply, or else as its owner has said.
+export const describeTime = (s, said) => !s?.Stop && !s?.Reasons?.includes('time') && until(s?.OverAt ?? said);
+
+// explainOutlook returns a sentence about what follows from a standing, or ''.
+export function explainOutlook(s) {
+  if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are as it left them.' : 'Its files stay; what is only in memory is lost.';
+  if (s.Exempt) return 'It is never stopped for others.';
+  if (s.Reasons) return `It ${needsNotice(s.Reasons[0]) ? 'gets a notice' : 'makes way without notice'} when somebody waits for its place.`;
+  return s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt)) ? `If it sleeps on, it can be asked to make way from ${clock(s.SleepsAt)}.` : '';
+}
+
+// describeProspect says who makes way for a container in line and when, or why none does.
+export function describeProspect(is) {
+  if (!is?.Leaving) {
+    return is && facts(is.MadeWay && describeStop(is.MadeWay),
+      (is.Spare || is.Beyond) && `it is ${is.Spare ? 'spare' : "beyond its owner's share"}, so none makes way for it`);
+  }
+  const names = is.Leaving.slice(0, shownLeavers).map(one => nameContainer(one.Name, one.User));
+  if (is.Leaving.length > names.length) names.push(`${is.Leaving.length - names.length} more`);
+  const last = names.pop();
+  return (names.length ? `${names.join(', ')} and ${last} make way ` : last + ' makes way ') + describeDue(is.At);
+}
+
+// findClosest returns the member of a job that is closest to making way, as {Name, Standing}.
+export function findClosest(job) {
+  const rank = s => (s.Stop ? 4 : s.Reasons ? 3 : s.AsleepSince ? 2 : s.Kept ? 1 : 0);
+  const members = job.Runs ? state.now.Hosts.flatMap(host => host.Containers.filter(c => c.Job === job.Name && c.Standing)) : [];
+  if (job.Stop) members.push({ Name: job.StopOf, Standing: { Stop: job.Stop } });
+  return members.sort((a, b) => rank(b.Standing) - rank(a.Standing))[0] ?? {};
+}
