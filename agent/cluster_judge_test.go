@@ -305,7 +305,12 @@ func (h *member) post(path string, into any) error { return h.ask(http.MethodPos
 
 // ask sends a request without a body to the agent's socket.
 func (h *member) ask(method, path string, into any) error {
-	req, err := http.NewRequestWithContext(h.of.soon(), method, "http://"+net.JoinHostPort(h.ip, socketPort)+path, nil)
+	return h.send(h.of.soon(), method, path, nil, into)
+}
+
+// send sends a request to the agent's socket.
+func (h *member) send(ctx context.Context, method, path string, body io.Reader, into any) error {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(h.ip, socketPort)+path, body)
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,20 @@
 package agent
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"ddocker/api/types"
+	"ddocker/audit"
 	"ddocker/consensus/ledger"
 )
 
@@ -113,4 +121,56 @@ func (m *matrix) awaitTurn(p passage) error {
 		time.Sleep(time.Second)
 	}
 	return errors.New("it does not run")
+}
+
+// configure applies settings.
+func (h *member) configure(ctx context.Context, settings string) error {
+	return h.send(ctx, http.MethodPost, types.PathSettings, strings.NewReader(settings), nil)
+}
+
+// readyPreempt leaves a container that waits for the port of a spare one, in a cluster without limits.
+func (m *matrix) readyPreempt(p passage) {
+	if m.doomed != "" { // it would stand in line for ever
+		p.by.mustPost("/containers/" + m.doomed + "/stop")
+	}
+	m.must(nil, p.by.configure(m.soon(), `{}`))
+	port := strconv.Itoa(9200 + len(m.made))
+	m.doomed = p.by.mustRun(wanted{name: p.name + "-spare", port: port, on: p.on.name, labels: types.LabelSpare})
+	id, err := p.by.create(m.soon(), wanted{name: p.name, port: port, on: p.on.name, wait: true})
+	m.must(nil, err)
+	m.made[p.name+"-spare"], m.made[p.name] = m.doomed, id
+}
+
+// preempt sets limits, and waits until the two have changed places.
+func (m *matrix) preempt(p passage) error {
+	if err := p.by.configure(m.soon(), `{"limits": {"*": {"grace": "1s"}}}`); err != nil {
+		return err
+	}
+	for range 90 {
+		if spare := p.by.placement(p.name + "-spare"); m.since(p.on, p.name) != "" && spare.WasPreempted() && spare.Waits() {
+			if !slices.ContainsFunc(p.on.preemptions(), func(e types.AuditEntry) bool { return e.Object == spare.Name }) {
+				return errors.New("the audit log lacks the stop")
+			}
+			return nil
+		}
+		time.Sleep(time.Second)
+	}
+	return errors.New("they have not changed places")
+}
+
+// preemptions returns the stops by the cluster that the machine's audit log has.
+func (h *member) preemptions() (entries []types.AuditEntry) {
+	a := h.inside()
+	if a == nil {
+		return nil
+	}
+	lines, _, err := a.audit.Last(audit.Filter{User: clusterUser}, 1000)
+	entries = make([]types.AuditEntry, len(lines))
+	for i, line := range lines {
+		err = errors.Join(err, json.Unmarshal(line, &entries[i]))
+	}
+	if err != nil {
+		h.of.t.Errorf("the audit log of %s: %v", h.name, err)
+	}
+	return entries
 }

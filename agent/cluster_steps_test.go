@@ -57,14 +57,15 @@ type matrix struct {
 // steps.
 func ways() map[string]way {
 	return map[string]way{
-		"create": {machines: 3, commands: 2, ready: (*matrix).readyCreate, walk: (*matrix).create, apart: []crash.Step{crash.CreateUnreached, crash.CreateUnreserved}},
-		"rm":     {machines: 3, commands: 1, ready: (*matrix).readyRemove, walk: (*matrix).remove},
-		"rest":   {machines: 3, commands: 1, ready: (*matrix).readyRest, walk: (*matrix).rest},
-		"wake":   {machines: 3, commands: 1, ready: (*matrix).readyWake, walk: (*matrix).startAgain},
-		"remake": {machines: 3, commands: 2, ready: (*matrix).readyRemake, walk: (*matrix).startAgain},
-		"turn":   {machines: 3, commands: 3, ready: (*matrix).readyTurn, walk: (*matrix).awaitTurn},
-		"commit": {machines: 3, commands: 2, begin: (*matrix).beginCommit, walk: (*matrix).commit},
-		"image":  {machines: 3, commands: 2, begin: (*matrix).beginCommit, ready: (*matrix).readyImage, walk: (*matrix).createFrom},
+		"create":  {machines: 3, commands: 2, ready: (*matrix).readyCreate, walk: (*matrix).create, apart: []crash.Step{crash.CreateUnreached, crash.CreateUnreserved}},
+		"rm":      {machines: 3, commands: 1, ready: (*matrix).readyRemove, walk: (*matrix).remove},
+		"rest":    {machines: 3, commands: 1, ready: (*matrix).readyRest, walk: (*matrix).rest},
+		"wake":    {machines: 3, commands: 1, ready: (*matrix).readyWake, walk: (*matrix).startAgain},
+		"remake":  {machines: 3, commands: 2, ready: (*matrix).readyRemake, walk: (*matrix).startAgain},
+		"turn":    {machines: 3, commands: 3, ready: (*matrix).readyTurn, walk: (*matrix).awaitTurn},
+		"preempt": {machines: 3, commands: 5, ready: (*matrix).readyPreempt, walk: (*matrix).preempt},
+		"commit":  {machines: 3, commands: 2, begin: (*matrix).beginCommit, walk: (*matrix).commit},
+		"image":   {machines: 3, commands: 2, begin: (*matrix).beginCommit, ready: (*matrix).readyImage, walk: (*matrix).createFrom},
 	}
 }
 

@@ -133,6 +133,7 @@ func Steps() []Step {
 			CreateRefused, CreateReleased, CreateSpoiled, CreateWithdrawn, CreateUnreached, CreateUnreserved},
 		[]Step{RemoveAsked, RemoveBegun, RemoveDone, RemoveReleased, RemoveTold},
 		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, TurnCalled, TurnCarried, TurnStarted},
+		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,
 			ImagePublished, ImageNamed, ImageKept, ImageFailed, ImageScrapped},

@@ -43,8 +43,11 @@ func (s *bus) publish(m events.Message) {
 }
 
 // tell publishes an event of a container.
-func (t *Twin) tell(b *box, action events.Action) {
-	about := map[string]string{"image": b.config.Image, "name": b.name}
+func (t *Twin) tell(b *box, action events.Action) { t.tellWith(b, action, map[string]string{}) }
+
+// tellWith is tell with further attributes.
+func (t *Twin) tellWith(b *box, action events.Action, about map[string]string) {
+	about["image"], about["name"] = b.config.Image, b.name
 	for k, v := range b.config.Labels {
 		about[k] = v
 	}

@@ -79,9 +79,12 @@ func (t *Twin) end(b *box, code int) {
 }
 
 // stopBox is POST /containers/{id}/stop.
-func (t *Twin) stopBox(_ call, b *box) reply {
+func (t *Twin) stopBox(c call, b *box) reply {
 	if !b.running {
 		return reply{http.StatusNotModified, nil}
+	}
+	if t.handleTerm != nil {
+		return t.terminate(c, b)
 	}
 	t.tell(b, "kill")
 	t.end(b, killed)

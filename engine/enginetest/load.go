@@ -249,7 +249,7 @@ func (t *Twin) streamCreate(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return refuse(http.StatusInternalServerError, "Error processing tar file(exit status 1): %v", err)
 		}
-		return t.importTar(call{r, nil}, tar)
+		return t.importTar(call{Request: r}, tar)
 	})
 	if ok {
 		write(w, rep)

@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/docker/docker/api/types/versions"
 )
@@ -20,7 +21,8 @@ const maxBody = 4 << 20
 // is gone.
 type call struct {
 	*http.Request
-	body []byte
+	body    []byte
+	arrived time.Time
 }
 
 // routes returns the handlers of all routes.
@@ -146,7 +148,11 @@ func (t *Twin) answer(op Op, do func(call) reply) http.HandlerFunc {
 		if op == Create && strings.HasPrefix(r.URL.Query().Get("name"), "ddocker-probe-") {
 			ctx = context.WithValue(ctx, trialCreate{}, true)
 		}
-		if rep, ok := t.perform(ctx, op, func() reply { return t.checkRefused(c, do) }); ok {
+		rep, ok := t.perform(ctx, op, func() reply { return t.checkRefused(c, do) })
+		if e, held := rep.body.(ending); held {
+			rep.body, ok = nil, e.await(ctx)
+		}
+		if ok {
 			write(w, rep)
 		}
 	}
@@ -157,7 +163,7 @@ func receive(r *http.Request) (call, error) {
 	if err != nil {
 		return call{}, fmt.Errorf("read body: %w", err)
 	}
-	return call{r, body}, nil
+	return call{r, body, time.Now()}, nil
 }
 
 // decode parses the JSON body, with moby's error messages.

@@ -58,6 +58,7 @@ type Twin struct {
 	broken     map[Op]string              // see Break
 	refuseIf   func(*http.Request) string // see RefuseIf; may be nil
 	watch      func(Transition)           // see Watch; may be nil
+	handleTerm func(Term)                 // see HandleTerm; may be nil
 	containers map[string]*box
 	names      map[string]*box
 	images     map[string]*image // by ID

@@ -170,12 +170,15 @@ func (r *rounds) container(way string, step crash.Step) {
 		crash.RestFreed, crash.WakeAsked, crash.WakeGranted,
 		crash.RemakeAside, crash.RemakeMade, crash.RemakeConfirmed,
 		crash.TurnCalled, crash.TurnCarried, crash.TurnStarted,
+		crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped,
 		crash.LogApplied:
 		dies = holder
 	case crash.ImageDescribing, crash.ImageSending:
 		dies = source
 	case crash.LogAsked, crash.LogCommitted:
 		dies = r.leader()
+	case crash.PreemptNoticed:
+		dies = asked
 	}
 	var flags []string
 	switch step {
@@ -186,6 +189,9 @@ func (r *rounds) container(way string, step crash.Step) {
 	}
 	r.arm(dies, step, flags...)
 	e := r.errand(way, step)
+	if step == crash.PreemptNoticed {
+		r.handOver(dies)
+	}
 	off := step == crash.CreateUnreached || step == crash.CreateUnreserved
 	if off {
 		r.handOver(asked) // otherwise an election would come first, while the holder is missing
@@ -251,6 +257,8 @@ func (r *rounds) errand(way string, step crash.Step) errand {
 		e.again, e.look = []string{"start", e.name}, nil
 	case "turn":
 		e.do, e.again, e.look = r.waiting(e.name), []string{"start", e.name}, nil
+	case "preempt":
+		e.again = r.preempting(e.name)
 	}
 	if e.do == nil {
 		e.do = e.again
@@ -300,6 +308,19 @@ func (r *rounds) waiting(name string) []string {
 	return []string{"rm", "-f", frees}
 }
 
+// preempting sets limits, and runs a spare container on the holder. The returned arguments make one that waits for its port.
+func (r *rounds) preempting(name string) []string {
+	file := filepath.Join(r.t.TempDir(), "info.json")
+	if err := os.WriteFile(file, []byte(`{"limits": {"*": {"grace": "1s"}}}`), 0o644); err != nil {
+		r.t.Fatal(err)
+	}
+	r.Host(asked).DDocker(r.t, "config", "apply", file)
+	rest := []string{"--label", "ddocker.node=h2", "-p", fmt.Sprint(9200+len(r.made), ":80"), "busybox", "sleep", "100000"}
+	r.docker(asked, append([]string{"run", "-d", "--name", name + "-spare", "--label", "ddocker.spare"}, rest...)...)
+	r.made = append(r.made, name+"-spare")
+	return append([]string{"create", "--name", name, "--label", "ddocker.wait"}, rest...)
+}
+
 // record records a request that was acknowledged.
 func (r *rounds) record(e errand) {
 	switch e.way {
@@ -309,7 +330,7 @@ func (r *rounds) record(e errand) {
 		r.images = append(r.images, e.name)
 	case "wake", "remake":
 		r.resting(e.name) // it has ended again
-	case "turn":
+	case "turn", "preempt":
 		r.made = append(r.made, e.name)
 		lab.Eventually(r.t, time.Minute, func() error {
 			if got := r.ask("inspect", "--format", "{{.State.Running}}", e.name); got.Stdout != "true\n" {
@@ -317,6 +338,9 @@ func (r *rounds) record(e errand) {
 			}
 			return nil
 		})
+		if e.way == "preempt" { // it would start when the other one is removed
+			r.docker(asked, "stop", e.name+"-spare")
+		}
 	default:
 		r.made = append(r.made, e.name)
 	}
