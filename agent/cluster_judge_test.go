@@ -42,6 +42,9 @@ type wanted struct {
 	network string
 	// labels are further ones, as a URL's query. The container runs until it is ended, unless it has a command.
 	labels, command string
+	user            string // see admitUsers; "" for root
+	remove          bool   // as with --rm
+	stopTimeout     int    // in seconds, or 0
 }
 
 // create creates a container through h's agent, and returns its ID.
@@ -54,7 +57,10 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 	if want.command != "" {
 		c.Cmd = strings.Fields(want.command)
 	}
-	hc := &container.HostConfig{}
+	if want.stopTimeout > 0 {
+		c.StopTimeout = &want.stopTimeout
+	}
+	hc := &container.HostConfig{AutoRemove: want.remove}
 	hc.NanoCPUs = int64(want.cpus * 1e9)
 	if want.env != "" {
 		c.Env = []string{want.env}
@@ -85,7 +91,7 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 	if hc.NetworkMode = container.NetworkMode(want.network); want.network != "" {
 		on = &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{want.network: {Aliases: []string{"all"}}}}
 	}
-	r, err := h.docker().ContainerCreate(ctx, c, hc, on, nil, want.name)
+	r, err := h.dockerOf(want.user).ContainerCreate(ctx, c, hc, on, nil, want.name)
 	return r.ID, err
 }
 
@@ -305,16 +311,20 @@ func (h *member) post(path string, into any) error { return h.ask(http.MethodPos
 
 // ask sends a request without a body to the agent's socket.
 func (h *member) ask(method, path string, into any) error {
-	return h.send(h.of.soon(), method, path, nil, into)
+	return h.send(h.of.soon(), "", method, path, nil, into)
 }
 
-// send sends a request to the agent's socket.
-func (h *member) send(ctx context.Context, method, path string, body io.Reader, into any) error {
+// send sends a request to the agent's socket, as a user or as root.
+func (h *member) send(ctx context.Context, user, method, path string, body io.Reader, into any) error {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(h.ip, socketPort)+path, body)
 	if err != nil {
 		return err
 	}
-	resp, err := h.of.web.RoundTrip(req)
+	var web http.RoundTripper = h.of.web
+	if user != "" {
+		web = h.dockerOf(user).HTTPClient().Transport
+	}
+	resp, err := web.RoundTrip(req)
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (m *matrix) awaitTurn(p passage) error {
 
 // configure applies settings.
 func (h *member) configure(ctx context.Context, settings string) error {
-	return h.send(ctx, http.MethodPost, types.PathSettings, strings.NewReader(settings), nil)
+	return h.send(ctx, "", http.MethodPost, types.PathSettings, strings.NewReader(settings), nil)
 }
 
 // readyPreempt leaves a container that waits for the port of a spare one, in a cluster without limits.

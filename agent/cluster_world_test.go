@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/user"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/docker/docker/client"
 
+	"ddocker/accounts"
 	"ddocker/agent/link"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
@@ -46,7 +48,9 @@ type world struct {
 	logs    logbook
 	kernels sync.Map // of all machines, by name
 	bursts  int
-	mixed   bool // some containers share cores, which the engines in memory report as a violation
+	users   []string              // see admitUsers
+	desks   map[string]*vnet.Host // by user; root's is under ""
+	mixed   bool                  // some containers share cores, which the engines in memory report as a violation
 
 	mu      sync.Mutex // guards the fields below
 	clients map[string]*client.Client
@@ -100,6 +104,7 @@ func inWorldAlone(t *testing.T, n int, test func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: vnet.New(1), dir: t.TempDir(), clients: map[string]*client.Client{}, pinned: map[string]bool{}}
 		w.desk = w.net.Boot("10.2.0.1")
+		w.desks = map[string]*vnet.Host{"": w.desk}
 		w.web = &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return w.desk.Dial(ctx, addr) }}
 		w.on, w.end = context.WithCancel(context.Background())
 		t.Cleanup(w.close)
@@ -221,6 +226,9 @@ func (h *member) start(change ...func(*link.Config)) {
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
 		Spreading:  spreading,
+	}
+	if len(h.of.users) > 0 {
+		h.of.tellUsers(&cfg)
 	}
 	for _, c := range change {
 		c(&cfg)
@@ -508,19 +516,50 @@ func (w *world) String() string {
 }
 
 // docker returns Docker's own client for the agent's socket.
-func (h *member) docker() *client.Client { return h.of.dockerAt(net.JoinHostPort(h.ip, socketPort)) }
+func (h *member) docker() *client.Client { return h.dockerOf("") }
+
+// dockerOf is docker for a user of admitUsers.
+func (h *member) dockerOf(user string) *client.Client {
+	return h.of.dockerAt(user, net.JoinHostPort(h.ip, socketPort))
+}
+
+// admitUsers gives all machines accounts with these names, before their agents start. Each user has a desk of their
+// own, whose address ends with the account's number.
+func (w *world) admitUsers(names ...string) {
+	w.users = names
+	for i, name := range names {
+		w.desks[name] = w.net.Boot(fmt.Sprint("10.2.1.", i+1))
+	}
+}
+
+// tellUsers makes an agent know the users of admitUsers.
+func (w *world) tellUsers(c *link.Config) {
+	c.PeerUser = func(conn net.Conn) (uid uint32, _ error) {
+		fmt.Sscanf(conn.RemoteAddr().String(), "10.2.1.%d:", &uid) // any other desk is root's
+		return uid, nil
+	}
+	find := func(key string) (*user.User, error) {
+		for i, name := range w.users {
+			if uid := strconv.Itoa(i + 1); key == uid || key == name {
+				return &user.User{Uid: uid, Gid: uid, Username: name}, nil
+			}
+		}
+		return nil, user.UnknownUserError(key)
+	}
+	c.Directory = &accounts.Directory{ByID: find, ByName: find, Group: user.LookupGroup}
+}
 
 // engine returns Docker's own client for the host's engine, without the agent between them.
-func (h *member) engine() *client.Client { return h.of.dockerAt(h.engineAddr) }
+func (h *member) engine() *client.Client { return h.of.dockerAt("", h.engineAddr) }
 
-// dockerAt returns the client for an address. There is one for each.
-func (w *world) dockerAt(addr string) *client.Client {
+// dockerAt returns the client for a user and an address. There is one for each.
+func (w *world) dockerAt(user, addr string) *client.Client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c := w.clients[addr]; c != nil {
+	if c := w.clients[user+"@"+addr]; c != nil {
 		return c
 	}
-	web := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return w.desk.Dial(ctx, addr) }}
+	web := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return w.desks[user].Dial(ctx, addr) }}
 	c, err := client.NewClientWithOpts(
 		client.WithHost("http://"+addr), // before the HTTP client, whose dialer it would replace
 		client.WithHTTPClient(&http.Client{Transport: web}),
@@ -529,7 +568,7 @@ func (w *world) dockerAt(addr string) *client.Client {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.clients[addr] = c
+	w.clients[user+"@"+addr] = c
 	return c
 }
 

@@ -37,6 +37,7 @@ func (s *simulation) play() {
 		for rest := time.Until(began.Add(t.at)); rest > 0; rest = time.Until(began.Add(t.at)) {
 			time.Sleep(min(rest, time.Second))
 			s.supervise()
+			s.revive()
 			s.glance()
 		}
 		what := "begins"
@@ -44,6 +45,7 @@ func (s *simulation) play() {
 			what = "ends"
 		}
 		s.note(-1, "%s %s: %+v", t.fault.Kind, what, *t.fault)
+		s.rivalry.noteFault(t.fault, t.ends)
 		cuts := t.fault.cuts()
 		if t.ends {
 			s.end(t.fault)
@@ -66,7 +68,7 @@ func (s *simulation) isCalm() bool {
 
 // cuts returns 1 if the fault may break connections between two machines, or 0.
 func (f *fault) cuts() int64 {
-	if slices.Contains([]string{badWeather, slowEngine, clockJump, transferred, drained, restored, joined}, f.Kind) {
+	if slices.Contains([]string{badWeather, slowEngine, clockJump, transferred, drained, restored, joined, blind}, f.Kind) {
 		return 0
 	}
 	return 1
@@ -236,11 +238,25 @@ func (s *simulation) reset(h, other *simHost) {
 	s.net.Reset(h.ip, other.ip)
 }
 
+// revive restarts the machines that have died at a step, and have been away for long enough.
+func (s *simulation) revive() {
+	for f, dead := range s.traps {
+		if f.Down == 0 || len(dead) == 0 {
+			continue
+		}
+		if s.deaths[f] = cmp.Or(s.deaths[f], time.Now()); time.Since(s.deaths[f])+time.Second >= f.Down {
+			s.died(f)
+		}
+	}
+}
+
 // died restarts the machine that has died at the fault's step.
 func (s *simulation) died(f *fault) {
 	select {
 	case h := <-s.traps[f]:
-		s.tookEffect(f)
+		if s.tookEffect(f); s.rivalry != nil {
+			s.count("died at " + string(f.Step))
+		}
 		for _, m := range s.everyone() {
 			if m.member == h {
 				s.wake(m)

@@ -31,8 +31,8 @@ const (
 	listWithin = 1100 * time.Millisecond
 )
 
-// heal ends all faults, waits until the cluster is whole, and reports whether it is.
-func (s *simulation) heal() bool {
+// heal ends all faults, waits until the cluster has been whole for a while, and reports whether it is.
+func (s *simulation) heal(agreeFor time.Duration) bool {
 	s.note(-1, "all is mended")
 	began := time.Now()
 	s.net.Heal()
@@ -114,6 +114,25 @@ func (s *simulation) agreed() bool {
 func (s *simulation) judgeAll() {
 	s.forgiveStayed()
 	s.countLies()
+	s.judgePlaces()
+	for _, w := range slices.Concat(s.history.judge(), s.judgeWorks(), s.wrongOwners(), s.wrongCores()) {
+		s.wrong("%s", w)
+	}
+	for _, w := range slices.Concat(s.judgeJobs(), s.judgeLine()) {
+		s.wrong("%s", w)
+	}
+	for end := time.Now().Add(2 * leftWithin); len(s.leftOfGangs()) > 0 && time.Now().Before(end); {
+		time.Sleep(2 * time.Second)
+	}
+	for _, w := range s.leftOfGangs() {
+		s.wrong("%s", w)
+	}
+	s.judgeReplicas()
+	s.outcome.Created = len(s.works)
+}
+
+// judgePlaces waits until nothing is unfinished, and reports what is left, and who waits although there is room.
+func (s *simulation) judgePlaces() {
 	began := time.Now()
 	wrong := s.left()
 	for ; len(wrong) > 0 && time.Since(began) < settledWithin; wrong = s.left() {
@@ -129,18 +148,13 @@ func (s *simulation) judgeAll() {
 	for end := time.Now().Add(10 * time.Second); len(s.idle()) > 0 && time.Now().Before(end); {
 		time.Sleep(time.Second) // the leader looks every second
 	}
-	for _, w := range slices.Concat(wrong, s.idle(), s.history.judge(), s.judgeWorks(), s.wrongOwners(), s.wrongCores()) {
+	for _, w := range slices.Concat(wrong, s.idle()) {
 		s.wrong("%s", w)
 	}
-	for _, w := range slices.Concat(s.judgeJobs(), s.judgeLine()) {
-		s.wrong("%s", w)
-	}
-	for end := time.Now().Add(2 * leftWithin); len(s.leftOfGangs()) > 0 && time.Now().Before(end); {
-		time.Sleep(2 * time.Second)
-	}
-	for _, w := range s.leftOfGangs() {
-		s.wrong("%s", w)
-	}
+}
+
+// judgeReplicas reports ledgers that differ, what engines have given twice, and what a restore has brought back.
+func (s *simulation) judgeReplicas() {
 	for end := time.Now().Add(10 * time.Second); s.differ() != "" && time.Now().Before(end); {
 		time.Sleep(200 * time.Millisecond) // the last commands may still be on their way
 	}
@@ -150,7 +164,6 @@ func (s *simulation) judgeAll() {
 	for _, w := range slices.Concat(s.violations(), s.revived()) {
 		s.wrong("%s", w)
 	}
-	s.outcome.Created = len(s.works)
 }
 
 // differ returns a message that names two machines with different ledgers, or "".

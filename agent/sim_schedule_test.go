@@ -19,6 +19,9 @@ type schedule struct {
 	Net      weather
 	Engine   time.Duration // how long an engine needs for a change
 	Faults   []fault       // sorted by At
+	// Only schedules of turns have these: the GPUs of each machine, and the versions of the limits.
+	Cards []int   `json:",omitempty"`
+	Rules []rules `json:",omitempty"`
 }
 
 // weather is the state of the network.
@@ -35,6 +38,7 @@ type fault struct {
 	Host, Other int
 	Nth         int // which time the step is reached, the clock's jump in minutes, or the engine's lie
 	Step        crash.Step
+	Down        time.Duration // for how long the machine that dies at Step is away, if less than until the end
 }
 
 // The kinds of faults.
@@ -63,7 +67,8 @@ const (
 	joined        = "join"      // another machine joins
 	transferred   = "transfer"  // of leadership
 	drained       = "drain"
-	restored      = "restore" // of a snapshot that is For old
+	restored      = "restore"      // of a snapshot that is For old
+	blind         = "unread cards" // their utilization is unknown; only in schedules of turns
 )
 
 // likelihood says how often a kind of fault is drawn, and how long it lasts at most. Longest is 0
@@ -113,7 +118,7 @@ func draw(seed uint64) schedule {
 	}
 	members := false
 	for range 3 + rng.IntN(4) {
-		f := s.fault(rng)
+		f := s.fault(rng, likelihoods())
 		if changesMembers(f.Kind) || ofMembers(f.Step) {
 			if members {
 				continue
@@ -129,8 +134,8 @@ func draw(seed uint64) schedule {
 	return s
 }
 
-func (s *schedule) fault(rng *rand.Rand) fault {
-	all, sum := likelihoods(), 0
+func (s *schedule) fault(rng *rand.Rand, all []likelihood) fault {
+	sum := 0
 	for _, l := range all {
 		sum += l.weight
 	}
@@ -150,7 +155,7 @@ func (s *schedule) fault(rng *rand.Rand) fault {
 	case crashedAtStep:
 		f.Nth = 1 + rng.IntN(3)
 		f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
-		for ofMembers(f.Step) && rng.IntN(3) > 0 { // they take a while
+		for ofMembers(f.Step) && rng.IntN(3) > 0 || strings.HasPrefix(string(f.Step), "preempt.") { // the first take a while, the others need limits
 			f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
 		}
 		if ofMembers(f.Step) {

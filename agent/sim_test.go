@@ -48,6 +48,8 @@ type simulation struct {
 	drains   []string // machines that may still be drained
 	outs     []absence
 	traps    map[*fault]<-chan *member
+	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
+	rivalry  *rivalry             // nil unless the schedule is one of turns
 
 	mu       sync.Mutex // guards the fields below
 	works    []*work
@@ -74,16 +76,17 @@ type outcome struct {
 	Seed        uint64
 	Machines    int
 	Faults      []string
-	Took        []string  // faults that took effect
-	Asked       int       // number of requests
-	Created     int       // number of acknowledged containers
-	Waited      int       // number of containers that stood in line
-	Runs        int       // number of runs of jobs, and of containers whose start came late
-	Agree       float64   // seconds from the end of all faults until all machines agree
-	Orphans     float64   // seconds from then until nothing is unfinished
-	CreateAfter []float64 // seconds from the death of a leader until another host has created a container
-	Listed      []float64 // seconds that live agents took for a list
-	Alone       []float64 // the same while no machine reached another
+	Took        []string       // faults that took effect
+	Asked       int            // number of requests
+	Created     int            // number of acknowledged containers
+	Waited      int            // number of containers that stood in line
+	Runs        int            // number of runs of jobs, and of containers whose start came late
+	Agree       float64        // seconds from the end of all faults until all machines agree
+	Orphans     float64        // seconds from then until nothing is unfinished
+	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
+	Listed      []float64      // seconds that live agents took for a list
+	Alone       []float64      // the same while no machine reached another
+	Counts      map[string]int // of what has happened in a schedule of turns
 	Wrong       []string
 }
 
@@ -99,7 +102,11 @@ type simHost struct {
 func (s *simulation) more() *simHost {
 	m := &simHost{member: s.add(), disk: &consensus.Disk{}}
 	m.stores = consensus.NewStoresOn(m.disk)
-	m.twin.Watch(s.program(m))
+	if s.rivalry != nil {
+		s.rivalry.equip(m, s.plan.Cards[len(s.machines)])
+	} else {
+		m.twin.Watch(s.program(m))
+	}
 	return m
 }
 
@@ -238,8 +245,8 @@ func (s *simulation) leaderHost() *simHost {
 	return nil
 }
 
-// note adds a line to the trace. Who is the number of a client, -1 for the schedule, or -2 for a
-// probe.
+// note adds a line to the trace. Who is the number of a client, -1 for the schedule, -2 for a
+// probe, or -3 for a program or the log.
 func (s *simulation) note(who int, format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -264,6 +271,13 @@ func (s *simulation) tookEffect(f *fault) {
 	s.outcome.Took = append(s.outcome.Took, f.Kind)
 }
 
+// count counts an event for the summary.
+func (s *simulation) count(event string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outcome.Counts[event]++
+}
+
 // keep records an acknowledged container.
 func (s *simulation) keep(w *work) {
 	s.mu.Lock()
@@ -277,17 +291,20 @@ func simulate(t *testing.T, plan schedule) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		s := &simulation{
 			world: w, plan: plan, images: map[string]string{}, used: map[string]bool{}, noImages: map[string]bool{}, swept: map[string]int64{}, reborn: map[string]bool{}, anews: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{},
-			outcome: outcome{Seed: plan.Seed, Machines: plan.Machines},
+			outcome: outcome{Seed: plan.Seed, Machines: plan.Machines, Counts: map[string]int{}}, deaths: map[*fault]time.Time{},
 		}
 		for _, f := range plan.Faults {
 			s.outcome.Faults = append(s.outcome.Faults, f.Kind)
 		}
 		s.history.began, s.mixed = time.Now(), true
 		s.batch.tasks, s.batch.rng = map[string]*task{}, rand.New(rand.NewPCG(plan.Seed, 8))
-		s.found()
-		s.live()
-		if s.heal() {
-			s.judgeAll()
+		if plan.Rules != nil {
+			s.playTurns()
+		} else {
+			s.found()
+			if s.live(); s.heal(agreeFor) {
+				s.judgeAll()
+			}
 		}
 		s.outcome.print()
 		if len(s.outcome.Wrong) > 0 {
@@ -340,7 +357,9 @@ func (s *simulation) found() {
 		keys := slices.DeleteFunc(slices.Clone(s.machines), func(m *simHost) bool { return !link.FileExists(m.data, membership.FileCAKey) })
 		return len(keys) == votersOf(len(s.machines))
 	})
-	s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
+	if s.rivalry == nil {
+		s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
+	}
 	s.setWeather(s.plan.Net)
 	for _, m := range s.machines {
 		s.slow(m, s.plan.Engine)
@@ -376,6 +395,9 @@ func (s *simulation) write() string {
 	}
 	plan, _ := json.Marshal(s.plan)
 	file := filepath.Join(dir, fmt.Sprintf("%d.trace", s.plan.Seed))
+	if s.rivalry != nil {
+		file = filepath.Join(dir, fmt.Sprintf("turns-%d.trace", s.plan.Seed))
+	}
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	text := fmt.Sprintf("%s\n%s\n%s\n%s\n%s", plan, strings.Join(s.outcome.Wrong, "\n"), s.trace.String(), s.logs.all(), stacks)
@@ -386,8 +408,11 @@ func (s *simulation) write() string {
 }
 
 // Clusters under random clients and faults keep the invariants.
-func TestSimulation(t *testing.T) {
-	first, count := 1, 6
+func TestSimulation(t *testing.T) { playSeeds(t, 6, draw) }
+
+// playSeeds plays the first schedules of a family, or those that the environment names.
+func playSeeds(t *testing.T, count int, draw func(seed uint64) schedule) {
+	first := 1
 	if said := os.Getenv(envSim); said != "" {
 		a, b, _ := strings.Cut(said, ",")
 		var err, fault error

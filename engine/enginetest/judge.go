@@ -49,7 +49,8 @@ func (t *Twin) violate(kind string, what any, a, b *box) {
 type Transition struct {
 	ID, Name string
 	Running  bool
-	Code     int // of an end
+	Code     int      // of an end
+	GPUs     []string // UUIDs, of a start
 }
 
 // Watch makes the engine call see at each start and each end of a container, with its lock held.
@@ -61,6 +62,6 @@ func (t *Twin) Watch(see func(Transition)) {
 
 func (t *Twin) report(b *box) {
 	if t.watch != nil {
-		t.watch(Transition{b.id, b.name, b.running, b.exit})
+		t.watch(Transition{b.id, b.name, b.running, b.exit, slices.Clone(b.gpus)})
 	}
 }

@@ -2,7 +2,8 @@
 // and reports those that broke a promise:
 //
 //	go run ./test/sim -n 10000
+//	go run ./test/sim -n 0 -turns 10000 -seed 1
 //
-// The schedules are run by TestSimulation in package agent. Its test binary is built once and runs
+// The schedules are run by TestSimulation and TestSimulationOfTurns in package agent. Its test binary is built once and runs
 // in one process for each core, some schedules at a time.
 package main

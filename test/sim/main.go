@@ -29,7 +29,8 @@ const chunkTimeout = 5 * time.Minute
 
 func main() {
 	var r runner
-	flag.IntVar(&r.count, "n", 500, "run this many schedules, one seed each")
+	flag.IntVar(&r.count, "n", 500, "run this many general schedules, one seed each")
+	flag.IntVar(&r.turns, "turns", 0, "and this many schedules of turns")
 	flag.IntVar(&r.first, "seed", 1, "the first seed")
 	flag.StringVar(&r.overlay, "overlay", "", "build the simulator with this go build -overlay `file`")
 	flag.Func("until", "stop after the first violation that matches this `regexp`", func(text string) (err error) {
@@ -50,11 +51,36 @@ func main() {
 	}
 }
 
+// family is a kind of schedules.
+type family struct {
+	name, test string
+	suffix     string // of its seeds in messages
+}
+
+// batch is the schedules of one process.
+type batch struct {
+	family
+	first, count int
+}
+
+// listBatches returns all schedules to run.
+func (r *runner) listBatches() (batches []batch) {
+	for _, all := range []batch{
+		{family{"general", "TestSimulation", ""}, r.first, r.count},
+		{family{"turns", "TestSimulationOfTurns", " of turns"}, r.first, r.turns},
+	} {
+		for at := 0; at < all.count; at += chunk {
+			batches = append(batches, batch{all.family, all.first + at, min(chunk, all.count-at)})
+		}
+	}
+	return batches
+}
+
 // runner runs schedules.
 type runner struct {
-	count, first, jobs int
-	overlay, traces    string
-	until              *regexp.Regexp
+	count, turns, first, jobs int
+	overlay, traces           string
+	until                     *regexp.Regexp
 
 	binary string
 	mu     sync.Mutex // guards the fields below
@@ -79,14 +105,14 @@ func (r *runner) run(ctx context.Context, out io.Writer) (failed int, err error)
 		return 0, err
 	}
 	began := time.Now()
-	chunks := make(chan int)
+	chunks := make(chan batch)
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	go func() {
 		defer close(chunks)
-		for at := 0; at < r.count; at += chunk {
+		for _, b := range r.listBatches() {
 			select {
-			case chunks <- at:
+			case chunks <- b:
 			case <-ctx.Done():
 				return
 			}
@@ -95,8 +121,8 @@ func (r *runner) run(ctx context.Context, out io.Writer) (failed int, err error)
 	var all sync.WaitGroup
 	for range r.jobs {
 		all.Go(func() {
-			for at := range chunks {
-				r.play(ctx, dir, r.first+at, min(chunk, r.count-at), out)
+			for b := range chunks {
+				r.play(ctx, dir, b, out)
 				if r.enough() {
 					enough()
 				}
@@ -105,8 +131,8 @@ func (r *runner) run(ctx context.Context, out io.Writer) (failed int, err error)
 	}
 	all.Wait()
 	r.sum.write(out, time.Since(began))
-	if r.sum.schedules < r.count && !r.found {
-		return r.sum.failed, fmt.Errorf("%d of %d schedules were played to their end", r.sum.schedules, r.count)
+	if r.sum.schedules < r.count+r.turns && !r.found {
+		return r.sum.failed, fmt.Errorf("%d of %d schedules were played to their end", r.sum.schedules, r.count+r.turns)
 	}
 	return r.sum.failed, r.sum.slow()
 }
@@ -140,10 +166,11 @@ func (r *runner) enough() bool {
 }
 
 // play runs some schedules in a process of its own, on one core.
-func (r *runner) play(ctx context.Context, dir string, first, count int, out io.Writer) {
+func (r *runner) play(ctx context.Context, dir string, b batch, out io.Writer) {
+	first, count := b.first, b.count
 	ctx, cancel := context.WithTimeout(ctx, chunkTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, r.binary, "-test.run", "^TestSimulation$", "-test.timeout", (2 * chunkTimeout).String())
+	cmd := exec.CommandContext(ctx, r.binary, "-test.run", "^"+b.test+"$", "-test.timeout", (2 * chunkTimeout).String())
 	cmd.Env = append(os.Environ(), fmt.Sprintf("DDOCKER_SIM=%d,%d", first, count), "DDOCKER_SIM_TRACES="+r.traces,
 		"TMPDIR="+dir, "GOMAXPROCS=1", "GOGC=400", "GODEBUG=tlsmlkem=0")
 	text, err := cmd.CombinedOutput()
@@ -161,19 +188,19 @@ func (r *runner) play(ctx context.Context, dir string, first, count int, out io.
 		played++
 		r.sum.add(&o)
 		for _, wrong := range o.Wrong {
-			fmt.Fprintf(out, "seed %d: %s\n", o.Seed, wrong)
+			fmt.Fprintf(out, "seed %d%s: %s\n", o.Seed, b.suffix, wrong)
 			r.found = r.found || r.until != nil && r.until.MatchString(wrong)
 		}
 	}
-	r.sum.spent(cmd.ProcessState)
+	r.sum.spent(b.name, played, cmd.ProcessState)
 	if before := r.sum.schedules - played; before/1000 < r.sum.schedules/1000 {
-		fmt.Fprintf(out, "%d of %d schedules, %d broke a promise\n", r.sum.schedules, r.count, r.sum.failed)
+		fmt.Fprintf(out, "%d of %d schedules, %d broke a promise\n", r.sum.schedules, r.count+r.turns, r.sum.failed)
 	}
 	unsaid := err != nil && r.sum.failed == broken // a test failed apart from the violations that the schedules reported
 	if (played < count || unsaid) && (ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded)) {
 		r.sum.failed++
-		file := filepath.Join(r.traces, fmt.Sprintf("%d-%d.output", first, first+count-1))
+		file := filepath.Join(r.traces, fmt.Sprintf("%s-%d-%d.output", b.name, first, first+count-1))
 		os.WriteFile(file, text, 0o666) // the message below names the file anyway
-		fmt.Fprintf(out, "seeds %d to %d: %d of %d were played to their end, then: %v (%s)\n", first, first+count-1, played, count, err, file)
+		fmt.Fprintf(out, "seeds %d to %d%s: %d of %d were played to their end, then: %v (%s)\n", first, first+count-1, b.suffix, played, count, err, file)
 	}
 }

@@ -15,20 +15,22 @@ type outcome struct {
 	Seed, Machines, Asked, Created, Waited, Runs int
 	Faults, Took, Wrong                          []string
 	Agree, Orphans                               float64
+	Counts                                       map[string]int
 	CreateAfter, Listed, Alone                   []float64
 }
 
 // sum has the results of all schedules.
 type sum struct {
 	schedules, failed, asked, created, waited, runs, machines int
-	faults, took                                              map[string]int
+	faults, took, counts                                      map[string]int
 	agree, orphans, createAfter, listed, alone                []float64
-	cpu                                                       time.Duration
+	cpu                                                       map[string]time.Duration // by family
+	played                                                    map[string]int           // likewise
 }
 
 func (s *sum) add(o *outcome) {
 	if s.faults == nil {
-		s.faults, s.took = map[string]int{}, map[string]int{}
+		s.faults, s.took, s.counts = map[string]int{}, map[string]int{}, map[string]int{}
 	}
 	s.schedules++
 	s.asked += o.Asked
@@ -45,6 +47,9 @@ func (s *sum) add(o *outcome) {
 	for _, f := range o.Took {
 		s.took[f]++
 	}
+	for event, n := range o.Counts {
+		s.counts[event] += n
+	}
 	s.agree = append(s.agree, o.Agree)
 	s.orphans = append(s.orphans, o.Orphans)
 	s.createAfter = append(s.createAfter, o.CreateAfter...)
@@ -52,9 +57,13 @@ func (s *sum) add(o *outcome) {
 	s.alone = append(s.alone, o.Alone...)
 }
 
-func (s *sum) spent(p *os.ProcessState) {
-	if p != nil {
-		s.cpu += p.UserTime() + p.SystemTime()
+func (s *sum) spent(family string, played int, p *os.ProcessState) {
+	if s.cpu == nil {
+		s.cpu, s.played = map[string]time.Duration{}, map[string]int{}
+	}
+	if p != nil && played > 0 {
+		s.cpu[family] += p.UserTime() + p.SystemTime()
+		s.played[family] += played
 	}
 }
 
@@ -82,7 +91,11 @@ func (s *sum) write(w io.Writer, took time.Duration) {
 		return
 	}
 	fmt.Fprintf(w, "%d schedules (%d machines, %d requests, %d containers made, %d stood in line, %d runs of jobs), %d broke a promise\n", s.schedules, s.machines, s.asked, s.created, s.waited, s.runs, s.failed)
-	fmt.Fprintf(w, "%.0f a minute, %.2f CPU seconds each\n", float64(s.schedules)/took.Minutes(), s.cpu.Seconds()/float64(s.schedules))
+	fmt.Fprintf(w, "%.0f a minute", float64(s.schedules)/took.Minutes())
+	for _, family := range slices.Sorted(maps.Keys(s.played)) {
+		fmt.Fprintf(w, "; %s: %d, %.2f CPU seconds each", family, s.played[family], s.cpu[family].Seconds()/float64(s.played[family]))
+	}
+	fmt.Fprintln(w)
 	for _, row := range []struct {
 		what   string
 		values []float64
@@ -103,4 +116,7 @@ func (s *sum) write(w io.Writer, took time.Duration) {
 		fmt.Fprintf(w, " %s %d/%d,", f, s.faults[f], s.took[f])
 	}
 	fmt.Fprintln(w)
+	for _, event := range slices.Sorted(maps.Keys(s.counts)) {
+		fmt.Fprintf(w, "%8d %s\n", s.counts[event], event)
+	}
 }

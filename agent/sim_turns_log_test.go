@@ -1,0 +1,338 @@
+package agent
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+)
+
+// The log says when a notice was given and a stop decided, and who held and waited for what at that moment. Whether
+// that was right is worked out here, with none of the ledger's own rules for shares and earmarks.
+
+// replay is the log as far as it has been repeated.
+type replay struct {
+	book     *ledger.Ledger
+	at       time.Duration // the true time of the last entry
+	stamp    time.Duration // its time by the leader's clock
+	places   map[*tenant]*place
+	promises map[*tenant]*promise // by waiter
+}
+
+// place is what the log has said about a container.
+type place struct {
+	*ledger.Placement               // nil after its release
+	created, since    time.Duration // by the leader's clock: its reservation, and its latest grant
+	noticed           time.Duration // when its present notice began
+	notice, grace     time.Duration // the least that the rules have promised since
+	verdicts          []*verdict
+	halts             []time.Duration // when its gang's round ended for another reason than to make way
+}
+
+// verdict is a decision to stop a container. Its span lasts until the container rests or the stop is called off.
+type verdict struct {
+	span
+	stamp          time.Duration // by the leader's clock, if that is ahead
+	reason         ledger.Reason
+	waiter         *tenant
+	version        int // of the rules
+	due, grace     time.Duration
+	calledOff, met bool // met: an engine has sent a signal for it
+}
+
+// promise is room that has been made for a waiter.
+type promise struct {
+	nodes   []string
+	since   time.Duration
+	version int
+}
+
+// trueTime returns the time of an entry. The clocks of this family are wrong by whole hours.
+func trueTime(stamp time.Duration) time.Duration { return stamp - stamp.Round(time.Hour) }
+
+// version returns that of the rules in the replay.
+func (r *rivalry) version() int { return int(r.log.book.Settings().StartPort) - firstPort }
+
+// follow repeats the entries of the log that are new. The caller must hold the lock.
+func (r *rivalry) follow() {
+	if r.log.book == nil {
+		r.log = replay{book: ledger.New(), places: map[*tenant]*place{}, promises: map[*tenant]*promise{}}
+	}
+	for _, h := range r.hosts {
+		if a := h.inside(); a != nil && ledger.See(a.Log, (*ledger.Ledger).Index) > r.log.book.Index() {
+			h.stores.Commands(ledger.See(a.Log, (*ledger.Ledger).Index), func(index uint64, at time.Time, data []byte) {
+				if index > r.log.book.Index() {
+					r.repeat(index, at, data)
+				}
+			})
+		}
+	}
+}
+
+// repeat applies an entry, and judges what it has changed.
+func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
+	l := r.log.book
+	r.log.stamp = at.Sub(r.history.began)
+	r.log.at = trueTime(r.log.stamp)
+	hadRoom := map[*tenant]bool{}
+	for w, p := range r.log.promises {
+		hadRoom[w] = r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping)
+	}
+	l.Apply(index, at, data)
+	var victims, granted []*tenant
+	for _, t := range r.tenants {
+		was, now := r.placeOf(t).Placement, findPlacement(l, t.name)
+		if was == now {
+			continue
+		}
+		r.note(-3, "entry %d at %v: %s is %s", index, r.log.stamp, t.name, describePlacement(now))
+		r.track(t, was, now)
+		if now.IsStopping() && !was.IsStopping() {
+			victims = append(victims, t)
+		}
+		if holds(now) && !holds(was) {
+			granted = append(granted, t)
+		}
+	}
+	for w, p := range r.log.promises {
+		if !r.placeOf(w).Waits() {
+			delete(r.log.promises, w)
+		} else if len(granted) > 0 && hadRoom[w] && !r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping) && !r.mayBreak(w, p, data) {
+			r.wrong("entry %d gave %s the room that was made for %s", index, granted[0].name, w.name)
+		}
+	}
+	for _, t := range victims {
+		if why := r.whyUnjust(t, victims); why != "" {
+			r.wrong("entry %d stops %s for %s, %s", index, t.name, r.placeOf(t).Preemption.Name, why)
+		}
+	}
+}
+
+func (r *rivalry) placeOf(t *tenant) *place {
+	if r.log.places[t] == nil {
+		r.log.places[t] = &place{}
+	}
+	return r.log.places[t]
+}
+
+func findPlacement(l *ledger.Ledger, name string) *ledger.Placement {
+	if t, _ := l.Resolve(name); t.Placement != nil && t.Placement.Name == name {
+		return t.Placement
+	}
+	return nil
+}
+
+func holds(p *ledger.Placement) bool { return p != nil && !p.Rests() }
+
+func describePlacement(p *ledger.Placement) string {
+	if p == nil {
+		return "released"
+	}
+	about, _ := json.Marshal([]any{p.Grant.GPUs, p.Preemption, p.Turn, p.Kept, p.End, p.Gang()})
+	return fmt.Sprintf("%s on %.4s, stopped: %t %s %s", p.State(), p.Node, p.Stopped, p.Why, about)
+}
+
+// track records a change of a placement.
+func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
+	p, rules := r.placeOf(t), r.plan.Rules[r.version()]
+	if p.Placement = now; was == nil {
+		p.created = r.log.stamp
+	}
+	if holds(now) && !holds(was) {
+		p.since = max(p.created, r.log.stamp)
+	}
+	if g := now.Gang(); now == nil || g != nil && g.Outcome != nil && g.Outcome.Kind != ledger.OutcomePreempted {
+		p.halts = append(p.halts, r.log.at)
+	}
+	switch {
+	case now.IsNoticed() && (!was.IsNoticed() || was.Preemption.Reason != now.Preemption.Reason):
+		p.noticed, p.notice, p.grace = r.log.at, rules.Notice, rules.Grace
+	case now.IsNoticed():
+		p.grace = min(p.grace, rules.Grace)
+	case was.IsNoticed() && !now.IsStopping() && holds(now):
+		r.count("notices taken back")
+	case now.IsStopping() && !was.IsStopping():
+		v := &verdict{span: span{r.log.at, never}, stamp: max(r.log.at, r.log.stamp), reason: now.Preemption.Reason, version: r.version(), due: p.noticed, grace: p.grace}
+		if v.reason == ledger.ReasonAsleep || v.reason == ledger.ReasonTime {
+			v.due += p.notice
+		}
+		if w := r.log.book.Placement(now.Preemption.For); w != nil {
+			v.waiter = r.find(w.Name)
+		}
+		p.verdicts = append(p.verdicts, v)
+	case was.IsStopping() && !now.IsStopping():
+		v := p.verdicts[len(p.verdicts)-1]
+		if v.to, v.calledOff = r.log.at, holds(now); v.calledOff {
+			r.count("stops called off")
+			delete(r.log.promises, v.waiter)
+		}
+	}
+}
+
+// countRoom returns how many open cards of a node are free, or held by containers that leave.
+func countRoom(l *ledger.Ledger, node string, leaves func(*ledger.Placement) bool) (n int) {
+	host := l.Host(node)
+	for _, c := range host.Cards {
+		frees := func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, c.UUID) && leaves(p) }
+		if c.Closed.Why == "" && (!host.Held.HasGPU(c.UUID) || slices.ContainsFunc(l.Placed(node), frees)) {
+			n++
+		}
+	}
+	return n
+}
+
+// hasRoom reports whether each of the nodes has the cards for a waiter, or for a member of its gang.
+func (r *rivalry) hasRoom(w *tenant, nodes []string, leaves func(*ledger.Placement) bool) bool {
+	return !slices.ContainsFunc(nodes, func(node string) bool { return countRoom(r.log.book, node, leaves) < w.gpus })
+}
+
+// mayBreak reports whether another container may take the room of a waiter. That is so if it runs already, or if the
+// leader has given the earmark up and may have had a reason: other limits, a full share, or a host that seemed down.
+func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
+	var c ledger.Command
+	if json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs {
+		return true
+	}
+	const gossipLag = 10 * time.Second
+	return !slices.Equal(r.placeOf(w).Turn.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
+		r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(p.since-gossipLag, r.log.at) }) != nil)
+}
+
+// findSpell returns a fault for which is reports true, or nil.
+func (r *rivalry) findSpell(is func(*spell) bool) *spell {
+	for _, s := range r.spells {
+		if is(s) {
+			return s
+		}
+	}
+	return nil
+}
+
+// countsForShare reports whether a container counts for its owner's share. The victims are just being decided on.
+func (r *rivalry) countsForShare(t *tenant, victims []*tenant) bool {
+	p := r.placeOf(t)
+	return holds(p.Placement) && !t.spare && (!p.IsStopping() || slices.Contains(victims, t))
+}
+
+// isWithinShare reports whether a waiter fits into its owner's share, beside those for which room is being made.
+func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
+	taken := w.gpus * len(w.gang)
+	for _, t := range r.tenants {
+		if t.owner == w.owner && r.countsForShare(t, victims) {
+			taken += t.gpus
+		} else if t.owner == w.owner && t != w && r.placeOf(t).IsEarmarked() {
+			taken += t.gpus * len(t.gang)
+		}
+	}
+	return !w.spare && taken <= r.plan.Rules[r.version()].shareOf(w.owner)
+}
+
+// isBeyondShare reports whether a container or its gang does not fit into its owner's share beside the older ones and
+// those of compose.
+func (r *rivalry) isBeyondShare(v *tenant, victims []*tenant) bool {
+	taken := 0
+	for _, t := range r.tenants {
+		older := slices.ContainsFunc(v.gang, func(m *tenant) bool { return r.placeOf(t).since <= r.placeOf(m).since })
+		if t.owner == v.owner && r.countsForShare(t, victims) && (older || t.exempt != "" && t.exempt != removable) {
+			taken += t.gpus
+		}
+	}
+	return !v.spare && taken > r.plan.Rules[r.version()].shareOf(v.owner)
+}
+
+// whyUnjust says why the last entry should not have stopped a container, or returns "".
+func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
+	p, rules := r.placeOf(t), r.plan.Rules[r.version()]
+	v := p.verdicts[len(p.verdicts)-1]
+	w := v.waiter
+	switch {
+	case rules.None:
+		return "although there are no limits"
+	case t.exempt != "":
+		return "although it " + t.exempt
+	case w == nil || !r.placeOf(w).Waits():
+		return "which does not wait"
+	case !r.isWithinShare(w, victims):
+		return "which is not within its owner's share"
+	case slices.ContainsFunc(t.gang, func(m *tenant) bool { return holds(r.placeOf(m).Placement) && !slices.Contains(victims, m) }):
+		return "and not the rest of its gang"
+	case v.from < v.due:
+		return fmt.Sprintf("%v before its notice is over", v.due-v.from)
+	case v.reason == ledger.ReasonSpare && !t.spare:
+		return "although it is not spare"
+	case v.reason == ledger.ReasonShare && !r.isBeyondShare(t, victims):
+		return "although it is within its owner's share"
+	case v.reason == ledger.ReasonTime && (rules.Time == 0 || v.stamp-p.since < rules.Time):
+		return "although it is within its time"
+	case v.reason == ledger.ReasonAsleep && !r.hasSlept(t, rules.Idle, v.due, v.from):
+		return "although it has not slept since its notice was over"
+	case (v.reason == ledger.ReasonShare || v.reason == ledger.ReasonTime) && t.owner == w.owner:
+		return "which has the same owner"
+	case r.isInTurns(w, v):
+		return "which has just made way itself: they push each other out in turns"
+	}
+	nodes := r.placeOf(w).Turn.Earmarked
+	if len(nodes) != len(w.gang) || !r.hasRoom(w, nodes, (*ledger.Placement).IsStopping) {
+		return "which has no room even then"
+	}
+	r.log.promises[w] = &promise{nodes, v.from, v.version}
+	if !slices.ContainsFunc(nodes, func(node string) bool { return r.isInTheWay(t, w, node) }) {
+		return "which has room without it"
+	}
+	return ""
+}
+
+// isInTheWay reports whether a container or its gang holds cards of a node that a waiter needs, beside the others for
+// which room is being made there.
+func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
+	needed := w.gpus
+	for _, other := range r.tenants {
+		if p := r.placeOf(other); other != w && p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) {
+			needed += other.gpus
+		}
+	}
+	without := countRoom(r.log.book, node, func(p *ledger.Placement) bool { return p.IsStopping() && !slices.Contains(t.gang, r.find(p.Name)) })
+	return without < needed && without < countRoom(r.log.book, node, (*ledger.Placement).IsStopping)
+}
+
+// lastVerdict returns the verdict that has put a waiter in line, or nil if it has run or a user may have started it since.
+func (r *rivalry) lastVerdict(w *tenant) (last *verdict) {
+	for _, m := range w.gang {
+		for _, v := range r.placeOf(m).verdicts {
+			if !v.calledOff && (last == nil || v.from > last.from) {
+				last = v
+			}
+		}
+	}
+	if last == nil || slices.ContainsFunc(w.gang, func(m *tenant) bool {
+		return slices.ContainsFunc(m.starts, func(s span) bool { return s.overlaps(last.from, r.log.at) }) ||
+			slices.ContainsFunc(m.stays, func(s *stay) bool { return s.from > last.from && s.from < r.log.at })
+	}) {
+		return nil
+	}
+	return last
+}
+
+// isInTurns reports whether a waiter takes a place in the manner in which it has lost its own.
+func (r *rivalry) isInTurns(w *tenant, v *verdict) bool {
+	own := r.lastVerdict(w)
+	return own != nil && (v.reason == ledger.ReasonAsleep && own.reason == ledger.ReasonAsleep ||
+		v.reason == ledger.ReasonTime && (own.reason == ledger.ReasonTime || own.reason == ledger.ReasonAsleep))
+}
+
+// hasSlept reports whether there was a moment in a time at which a container had done no work for the time idle, and
+// its cards were readable.
+func (r *rivalry) hasSlept(t *tenant, idle, from, to time.Duration) bool {
+	awake := slices.Clone(t.work)
+	for _, s := range r.spells {
+		if s.kind == blind && slices.ContainsFunc(t.stays, func(run *stay) bool { return run.host == s.host && run.overlaps(from, to) }) {
+			awake = append(awake, span{s.from, s.to - readEvery})
+		}
+	}
+	sleepsAt := func(at time.Duration) bool {
+		return from <= at && at <= to && !slices.ContainsFunc(awake, func(s span) bool { return s.from < at && s.to > at-idle })
+	}
+	return idle > 0 && (sleepsAt(from) || slices.ContainsFunc(awake, func(s span) bool { return s.to < to && sleepsAt(s.to+idle) }))
+}

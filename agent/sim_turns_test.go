@@ -1,0 +1,140 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"ddocker/crash"
+	"ddocker/engine/enginetest"
+)
+
+// The second family of schedules: users compete for a few GPUs under limits of some seconds.
+
+// rules is one version of the limits. All users but carol have the same share.
+type rules struct {
+	At                        time.Duration // when the administrator applies it
+	None                      bool          // there are no limits
+	Share, Carols             int
+	Time, Idle, Notice, Grace time.Duration // the first two are 0 for none
+}
+
+// firstPort is the setting start_port_num that comes with the first rules. It tells their versions apart.
+const firstPort = 20000
+
+// format returns the settings with this version of the rules.
+func (r rules) format(version int) string {
+	if r.None {
+		return fmt.Sprintf(`{"start_port_num": %d}`, firstPort+version)
+	}
+	orNone := func(d time.Duration) string { return map[bool]string{true: "none", false: d.String()}[d == 0] }
+	return fmt.Sprintf(`{"start_port_num": %d, "limits": {"*": {"gpus": %d, "time": %q, "idle": %q, "notice": "%v", "grace": "%v"}, "carol": {"gpus": %d}}}`,
+		firstPort+version, r.Share, orNone(r.Time), orNone(r.Idle), r.Notice, r.Grace, r.Carols)
+}
+
+func (r rules) shareOf(user string) int {
+	if user == "carol" {
+		return r.Carols
+	}
+	return r.Share
+}
+
+// between returns a time from least to most seconds.
+func between(rng *rand.Rand, least, most float64) time.Duration {
+	return time.Duration((least + rng.Float64()*(most-least)) * float64(time.Second)).Round(time.Millisecond)
+}
+
+func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
+
+func drawRules(rng *rand.Rand) rules {
+	const s = time.Second
+	r := rules{
+		Share: oneOf(rng, 1, 2, 2, 2, 3), Carols: oneOf(rng, 0, 2, 4, 8), Time: oneOf(rng, 0, 0, 5*s, 8*s, 12*s), Idle: oneOf(rng, 0, 3*s, 3*s, 4*s, 5*s),
+		Notice: oneOf(rng, 2*s, 3*s, 4*s), Grace: oneOf(rng, 2*s, 3*s), // a user's stop gives less grace: see userGrace
+	}
+	if r.Idle == 0 {
+		r.Time = 5 * s
+	}
+	return r
+}
+
+// drawTurns returns the schedule of turns for a seed.
+func drawTurns(seed uint64) schedule {
+	rng := rand.New(rand.NewPCG(seed, 9))
+	s := schedule{
+		Seed: seed, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
+		Cards:  oneOf(rng, []int{2, 2, 1}, []int{2, 2, 2}, []int{3, 1, 1}, []int{1, 2, 1}, []int{1, 1, 3}, []int{1, 2, 2}, []int{2, 1, 1, 1}),
+		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
+		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
+	}
+	s.Machines, s.Rules[0].None = len(s.Cards), rng.IntN(20) == 0
+	if rng.IntN(3) == 0 {
+		next := drawRules(rng)
+		next.At, next.None = between(rng, 2, under.Seconds()), rng.IntN(3) == 0
+		s.Rules = append(s.Rules, next)
+	}
+	if rng.IntN(3) > 0 {
+		step := oneOf(rng, crash.PreemptNoticed, crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped)
+		if rng.IntN(5) == 0 {
+			step = oneOf(rng, crash.RestFreed, crash.TurnCalled, crash.TurnStarted, crash.LogCommitted)
+		}
+		s.Faults = append(s.Faults, fault{Kind: crashedAtStep, For: under, Step: step, Nth: oneOf(rng, 1, 1, 1, 2), Down: between(rng, 0.1, 5)})
+	}
+	const sec = time.Second
+	kinds := []likelihood{
+		{crashed, 5, 4 * sec}, {beheaded, 6, 4 * sec}, {stopped, 2, 3 * sec}, {transferred, 2, 0},
+		{cutOff, 4, 6 * sec}, {deaf, 2, 6 * sec}, {mute, 2, 6 * sec}, {pairCut, 2, 6 * sec}, {reset, 4, 0}, {badWeather, 2, 6 * sec},
+		{hung, 2, 6 * sec}, {slowEngine, 2, 6 * sec}, {lying, 2, 0}, {newEngine, 2, 0}, {clockJump, 4, 6 * sec}, {blind, 4, 8 * sec},
+	}
+	for range 1 + rng.IntN(2) {
+		f := s.fault(rng, kinds)
+		switch f.Kind {
+		case clockJump:
+			f.Host, f.Nth = 0, oneOf(rng, -60, 60) // the founder usually leads; see trueTime
+		case lying:
+			f.Nth = slices.Index(lies(), enginetest.Stop)
+		case blind:
+			f.For += readEvery
+		}
+		s.Faults = append(s.Faults, f)
+	}
+	slices.SortStableFunc(s.Faults, func(a, b fault) int { return cmp.Compare(a.At, b.At) })
+	return s
+}
+
+// playTurns runs a schedule of turns, and judges the cluster.
+func (s *simulation) playTurns() {
+	r := newRivalry(s)
+	s.found()
+	r.fill()
+	first := r.findPoorest()
+	var users sync.WaitGroup
+	until := time.Now().Add(under)
+	broken, over := context.WithCancel(context.Background())
+	for id := range s.plan.Clients {
+		u := r.newUser(id)
+		users.Go(func() {
+			if time.Sleep(between(u.rng, 0.1, 1)); u.name == first {
+				u.addOne(1, true)
+			}
+			u.client.run(broken, until, u.actions())
+		})
+	}
+	users.Go(r.changeRules)
+	s.play()
+	over()
+	users.Wait()
+	s.probes.Wait()
+	r.setPhase(phaseQuiet)
+	if s.heal(time.Second) {
+		r.judge()
+	}
+}
+
+// Under limits, random users and faults, containers are stopped only as the rules allow.
+func TestSimulationOfTurns(t *testing.T) { playSeeds(t, 2, drawTurns) }
