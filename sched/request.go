@@ -254,3 +254,20 @@ func Bytes(n int64) string {
 }
 
 func trimZeros(s string) string { return strings.TrimRight(strings.TrimRight(s, "0"), ".") }
+
+// Demand is the same for requests that need the same of a host, apart from ports.
+type Demand struct {
+	milliCPU, memory int64
+	gpus             int
+	allGPUs          bool
+	particulars      string
+}
+
+// Demand returns the request's Demand.
+func (r *Request) Demand() Demand {
+	d := Demand{milliCPU: r.MilliCPU, memory: r.Memory, gpus: len(r.GPUs), allGPUs: r.AllGPUs}
+	if r.Cores.Count() > 0 || len(r.Requires) > 0 || slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w != GPUWish{} }) {
+		d.particulars = fmt.Sprintf("%v %#v %q", r.Cores, r.GPUs, r.Requires)
+	}
+	return d
+}

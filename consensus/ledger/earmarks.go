@@ -56,9 +56,9 @@ func (l *Ledger) vacate(n *Node, entry string, noticed bool, beside *sched.Grant
 		v.took = append(v.took, *beside)
 	}
 	var host *sched.Host
-	for _, w := range l.Earmarked() {
+	for _, w := range l.listUnder(&l.earmarkedOn, n.Node) {
 		rank, entrants := slices.Index(w.Turn.Earmarked, n.Node), l.Entrants(w)
-		if w.ID == entry || rank < 0 || rank >= len(entrants) || !entrants[rank].Rests() {
+		if w.ID == entry || rank >= len(entrants) || !entrants[rank].Rests() {
 			continue
 		}
 		if host == nil {
@@ -126,9 +126,6 @@ func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func
 // findEarmark returns an entry of the line that would lose its earmarked room if p ran on the node with the
 // request r, or nil.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {
-	if len(l.earmarks) == 0 {
-		return nil
-	}
 	seated := l.vacate(n, p.ID, true, nil).seated
 	if len(seated) == 0 {
 		return nil

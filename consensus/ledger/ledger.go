@@ -53,6 +53,9 @@ type Ledger struct {
 	earmarks   map[string]bool   // IDs of those for which room is being made
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 
+	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
+	leavingFor          index // the placements in leaving, by the entry for which they make way
+
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 

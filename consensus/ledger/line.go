@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -156,8 +155,13 @@ type rank struct {
 }
 
 func (a *rank) compare(b *rank) int {
-	yes := map[bool]int{true: 1}
-	return cmp.Or(cmp.Compare(b.first, a.first), yes[a.extra]-yes[b.extra], yes[b.long]-yes[a.long], yes[a.plain]-yes[b.plain],
+	yes := func(is bool) int {
+		if is {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(b.first, a.first), yes(a.extra)-yes(b.extra), yes(b.long)-yes(a.long), yes(a.plain)-yes(b.plain),
 		cmp.Compare(a.share, b.share), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 }
 
@@ -295,7 +299,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	rooms := map[string]*ahead{}
 	line = l.Line(now)
 	nodes = make([]string, len(line))
-	nowhere := map[string]bool{} // many ask for the same, and rooms only get smaller
+	nowhere := map[sched.Demand]bool{} // many ask for the same, and rooms only get smaller
 	gate := l.Gate()
 	for i, w := range line {
 		if gate.Bar(w) != BarNone {
@@ -303,7 +307,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		}
 		r := w.next("")
 		r.Ports = nil
-		key := fmt.Sprintf("%d %v %d %#v %t %q", r.MilliCPU, r.Cores, r.Memory, r.GPUs, r.AllGPUs, r.Requires)
+		key := r.Demand()
 		nowhere[key] = nowhere[key] || !slices.ContainsFunc(l.hosts, func(h *sched.Host) bool {
 			if at := rooms[h.ID]; at != nil {
 				h = at.host
@@ -367,9 +371,8 @@ func (l *Ledger) KeptFor(node string, p *Placement, r *sched.Request, now time.T
 	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) {
 		return w
 	}
-	for id := range l.waiting {
-		w := l.placements[id]
-		if w.Turn.Host != node && !slices.Contains(w.Turn.More, node) || w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
+	for _, w := range l.listUnder(&l.keptOn, node) {
+		if w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
 			continue
 		}
 		if !l.isHarmless(l.nodes[node], w, r) {

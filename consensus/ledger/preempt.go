@@ -108,9 +108,7 @@ func (p *Placement) WasPreempted() bool { return p.isAt(StageStopped) }
 func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
 
 // LeavingFor returns those of Leaving that make way for an entry of the line.
-func (l *Ledger) LeavingFor(entry string) []*Placement {
-	return slices.DeleteFunc(l.Leaving(), func(p *Placement) bool { return p.Preemption.For != entry })
-}
+func (l *Ledger) LeavingFor(entry string) []*Placement { return l.listUnder(&l.leavingFor, entry) }
 
 // WaiterOf returns the entry of the line that waits for the place of a noticed or stopping container, or nil.
 func (l *Ledger) WaiterOf(p *Placement) *Placement {
@@ -129,15 +127,24 @@ func (l *Ledger) DueAt(entry string) (due time.Time) {
 	return due
 }
 
-// notePreemption keeps the indexes of preemption, after a placement was added, changed or released.
+// notePreemption keeps the indexes of preemption and of kept hosts, after a placement was added, changed or released.
 func (l *Ledger) notePreemption(id string) {
 	delete(l.earmarks, id)
 	delete(l.leaving, id)
-	switch p := l.placements[id]; {
+	l.keptOn.set(id)
+	l.earmarkedOn.set(id)
+	l.leavingFor.set(id)
+	p := l.placements[id]
+	switch {
 	case p.IsEarmarked():
 		l.earmarks[id] = true
+		l.earmarkedOn.set(id, p.Turn.Earmarked...)
 	case p.IsNoticed(), p.IsStopping():
 		l.leaving[id] = true
+		l.leavingFor.set(id, p.Preemption.For)
+	}
+	if p.standsInLine() {
+		l.keptOn.set(id, p.Turn.Kept()...)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/sched"
 )
 
 const (
@@ -39,12 +40,14 @@ type planner struct {
 	gate   *ledger.Gate
 	// calling has the nodes to which an entry of the line is about to be called.
 	calling map[string]bool
+	// hopeful has the answers of findHopeful.
+	hopeful map[sched.Demand]map[string]bool
 }
 
 // PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
-	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}}
+	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	line, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
 	var roomless []*ledger.Placement
 	for i, w := range line {
@@ -88,12 +91,35 @@ func (p *planner) findRoomForNext(line []*ledger.Placement) *ledger.Preempt {
 		if w.IsEarmarked() || sought[k] || len(sought) == maxSought || !p.mayGetRoom(w) {
 			continue
 		}
+		if nodes := p.findHopeful(w); len(nodes) < len(p.l.Entrants(w)) || w.Turn.Stays && !nodes[w.Node] {
+			continue
+		}
 		if found := p.findRoom(w); found != nil {
 			return found
 		}
 		sought[k] = true
 	}
 	return nil
+}
+
+// findHopeful returns the nodes on which an entry of the line without an earmark would have room, ports aside, if all
+// went that may make way for anyone. In a full cluster those are few, and the same for many entries.
+func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
+	demand := w.Request.Demand()
+	if nodes, known := p.hopeful[demand]; known || len(p.hopeful) == maxSought {
+		return nodes
+	}
+	nodes, bare := map[string]bool{}, *w
+	bare.Request.Ports = nil
+	for _, h := range p.l.Hosts() {
+		if p.l.Vacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
+			return len(p.shares.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
+		}) {
+			nodes[h.ID] = true
+		}
+	}
+	p.hopeful[demand] = nodes
+	return nodes
 }
 
 // mayGetRoom reports whether others should make way for an entry of the line.
@@ -148,5 +174,5 @@ func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().O
 // isVacating reports whether a container leaves a node in any case, or for another entry of the line than w.
 func (p *planner) isVacating(node string, w *ledger.Placement) bool {
 	leaves := p.l.Vacancy(node, w).Leaves
-	return p.Alive(node) && slices.ContainsFunc(p.l.Leaving(), func(v *ledger.Placement) bool { return v.Node == node && leaves(v) })
+	return p.Alive(node) && slices.ContainsFunc(p.l.Placed(node), leaves)
 }

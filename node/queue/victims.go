@@ -105,7 +105,7 @@ func (p *planner) listOffers(w *ledger.Placement) (offers []offer) {
 	entrants, asked := p.l.Entrants(w), map[string]bool{}
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
-			if asked[h.ID] || p.calling[h.ID] || h.Closed != "" || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
+			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || h.Closed != "" || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
 				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants)) {
 				continue
 			}
