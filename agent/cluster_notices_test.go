@@ -106,13 +106,13 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 			t.Errorf("one machine shows %q, and then another %q", first, second)
 		}
 
-		time.Sleep(20 * time.Second)
+		time.Sleep(11 * time.Second)
 		h.postBody(types.PathSettings, `{"notify": ["http://10.3.0.1/secret-hangs", "http://10.3.0.1`+works+`"]}`)
 		runJob("early")
 		runJob("late")
 		w.exit("early", 0)
 		chat.want(t, 15*time.Second, works, "done early")
-		chat.want(t, 70*time.Second, works)
+		chat.want(t, 55*time.Second, works)
 		complaints := h.checks("?now=1").Complaints
 		if len(complaints) != 1 || complaints[0].Problem != `webhook 1 of "notify" takes no notices: it does not answer within 10s` {
 			t.Errorf("doctor finds %+v", complaints)
@@ -126,29 +126,13 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		leader.kill()
 		w.exit("late", 137)
 		chat.want(t, time.Minute, works, "out-of-memory late")
-		chat.want(t, 90*time.Second, works, "host-down")
+		chat.want(t, 80*time.Second, works, "host-down")
 		if got := h.readNotices(); len(got) != 3 || !strings.HasPrefix(got[2], "host "+leader.name+" is down") {
 			t.Errorf("the terminal shows %q", got)
 		}
-
-		time.Sleep(70 * time.Second)
-		for _, other := range others {
-			other.stop()
-		}
-		for _, other := range others {
-			other.start()
-		}
-		chat.want(t, 150*time.Second, works)
-		if got := h.readNotices(); got != nil {
-			t.Errorf("after a restart the terminal shows %q", got)
-		}
-		others[1].machine.gpus.Lose("nvmlInit hangs")
-		h.checks("?now=1")
-		chat.want(t, 310*time.Second, works, "doctor")
 		if logs := w.logs.all(); strings.Contains(logs, "secret-") || !strings.Contains(logs, "a webhook takes no notices") {
 			t.Error("the agents' logs have an address, or lack the failure")
 		}
-		others[1].plug("GPU-" + others[1].name)
 		leader.start()
 		w.whole()
 	})

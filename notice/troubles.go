@@ -14,6 +14,8 @@ const (
 	calmTime = 30 * time.Minute
 	// curedTime is how long a complaint must be gone until it is news again.
 	curedTime = 24 * time.Hour
+	// lookLife is how long the complaints of one look are listed.
+	lookLife = 15 * time.Minute
 )
 
 // Troubles follows the hosts that do not answer and the checks that fail. Its zero value is ready, and its JSON lets a
@@ -23,68 +25,73 @@ type Troubles struct {
 	Checks map[string]*episode `json:"checks,omitempty"` // by host and check
 
 	complaints map[string][]types.Complaint // of the last look, by the same keys
+	looked     time.Time
 }
 
 // episode is a trouble, with its relapses.
 type episode struct {
 	Began time.Time `json:"began,omitzero"` // of the present relapse; zero between two
-	Last  time.Time `json:"last"`           // when it was last found
+	Ended time.Time `json:"ended,omitzero"` // of the last one
 	Told  time.Time `json:"told,omitzero"`  // when it last became news
 }
 
-// follow records which troubles are there now, and forgets those that have been gone for the time cured.
-func follow[T any](episodes map[string]*episode, present map[string]T, now time.Time, cured time.Duration) map[string]*episode {
-	next := map[string]*episode{}
+// follow records which troubles are there now, and forgets those that have been gone for the time cured. Changed
+// says that one that was told has ended, or is back.
+func follow[T any](episodes map[string]*episode, present map[string]T, now time.Time, cured time.Duration) (next map[string]*episode, changed bool) {
+	next = map[string]*episode{}
 	for key, e := range episodes {
-		if _, is := present[key]; is || !e.Began.IsZero() || now.Sub(e.Last) < cured {
-			if next[key] = e; !is {
-				e.Began = time.Time{}
-			}
+		if e.Began.IsZero() && now.Sub(e.Ended) >= cured {
+			continue
+		}
+		_, is := present[key]
+		changed = changed || !e.Told.IsZero() && is == e.Began.IsZero()
+		if next[key] = e; !is && !e.Began.IsZero() {
+			e.Began, e.Ended = time.Time{}, now
 		}
 	}
 	for key := range present {
 		if next[key] == nil {
 			next[key] = &episode{}
 		}
-		if next[key].Last = now; next[key].Began.IsZero() {
+		if next[key].Began.IsZero() {
 			next[key].Began = now
 		}
 	}
-	return next
+	return next, changed
 }
 
-// NoteHosts takes the names of the hosts that do not answer now. It reports whether that is news.
-func (t *Troubles) NoteHosts(silent map[string]bool, now time.Time) (news bool) {
-	t.Hosts = follow(t.Hosts, silent, now, calmTime)
+// NoteHosts takes the names of the hosts that do not answer now. It reports whether a later run must know that.
+func (t *Troubles) NoteHosts(silent map[string]bool, now time.Time) (changed bool) {
+	t.Hosts, changed = follow(t.Hosts, silent, now, calmTime)
 	for name := range silent {
 		e, patience := t.Hosts[name], downTime
 		if !e.Told.IsZero() {
 			patience = calmTime
 		}
 		if e.Told.Before(e.Began) && now.Sub(e.Began) >= patience {
-			e.Told, news = now, true
+			e.Told, changed = now, true
 		}
 	}
-	return news
+	return changed
 }
 
-// NoteChecks takes what doctor finds now. It reports whether that is news.
-func (t *Troubles) NoteChecks(complaints []types.Complaint, now time.Time) (news bool) {
-	t.complaints = map[string][]types.Complaint{}
+// NoteChecks takes what doctor finds now. It reports whether a later run must know that.
+func (t *Troubles) NoteChecks(complaints []types.Complaint, now time.Time) (changed bool) {
+	t.complaints, t.looked = map[string][]types.Complaint{}, now
 	for _, c := range complaints {
 		if e := t.Hosts[c.Host]; e == nil || e.Began.IsZero() { // a host that is down has its own notice
 			key := c.Host + "/" + c.Check
 			t.complaints[key] = append(t.complaints[key], c)
 		}
 	}
-	t.Checks = follow(t.Checks, t.complaints, now, curedTime)
+	t.Checks, changed = follow(t.Checks, t.complaints, now, curedTime)
 	for key, found := range t.complaints {
 		passes := found[0].Check == "agent" || found[0].Check == "leader" // a late answer or an election
 		if e := t.Checks[key]; e.Told.IsZero() && (!passes || now.Sub(e.Began) >= downTime) {
-			e.Told, news = now, true
+			e.Told, changed = now, true
 		}
 	}
-	return news
+	return changed
 }
 
 // List returns the notices for the administrators, in no order.
@@ -97,7 +104,7 @@ func (t *Troubles) List(now time.Time) (list []Notice) {
 		}
 	}
 	for key, found := range t.complaints {
-		if e := t.Checks[key]; !e.Told.IsZero() {
+		if e := t.Checks[key]; !e.Told.IsZero() && now.Sub(t.looked) < lookLife {
 			text := say("check %s fails on %s: %s", found[0].Check, found[0].Host, found[0].Problem)
 			if len(found) > 1 {
 				text = text.then(", and %d more", len(found)-1)

@@ -10,25 +10,39 @@ import (
 	"ddocker/notice"
 )
 
-// findNews plays some minutes, with a restart before each, and returns those in which there is news.
-func findNews(t *testing.T, minutes int, note func(troubles *notice.Troubles, minute int, now time.Time)) (news []int) {
-	text, marks := []byte("{}"), notice.Marks{}
+// findNews plays some minutes, and returns those in which there is news.
+func findNews(minutes int, note func(troubles *notice.Troubles, minute int, now time.Time)) (news []int) {
+	troubles, marks := &notice.Troubles{}, notice.Marks{}
 	for minute := range minutes {
-		var troubles notice.Troubles
-		if err := json.Unmarshal(text, &troubles); err != nil {
-			t.Fatal(err)
-		}
 		now := time.Unix(1e9, 0).Add(time.Duration(minute) * time.Minute)
-		note(&troubles, minute, now)
+		note(troubles, minute, now)
 		for _, n := range troubles.List(now) {
 			if !marks.Has(&n) {
 				marks.Add(&n, now)
 				news = append(news, minute)
 			}
 		}
-		text, _ = json.Marshal(troubles)
 	}
 	return news
+}
+
+func TestARecoveryIsSaved(t *testing.T) {
+	var troubles, restarted notice.Troubles
+	now, down := time.Unix(1e9, 0), map[string]bool{"h2": true}
+	for i, silent := range []map[string]bool{down, down, down, nil, nil} {
+		if now = now.Add(time.Hour); troubles.NoteHosts(silent, now) != (i == 1 || i == 3) {
+			t.Errorf("step %d", i)
+		} else if i == 3 {
+			text, _ := json.Marshal(troubles)
+			json.Unmarshal(text, &restarted)
+		}
+	}
+	restarted.NoteHosts(down, now)
+	now = now.Add(2 * time.Minute)
+	restarted.NoteHosts(down, now)
+	if list := restarted.List(now); len(list) != 1 || !list[0].At.Equal(now) {
+		t.Errorf("the next failure after a restart: %v", list)
+	}
 }
 
 func TestAHostThatIsDownIsNewsOnce(t *testing.T) {
@@ -42,7 +56,7 @@ func TestAHostThatIsDownIsNewsOnce(t *testing.T) {
 		"a relapse that lasts":    {func(m int) bool { return m < 5 || m >= 20 }, []int{2, 50}},
 		"again after a calm hour": {func(m int) bool { return m < 5 || m >= 70 }, []int{2, 72}},
 	} {
-		got := findNews(t, 200, func(troubles *notice.Troubles, minute int, now time.Time) {
+		got := findNews(200, func(troubles *notice.Troubles, minute int, now time.Time) {
 			silent := map[string]bool{}
 			if c.isDown(minute) {
 				silent["h2"] = true
@@ -68,7 +82,7 @@ func TestAComplaintIsNewsOnce(t *testing.T) {
 		"no quorum":         {"h1", "leader", func(m int) bool { return m >= 3 }, []int{5}},
 		"a host is down":    {"gone", "agent", func(int) bool { return true }, []int{2}},
 	} {
-		got := findNews(t, 1500, func(troubles *notice.Troubles, minute int, now time.Time) {
+		got := findNews(1500, func(troubles *notice.Troubles, minute int, now time.Time) {
 			var found []types.Complaint
 			if c.fails(minute) {
 				found = []types.Complaint{{Host: c.host, Check: c.check, Problem: now.String()}}

@@ -1,14 +1,21 @@
 package notices_test
 
 import (
+	"context"
+	"io"
 	"net/http"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ddocker/api/apitest"
+	"ddocker/api/fleet"
+	"ddocker/api/notices"
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
@@ -64,5 +71,52 @@ func TestOnlyAdministratorsReadTheAddresses(t *testing.T) {
 		wantNone(types.PathAudit, "/metrics")
 		w.As("bob", ledger.Member)
 		wantNone(types.PathSettings, types.PathSettings+"?format=file", "/info", types.PathNow, types.PathRaft)
+	})
+}
+
+// chat takes every message.
+type chat struct{ bodies []string }
+
+func (c *chat) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, err := io.ReadAll(r.Body)
+	c.bodies = append(c.bodies, string(body))
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, err
+}
+
+func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h, checks := w.Hosts[0], 0
+		cfg := h.API.Cfg
+		cfg.NoticesFile = filepath.Join(t.TempDir(), "notices.json")
+		cfg.Checks = func(context.Context, bool) types.Checks {
+			checks++
+			return types.Checks{Complaints: []types.Complaint{{Host: "n1", Check: "disk", Problem: "it is full"}}}
+		}
+		runAgent := func(d time.Duration, want ...string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(w.Context(), d)
+			defer cancel()
+			got := &chat{}
+			notices.New(&fleet.Fleet{Cfg: cfg, Log: cfg.Logger}, h.API.Containers).Run(ctx, got)
+			if !slices.EqualFunc(got.bodies, want, strings.Contains) {
+				t.Errorf("got %q, want %q", got.bodies, want)
+			}
+		}
+		if runAgent(time.Minute); checks > 0 {
+			t.Error("the hosts are asked for checks that have no reader")
+		}
+		s := settings.Default()
+		s.Notify = []string{"https://chat.invalid/x"}
+		w.Configure(s)
+		if runAgent(2*time.Minute, "it is full"); checks != 1 {
+			t.Errorf("the hosts are asked %d times", checks)
+		}
+		h.Create("train", `{"Image":"busybox","Labels":{"ddocker.job":"train"}}`)
+		time.Sleep(time.Second)
+		h.Twin.Exit("train", 0)
+		time.Sleep(2 * time.Minute)
+		runAgent(2*time.Minute, "job `train` is done")
+		runAgent(time.Minute)
 	})
 }
