@@ -71,7 +71,9 @@ func (a *Objects) prunesNetworks(c *fleet.Call, needed map[string]bool) fleet.Ow
 	return fleet.OwnPrune{
 		Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"},
 		List: func(c *fleet.Call) []fleet.OwnThing {
-			return slices.DeleteFunc(a.ownObjects(c, ledger.Network), func(one fleet.OwnThing) bool { return needed[one.Ref] })
+			return slices.DeleteFunc(a.ownObjects(c, ledger.Network), func(one fleet.OwnThing) bool {
+				return needed[one.Ref] || slices.Contains(wire.Predefined, one.Ref)
+			})
 		},
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
 			return 0, a.pruneObject(ctx, c, ledger.Network, one)
