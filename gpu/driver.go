@@ -26,6 +26,7 @@ type driver struct {
 	majors map[string]string // major device numbers, by driver
 	layout []string          // UUID and index of each card, at the last reading
 	facts  map[string]Card   // by UUID: the properties that do not change, and the memory as last read
+	bursts map[string]bursts // by UUID
 	far    [][]int           // distances between GPUs, by their numbers; nil if unknown
 	// version and cuda are the driver's.
 	version, cuda string
@@ -54,7 +55,7 @@ type device struct {
 }
 
 func newDriver(lib nvml.Interface, proc, sys string) *driver {
-	d := &driver{lib: lib, sys: sys, procs: newProcs(proc), has: map[string]bool{}}
+	d := &driver{lib: lib, sys: sys, procs: newProcs(proc), has: map[string]bool{}, bursts: map[string]bursts{}}
 	d.current.Store(&call{"nvmlInit", ""})
 	return d
 }
@@ -264,6 +265,7 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 	} else {
 		if rates, ret := ask(d, "nvmlDeviceGetUtilizationRates", v.index, v.GetUtilizationRates); ok(ret) {
 			card.Utilization = int(rates.Gpu)
+			card.Bursts = d.countBursts(v, card.Utilization)
 		}
 		if milliwatts, ret := ask(d, "nvmlDeviceGetPowerUsage", v.index, v.GetPowerUsage); ok(ret) {
 			card.Power = int(milliwatts)

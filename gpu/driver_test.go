@@ -26,7 +26,7 @@ func TestADGXIsFoundWhole(t *testing.T) {
 		far[i] = Self
 		want := Card{
 			UUID: lib.Devices[i].(*server.Device).UUID, Index: fmt.Sprint(i), Model: "Mock NVIDIA A100-SXM4-40GB",
-			Node: fmt.Sprint("/dev/nvidia", 7-i), Bus: busAt(0x40 + i), NUMA: i / 4, Far: far, Memory: 40 << 30, Utilization: 42, Temperature: 70, Power: 250_000,
+			Node: fmt.Sprint("/dev/nvidia", 7-i), Bus: busAt(0x40 + i), NUMA: i / 4, Far: far, Memory: 40 << 30, Utilization: 42, Bursts: 1, Temperature: 70, Power: 250_000,
 		}
 		if !reflect.DeepEqual(c, want) {
 			t.Errorf("card %d is\n%+v, want\n%+v", i, c, want)

@@ -75,6 +75,9 @@ func complete(v *mock.Device, n int, readings nvml.Return) {
 	v.GetFieldValuesFunc = func([]nvml.FieldValue) nvml.Return { return nvml.ERROR_NOT_SUPPORTED }
 	v.GetPciInfoFunc = func() (nvml.PciInfo, nvml.Return) { return pci(n), nvml.SUCCESS }
 	v.GetUtilizationRatesFunc = func() (nvml.Utilization, nvml.Return) { return nvml.Utilization{Gpu: 42}, readings }
+	v.GetSamplesFunc = func(nvml.SamplingType, uint64) (nvml.ValueType, []nvml.Sample, nvml.Return) {
+		return 0, nil, nvml.ERROR_NOT_FOUND
+	}
 	v.GetTemperatureFunc = func(nvml.TemperatureSensors) (uint32, nvml.Return) { return 70, readings }
 	v.GetPowerUsageFunc = func() (uint32, nvml.Return) { return 250_000, readings }
 	v.GetNvLinkStateFunc = func(int) (nvml.EnableState, nvml.Return) { return 0, nvml.ERROR_NOT_SUPPORTED }

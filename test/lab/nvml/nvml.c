@@ -9,6 +9,7 @@
 //	cuda VERSION                  12.4
 //	gpu [uuid= mem= used= util= temp= power= numa= bus= xid= recovery=ACTION fault=ERROR] [model=NAME to the end of the line]
 //	gpu [brand=NAME arch=8.6]     as images name them: tesla, geforce, nvidia ...; without them by the model, and 6.1
+//	gpu [bursts=N samples=ERROR]  each new N is a kernel that only the driver's samples show; ERROR 3: it keeps none
 //	mig [gpu=INDEX uuid= mem= used=] model=…     a device of the last gpu, or of that index
 //	process pid= [gpu=INDEX mig=INDEX mem= type=C|G|C+G]   uses the last gpu or mig, or that one
 //	link A B LEVEL                how near two gpus are: nvlink, or a number of nvmlGpuTopologyLevel_t
@@ -25,6 +26,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "nvml.h"
@@ -32,7 +34,7 @@
 enum { MOST_GPUS = 16, MOST_MIGS = 8, MOST_LINES = 128, WHOLE = -1 };
 
 struct card {
-	int lost, xid, recovery, numa, temp, power, util;
+	int lost, xid, recovery, numa, temp, power, util, bursts, samples;
 	unsigned bus;
 	unsigned long long mem, used;
 	char uuid[80], model[96];
@@ -101,6 +103,8 @@ static void read_card(const char *line, int gpu, int mig) {
 	c->mem = (unsigned long long)number(line, "mem", 12288) << 20;
 	c->used = (unsigned long long)number(line, "used", 0) << 20;
 	c->util = (int)number(line, "util", 0);
+	c->bursts = (int)number(line, "bursts", 0);
+	c->samples = (int)number(line, "samples", 0);
 	c->temp = (int)number(line, "temp", 30);
 	c->power = (int)number(line, "power", 10) * 1000;
 	c->numa = (int)number(line, "numa", 0);
@@ -267,6 +271,27 @@ nvmlReturn_t nvmlDeviceGetUtilizationRates(nvmlDevice_t d, nvmlUtilization_t *to
 	if (MIG(d) != WHOLE || m.migs[GPU(d)]) return NVML_ERROR_NOT_SUPPORTED;
 	*to = (nvmlUtilization_t){.gpu = (unsigned)CARD(d)->util};
 	return CARD(d)->util < 0 ? NVML_ERROR_NOT_SUPPORTED : NVML_SUCCESS;
+}
+
+// The buffer has two samples: the last burst, and the present utilization.
+nvmlReturn_t nvmlDeviceGetSamples(nvmlDevice_t d, nvmlSamplingType_t kind, unsigned long long seen, nvmlValueType_t *type, unsigned *count, nvmlSample_t *to) {
+	static struct { int number; unsigned long long at; } burst[MOST_GPUS];
+	FIND(d);
+	if (kind != NVML_GPU_UTILIZATION_SAMPLES || MIG(d) != WHOLE || m.migs[GPU(d)] || CARD(d)->util < 0) return NVML_ERROR_NOT_SUPPORTED;
+	if (CARD(d)->samples) return CARD(d)->samples;
+	struct timeval clock;
+	gettimeofday(&clock, NULL);
+	unsigned long long now = clock.tv_sec * 1000000ULL + clock.tv_usec;
+	if (burst[GPU(d)].number != CARD(d)->bursts) burst[GPU(d)].number = CARD(d)->bursts, burst[GPU(d)].at = now - 1;
+	*type = NVML_VALUE_TYPE_UNSIGNED_INT;
+	if (!to) return *count = 2, NVML_SUCCESS;
+	if (!*count) return NVML_ERROR_INVALID_ARGUMENT;
+	const nvmlSample_t all[] = {{burst[GPU(d)].at, {.uiVal = 30}}, {now, {.uiVal = (unsigned)CARD(d)->util}}};
+	unsigned n = 0;
+	for (int i = 0; i < 2 && n < *count; i++)
+		if (all[i].timeStamp > seen) to[n++] = all[i];
+	*count = n;
+	return n ? NVML_SUCCESS : NVML_ERROR_NOT_FOUND;
 }
 
 nvmlReturn_t nvmlDeviceGetTemperature(nvmlDevice_t d, nvmlTemperatureSensors_t sensor, unsigned *to) {
