@@ -23,9 +23,8 @@ import (
 
 const busybox = "busybox:latest"
 
-// onHosts runs a test with the address of the in-memory engine, and with those of the real engines
-// in DDOCKER_TEST_ENGINES.
-func onHosts(t *testing.T, test func(t *testing.T, ctx context.Context, host string)) {
+// realHosts returns the addresses in DDOCKER_TEST_ENGINES.
+func realHosts(t *testing.T) []string {
 	real := strings.Fields(os.Getenv("DDOCKER_TEST_ENGINES"))
 	switch {
 	case len(real) > 0:
@@ -34,6 +33,13 @@ func onHosts(t *testing.T, test func(t *testing.T, ctx context.Context, host str
 	default:
 		t.Log("WARNING: DDOCKER_TEST_ENGINES is not set: NO REAL ENGINE WAS TESTED")
 	}
+	return real
+}
+
+// onHosts runs a test with the address of the in-memory engine, and with those of the real engines
+// in DDOCKER_TEST_ENGINES.
+func onHosts(t *testing.T, test func(t *testing.T, ctx context.Context, host string)) {
+	real := realHosts(t)
 	for i, host := range append(real, serveSocket(t)) {
 		is := "real " + strconv.Itoa(i+1)
 		if i == len(real) {

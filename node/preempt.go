@@ -199,7 +199,7 @@ func (n *Node) terminate(p *ledger.Placement) error {
 	}
 	n.Cfg.Crash.At(crash.PreemptDecided)
 	n.auditPreemption(p)
-	if err := n.Cfg.Engine.Stop(n.Life, p.Container, new(int((graceOf(p, &has)+time.Second-1)/time.Second))); err != nil {
+	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, &has)); err != nil {
 		return err
 	}
 	n.changeRun(p.Container, func(run *lastRun) { run.stopped = time.Now() })

@@ -1,0 +1,71 @@
+package inside
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// parseProcesses reads a tree: one process a line, indented by a space for each ancestor. The first is the container's.
+// After the command come marks: ! it catches SIGTERM, * all signals, @ it has a new terminal, + a new process group.
+func parseProcesses(text string) (all []*process) {
+	var above []*process
+	for i, line := range strings.Split(text, "\n") {
+		command := strings.Trim(line, " !*@+")
+		p := &process{pid: 100 + i, group: 100 + i, command: command, program: strings.Fields(command)[0], isInit: i == 0}
+		if above = above[:len(line)-len(strings.TrimLeft(line, " "))]; len(above) > 0 {
+			parent := above[len(above)-1]
+			p.parent, p.group, p.terminal = parent.pid, parent.group, parent.terminal
+		}
+		for _, mark := range line {
+			switch mark {
+			case '!':
+				p.caught = 1 << (unix.SIGTERM - 1)
+			case '*':
+				p.caught = ^uint64(0)
+			case '@':
+				p.group, p.terminal = p.pid, p.pid
+			case '+':
+				p.group = p.pid
+			}
+		}
+		all, above = append(all, p), append(above, p)
+	}
+	return all
+}
+
+func TestTheStopSignalGoesToTheNearestHandlers(t *testing.T) {
+	for _, c := range []struct {
+		name, tree string
+		want       []int // lines of the tree
+		first      Hearing
+	}{
+		{"a training with loaders", "python train!\n python train!", nil, Handled},
+		{"below a shell, with a pipe", "sh -c\n python train!\n  python train!\n tee log", []int{1}, Dropped},
+		{"loaders of one without a handler", "sh -c\n python train\n  python train!", nil, Dropped},
+		{"below a launcher", "bash run.sh\n bash run.sh\n  conda run\n   python a!\n   python b!", []int{3, 4}, Dropped},
+		{"a launcher that handles it", "sh -c\n torchrun!\n  python train!+", []int{1}, Dropped},
+		{"a shell with a trap", "sh run.sh!\n python train!", nil, Handled},
+		{"bash with a trap for EXIT", "bash run.sh*\n python train!", []int{1}, Fatal},
+		{"a program in Go", "server*\n worker!", nil, Handled},
+		{"in exec", "sleep infinity\nbash*@\n python train!+", []int{2}, Dropped},
+		{"--init and a training", "docker-init\n tini\n  python train!+\n   python train!", nil, Handled},
+		{"--init and a shell", "docker-init\n sh -c+\n  python train!", []int{2}, Fatal},
+		{"--init and nohup", "docker-init\n sleep infinity+\n python train!+", []int{2}, Fatal},
+		{"in tmux", "sleep infinity\n tmux!+\n  bash*@\n   python train!+\n  bash*@", []int{3}, Dropped},
+		{"in Jupyter's terminal", "tini\n jupyter!+\n  kernel!+\n  bash*@\n   python train!+", []int{4}, Handled},
+		{"in an editor's terminal", "sleep infinity\nnode!\n node pty!\n  bash*@\n   python train!+", []int{4}, Dropped},
+		{"below sshd", "sshd!\n sshd alice!+\n  python train!+", []int{2}, Fatal},
+	} {
+		found, first := planStop(parseProcesses(c.tree), 100, unix.SIGTERM)
+		var got []int
+		for _, p := range found {
+			got = append(got, p.pid-100)
+		}
+		if !slices.Equal(got, c.want) || first != c.first {
+			t.Errorf("%s: got %v and %d, want %v and %d", c.name, got, first, c.want, c.first)
+		}
+	}
+}
