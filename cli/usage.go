@@ -22,9 +22,10 @@ func newUsage(a *app) *cobra.Command {
 		Short: "Show who held GPUs for how long, and how much they worked",
 		Long: "Show who held GPUs for how long, in the last seven days or up to a year back.\n\n" +
 			"AT WORK is the part of the held time in which a kernel ran. WAITED is the time that\n" +
-			"containers stood in line, added up. Dates and days are those of this machine's time zone.\n\n" +
-			"Templates for --format can use .User .Model .Host .Day .Hours .AtWork .Waited .Free, and the\n" +
-			"numbers .HeldHours .MeasuredHours .WorkedHours .WaitedHours .FreeHours.",
+			"containers stood in line, added up. ASLEEP is the GPU-hours of containers that did no work.\n" +
+			"Dates and days are those of this machine's time zone.\n\n" +
+			"Templates for --format can use .User .Model .Host .Day .Hours .AtWork .Waited .Free .Asleep, and\n" +
+			"the numbers .HeldHours .MeasuredHours .WorkedHours .WaitedHours .FreeHours .AsleepHours.",
 		Example: "  ddocker usage --since 30d --by model\n" +
 			"  ddocker usage --since 2026-11 --until 2026-12 --by day,user --format csv",
 		Args:              arguments(0, 0),
@@ -77,10 +78,12 @@ func (a *app) gpuHours(ctx context.Context, r *hours.Request, o listing) error {
 	t := table{
 		columns: "{{." + strings.Join(groups, "}}\t{{.") + "}}\t{{.Hours}}\t{{.AtWork}}\t{{.Waited}}",
 		titles: titles{"User": "USER", "Model": "MODEL", "Host": "HOST", "Day": "DAY", "Hours": "GPU-HOURS", "AtWork": "AT WORK", "Waited": "WAITED", "Free": "FREE",
-			"HeldHours": "HELD", "MeasuredHours": "MEASURED", "WorkedHours": "WORKED", "WaitedHours": "WAITED", "FreeHours": "FREE"},
+			"HeldHours": "HELD", "MeasuredHours": "MEASURED", "WorkedHours": "WORKED", "WaitedHours": "WAITED", "FreeHours": "FREE",
+			"Asleep": "ASLEEP", "AsleepHours": "ASLEEP"},
 	}
 	if !slices.Contains(groups, "User") && r.User == "" {
 		t.columns += "\t{{.Free}}"
 	}
+	t.columns += "\t{{.Asleep}}"
 	return write(a.Stdout, t, o, rows)
 }

@@ -8,24 +8,24 @@ import (
 func TestUsageIsATableOrCSVAndNamesMissingHosts(t *testing.T) {
 	g := newAgent(t)
 	g.answers("GET /ddocker/usage", http.StatusOK, `{"Missing":[{"Host":"gpu2","Why":"does not answer"}],"Rows":[
-		{"User":"alice","Model":"T4","Held":763200,"Measured":360000,"Worked":327600,"Waited":10800},
+		{"User":"alice","Model":"T4","Held":763200,"Measured":360000,"Worked":327600,"Waited":10800,"Asleep":32400},
 		{"User":"=1,\u001b","Model":"MIG","Held":5400,"Waited":240},
 		{"Model":"A100","Free":435600}]}`)
 	const missing = "host gpu2 does not answer"
-	g.runs(t, "", "usage").wants(t, 0, `USER     GPU-HOURS   AT WORK   WAITED
-alice    212         91%       3h
-=1,?     1.5         -         4m
-(free)   121         -         -
+	g.runs(t, "", "usage").wants(t, 0, `USER     GPU-HOURS   AT WORK   WAITED   ASLEEP
+alice    212         91%       3h       9.0
+=1,?     1.5         -         4m       0
+(free)   121         -         -        -
 `, missing)
-	g.runs(t, "", "usage", "--by", "model").wants(t, 0, `MODEL   GPU-HOURS   AT WORK   WAITED   FREE
-T4      212         91%       3h       0
-MIG     1.5         -         4m       0
-A100    0           -         0        121
+	g.runs(t, "", "usage", "--by", "model").wants(t, 0, `MODEL   GPU-HOURS   AT WORK   WAITED   FREE   ASLEEP
+T4      212         91%       3h       0      9.0
+MIG     1.5         -         4m       0      0
+A100    0           -         0        121    0
 `, missing)
-	g.runs(t, "", "usage", "--by", "Model, user", "--format", "CSV").wants(t, 0, `model,user,held_hours,measured_hours,worked_hours,waited_hours,free_hours
-T4,alice,212.0000,100.0000,91.0000,3.0000,0.0000
-MIG,"'=1,?",1.5000,0.0000,0.0000,0.0667,0.0000
-A100,(free),0.0000,0.0000,0.0000,0.0000,121.0000
+	g.runs(t, "", "usage", "--by", "Model, user", "--format", "CSV").wants(t, 0, `model,user,held_hours,measured_hours,worked_hours,waited_hours,free_hours,asleep_hours
+T4,alice,212.0000,100.0000,91.0000,3.0000,0.0000,9.0000
+MIG,"'=1,?",1.5000,0.0000,0.0000,0.0667,0.0000,0.0000
+A100,(free),0.0000,0.0000,0.0000,0.0000,121.0000,0.0000
 `, missing)
 }
 

@@ -20,6 +20,7 @@ const (
 	held   = "held"
 	unread = "unread" // the part of held without a utilization
 	worked = "worked"
+	asleep = "asleep" // the part of held in which the container slept
 	waited = "waited"
 	free   = "free"
 )
@@ -52,6 +53,9 @@ func (d *day) count(m Moment, at int, lasted time.Duration) {
 			continue
 		}
 		d.add(subject{held, c.User, c.Model}, at, ms)
+		if c.asleep > 0 {
+			d.add(subject{asleep, c.User, c.Model}, at, ms)
+		}
 		if percent, known := c.Utilization(); known {
 			d.add(subject{worked, c.User, c.Model}, at, ms*int64(percent)/100)
 		} else {
@@ -129,6 +133,8 @@ func (s Sums) addKind(g types.UsageGroup, kind string, seconds float64) {
 		s.Add(types.UsageRow{UsageGroup: g, Measured: -seconds})
 	case worked:
 		s.Add(types.UsageRow{UsageGroup: g, Worked: seconds})
+	case asleep:
+		s.Add(types.UsageRow{UsageGroup: g, Asleep: seconds})
 	case waited:
 		s.Add(types.UsageRow{UsageGroup: g, Waited: seconds})
 	case free:

@@ -23,7 +23,7 @@ func (s Sums) Add(r types.UsageRow) {
 	was := s[r.UsageGroup]
 	s[r.UsageGroup] = types.UsageRow{
 		UsageGroup: r.UsageGroup, Held: was.Held + r.Held, Measured: was.Measured + r.Measured, Worked: was.Worked + r.Worked,
-		Waited: was.Waited + r.Waited, Free: was.Free + r.Free,
+		Waited: was.Waited + r.Waited, Free: was.Free + r.Free, Asleep: was.Asleep + r.Asleep,
 	}
 }
 

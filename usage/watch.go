@@ -93,9 +93,14 @@ func (w *watch) Watch(ctx context.Context) {
 		placed, cards := w.listPlaced(), w.gpus().Cards
 		w.mu.Lock()
 		w.cards.sample(cards)
-		w.look(placed, cards, min(lookEvery*time.Duration(len(w.holders)/readsALook), maxUnread))
+		w.look(placed, cards, w.restingAge())
 		w.mu.Unlock()
 	}
+}
+
+// restingAge returns how old a CPU time may grow while there are no questions. The caller must hold mu.
+func (w *watch) restingAge() time.Duration {
+	return min(lookEvery*time.Duration(len(w.holders)/readsALook), maxUnread)
 }
 
 // listPlaced returns the placements of this host. The caller must not hold mu.

@@ -71,6 +71,27 @@ func TestUsageAddsUpTheHostsAndNamesTheMissing(t *testing.T) {
 	})
 }
 
+func TestHoursAndMetricOfSleepAreThoseOfTheContainer(t *testing.T) {
+	afterTenMinutes(t, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.As("bob", "member")
+		h.Machine.SetUtilization("GPU-n1", 0)
+		h.Machine.SetUtilization("GPU-n1b", 0)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/train/start", "")
+		h.Twin.UseCPU("train", 1)
+		time.Sleep(10 * time.Minute)
+		const metric = `ddocker_gpu_asleep_seconds{container="train",gpu="0",host="n1",model="TITAN Xp",user="bob",uuid="GPU-n1"} `
+		wantMetrics(w, h, nil, metric+"0\n")
+		h.Twin.UseCPU("train", 0)
+		time.Sleep(5*time.Minute + 5*time.Second)
+		wantMetrics(w, h, nil, metric+"30")
+		answer := apitest.Read[types.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?user=bob", ""))
+		if len(answer.Rows) != 1 || int(answer.Rows[0].Asleep/60+0.5) != 10 {
+			w.Errorf("two cards have slept for five minutes: %+v", answer)
+		}
+	})
+}
+
 func TestUsageNamesOldAndUnpluggedHosts(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.Hosts[2].API.Cfg.Peer = func(id string) http.RoundTripper {

@@ -108,7 +108,7 @@ func (a figures) readCopies(ctx context.Context, ask url.Values, hosts []fleet.H
 
 func seconds(rows []types.UsageRow) (sum float64) {
 	for _, r := range rows {
-		sum += r.Held + r.Waited + r.Free
+		sum += r.Held + r.Waited + r.Free + r.Asleep
 	}
 	return sum
 }

@@ -26,4 +26,6 @@ type UsageRow struct {
 	Measured, Worked float64
 	Waited           float64 // by containers in line, each counted by itself
 	Free             float64
+	// Asleep is the part of Held in which the container slept: see [Activity]. Older hosts count none.
+	Asleep float64
 }

@@ -18,6 +18,8 @@ type Row struct {
 	User, Model, Host, Day                                        string
 	Hours, AtWork, Waited, Free                                   string
 	HeldHours, MeasuredHours, WorkedHours, WaitedHours, FreeHours float64
+	Asleep                                                        string
+	AsleepHours                                                   float64
 }
 
 // Table returns the rows. Plain makes a name safe to print.
@@ -27,6 +29,7 @@ func Table(a *types.Usage, groups []string, plain func(string) string) (rows []R
 			plain(r.User), plain(r.Model), plain(r.Host), plain(r.Day),
 			hourWords(r.Held), "-", waitWords(r.Waited), hourWords(r.Free),
 			hours(r.Held), hours(r.Measured), hours(r.Worked), hours(r.Waited), hours(r.Free),
+			hourWords(r.Asleep), hours(r.Asleep),
 		}
 		if row.MeasuredHours > 0 {
 			row.AtWork = fmt.Sprintf("%.0f%%", 100*r.Worked/r.Measured)
@@ -34,7 +37,7 @@ func Table(a *types.Usage, groups []string, plain func(string) string) (rows []R
 		if slices.Contains(groups, "User") { // free time has no user, and has a row of its own
 			row.User = cmp.Or(row.User, "(free)")
 			if r.User == "" {
-				row.Hours, row.Waited = row.Free, "-"
+				row.Hours, row.Waited, row.Asleep = row.Free, "-", "-"
 			}
 		}
 		rows = append(rows, row)
@@ -70,13 +73,13 @@ func waitWords(seconds float64) string {
 
 // WriteCSV writes the rows with numbers that can be added up.
 func WriteCSV(w io.Writer, groups []string, rows []Row) error {
-	records := [][]string{strings.Fields(strings.ToLower(strings.Join(groups, " ")) + " held_hours measured_hours worked_hours waited_hours free_hours")}
+	records := [][]string{strings.Fields(strings.ToLower(strings.Join(groups, " ")) + " held_hours measured_hours worked_hours waited_hours free_hours asleep_hours")}
 	for _, r := range rows {
 		var record []string
 		for _, field := range groups {
 			record = append(record, asText(map[string]string{"User": r.User, "Model": r.Model, "Host": r.Host, "Day": r.Day}[field]))
 		}
-		for _, n := range []float64{r.HeldHours, r.MeasuredHours, r.WorkedHours, r.WaitedHours, r.FreeHours} {
+		for _, n := range []float64{r.HeldHours, r.MeasuredHours, r.WorkedHours, r.WaitedHours, r.FreeHours, r.AsleepHours} {
 			record = append(record, strconv.FormatFloat(n, 'f', 4, 64))
 		}
 		records = append(records, record)

@@ -145,7 +145,7 @@ func TestPrometheusUsageAndTopSeeTheSameCluster(t *testing.T) {
 		alice.Want(t, "ddocker top train", "sleep 1000")
 	})
 	t.Run("a host goes and comes back", func(t *testing.T) {
-		alice.Want(t, "ddocker usage", `alice +\S+ +90% +\d+[sm]\n`)
+		alice.Want(t, "ddocker usage", `alice +\S+ +90% +\d+[sm] +\S+\n`)
 		held := func() float64 {
 			hours, _ := strconv.ParseFloat(strings.TrimSpace(h3.DDocker(t, "usage", "-u", "bob", "--format", "{{.HeldHours}}")), 64)
 			return hours
