@@ -19,15 +19,12 @@ const (
 	dirAdmitted = "admitted"
 )
 
-// clusterUser stands in the audit log for what the cluster does by itself. No user can have this name.
-const clusterUser = "(cluster)"
-
 // recordPreemption writes to the audit log that a container is stopped to make way.
 func (a *agent) recordPreemption(p *ledger.Placement) {
 	args := url.Values{"reason": {string(p.Preemption.Reason)}, "owner": {p.Owner}, "for": {p.Preemption.Name}, "user": {p.Preemption.Owner}}
 	e := types.AuditEntry{
-		Time: time.Now().UTC(), Node: a.Cfg.Name, User: clusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
-		Object: p.Name, Args: args.Encode(), Status: http.StatusNoContent,
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: types.ClusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
+		Object: p.Name, Owner: p.Owner, Args: args.Encode(), Status: http.StatusNoContent,
 	}
 	if err := a.audit.Append(e); err != nil {
 		a.Cfg.Logger.Error("cannot write a preemption to the audit log", "container", p.Name, "err", err)

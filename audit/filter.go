@@ -8,20 +8,20 @@ import (
 
 // Filter selects entries. The zero value selects all.
 type Filter struct {
-	User         string // empty: those of all users
+	User         string // who sent the request, or whose container the cluster has stopped; empty: all users
 	Since, Until time.Time
 }
 
 // match returns the time of a line, and whether the line is an entry that the filter selects.
 func (f Filter) match(line []byte) (at time.Time, selected bool) {
 	var e struct {
-		Time time.Time
-		User string
+		Time        time.Time
+		User, Owner string
 	}
 	if json.Unmarshal(line, &e) != nil {
 		return at, false // incomplete: the disk was full, or the agent was killed
 	}
-	selected = (f.User == "" || e.User == f.User) && !e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until))
+	selected = (f.User == "" || e.User == f.User || e.Owner == f.User) && !e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until))
 	return e.Time, selected
 }
 

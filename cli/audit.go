@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 type auditOptions struct {
@@ -30,7 +31,8 @@ func newAudit(a *app) *cobra.Command {
 		Long: "Show who did what in the cluster, from where, and with what result.\n\n" +
 			"The audit log records every change, every request that showed the contents of a\n" +
 			"container or image, and every request that was denied. It does not record lists.\n" +
-			"Admins see all entries, users see their own.\n\n" +
+			"A container that is stopped to make way has an entry of the user \"(cluster)\".\n" +
+			"Admins see all entries, users those of their own requests and containers.\n\n" +
 			"A request that takes longer than a second has two entries: one with the result\n" +
 			"\"open\" while it runs, and one when it has ended. Each host keeps the newest 64 MiB\n" +
 			"of entries about the requests it received.",
@@ -42,7 +44,7 @@ func newAudit(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "Follow the log: print new entries as they come")
 	c.Flags().BoolVar(&o.json, "json", false, "Print one JSON object per line, with all recorded fields")
-	c.Flags().StringVarP(&o.user, "user", "u", "", "Show only the entries of this user")
+	c.Flags().StringVarP(&o.user, "user", "u", "", "Show only this user's requests, and the stops of this user's containers")
 	c.Flags().StringVar(&o.since, "since", "", "Show only requests made since then: 10m (ago), or a time such as 2006-01-02T15:04:05")
 	c.Flags().StringVar(&o.until, "until", "", "Show only requests made before then, written like --since")
 	c.Flags().IntVarP(&o.tail, "tail", "n", 100, "Number of newest entries to show, at most 10000")
@@ -122,6 +124,9 @@ func auditResult(d *types.AuditEntry) string {
 
 // auditRequest describes the request and its outcome.
 func auditRequest(d *types.AuditEntry) string {
+	if args, err := url.ParseQuery(d.Args); err == nil && d.User == types.ClusterUser && args.Has("reason") {
+		return turns.DescribeRecord(d.Object, d.Owner, &types.Stop{Reason: types.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
+	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path
 	if d.Args != "" {

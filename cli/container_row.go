@@ -11,6 +11,7 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // containerRow is one container as templates and --format json see it. The fields are docker's, in
@@ -154,17 +155,19 @@ func (c *containerSummary) note(now time.Time) string {
 	if c.Ddocker.Waits > 0 {
 		words = append(words, "waits, "+ordinal(c.Ddocker.Waits))
 	}
-	if c.Ddocker.Until != nil {
-		words = append(words, "until "+clockWords(*c.Ddocker.Until, now))
-	}
-	if c.Ddocker.Spare {
-		words = append(words, "spare")
+	words = append(words, turns.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
+	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
+		words = append(words, turns.DescribeProspect(is, now))
+	} else if is != nil && is.Beyond {
+		words = append(words, turns.DescribeReason(types.ReasonShare))
 	}
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}
 	code := 0
-	fmt.Sscanf(c.Status, "Exited (%d)", &code) // lists have it nowhere else
+	if s := c.Ddocker.Standing; s == nil || s.Stop == nil || s.Stop.Stage == types.StopNoticed { // who makes way has not failed
+		fmt.Sscanf(c.Status, "Exited (%d)", &code) // lists have it nowhere else
+	}
 	if stopped := code == 128+9 || code == 128+15; code != 0 && (!stopped || c.Ddocker.Failure != "") {
 		words = append(words, fmt.Sprint("exit code ", code))
 	}

@@ -162,7 +162,7 @@ func (a *app) launch(ctx context.Context, cluster *connection, o *createOptions,
 		return err
 	}
 	if err = ctx.Err(); err == nil {
-		err = cluster.start(ctx, created.ID)
+		err = cluster.start(ctx, created.ID, new(answerHead))
 	}
 	if err == nil {
 		return nil
@@ -186,7 +186,8 @@ func (a *app) passWarnings(created creation) {
 // creation is the answer to a create.
 type creation struct {
 	client.ContainerCreateResult
-	waits bool // the container stands in line
+	waits  bool // the container stands in line
+	header http.Header
 }
 
 // create finishes its request even if ctx is canceled meanwhile.
@@ -198,5 +199,5 @@ func (c *connection) create(ctx context.Context, request client.ContainerCreateO
 	defer cancel()
 	var head answerHead
 	created, err := c.creator.ContainerCreate(head.record(whole), request)
-	return creation{created, head.waits(created.Warnings)}, head.withKind(err)
+	return creation{created, head.waits(created.Warnings), head.header}, head.withKind(err)
 }

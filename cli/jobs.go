@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // jobRow is one job as templates and --format json see it.
@@ -71,7 +73,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 	for i, j := range all {
 		rows[i] = jobRow{
 			Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
-			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: dash(plain(j.Note)),
+			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: joinNotes(j.Note, turns.DescribeJob(&j, time.Now())),
 			Hosts: strings.Join(j.Hosts, ","),
 		}
 	}
@@ -89,14 +91,14 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 }
 
 func (a *app) listMembers(ctx context.Context, cluster *connection, name string, l listing) error {
-	job, err := cluster.job(ctx, name)
+	job, err := cluster.askJob(ctx, name, url.Values{"standing": {"1"}})
 	if err != nil {
 		return err
 	}
 	rows := make([]memberRow, len(job.Members))
 	for i, m := range job.Members {
 		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(plain(m.Values)),
-			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-", Note: plain(m.Why)}
+			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-"}
 		switch m.State {
 		case types.JobWaits:
 			row.Host = "-" // it may run on any
@@ -106,13 +108,11 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 		if m.State != types.JobWaits && !m.Started.IsZero() && !m.Ended.IsZero() {
 			row.Time = max(m.Ended.Sub(m.Started), 0).Round(time.Second).String()
 		}
-		if m.Retried > 0 && row.Note != "" {
-			row.Note += ", "
-		}
+		retried := ""
 		if m.Retried > 0 {
-			row.Note += "retried " + count(m.Retried, "time")
+			retried = "retried " + count(m.Retried, "time")
 		}
-		row.Note = dash(row.Note)
+		row.Note = joinNotes(m.Why, turns.Note(m.Standing, time.Now()), retried)
 		rows[i] = row
 	}
 	t := table{
@@ -124,17 +124,26 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	return write(a.Stdout, t, l, rows)
 }
 
+// joinNotes returns the notes that are not empty as one cell of a table.
+func joinNotes(notes ...string) string {
+	return dash(plain(strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), ", ")))
+}
+
 // jobs returns the jobs that the caller may see, without their members.
 func (c *connection) jobs(ctx context.Context) (all []types.Job, err error) {
 	err = c.get(ctx, types.PathJobs, nil, &all)
 	return all, explainNoJobs(err)
 }
 
-func (c *connection) job(ctx context.Context, name string) (job types.Job, err error) {
+func (c *connection) job(ctx context.Context, name string) (types.Job, error) {
+	return c.askJob(ctx, name, nil)
+}
+
+func (c *connection) askJob(ctx context.Context, name string, query url.Values) (job types.Job, err error) {
 	if !jobName.MatchString(name) {
 		return job, fmt.Errorf(`%q is not the name of a job: "ddocker jobs" lists them`, name)
 	}
-	err = c.get(ctx, types.FillPath(types.PathJob, name), nil, &job)
+	err = c.get(ctx, types.FillPath(types.PathJob, name), query, &job)
 	return job, explainNoJobs(err)
 }
 

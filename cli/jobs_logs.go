@@ -60,19 +60,41 @@ func (a *app) extendLogs(c *cobra.Command) {
 type logEntry struct {
 	at         time.Time
 	out        io.Writer
-	name       string
+	name, host string
 	line, text []byte // with and without its time
 }
 
-// mergeLogs shows the logs of all members in the order of their hosts' clocks, or with Follow as they come. Its last
-// line says which member has failed first.
+// mergeLogs shows the logs of all members in the order of their hosts' clocks, or with Follow as they come, also after
+// the job has made way. Its last line says which member has failed first.
 func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job, o container.LogsOptions, stamped bool) error {
+	isAway := func(j *types.Job) bool { return j.Stop != nil && j.Stop.Stage != types.StopNoticed }
+	for shown := map[string]time.Time{}; ; {
+		failed := a.mergeRun(ctx, cluster, job, o, stamped, shown)
+		now, err := cluster.job(ctx, job.Name)
+		if err == nil && now.FailedFirst != "" {
+			fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(&now)))
+		}
+		if failed != nil || err != nil || !o.Follow || o.Until != "" || !isAway(&now) {
+			return failed
+		}
+		if job, err = a.awaitJob(ctx, cluster, job.Name, func(j *types.Job) bool { return !isAway(j) }); err != nil {
+			return err
+		}
+	}
+}
+
+// mergeRun is mergeLogs until all members have ended. Shown has the time of each member's last line, and gets the new ones.
+func (a *app) mergeRun(ctx context.Context, cluster *connection, job *types.Job, o container.LogsOptions, stamped bool, shown map[string]time.Time) error {
 	var reading sync.WaitGroup
 	sources := make([]chan logEntry, len(job.Members))
 	shared, failures := make(chan logEntry), make([]error, len(job.Members))
 	for i, m := range job.Members {
 		if sources[i] = shared; !o.Follow {
 			sources[i] = make(chan logEntry)
+		}
+		o := o
+		if last := shown[m.Name]; !last.IsZero() {
+			o.Since, o.Tail = last.Add(1).Format(time.RFC3339Nano), ""
 		}
 		reading.Go(func() {
 			if failures[i] = a.readLog(ctx, cluster, m, o, sources[i]); !o.Follow {
@@ -88,7 +110,10 @@ func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job
 		if stamped {
 			e.text = e.line
 		}
-		fmt.Fprintf(e.out, "%s | %s\n", e.name, bytes.TrimSuffix(e.text, []byte("\n")))
+		if e.at.After(shown[e.name]) {
+			shown[e.name] = e.at
+		}
+		fmt.Fprintf(e.out, "%s (%s) | %s\n", e.name, e.host, bytes.TrimSuffix(e.text, []byte("\n")))
 	}
 	if !o.Follow {
 		mergeByTime(sources, show)
@@ -105,9 +130,6 @@ func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job
 			a.complain(fmt.Errorf("%s: %w", job.Members[i].Name, err))
 			code = 1
 		}
-	}
-	if now, err := cluster.job(ctx, job.Name); err == nil && now.FailedFirst != "" {
-		fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(&now)))
 	}
 	return exitWith(code)
 }
@@ -140,7 +162,7 @@ func mergeByTime(sources []chan logEntry, show func(logEntry)) {
 func (a *app) readLog(ctx context.Context, cluster *connection, m types.Member, o container.LogsOptions, to chan<- logEntry) error {
 	sender := func(out io.Writer) writerFunc {
 		return func(entry []byte) {
-			e := logEntry{out: out, name: m.Name + " (" + m.Host + ")", line: bytes.Clone(entry)}
+			e := logEntry{out: out, name: m.Name, host: m.Host, line: bytes.Clone(entry)}
 			e.at, e.text = cutTime(e.line)
 			to <- e
 		}

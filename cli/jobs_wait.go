@@ -17,6 +17,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/cli/jobs"
+	"ddocker/cli/turns"
 )
 
 const (
@@ -80,7 +81,7 @@ func exitWith(code int) error {
 // awaitJob looks at a job until enough says so. Once the cluster has answered, it outlasts a restart of the agent.
 func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, enough func(*types.Job) bool) (*types.Job, error) {
 	var answered time.Time
-	told := ""
+	told, toldStop := "", types.Stop{}
 	for pause := firstJobPause; ; pause = min(pause*3/2, lastJobPause) {
 		job, err := cluster.job(ctx, name)
 		refusal, isRefusal := errors.AsType[*apiError](err)
@@ -91,6 +92,10 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 			if answered = time.Now(); job.Runs+job.Failed == 0 && job.Note != "" && job.Note != told {
 				told = job.Note // the job before it may have failed
 				fmt.Fprintln(a.Stderr, name+": "+plain(told))
+			}
+			if stop := job.Stop; stop != nil && stop.Stage != types.StopStopping && (stop.Stage != toldStop.Stage || !stop.At.Equal(toldStop.At)) {
+				toldStop = *stop
+				fmt.Fprintln(a.Stderr, name+": "+plain(turns.DescribeJob(&job, answered)))
 			}
 		case isRefusal && refusal.status < http.StatusInternalServerError, time.Since(answered) > jobOutage:
 			return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // patience has the flags for containers that may have to wait.
@@ -25,8 +26,8 @@ type patience struct {
 
 // patienceFlags adds the flags that say how long a container needs, and whether it can be stopped.
 func (p *patience) patienceFlags(c *cobra.Command) {
-	c.Flags().StringVar(&p.time, "time", "", "How long the container needs, such as 8h or 3d: it may get a place that is kept for others later")
-	c.Flags().BoolVar(&p.spare, "spare", false, "Tell others that this container can be stopped when they need its place")
+	c.Flags().StringVar(&p.time, "time", "", "How long the container needs, such as 8h or 3d: it may get a place that is kept for others later, and with limits it can be asked to make way after that")
+	c.Flags().BoolVar(&p.spare, "spare", false, "With limits, the container does not count for your share, makes way when somebody waits, and then stands in line again")
 }
 
 // labels adds the labels for the flags.
@@ -101,8 +102,10 @@ func (a *app) tellWaiting(ctx context.Context, cluster *connection, id, name str
 		return false
 	}
 	words := fmt.Sprintf("%s waits, %s in line", name, ordinal(position))
-	if w.Room != nil && w.Room.After(time.Now()) {
-		words += ", until about " + clockWords(*w.Room, time.Now())
+	if is := w.Prospect; is != nil && (len(is.Leaving) > 0 || is.Beyond) {
+		words += ": " + turns.DescribeProspect(is, time.Now())
+	} else if w.Room != nil && w.Room.After(time.Now()) {
+		words += ", until about " + turns.FormatClock(*w.Room, time.Now())
 	}
 	fmt.Fprintf(out, "%s. Ctrl-C leaves it waiting; \"ddocker stop %s\" leaves the line.\n", words, name)
 	return true
@@ -110,11 +113,13 @@ func (a *app) tellWaiting(ctx context.Context, cluster *connection, id, name str
 
 // startOn starts a container on these terms. If it is to wait, startOn returns when the container runs,
 // however long that takes.
-func (c *connection) startOn(ctx context.Context, p *patience, name string) error {
+func (a *app) startOn(ctx context.Context, c *connection, p *patience, name string) error {
+	var head answerHead
+	defer func() { a.passWarning(head.header) }()
 	if *p == (patience{}) {
-		return c.start(ctx, name)
+		return c.start(ctx, name, &head)
 	}
-	return c.sendPatiently(ctx, "/containers/"+name+"/start", p.query())
+	return c.sendPatiently(head.record(ctx), "/containers/"+name+"/start", p.query())
 }
 
 // awaitStart returns when a container that its create has put in line has been started. It never starts the
@@ -149,6 +154,7 @@ func (c *connection) sendPatiently(ctx context.Context, path string, query url.V
 	if err != nil {
 		return err
 	}
+	recordHead(answer)
 	return answer.Body.Close()
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // waitingRow is one container in line as templates and --format json see it.
@@ -27,7 +28,9 @@ func newQueue(a *app) *cobra.Command {
 		Long: "List the containers that wait for room. They start by themselves, one after the other.\n\n" +
 			"The next one is that of the user whose containers have the fewest GPUs, and among equals\n" +
 			"the one that has waited longest. Once a container has waited for a day, only the time\n" +
-			"counts. ROOM is when there should be room, if those that run end when their owners said.\n\n" +
+			"counts. With limits, what is spare or beyond its owner's share comes last.\n\n" +
+			"ROOM is when there should be room: when others make way for it, or when those that run\n" +
+			"end as their owners said.\n\n" +
 			"Templates for --format can use .Position .Name .ID .User .Wants .Waited .Room .Why.",
 		Example:           "  ddocker queue\n  ddocker queue first sweep",
 		Args:              cobra.ArbitraryArgs,
@@ -58,7 +61,7 @@ func (a *app) queue(ctx context.Context, o listing) error {
 	for i, w := range line {
 		rows[i] = waitingRow{
 			Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: i + 1,
-			Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: w.Why,
+			Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: turns.ExplainWait(&w, now),
 		}
 	}
 	t := table{
@@ -83,19 +86,7 @@ func roomWords(at *time.Time, now time.Time) string {
 	case !at.After(now):
 		return "now"
 	}
-	return "~" + clockWords(*at, now)
-}
-
-// clockWords writes a moment as people say it: only as much of the date as they need.
-func clockWords(at, now time.Time) string {
-	at, now = at.Local(), now.Local()
-	switch days := at.Sub(now).Hours() / 24; {
-	case at.YearDay() == now.YearDay() && at.Year() == now.Year():
-		return at.Format("15:04")
-	case days < 6:
-		return at.Format("Mon 15:04")
-	}
-	return at.Format("2 Jan 15:04")
+	return "~" + turns.FormatClock(*at, now)
 }
 
 func newQueueFirst(a *app) *cobra.Command {

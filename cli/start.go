@@ -55,14 +55,14 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 		defer a.tellIfWaiting(ctx, cluster, name)()
 		err := error(nil)
 		if !o.wait {
-			err = cluster.startOn(ctx, &o.patience, name)
+			err = a.startOn(ctx, cluster, &o.patience, name)
 		}
 		if isFull(err) {
 			err = a.offerToWait(ctx, err, a.Stderr)
 			o.wait = err == nil
 		}
 		if err == nil && o.wait {
-			err = cluster.startOn(ctx, &o.patience, name)
+			err = a.startOn(ctx, cluster, &o.patience, name)
 		}
 		if err != nil {
 			return err
@@ -72,10 +72,9 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 	})
 }
 
-func (c *connection) start(ctx context.Context, name string) error {
+func (c *connection) start(ctx context.Context, name string, head *answerHead) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	var head answerHead
 	return head.withKind(c.docker.ContainerStart(head.record(ctx), name, container.StartOptions{}))
 }
 
@@ -107,7 +106,7 @@ func (a *app) startAttached(ctx context.Context, o *startOptions, names []string
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	exited, failed := cluster.docker.ContainerWait(ctx, id, container.WaitConditionNextExit)
-	if err := cluster.startOn(ctx, &o.patience, id); err != nil {
+	if err := a.startOn(ctx, cluster, &o.patience, id); err != nil {
 		s.conn.Close()
 		return err
 	}

@@ -323,8 +323,8 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		fmt.Fprintf(a.Stderr, "Job %[1]s has been submitted before: nothing was added. \"ddocker jobs retry %[1]s\" runs what has failed again.\n", o.name)
 		return nil
 	}
-	var mu sync.Mutex // guards the three below, and standard error
-	made, waiting, shown := 0, 0, isTerminal(a.Stderr) && len(points) > atOnce
+	var mu sync.Mutex // guards the four below, and standard error
+	made, waiting, warned, shown := 0, 0, false, isTerminal(a.Stderr) && len(points) > atOnce
 	create := func(ctx context.Context, p jobs.Point) error {
 		request, _ := o.memberRequest(p)
 		created, err := cluster.create(ctx, request)
@@ -333,9 +333,12 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if made++; made == 1 { // the others have the same
+		if made++; made == 1 { // the others have the same, but for the one about the share
 			a.passWarnings(created)
+		} else if !warned {
+			a.passWarning(created.header)
 		}
+		warned = warned || created.header.Get(types.HeaderWarning) != ""
 		if created.waits {
 			waiting++
 		}

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"ddocker/api/types"
 	"ddocker/cli/jobs"
+	"ddocker/cli/turns"
 )
 
 // nodesFlags are the flags of a job whose members run together, each on a host of its own.
@@ -128,7 +130,7 @@ func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
 		fmt.Fprintf(a.Stderr, "Job %s starts on %s.\n", name, strings.Join(job.Hosts, ", "))
 	default:
 		if position, w, err := cluster.standing(ctx, name); err == nil && position > 0 {
-			fmt.Fprintf(a.Stderr, "Job %s waits, %s in line: %s.\n", name, ordinal(position), plain(w.Why))
+			fmt.Fprintf(a.Stderr, "Job %s waits, %s in line: %s.\n", name, ordinal(position), plain(turns.ExplainWait(&w, time.Now())))
 		} else {
 			fmt.Fprintf(a.Stderr, "Job %s has its %s.\n", name, count(job.Size(), "member"))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // anyImage stands in a question for an image that does not matter.
@@ -33,7 +34,9 @@ func newWhy(a *app) *cobra.Command {
 			"any options of \"ddocker create\" could run, before it is made.\n\n" +
 			"There is a line for each host: what it has free, what it lacks, which containers are in the\n" +
 			"way, and when there should be room. The last line is the smallest change with which the\n" +
-			"container would run now.",
+			"container would run now.\n\n" +
+			"In a cluster with limits it also says when a container that runs would make way, and for\n" +
+			"one that waits who makes way, or why none does.",
 		Example:           "  ddocker why sweep\n  ddocker why --type 1\n  ddocker why --gpus 2:A100 --cpus 8\n  ddocker why --gpus 1 --image IMAGE",
 		Args:              named(0, 1, 1),
 		ValidArgsFunction: a.completeNames(1, containerNames),
@@ -116,6 +119,9 @@ func (a *app) writeWhy(x *types.Explanation, l listing) error {
 		return write(a.Stdout, t, l, rows)
 	}
 	fmt.Fprintf(a.Stdout, "%s wants %s. %s\n", firstOf(x.Name, "A new container"), x.Wants, x.Says)
+	if more := firstOf(turns.Explain(x.Standing, x.Name, now), turns.ExplainProspect(x.Prospect, now)); more != "" {
+		fmt.Fprintln(a.Stdout, more)
+	}
 	if len(rows) > 0 {
 		if err := write(a.Stdout, t, l, rows); err != nil {
 			return err
@@ -139,14 +145,13 @@ func describeObstacles(h *types.HostReason, now time.Time) string {
 			word += " (" + w.User + ")"
 		}
 		if w.Stopped {
-			word += ", stopped"
-		} else if w.Until != nil {
-			word += ", until " + clockWords(*w.Until, now)
+			word, w.Until = word+", stopped", nil
 		}
-		if w.Spare {
-			word += ", spare"
+		notes := turns.ListTerms(w.Until, w.Spare, w.Standing, now)
+		if s := w.Standing; s != nil && s.Exempt != "" && s.Exempt != types.ExemptSmall {
+			notes = append(notes, "never makes way ("+string(s.Exempt)+")")
 		}
-		words = append(words, word)
+		words = append(words, strings.Join(append([]string{word}, notes...), ", "))
 	}
 	return dash(strings.Join(words, "; "))
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ddocker/api/types"
 	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
@@ -51,6 +52,11 @@ func (n *Node) planPreemptions() error {
 		n.Cfg.Crash.At(crash.PreemptNoticed)
 	}
 	return nil
+}
+
+// PlanPreemption is [queue.PlanPreemption] with what this node knows of the others. It proposes nothing.
+func (n *Node) PlanPreemption(l *ledger.Ledger, now time.Time, seen map[string]map[string]types.Activity) (ledger.Command, bool) {
+	return queue.PlanPreemption(l, now, n.facts(), seen)
 }
 
 // facts returns what this node knows of the others apart from the ledger.

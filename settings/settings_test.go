@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf16"
 
 	"pgregory.net/rapid"
@@ -39,6 +40,7 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		ImageReplicas: 2,
 		ImageDisk:     85,
 		Stopped:       settings.StoppedRests,
+		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2), Time: 72 * time.Hour, Idle: 2 * time.Hour}},
 	}
 	if !reflect.DeepEqual(f.Settings, want) {
 		t.Errorf("settings are\n%+v, want\n%+v", f.Settings, want)

@@ -141,7 +141,11 @@ func (w *World) Add(name string) {
 		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    meter.Notice,
 		Start:    func(ctx context.Context, container string) error { return h.API.Containers.StartHere(ctx, container) },
-		Peers:    gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
+		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
+			return h.API.Activities(ctx, node)
+		},
+		Preempted: func(*ledger.Placement) {},
+		Peers:     gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
 		Config: local.Config{
@@ -153,7 +157,7 @@ func (w *World) Add(name string) {
 			AdmittedDir: w.TempDir(),
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h},
-		Peer: w.Peer, Alive: gossiped{w}.Alive, Caller: w.caller,
+		Peer: w.Peer, Alive: gossiped{w}.Alive, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
 		Checks: func(context.Context, bool) types.Checks { return types.Checks{Complaints: []types.Complaint{}} },
 	})
 	running.Go(func() { mover.Run(ctx) })

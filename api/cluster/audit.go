@@ -30,7 +30,7 @@ const (
 )
 
 // showAudit merges the audit logs of all hosts by time, and writes each entry as a line of JSON. A
-// user who is not an administrator sees only entries of that user's own requests.
+// user who is not an administrator sees only entries of that user's own requests and stopped containers.
 func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 	query := c.URL.Query()
 	tail, err := auditTail(query.Get("tail"))
@@ -52,7 +52,7 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	f := &auditFollower{api: a, ask: ask, ends: map[string]string{}}
+	f := &auditFollower{api: a, ask: ask, sees: a.Sight(c), ends: map[string]string{}}
 	lines, silent := f.round(c.Context())
 	if len(silent) > 0 {
 		w.Header().Set(types.HeaderSilent, strings.Join(silent, ","))
@@ -77,14 +77,15 @@ func auditTail(text string) (n int, err error) {
 
 // auditFollower reads the audit logs of all hosts for one client.
 type auditFollower struct {
-	api *Cluster
-	ask url.Values
+	api  *Cluster
+	ask  url.Values
+	sees func(owner string) bool
 
 	mu   sync.Mutex        // guards what follows
 	ends map[string]string // how far each host's log was read, by node ID
 }
 
-// auditLine is one entry, exactly as its host wrote it.
+// auditLine is one entry as its host wrote it, but for names that the reader may not see.
 type auditLine struct {
 	at   time.Time
 	text []byte
@@ -140,10 +141,17 @@ func (f *auditFollower) readFrom(ctx context.Context, id string) (lines []auditL
 	f.ends[id] = header.Get(local.HeaderEnd)
 	f.mu.Unlock()
 	for line := range bytes.Lines(body) {
-		var e struct{ Time time.Time }
-		if json.Unmarshal(line, &e) == nil {
-			lines = append(lines, auditLine{e.Time, line})
+		var e types.AuditEntry
+		if json.Unmarshal(line, &e) != nil {
+			continue
 		}
+		if e.User == types.ClusterUser {
+			if args, _ := url.ParseQuery(e.Args); !f.sees(args.Get("user")) { // what cannot be read is left out
+				e.Args = url.Values{"reason": args["reason"]}.Encode()
+				line = append(wire.Raw(e), '\n')
+			}
+		}
+		lines = append(lines, auditLine{e.Time, line})
 	}
 	return lines, nil
 }

@@ -36,6 +36,7 @@ func (a *Cluster) Routes() []fleet.Route {
 		{Method: wire.Post, Path: types.PathLeave, May: fleet.Admins, Verb: a.leave},
 		{Method: wire.Get, Path: types.PathSettings, May: fleet.Open, Verb: a.showSettings},
 		{Method: wire.Post, Path: types.PathSettings, May: fleet.Admins, Verb: a.applySettings},
+		{Method: wire.Post, Path: types.PathTrial, May: fleet.Admins, Verb: a.trySettings},
 		{Method: wire.Get, Path: types.PathTokens, May: fleet.Admins, Verb: a.listTokens},
 		{Method: wire.Post, Path: types.PathTokens, May: fleet.Admins, Verb: a.createToken},
 		{Method: wire.Del, Path: types.PathToken, May: fleet.Admins, Verb: a.revokeToken},

@@ -37,11 +37,12 @@ const maxSettings = 1 << 20
 // than in the file.
 const maxStored = 1<<20 - 128
 
-func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
+// readSettings returns the file in the body of a request. If that has mistakes, it answers the client and returns false.
+func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, bool) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, c.Body, maxSettings))
 	if err != nil {
 		wire.Fail(w, http.StatusBadRequest, "read the settings: %s", err)
-		return
+		return nil, false
 	}
 	name := c.URL.Query().Get("name")
 	if name == "" {
@@ -50,15 +51,19 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
 	s, err := wish.ReadSettings(name, text)
 	if err != nil {
 		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return nil, false
 	}
 	if stored := len(wire.Raw(s.Settings)); stored > maxStored {
 		wire.Fail(w, http.StatusBadRequest, "%s: the settings take %d bytes in the cluster's log, which has room for %d: remove some of the %d types, or shorten the lists",
 			name, stored, maxStored, len(s.Types))
-		return
+		return nil, false
 	}
-	if a.ProposeOrReply(w, c, ledger.Command{Configure: &s.Settings}) {
-		s.Warnings = append(s.Warnings, absentModels(s.Settings.Types, ledger.See(a.Cfg.Log, cardModels))...)
+	return s, true
+}
+
+func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
+	if s, ok := readSettings(w, c); ok && a.ProposeOrReply(w, c, ledger.Command{Configure: &s.Settings}) {
+		s.Warnings = a.warnOfSettings(s)
 		wire.Reply(w, http.StatusOK, struct {
 			settings.Settings
 			Warnings []string `json:",omitempty"`

@@ -44,6 +44,9 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	} else {
 		now, started, err = a.prepareStart(c, t)
 	}
+	if err == nil && t.Placement != nil {
+		a.warnOfShare(w.Header(), t.Placement, false)
+	}
 	switch {
 	case err != nil:
 		wire.FailWith(w, err)

@@ -88,7 +88,8 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 				try = 0
 				continue
 			}
-			wire.FailWith(w, a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(err)))
+			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(err))
+			wire.FailWith(w, a.adviseWaiting(c.Context(), &order.Reserve, err))
 			return
 		case err != nil:
 			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
@@ -134,11 +135,12 @@ func (a *Containers) goneOutside(ctx context.Context, name string) bool {
 
 // Order is a create that was read and checked, ready to be placed.
 type Order struct {
-	Reserve  ledger.Reserve
-	body     []byte
-	Platform string
-	named    bool // by the client, not at random
-	binds    bool // it mounts paths of the host
+	Reserve    ledger.Reserve
+	body       []byte
+	Platform   string
+	named      bool // by the client, not at random
+	binds      bool // it mounts paths of the host
+	autoRemove bool
 	// hostNetwork says that the client asks for the network of the host, and means the one that it has asked.
 	hostNetwork bool
 	freed       bool // see freePlaces
@@ -213,7 +215,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := w.CheckSecrets(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	o.binds = len(w.HostPaths()) > 0
+	o.binds, o.autoRemove = len(w.HostPaths()) > 0, w.HostConfig.AutoRemove
 	if w.HostConfig.PublishAllPorts {
 		w.Expose(a.images.ImageConfig(c.Context(), w.Image).ExposedPorts)
 	}
@@ -297,7 +299,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(types.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(answer, p, append(a.warnOfNetwork(o, p), a.warnOfConfined(p)...))
+		a.addWarnings(answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, o, p, index)))
 	}
 	return answer, err
 }

@@ -25,7 +25,9 @@ func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
 		return types.JobFailed // it keeps its place until its host is back
 	case !p.Rests():
 		return types.JobRuns
-	case o != nil && o.Kind != ledger.OutcomeDone && o.Kind != ledger.OutcomeStopped && o.Rank == p.Rank():
+	case o != nil && o.Kind == ledger.OutcomePreempted && g.Phase != "" && !p.Stopped:
+		return types.JobWaits // it stands in line again when its mates have ended
+	case isFailure(o) && o.Rank == p.Rank():
 		return types.JobFailed
 	case p.Waits() && g.Phase == "":
 		return types.JobWaits
@@ -33,6 +35,11 @@ func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
 		return types.JobDone
 	}
 	return types.JobStopped
+}
+
+// isFailure reports whether a round has an outcome for which one member is to blame.
+func isFailure(o *ledger.Outcome) bool {
+	return o != nil && o.Kind != ledger.OutcomeDone && o.Kind != ledger.OutcomeStopped && o.Kind != ledger.OutcomePreempted
 }
 
 // explainInGang says why the member of a gang has failed or was stopped, if its own end does not tell. Otherwise it
@@ -46,7 +53,7 @@ func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) stri
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer"
 	case state == types.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):
 		return "was lost for a while"
-	case state == types.JobStopped && o.Kind != ledger.OutcomeStopped && o.Kind != ledger.OutcomeDone:
+	case state == types.JobStopped && isFailure(o):
 		return "ended because of " + types.RankName(p.Job.Name, o.Rank)
 	}
 	return ""
@@ -70,8 +77,7 @@ func (v *jobsView) describeGang(job *types.Job, members []types.Member) {
 	switch {
 	case o == nil && job.Note == "" && job.Waits > 0 && len(placements) < g.Size:
 		job.Note = members[0].Why
-	case o == nil, o.Kind == ledger.OutcomeDone, o.Kind == ledger.OutcomeStopped:
-	default:
+	case isFailure(o):
 		job.FailedFirst = types.RankName(job.Name, o.Rank)
 		job.Note = job.FailedFirst + " was removed"
 		if at := slices.IndexFunc(members, func(m types.Member) bool { return m.Index == o.Rank+1 }); at >= 0 {

@@ -133,8 +133,8 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 		} else if job.Note == "" && m.State == types.JobWaits && len(p.Job.After) > 0 {
 			job.Note = m.Why
 		}
-		if s := m.Standing; s != nil && s.Stop != nil && (s.Stop.Stage != types.StopStopped && (job.Stop == nil || job.Stop.Stage == types.StopStopped) || job.Stop == nil && m.State == types.JobWaits) {
-			if job.Stop = s.Stop; p.Gang() == nil {
+		if m.Standing != nil && (m.State == types.JobRuns || m.State == types.JobWaits) && rankStop(m.Standing.Stop) > rankStop(job.Stop) {
+			if job.Stop = m.Standing.Stop; p.Gang() == nil {
 				job.StopOf = m.Name
 			}
 		}
@@ -150,6 +150,14 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 		job.Ended = time.Time{}
 	}
 	return job, members
+}
+
+// rankStop returns how urgent a stop is, which may be nil.
+func rankStop(s *types.Stop) int {
+	if s == nil {
+		return 0
+	}
+	return 1 + slices.Index([]types.StopStage{types.StopStopped, types.StopStopping, types.StopNoticed}, s.Stage)
 }
 
 func (v *jobsView) stateOf(p *ledger.Placement) types.JobState {

@@ -1,8 +1,6 @@
 package containers
 
 import (
-	"cmp"
-	"context"
 	"net/http"
 	"path"
 	"slices"
@@ -11,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -65,8 +62,8 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var closest types.Standing
-	for _, s := range a.readStandings(c, kept) {
-		if cmp.Or(len(s.Reasons)-len(closest.Reasons), s.Kept-closest.Kept) > 0 && closest.Stop == nil || s.Stop != nil {
+	for _, s := range a.readStandings(c, kept...) {
+		if s != nil && closest.Stop == nil && (s.Stop != nil || len(s.Reasons) >= len(closest.Reasons)) {
 			closest = *s
 		}
 	}
@@ -95,34 +92,4 @@ func findKeptMember(l *ledger.Ledger, job string) *ledger.Placement {
 		return nil
 	}
 	return members[max(0, slices.IndexFunc(members, mayBeKept))]
-}
-
-// readStandings asks the holders, and returns the standings of placements as the caller may see them, by their IDs.
-func (a *Containers) readStandings(c *fleet.Call, list []*ledger.Placement) map[string]*types.Standing {
-	running, all, sees := a.askHolders(c.Context(), list), map[string]*types.Standing{}, a.Sight(c)
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		view := standing.NewView(l, running, time.Now())
-		for _, p := range list {
-			if p = l.Placement(p.ID); p == nil {
-				continue
-			}
-			if s := view.Of(p); s != nil {
-				all[p.ID] = standing.Hide(s, sees)
-			}
-		}
-	})
-	return all
-}
-
-// askHolders returns what runs on the hosts that hold these placements, or other members of their gangs.
-func (a *Containers) askHolders(ctx context.Context, list []*ledger.Placement) standing.Running {
-	nodes := map[string]bool{}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range list {
-			for _, m := range l.Together(p) {
-				nodes[m.Node] = nodes[m.Node] || !m.Rests()
-			}
-		}
-	})
-	return a.AskRunning(ctx, func(node string) bool { return nodes[node] })
 }

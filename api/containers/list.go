@@ -8,13 +8,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -67,14 +65,14 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	var rows []containerRow
 	sight := a.Sight(c)
 	sees := func(owner string) bool { return sight(owner) && owners.Matches(owner) }
-	awaitStandings := a.askStandings(c)
+	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
-	standings := awaitStandings()
+	figures := awaitFigures()
 	for _, one := range answers {
 		if len(nodes) > 0 && !slices.Contains(nodes, one.Name) {
 			continue
 		}
-		list, err := a.HostRows(one, f, standings)
+		list, err := a.HostRows(one, f, figures)
 		if err != nil {
 			wire.FailWith(w, err)
 			return
@@ -107,37 +105,17 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	w.Write(merged.Bytes())
 }
 
-// askStandings begins to ask the hosts, if the client is ddocker's own: others would not read the answer. The returned
-// function waits for the standings of all placements, by their IDs.
-func (a *Containers) askStandings(c *fleet.Call) (await func() map[string]*types.Standing) {
-	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
-		return func() map[string]*types.Standing { return nil }
-	}
-	answer, sees := make(chan standing.Running, 1), a.Sight(c)
-	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
-	return func() map[string]*types.Standing {
-		running := <-answer
-		all := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]*types.Standing {
-			return standing.NewView(l, running, time.Now()).All()
-		})
-		for id, s := range all {
-			all[id] = standing.Hide(s, sees)
-		}
-		return all
-	}
-}
-
 // Holdings is what the ledger and a host's agent know about the host's containers, in addition to
 // what its engine reports.
 type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	outsiders []ledger.Outsider
-	given     map[string]string          // owners of outsiders, by container
-	index     map[string]string          // indexes of the host's cards, by UUID
-	line      map[string]int             // positions of those that wait, by placement
-	busy      map[string]int             // utilization of the cards in percent, by UUID
-	standings map[string]*types.Standing // by placement
-	nameless  bool                       // visibility is "own"
+	given     map[string]string // owners of outsiders, by container
+	index     map[string]string // indexes of the host's cards, by UUID
+	line      map[string]int    // positions of those that wait, by placement
+	busy      map[string]int    // utilization of the cards in percent, by UUID
+	figures   *turnFigures      // nil for clients that do not read them
+	nameless  bool              // visibility is "own"
 }
 
 // holdings returns what the ledger knows about a node's containers.
@@ -173,7 +151,10 @@ func (a *Containers) holdings(node string) *Holdings {
 func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
 	x := types.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
-		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Standing: h.standings[p.ID],
+		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare,
+	}
+	if h.figures != nil {
+		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]
 	}
 	if p.Rests() {
 		if x.Why = p.Why; h.nameless {
@@ -197,9 +178,9 @@ func (h *Holdings) outsider(id string, g *sched.Grant) types.ContainerExtra {
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
-func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, standings map[string]*types.Standing) ([]containerRow, error) {
+func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFigures) ([]containerRow, error) {
 	known := a.holdings(one.ID)
-	known.standings = standings
+	known.figures = figures
 	var list []json.RawMessage
 	if one.Err == nil {
 		var ok bool

@@ -77,6 +77,9 @@ func (a *Containers) Line() []Waiter {
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
+			if p.IsEarmarked() {
+				key += p.ID
+			}
 			all, ok := known[key]
 			if !ok {
 				all = a.outlookOf(l, p, hosts, now)
@@ -90,9 +93,7 @@ func (a *Containers) Line() []Waiter {
 		}
 	})
 	for i := range rows {
-		if is := rows[i].Prospect; is != nil && len(is.Leaving) > 0 && (rows[i].Room == nil || is.At.Before(*rows[i].Room)) {
-			rows[i].Room = &is.At
-		}
+		rows[i].Room = chooseRoom(rows[i].Room, rows[i].Prospect)
 	}
 	return rows
 }
@@ -108,10 +109,13 @@ type outlook struct {
 func (a *Containers) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
 	const room = "there is room: it is about to start"
 	all := outlook{whole: room, why: waitReasons{room, room}}
-	misfit := sched.Misfit{Request: &p.Request}
+	misfit, earmarked := sched.Misfit{Request: &p.Request}, len(l.Earmarked()) > 0
 	for _, h := range hosts {
 		if lack, ok := sched.Fit(h, &p.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
+		} else if earmarked && l.KeptFor(h.ID, p, &p.Request, now).IsEarmarked() {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "kept for another container in line"})
+			continue
 		}
 		if at, ok := l.RoomAt(p, h.ID, now); ok && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
 			all.room = &at

@@ -46,12 +46,15 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	}
 	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
 	now, sees := time.Now(), a.Sight(c)
+	if !p.Waits() {
+		x.Standing = a.readStandings(c, p)[0]
+	}
 	if !p.Rests() {
 		x.Says = fmt.Sprintf("It is on host %s.", a.Hosts.Name(p.Node))
 		if has := wish.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
 			x.Says = fmt.Sprintf("It has %s on host %s.", has, a.Hosts.Name(p.Node))
 		}
-		if p.Spare {
+		if p.Spare && x.Standing == nil {
 			x.Says += " It is spare: its owner says that it can be stopped when others need its place."
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -96,6 +99,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	})
 	explainUnsuited(&x, &r.Request)
 	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t)
+	a.explainTurns(c, &x, p)
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
@@ -104,6 +108,9 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 // explainEnd returns a sentence that says why the container's last run has failed, or "".
 func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string {
 	end := p.End
+	if p.IsStopping() || p.WasPreempted() { // its exit code means nothing
+		return ""
+	}
 	if end == nil && !p.HasTurn() { // it may not rest yet, or never
 		var in struct{ State container.State }
 		body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
@@ -216,7 +223,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	}
 	r, sees := &o.Reserve, a.Sight(c)
 	r.Spread = r.Spread || o.maySpread()
-	x := types.Explanation{Wants: r.Request.String(), Hosts: []types.HostReason{}}
+	x, waits := types.Explanation{Wants: r.Request.String(), Hosts: []types.HostReason{}}, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
 		for _, h := range l.Hosts() {
@@ -236,7 +243,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		case never(x.Hosts):
 			x.Says = "No host could run it, even if the host were empty."
 		case slices.ContainsFunc(x.Hosts, func(h types.HostReason) bool { return h.OnlyRoom }):
-			x.Says = fmt.Sprintf("It would be %s in line.", ledger.Ordinal(l.WouldStand(r, now)))
+			x.Says, waits = fmt.Sprintf("It would be %s in line.", ledger.Ordinal(l.WouldStand(r, now))), true
 		default:
 			x.Says = "No host can take it now, and it cannot stand in line."
 		}
@@ -244,6 +251,9 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	})
 	explainUnsuited(&x, &r.Request)
 	x.Says += a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
+	if waits {
+		a.explainTurns(c, &x, asWaiter(r))
+	}
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
@@ -286,12 +296,14 @@ func (a *Containers) answering(may map[string]bool) (nodes []string) {
 
 // reasons says for each host what it lacks. P is nil for a new container.
 func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []types.HostReason {
-	list, id := []types.HostReason{}, ""
-	if p != nil {
-		id = l.EntryOf(p).ID
+	list, asks := []types.HostReason{}, &ledger.Placement{Time: r.Time}
+	if entry := l.EntryOf(p); entry.IsEarmarked() {
+		asks = entry
+	} else if p != nil {
+		asks.ID = entry.ID
 	}
 	home, why, refusal := l.RequiredHome(r)
-	ahead := l.Ahead(id, now)
+	ahead := l.Ahead(asks.ID, now)
 	var forwarders map[string]sched.Lack
 	if p == nil {
 		forwarders, _ = l.PortForwarders(r)
@@ -358,7 +370,9 @@ func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *
 				}
 				one.Room = &at
 			}
-			if first := l.KeptFor(h.ID, &ledger.Placement{ID: id, Time: r.Time}, &r.Request, now); first != nil {
+			if first := l.KeptFor(h.ID, asks, &r.Request, now); first.IsEarmarked() {
+				one.Reason, one.Room = "kept for "+shownName(first, sees)+", for which others make way", nil
+			} else if first != nil {
 				one.Reason, one.Room = "kept for "+shownName(first, sees)+", the first in line", nil
 			}
 		}

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"ddocker/api/local"
 	"ddocker/api/types"
@@ -50,6 +51,9 @@ type Config struct {
 	// Caller returns the user who sent a request. If the user is refused, the error says why, in
 	// words for people.
 	Caller func(r *http.Request) (Caller, error)
+	// PlanPreemption returns what the leader would propose next so that containers make way, and false if nothing. Seen has
+	// the hosts' activities by node.
+	PlanPreemption func(l *ledger.Ledger, now time.Time, seen map[string]map[string]types.Activity) (ledger.Command, bool)
 	// Checks returns what is wrong in the cluster: at the last looks of its hosts, or now.
 	Checks func(ctx context.Context, now bool) types.Checks
 	// OwnChecks returns what this host found at its last look. It does not block. Tests may leave it

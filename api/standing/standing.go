@@ -198,3 +198,25 @@ func HideProspect(is *types.Prospect, sees func(owner string) bool) *types.Prosp
 	}
 	return &seen
 }
+
+// HasWay reports whether there would be room for a container that lacks it, on enough of the nodes, if all made way
+// that have a reason to. W stands in line, or has no ID and no ports. Others in line may come first.
+func (v *View) HasWay(w *ledger.Placement, nodes []string) bool {
+	gone := func(p *ledger.Placement) bool {
+		s := v.Of(p)
+		return s != nil && slices.ContainsFunc(s.Reasons, func(r types.Reason) bool { return ledger.MayPreempt(w, p, ledger.Reason(r)) })
+	}
+	needed, helped := 1, false
+	if g := w.Gang(); g != nil {
+		needed = g.Size
+	}
+	for _, node := range nodes {
+		if v.ledger.Node(node) == nil {
+			continue
+		}
+		if room := v.ledger.Vacancy(node, w); room.Fits(w, gone) {
+			needed, helped = needed-1, helped || !room.Fits(w, func(*ledger.Placement) bool { return false })
+		}
+	}
+	return needed <= 0 && helped
+}

@@ -2,6 +2,9 @@ package types
 
 import "time"
 
+// ClusterUser stands in the audit log for what the cluster does by itself. No user can have this name.
+const ClusterUser = "(cluster)"
+
 // AuditEntry is one request and its result. Refused requests are recorded too. Hosts store these lines
 // as they send them.
 type AuditEntry struct {
@@ -16,6 +19,9 @@ type AuditEntry struct {
 	Object string `json:"object,omitempty"` // the container, image or other object that the request is about
 	Args   string `json:"args,omitempty"`   // further arguments, as a query string: "force=1"
 	Made   string `json:"made,omitempty"`   // ID or name of the object that was created
+	// Owner is set if [ClusterUser] has stopped a container of that user, who may read the entry. Args then has "reason",
+	// and "for" and "user" of the container that waited if the reader may see that.
+	Owner string `json:"owner,omitempty"`
 
 	// Status is that of the reply. Open marks a request that goes on after its reply, as attach
 	// does: a second entry with the same values follows at its end, and has the time that the

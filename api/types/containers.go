@@ -17,6 +17,7 @@ type ContainerExtra struct {
 	Failure     string `json:",omitempty"`
 	Unreachable bool
 	Lost        bool `json:",omitempty"` // its host was removed from the cluster
-	// Standing is only in the lists that ddocker's own command line asks for.
+	// Standing and Prospect are only in the lists that ddocker's own command line asks for.
 	Standing *Standing `json:",omitempty"`
+	Prospect *Prospect `json:",omitempty"`
 }

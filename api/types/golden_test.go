@@ -89,6 +89,8 @@ var all = []any{
 	types.Prospect{},
 	types.Standing{},
 	types.Stop{},
+	types.Touched{},
+	types.Trial{},
 }
 
 // fill gives every field a value that is not left out.

@@ -9,9 +9,10 @@ const (
 	PathNodeDrain    = "/ddocker/nodes/{}/drain"
 	PathNodeActivate = "/ddocker/nodes/{}/activate"
 	PathNodeLabels   = "/ddocker/nodes/{}/labels"
-	PathLeave        = "/ddocker/leave"    // [Departure]
-	PathSettings     = "/ddocker/settings" // [Settings]
-	PathTokens       = "/ddocker/tokens"   // a list of [Token]; a POST answers with a [NewToken]
+	PathLeave        = "/ddocker/leave"          // [Departure]
+	PathSettings     = "/ddocker/settings"       // [Settings]
+	PathTrial        = "/ddocker/settings/trial" // a POST of settings changes nothing, and answers with a [Trial]
+	PathTokens       = "/ddocker/tokens"         // a list of [Token]; a POST answers with a [NewToken]
 	PathToken        = "/ddocker/tokens/{}"
 	PathKeys         = "/ddocker/ca" // [Keys]
 	PathRotate       = "/ddocker/ca/rotate"

@@ -32,7 +32,7 @@ type Wish struct {
 		CpusetCpus                            string
 		DeviceRequests                        []DeviceWish
 		PortBindings                          map[string][]portWish
-		PublishAllPorts                       bool
+		PublishAllPorts, AutoRemove           bool
 		Binds, VolumesFrom, Links             []string
 		Mounts                                []mountRequest
 		NetworkMode, IpcMode, PidMode         string

@@ -2,6 +2,7 @@ package turns
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,22 @@ func DescribeStop(s *types.Stop, now time.Time) string {
 	return fmt.Sprintf("%s for %s: %s", verb, nameWaiter(s), DescribeReason(s.Reason))
 }
 
+// DescribeRecord returns the words of the audit log for the stop of a user's container.
+func DescribeRecord(name, user string, s *types.Stop) string {
+	return fmt.Sprintf("stop %s for %s: %s", nameContainer(name, user), nameWaiter(s), DescribeReason(s.Reason))
+}
+
+// DescribeJob returns words such as "lr-3 stops at 14:20 for train (alice): asleep", or "" if no member makes way.
+func DescribeJob(j *types.Job, now time.Time) string {
+	switch {
+	case j.Stop == nil:
+		return ""
+	case j.StopOf == "", j.StopOf == j.Name:
+		return DescribeStop(j.Stop, now)
+	}
+	return j.StopOf + " " + DescribeStop(j.Stop, now)
+}
+
 func nameWaiter(s *types.Stop) string {
 	if s.For == "" {
 		return "another user"
@@ -96,6 +113,22 @@ func ListNotes(s *types.Standing, now time.Time) (notes []string) {
 		notes = append(notes, describeKept(s, now))
 	}
 	return notes
+}
+
+// ListTerms is [ListNotes] after what the owner has said: until when the container runs, and that it is spare. It leaves
+// out what the standing says better.
+func ListTerms(until *time.Time, spare bool, s *types.Standing, now time.Time) (notes []string) {
+	var is types.Standing
+	if s != nil {
+		is = *s
+	}
+	if until != nil && is.Stop == nil && is.Kept == 0 && !slices.Contains(is.Reasons, types.ReasonTime) {
+		notes = append(notes, "until "+FormatClock(*until, now))
+	}
+	if spare && is.Stop == nil && !slices.Contains(is.Reasons, types.ReasonSpare) {
+		notes = append(notes, "spare")
+	}
+	return append(notes, ListNotes(s, now)...)
 }
 
 // Note returns the notes of [ListNotes] between commas, or "".
@@ -236,4 +269,24 @@ func nameLeavers(leaving []types.Leaver) string {
 	}
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last] + " make way"
+}
+
+// ExplainProspect returns sentences about a prospect, which may be nil.
+func ExplainProspect(is *types.Prospect, now time.Time) string {
+	if is == nil {
+		return ""
+	}
+	var says []string
+	if is.MadeWay != nil {
+		says = append(says, explainStop(is.MadeWay, "", now))
+	}
+	switch {
+	case len(is.Leaving) > 0:
+		says = append(says, "For it, "+nameLeavers(is.Leaving)+" "+formatDue(is.At, now)+".")
+	case is.Spare:
+		says = append(says, "None makes way for it: it is spare.")
+	case is.Beyond:
+		says = append(says, "None makes way for it: it is beyond its owner's share of GPUs.")
+	}
+	return strings.Join(says, " ")
 }

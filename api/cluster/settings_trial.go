@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/standing"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/settings"
+)
+
+const (
+	// maxTrialSteps is how many of the leader's commands a trial plays.
+	maxTrialSteps = 256
+	// maxStrangers is how many unknown users of the limits are named.
+	maxStrangers = 10
+)
+
+// trySettings checks settings, and says whom their limits would touch now. It plays the leader's part on a copy of the ledger.
+func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
+	s, ok := readSettings(w, c)
+	if !ok {
+		return
+	}
+	a.ReadSoon(c.Context())
+	trial := types.Trial{Limited: s.Limits != nil, Touched: []types.Touched{}, Warnings: a.warnOfSettings(s)}
+	configure := ledger.Command{Configure: &s.Settings}
+	l, err := copyLedger(ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot))
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	if behind := l.Behind(configure.Since()); l.Level() < configure.Since() && len(behind) > 0 {
+		var names []string
+		for _, n := range behind {
+			names = append(names, n.Name)
+		}
+		trial.Warnings = append(trial.Warnings, "these settings are refused until ddocker is upgraded on "+strings.Join(names, ", "))
+	}
+	seen, running := map[string]map[string]types.Activity{}, standing.Running{}
+	a.AskActivities(c.Context(), func(string) bool { return trial.Limited }, func(node string, activities map[string]types.Activity) {
+		seen[node] = activities
+		running.Add(activities, time.Now())
+	})
+	now := time.Now()
+	if err := cmp.Or(play(l, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}, now), play(l, configure, now)); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	for range maxTrialSteps {
+		if next, due := a.Cfg.PlanPreemption(l, now, seen); !due || play(l, next, now) != nil {
+			break
+		}
+	}
+	view := standing.NewView(l, running, now)
+	for _, h := range l.Hosts() {
+		if _, answered := seen[h.ID]; !answered && trial.Limited && h.Held.Containers > 0 {
+			trial.Silent = append(trial.Silent, h.Name)
+		}
+		for _, p := range l.Placed(h.ID) {
+			if is := view.Of(p); is != nil && !p.Rests() && (len(is.Reasons) > 0 || is.Stop != nil && is.Stop.Stage == types.StopNoticed) {
+				trial.Touched = append(trial.Touched, types.Touched{Name: p.Name, User: p.Owner, Host: h.Name, Standing: *is})
+			}
+		}
+	}
+	slices.SortFunc(trial.Touched, func(x, y types.Touched) int { return cmp.Or(cmp.Compare(x.User, y.User), cmp.Compare(x.Name, y.Name)) })
+	wire.Reply(w, http.StatusOK, trial)
+}
+
+func copyLedger(s ledger.Snapshot) (*ledger.Ledger, error) {
+	var text bytes.Buffer
+	if _, err := s.WriteTo(&text); err != nil {
+		return nil, err
+	}
+	l := ledger.New()
+	return l, l.Restore(&text)
+}
+
+// play carries out a command on a copy of the ledger.
+func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
+	data, err := ledger.Encode(c)
+	if err != nil {
+		return err
+	}
+	if refusal := l.Apply(l.Index()+1, at, data).Refusal; refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
+func (a *Cluster) warnOfSettings(s *settings.File) []string {
+	warnings := slices.Concat(s.Warnings, absentModels(s.Types, ledger.See(a.Cfg.Log, cardModels)))
+	strangers := 0
+	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
+		if user == settings.Everybody {
+			continue
+		}
+		if err := a.checkKnown(user); wire.IsUnknown(err) || wire.IsRefused(err, ledger.Invalid) {
+			warnings = append(warnings, fmt.Sprintf(`the limits have a line for %q, but neither the cluster nor host %s knows a user of that name: see "ddocker user ls"`, user, a.Cfg.Name))
+			if strangers++; strangers == maxStrangers {
+				break
+			}
+		}
+	}
+	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
+		warnings = append(warnings, `stopped containers keep their GPUs and never make way, whatever the limits say: "stopped": "rest" frees their places`)
+	}
+	return warnings
+}

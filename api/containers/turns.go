@@ -1,0 +1,237 @@
+package containers
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/standing"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// What lists, explanations, creates and starts say about making way.
+
+// turnFigures has the standings of placements and the prospects of those in line, by their IDs, as a caller may see them.
+type turnFigures struct {
+	standings map[string]*types.Standing
+	prospects map[string]*types.Prospect
+}
+
+// askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. The returned
+// function waits for the figures of all placements.
+func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
+	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
+		return func() *turnFigures { return nil }
+	}
+	answer, sees := make(chan standing.Running, 1), a.Sight(c)
+	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
+	return func() *turnFigures {
+		running, all := <-answer, &turnFigures{prospects: map[string]*types.Prospect{}}
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			view := standing.NewView(l, running, time.Now())
+			all.standings = view.All()
+			for id, s := range all.standings {
+				all.standings[id] = standing.Hide(s, sees)
+			}
+			for _, w := range l.Line(time.Now()) {
+				is := standing.HideProspect(view.Prospect(w), sees)
+				for _, p := range l.Entrants(w) {
+					all.prospects[p.ID] = is
+				}
+			}
+		})
+		return all
+	}
+}
+
+// readStandings asks the holders, and returns the standings of placements as the caller may see them. Each may be nil.
+func (a *Containers) readStandings(c *fleet.Call, list ...*ledger.Placement) []*types.Standing {
+	running, all, sees := a.askHolders(c.Context(), list), make([]*types.Standing, len(list)), a.Sight(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		view := standing.NewView(l, running, time.Now())
+		for i, p := range list {
+			if p = l.Placement(p.ID); p != nil {
+				all[i] = standing.Hide(view.Of(p), sees)
+			}
+		}
+	})
+	return all
+}
+
+// askHolders returns what runs on the hosts that hold these placements, or other members of their gangs.
+func (a *Containers) askHolders(ctx context.Context, list []*ledger.Placement) standing.Running {
+	nodes := map[string]bool{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range list {
+			for _, m := range l.Together(p) {
+				nodes[m.Node] = nodes[m.Node] || !m.Rests()
+			}
+		}
+	})
+	return a.AskRunning(ctx, func(node string) bool { return nodes[node] })
+}
+
+// asWaiter returns a reservation as far as it decides who would make way for it. It lacks the ports.
+func asWaiter(r *ledger.Reserve) *ledger.Placement {
+	w := &ledger.Placement{Owner: r.Owner, Request: r.Request, Spare: r.Spare, Time: r.Time, Job: r.Job}
+	w.Request.Ports = nil
+	return w
+}
+
+// explainTurns adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
+// from [asWaiter], it also adds who makes way for it, or why none does.
+func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger.Placement) {
+	var nodes []string // those that lack only room
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, h := range x.Hosts {
+			if n := l.NodeNamed(h.Host); n != nil && len(h.InWay) > 0 {
+				nodes = append(nodes, n.Node)
+			}
+		}
+	})
+	running, sees := a.AskRunning(c.Context(), func(string) bool { return len(nodes) > 0 }), a.Sight(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		view := standing.NewView(l, running, time.Now())
+		for _, h := range x.Hosts {
+			for i := range h.InWay {
+				if p := l.PlacementOf(h.InWay[i].ID); p != nil {
+					h.InWay[i].Standing = standing.Hide(view.Of(p), sees)
+				}
+			}
+		}
+		if w.ID != "" {
+			if w = l.EntryOf(l.Placement(w.ID)); !w.Waits() {
+				return
+			}
+		}
+		is := view.Prospect(w)
+		if x.Prospect = standing.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
+			for i := range x.Hosts {
+				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.Turn.Earmarked, n.Node) {
+					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)
+				}
+			}
+		} else if shares := l.Shares(); shares != nil && shares.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
+			x.Says += explainWay(w, view.HasWay(w, nodes))
+		}
+	})
+}
+
+// chooseRoom returns when there should be room for a container in line. Room and the prospect may be nil.
+func chooseRoom(room *time.Time, is *types.Prospect) *time.Time {
+	if is != nil && len(is.Leaving) > 0 && (room == nil || is.At.Before(*room)) {
+		return &is.At
+	}
+	return room
+}
+
+// explainWay returns a sentence about a container within its owner's share for which none is making way.
+func explainWay(w *ledger.Placement, hasWay bool) string {
+	switch {
+	case hasWay && w.ID == "":
+		return " Others would make way for it."
+	case hasWay:
+		return " Others can make way for it, unless those before it in line need that room."
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
+		return " It has made way itself while it slept, so only containers that are spare or beyond a share make way for it."
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
+		return " It has made way itself, so none makes way for it that is only over its time."
+	}
+	return " None makes way for it now: too few of those in its way have slept long enough, are over their time, spare or beyond a share."
+}
+
+// adviseWaiting adds to the refusal of a create that others would make way for the container, if that is so.
+func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err error) error {
+	w := asWaiter(r)
+	if !lacksRoom(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		shares := l.Shares()
+		return shares != nil && shares.Covers(w)
+	}) {
+		return err
+	}
+	running, hasWay := a.AskRunning(ctx, fleet.EveryNode), false
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		var nodes []string
+		home, _, _ := l.RequiredHome(r)
+		for _, h := range l.Hosts() {
+			if _, may := r.Request.Admits(h); may && (home == "" || home == h.ID) && l.WhyUnjoinable(r, h.ID) == "" {
+				nodes = append(nodes, h.ID)
+			}
+		}
+		hasWay = standing.NewView(l, running, time.Now()).HasWay(w, nodes)
+	})
+	if !hasWay {
+		return err
+	}
+	return ledger.RefusalIn(err).Between("", "; others would make way for it if it waited")
+}
+
+// warnOfShare returns what the owner should know about a container that has just got its place, or joined the line, and
+// also sets it as a header. It is empty if there is nothing to say.
+func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement, autoRemove bool) (warning string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if l.Settings().Limits != nil && l.Placement(p.ID) != nil {
+			warning = describeShare(l, l.Placement(p.ID), autoRemove)
+		}
+	})
+	if warning != "" {
+		h.Set(types.HeaderWarning, url.PathEscape(warning))
+	}
+	return warning
+}
+
+func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) string {
+	shares := l.Shares()
+	switch {
+	case p.Spare && autoRemove:
+		return "this container will not make way although it is spare: with --rm its files would be lost"
+	case p.Spare && p.IsComposed():
+		return "this container will not make way although it is spare: it is a part of a compose project"
+	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !shares.IsBeyond(p):
+		return ""
+	}
+	has, share := shares.Held(p.Owner), shares.Of(p.Owner).GPUs
+	for _, m := range l.Together(p) {
+		if own := len(m.Grant.Of); own > 0 { // MIG devices of one GPU count as one
+			has -= own
+		} else {
+			has -= len(m.Grant.GPUs)
+		}
+	}
+	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, max(has, 0), share)
+	if has < share {
+		head += " and asks for more than the rest"
+	}
+	subject := "this one"
+	if p.Job != nil && p.Job.Index > 0 && p.Gang() == nil {
+		subject = "each further member of job " + p.Job.Name
+	}
+	switch {
+	case p.Waits():
+		return head + ": none makes way for " + subject
+	case autoRemove, p.IsComposed():
+		return head + ": this one is never stopped, but counts for that share"
+	}
+	return head + ": " + subject + " makes way when somebody waits"
+}
+
+// warnOfCreated is warnOfShare for a create, whose reservation is at this index of the log.
+func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, o *Order, p *ledger.Placement, index uint64) []string {
+	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)
+	defer cancel()
+	a.Cfg.Log.Wait(ctx, index) // the container is made: it does without the warning
+	if warning := a.warnOfShare(answer.Headers, p, o.autoRemove); warning != "" {
+		return []string{warning}
+	}
+	return nil
+}

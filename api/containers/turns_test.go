@@ -1,0 +1,227 @@
+package containers_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/settings"
+)
+
+const inLine = `,"ddocker.wait":""`
+
+var (
+	oneGPU     = apitest.BodyWithGPUs(1, "", "")
+	oneWaiting = apitest.BodyWithGPUs(1, inLine, "")
+)
+
+func get[T any](w *apitest.World, path string) T {
+	w.Helper()
+	return apitest.Read[T](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, path, ""))
+}
+
+// listExtras returns what a client with this User-Agent gets in a list, by the containers' names.
+func listExtras(w *apitest.World, agent string) map[string]types.ContainerExtra {
+	r, got := httptest.NewRequest(wire.Get, "http://docker/containers/json?all=1", nil), httptest.NewRecorder()
+	r.Header.Set("User-Agent", agent)
+	w.Hosts[0].API.ServeHTTP(got, r)
+	all := map[string]types.ContainerExtra{}
+	for _, row := range apitest.Read[[]struct {
+		Names   []string
+		Ddocker types.ContainerExtra
+	}](w, apitest.Answer{Body: got.Body.String()}) {
+		all[row.Names[0][1:]] = row.Ddocker
+	}
+	return all
+}
+
+func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{Time: time.Hour})
+		h := w.Hosts[0]
+		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
+		w.As("carol", ledger.Member)
+		h.Create("train", oneWaiting)
+		h.Want(http.StatusOK, "None makes way for it now", wire.Get, "/ddocker/why/train", "")
+		time.Sleep(time.Hour)
+		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneGPU)
+		h.Want(http.StatusOK, "Others would make way for it", wire.Post, types.PathWhyNew, oneGPU)
+		w.GiveNotice()
+		want := types.Stop{Stage: types.StopNoticed, Reason: types.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
+		why, line := get[types.Explanation](w, "/ddocker/why/train"), get[[]types.Waiting](w, types.PathQueue)
+		shown := get[types.Now](w, types.PathNow).Hosts[0].Containers
+		for where, s := range map[string]*types.Standing{
+			"ps": listExtras(w, "ddocker/1")["nb"].Standing, "why": get[types.Explanation](w, "/ddocker/why/nb").Standing,
+			"in the way": why.Hosts[0].InWay[0].Standing, "now": shown[0].Standing,
+		} {
+			if s == nil || s.Stop == nil || *s.Stop != want || !slices.Equal(s.Reasons, []types.Reason{types.ReasonTime}) {
+				t.Errorf("%s has %s, want %+v", where, wire.Raw(s), want)
+			}
+		}
+		for where, is := range map[string]*types.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": line[0].Prospect} {
+			if is == nil || !is.At.Equal(want.At) || !slices.Equal(is.Leaving, []types.Leaver{{Name: "nb", User: "bob", Reason: types.ReasonTime}}) {
+				t.Errorf("%s has %s", where, wire.Raw(is))
+			}
+		}
+		if !line[0].Room.Equal(want.At) || !why.Hosts[0].Room.Equal(want.At) {
+			t.Errorf("there is room at %s and %s, want %s", line[0].Room, why.Hosts[0].Room, want.At)
+		}
+		if x := listExtras(w, apitest.DockerCLI)["nb"]; x.Standing != nil {
+			t.Errorf("plain docker gets %+v", x.Standing)
+		}
+
+		w.SetVisibility("own")
+		hides := func(user string, words ...string) {
+			w.As(user, ledger.Member)
+			own := map[string]string{"bob": "nb", "carol": "train"}[user]
+			answers := string(wire.Raw(listExtras(w, "ddocker/1")))
+			for _, path := range []string{types.PathQueue, types.PathNow, "/ddocker/why/" + own} {
+				answers += h.Want(http.StatusOK, "", wire.Get, path, "").Body
+			}
+			if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(answers, word) }) || !strings.Contains(answers, `"Reason":"time"`) {
+				t.Errorf("%s gets %s", user, answers)
+			}
+		}
+		hides("carol", "bob", `"nb"`)
+		hides("bob", "carol", "train")
+
+		time.Sleep(settings.DefaultNotice + time.Minute)
+		hides("bob", "carol", "train")
+		x, why := listExtras(w, "ddocker/1")["nb"], get[types.Explanation](w, "/ddocker/why/nb")
+		if x.Failure != "" || x.Standing.Stop.Stage != types.StopStopped || strings.Contains(why.Says, "exit code") || !strings.Contains(why.Says, "ddocker start --wait nb") {
+			t.Errorf("after its stop, ps has %s, and why says %q", wire.Raw(x), why.Says)
+		}
+	})
+}
+
+func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{Time: time.Hour})
+		h := w.Hosts[0]
+		w.RunAs("bob", "nb", oneGPU)
+		w.As("carol", ledger.Member)
+		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
+		time.Sleep(time.Hour)
+		w.GiveNotice()
+		w.As("dave", ledger.Member)
+		h.Want(http.StatusServiceUnavailable, "kept for a container that stands in line", wire.Post, "/containers/create", oneGPU)
+		h.Create("small", oneWaiting)
+		h.Want(http.StatusOK, "kept for big, for which others make way", wire.Get, "/ddocker/why/small", "")
+		if small := get[[]types.Waiting](w, types.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "kept for another container") {
+			t.Errorf("the line has %s", wire.Raw(small))
+		}
+	})
+}
+
+func TestAKeepTakesBackTheNoticesOfAJobsMembers(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.Start("free", "n2")
+		h.Want(http.StatusOK, `"Exempt":"no-limits"`, wire.Post, "/ddocker/keep/free", "")
+		w.SetLimits(settings.Limit{Time: time.Hour})
+		w.As("bob", ledger.Member)
+		for _, index := range []string{"1", "2"} {
+			h.Create("lr-"+index, apitest.BodyWithGPUs(1, `,"ddocker.job":"lr","ddocker.job.index":"`+index+`"`, ""))
+		}
+		w.As("carol", ledger.Member)
+		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
+		time.Sleep(2 * time.Hour)
+		w.GiveNotice()
+		if job := get[types.Job](w, "/ddocker/jobs/lr"); job.Stop == nil || job.StopOf != "lr-1" || job.Runs != 2 {
+			t.Errorf("the job is %s", wire.Raw(job))
+		}
+		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/ddocker/keep/lr", "")
+		w.As("bob", ledger.Member)
+		for _, wrong := range []string{"59s", "31d", "soon", "-1h"} {
+			h.Want(http.StatusBadRequest, "from 1m to 30d", wire.Post, "/ddocker/keep/lr?for="+wrong, "")
+		}
+		h.Want(http.StatusOK, `"Kept":1`, wire.Post, "/ddocker/keep/lr-2", "")
+		until := time.Now().Add(8 * time.Hour)
+		h.Want(http.StatusOK, `"KeptUntil"`, wire.Post, "/ddocker/keep/lr?for=8h", "")
+		for i, m := range get[types.Job](w, "/ddocker/jobs/lr?standing=1").Members {
+			if s := m.Standing; s.Stop != nil || s.Reasons != nil || s.Kept != i+1 || !s.OverAt.Equal(until) {
+				t.Errorf("%s has %s", m.Name, wire.Raw(s))
+			}
+		}
+		if !slices.ContainsFunc(h.AuditEntries(""), func(e types.AuditEntry) bool {
+			return e.Route == types.PathKeep && e.Object == "lr" && e.Args == "for=8h"
+		}) {
+			t.Errorf("the audit log has %+v", h.AuditEntries(""))
+		}
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusConflict, "does not run", wire.Post, "/ddocker/keep/big", "")
+	})
+}
+
+func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
+	for kind, labels := range map[string]string{"sweep": "", "gang": `,"ddocker.job.nodes":"1"`} {
+		t.Run(kind, func(t *testing.T) {
+			apitest.InWorld(t, 2, func(w *apitest.World) {
+				w.SetLimits(settings.Limit{GPUs: new(1)})
+				h := w.Hosts[0]
+				w.As("bob", ledger.Member)
+				h.Create("lr-1", apitest.BodyWithGPUs(2, `,"ddocker.job":"lr","ddocker.job.index":"1","ddocker.job.retries":"1"`+labels, ""))
+				if w.Settle(); kind == "gang" {
+					w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("lr-1").ID, Candidates: []string{h.ID}}})
+					w.Settle()
+				}
+				w.As("carol", ledger.Member)
+				h.Create("train", oneWaiting)
+				w.GiveNotice()
+				var job types.Job
+				for range 100 {
+					time.Sleep(100 * time.Millisecond)
+					if job = get[types.Job](w, "/ddocker/jobs/lr"); job.HasEnded() || job.FailedFirst != "" || job.Note != "" {
+						t.Fatalf("the job is %s", wire.Raw(job))
+					}
+				}
+				if m := job.Members[0]; job.Waits != 1 || job.Stop.Stage != types.StopStopped || m.ExitCode != nil || m.Retried != 0 {
+					t.Errorf("the job is %s", wire.Raw(job))
+				}
+				if is := get[[]types.Waiting](w, types.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
+					t.Errorf("in line it has %s", wire.Raw(is))
+				}
+				w.As("bob", ledger.Member)
+				h.Want(http.StatusNoContent, "", wire.Post, "/containers/lr-1/stop", "")
+				if job = get[types.Job](w, "/ddocker/jobs/lr"); job.Stopped != 1 || job.Stop != nil {
+					t.Errorf("after a stop, the job is %s", wire.Raw(job))
+				}
+			})
+		})
+	}
+}
+
+func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{GPUs: new(1)})
+		h := w.Hosts[0]
+		w.As("bob", ledger.Member)
+		warnings := func(name, body string) string {
+			return strings.Join(apitest.Read[struct{ Warnings []string }](w, h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name="+name, body)).Warnings, "\n")
+		}
+		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "bob has 0 of 1 GPUs and asks for more than the rest: this one makes way")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/both", "")
+		if got := warnings("first", oneGPU); got != "" {
+			t.Errorf("within the share: %q", got)
+		}
+		time.Sleep(time.Second)
+		const beyond = "bob has 1 of 1 GPUs: this one makes way when somebody waits"
+		w.WantWords(warnings("second", oneGPU), beyond)
+		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(types.HeaderWarning); got != url.PathEscape(beyond) {
+			t.Errorf("its start says %q", got)
+		}
+		w.WantWords(warnings("third", oneWaiting), "bob has 2 of 1 GPUs: none makes way for this one")
+		w.WantWords(warnings("brief", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`), "will not make way although it is spare")
+		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneGPU).Body; strings.Contains(got, "make way") {
+			t.Errorf("a refusal beyond the share says %s", got)
+		}
+	})
+}

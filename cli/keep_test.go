@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/cli/turns"
+)
+
+func asJSON(value any) string {
+	text, _ := json.Marshal(value) // cannot fail for the types of the API
+	return string(text)
+}
+
+func wantWords(t *testing.T, got string, words ...string) {
+	t.Helper()
+	for _, word := range words {
+		if !strings.Contains(got, word) {
+			t.Errorf("%q is missing in:\n%s", word, got)
+		}
+	}
+}
+
+// longAgo and farAhead are written with their dates on any day.
+var (
+	longAgo  = time.Date(2020, 3, 4, 12, 0, 0, 0, time.Local)
+	farAhead = time.Date(2120, 3, 4, 14, 20, 0, 0, time.Local)
+)
+
+func TestKeepSaysWhatHoldsNow(t *testing.T) {
+	g := newAgent(t)
+	for name, s := range map[string]types.Standing{
+		"nb": {Kept: 1, KeptUntil: farAhead, OverAt: farAhead}, "hog": {Kept: 1, Reasons: []types.Reason{types.ReasonShare}}, "8h": {Exempt: types.ExemptNoLimits},
+	} {
+		g.answers("POST /ddocker/keep/"+name, http.StatusOK, asJSON(s))
+	}
+	wantWords(t, g.runs(t, "", "keep", "nb", "hog", "1d12h").stdout, "Kept nb until 4 Mar 14:20. Its time lasts until", "beyond its owner's share of GPUs. Keeping does not help")
+	wantWords(t, g.runs(t, "", "keep", "8h").stdout, "8h needs no keeping, and is never stopped for others: the cluster has no limits.")
+	if !g.received("POST /ddocker/keep/hog?for=1d12h") || !g.received("POST /ddocker/keep/8h") {
+		t.Errorf("the agent got %q", g.changes())
+	}
+}
+
+func TestAnOlderAgentGetsNoSettingsFromADryRun(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/", http.StatusNotFound, `{"message":"page not found"}`)
+	for _, args := range [][]string{{"config", "apply", "--dry-run", "-"}, {"keep", "nb"}} {
+		if got := g.runs(t, "{}", args...); got.code != 1 || !strings.Contains(got.stderr, "the agent is too old for") {
+			t.Errorf("%q: %+v", args, got)
+		}
+	}
+	if g.received("POST /ddocker/settings?name=-") {
+		t.Error("the settings were applied")
+	}
+}
+
+func TestCommandsSayWhoMakesWay(t *testing.T) {
+	g := newAgent(t)
+	stop := &types.Stop{Stage: types.StopNoticed, Reason: types.ReasonAsleep, At: farAhead, For: "train", User: "alice"}
+	noticed := types.Standing{AsleepSince: longAgo, Reasons: []types.Reason{types.ReasonAsleep}, Stop: stop}
+	stopped := &types.Standing{Stop: &types.Stop{Stage: types.StopStopped, Reason: types.ReasonShare, At: longAgo}}
+	prospect := &types.Prospect{Leaving: []types.Leaver{{Name: "nb", User: "bob"}, {User: "somebody"}}, At: farAhead}
+	row := func(name, status string, x types.ContainerExtra) any {
+		return map[string]any{"Names": []string{name}, "Status": status, "Ddocker": x}
+	}
+	for route, answer := range map[string]any{
+		"/containers/json": []any{
+			row("nb", "Up", types.ContainerExtra{Standing: &noticed}), row("hog", "Exited (1)", types.ContainerExtra{Standing: stopped}),
+			row("kept", "Up", types.ContainerExtra{Until: &longAgo, Standing: &types.Standing{Kept: 2, KeptUntil: farAhead}}),
+			row("train", "Created", types.ContainerExtra{Waits: 1, Prospect: prospect}),
+		},
+		types.PathQueue:      []types.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &types.Prospect{Beyond: true}}},
+		"/ddocker/why/nb":    types.Explanation{Name: "nb", Standing: &noticed},
+		"/ddocker/why/train": types.Explanation{Prospect: prospect, Hosts: []types.HostReason{{InWay: []types.InWay{{Name: "db", Standing: &types.Standing{Exempt: types.ExemptCompose}}}}}},
+		types.PathJobs:       []types.Job{{Name: "lr", Stop: stop, StopOf: "lr-3"}},
+		"/ddocker/jobs/lr":   types.Job{Members: []types.Member{{Name: "lr-1", State: types.JobWaits, Retried: 1, Standing: stopped}}},
+		types.PathTrial:      types.Trial{Limited: true, Touched: []types.Touched{{Name: "nb", Standing: noticed}, {Name: "hog", Standing: types.Standing{Reasons: []types.Reason{types.ReasonTime}}}}},
+		types.PathAudit:      types.AuditEntry{User: types.ClusterUser, Owner: "bob", Object: "nb", Args: "for=train&reason=time&user=alice"},
+	} {
+		g.answers(route, http.StatusOK, asJSON(answer))
+	}
+	const stops, leave = "stops at 4 Mar 14:20 for train (alice): asleep", "nb (bob) and a container of somebody make way at 4 Mar 14:20"
+	for command, words := range map[string][]string{
+		"ps --format {{.Note}}":    {stops + " since 4 Mar 12:00\nmade way at 4 Mar 12:00 for another user: beyond share\nkept 2 times until 4 Mar 14:20\nwaits, 1st, " + leave + "\n"},
+		"queue":                    {leave, "it is beyond its owner's share, so none makes way for it; no room"},
+		"why nb":                   {"It has been asleep since 4 Mar 12:00. It stops at 4 Mar 14:20 for train (alice)", `"ddocker keep nb"`},
+		"why train":                {"For it, " + leave, "db, never makes way (compose)"},
+		"jobs":                     {"lr-3 " + stops},
+		"jobs lr":                  {"for another user: beyond share, retried 1 time"},
+		"config apply --dry-run -": {"2 containers would have a reason to make way, and 1 would be asked to now", stops, "over its time", "runs on"},
+		"audit":                    {"stop nb (bob) for train (alice): over its time"},
+	} {
+		got := g.runs(t, "{}", strings.Fields(command)...)
+		wantWords(t, got.stdout+got.stderr, words...)
+	}
+}
+
+func TestStartPassesOnTheWarningAboutTheShare(t *testing.T) {
+	g := newAgent(t)
+	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.WriteHeader(http.StatusNoContent)
+	})
+	for _, args := range [][]string{{"start", "nb"}, {"start", "--time", "2h", "nb"}} {
+		if got := g.runs(t, "", args...); got != (result{0, "nb\n", "WARNING: bob has 2\n"}) {
+			t.Errorf("%q: %+v", args, got)
+		}
+	}
+}
+
+func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
+	g := newAgent(t)
+	var looks, readings atomic.Int32
+	away := &types.Stop{Stage: types.StopStopped, Reason: types.ReasonSpare, At: longAgo}
+	g.HandleFunc("/ddocker/jobs/llm", func(w http.ResponseWriter, _ *http.Request) {
+		job := types.Job{Name: "llm", Nodes: 1, Runs: 1, Members: []types.Member{{Name: "llm-0", Host: "h1"}}}
+		if n := looks.Add(1); n == 2 || n == 3 {
+			job.Stop = away
+		}
+		fmt.Fprint(w, asJSON(job))
+	})
+	g.answers("/containers/llm/json", http.StatusNotFound, `{"message":"No such container: llm"}`)
+	g.answers("/containers/llm-0/json", http.StatusOK, `{"Config":{"Tty":true}}`)
+	g.HandleFunc("/containers/llm-0/logs", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "2020-01-01T00:00:00Z run %d, goes on: %t\n", readings.Add(1), r.URL.Query().Get("since") != "")
+	})
+	got := g.runs(t, "", "logs", "-f", "llm")
+	if want := (result{0, "llm-0 (h1) | run 1, goes on: false\nllm-0 (h1) | run 2, goes on: true\n", "llm: " + turns.DescribeStop(away, time.Now()) + "\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
