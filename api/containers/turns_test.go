@@ -19,7 +19,7 @@ import (
 const inLine = `,"ddocker.wait":""`
 
 var (
-	oneGPU     = apitest.BodyWithGPUs(1, "", "")
+	oneCard    = apitest.BodyWithGPUs(1, "", "")
 	oneWaiting = apitest.BodyWithGPUs(1, inLine, "")
 )
 
@@ -52,8 +52,8 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		h.Create("train", oneWaiting)
 		h.Want(http.StatusOK, "None makes way for it now", wire.Get, "/ddocker/why/train", "")
 		time.Sleep(time.Hour)
-		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneGPU)
-		h.Want(http.StatusOK, "Others would make way for it", wire.Post, types.PathWhyNew, oneGPU)
+		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneCard)
+		h.Want(http.StatusOK, "Others would make way for it", wire.Post, types.PathWhyNew, oneCard)
 		w.GiveNotice()
 		want := types.Stop{Stage: types.StopNoticed, Reason: types.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
 		why, line := get[types.Explanation](w, "/ddocker/why/train"), get[[]types.Waiting](w, types.PathQueue)
@@ -106,13 +106,13 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{Time: time.Hour})
 		h := w.Hosts[0]
-		w.RunAs("bob", "nb", oneGPU)
+		w.RunAs("bob", "nb", oneCard)
 		w.As("carol", ledger.Member)
 		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
 		time.Sleep(time.Hour)
 		w.GiveNotice()
 		w.As("dave", ledger.Member)
-		h.Want(http.StatusServiceUnavailable, "kept for a container that stands in line", wire.Post, "/containers/create", oneGPU)
+		h.Want(http.StatusServiceUnavailable, "kept for a container that stands in line", wire.Post, "/containers/create", oneCard)
 		h.Create("small", oneWaiting)
 		h.Want(http.StatusOK, "kept for big, for which others make way", wire.Get, "/ddocker/why/small", "")
 		if small := get[[]types.Waiting](w, types.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "kept for another container") {
@@ -167,8 +167,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
 				w.SetLimits(settings.Limit{GPUs: new(1)})
 				h := w.Hosts[0]
-				w.As("bob", ledger.Member)
-				h.Create("lr-1", apitest.BodyWithGPUs(2, `,"ddocker.job":"lr","ddocker.job.index":"1","ddocker.job.retries":"1"`+labels, ""))
+				h.Create("lr-1", apitest.BodyWithGPUs(2, `,"ddocker.job":"lr","ddocker.job.index":"1","ddocker.job.retries":"1"`+labels, `,"NetworkMode":"host"`))
 				if w.Settle(); kind == "gang" {
 					w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("lr-1").ID, Candidates: []string{h.ID}}})
 					w.Settle()
@@ -189,7 +188,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 				if is := get[[]types.Waiting](w, types.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
 					t.Errorf("in line it has %s", wire.Raw(is))
 				}
-				w.As("bob", ledger.Member)
+				w.As("alice", ledger.Admin)
 				h.Want(http.StatusNoContent, "", wire.Post, "/containers/lr-1/stop", "")
 				if job = get[types.Job](w, "/ddocker/jobs/lr"); job.Stopped != 1 || job.Stop != nil {
 					t.Errorf("after a stop, the job is %s", wire.Raw(job))
@@ -209,18 +208,18 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		}
 		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "bob has 0 of 1 GPUs and asks for more than the rest: this one makes way")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/both", "")
-		if got := warnings("first", oneGPU); got != "" {
+		if got := warnings("first", oneCard); got != "" {
 			t.Errorf("within the share: %q", got)
 		}
 		time.Sleep(time.Second)
 		const beyond = "bob has 1 of 1 GPUs: this one makes way when somebody waits"
-		w.WantWords(warnings("second", oneGPU), beyond)
+		w.WantWords(warnings("second", oneCard), beyond)
 		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(types.HeaderWarning); got != url.PathEscape(beyond) {
 			t.Errorf("its start says %q", got)
 		}
 		w.WantWords(warnings("third", oneWaiting), "bob has 2 of 1 GPUs: none makes way for this one")
 		w.WantWords(warnings("brief", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`), "will not make way although it is spare")
-		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneGPU).Body; strings.Contains(got, "make way") {
+		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "make way") {
 			t.Errorf("a refusal beyond the share says %s", got)
 		}
 	})
