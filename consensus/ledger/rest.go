@@ -65,7 +65,7 @@ func (l *Ledger) MayRest(p *Placement) bool {
 // MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
 // stop must then be recorded. P may be nil.
 func (l *Ledger) MayRequeue(p *Placement) bool {
-	return p != nil && (p.Job != nil || p.Spare && (l.settings.Limits != nil || p.IsStopping()))
+	return p != nil && (p.Job != nil || p.Spare && p.State() != StateResting && (l.settings.Limits != nil || p.IsStopping()))
 }
 
 // Occupies reports whether the placement holds something that another container may need.
