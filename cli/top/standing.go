@@ -16,9 +16,11 @@ func rankUrgency(s *types.Standing) int {
 	switch {
 	case s == nil:
 		return 0
-	case s.Stop != nil:
-		return 4
+	case s.Stop != nil && s.Stop.Stage != types.StopStopped:
+		return 5
 	case len(s.Reasons) > 0:
+		return 4
+	case s.Stop != nil:
 		return 3
 	case !s.AsleepSince.IsZero():
 		return 2
@@ -47,8 +49,8 @@ func (p *Picture) noteJobs() map[string]string {
 	notes := map[string]string{}
 	for name, j := range p.jobs {
 		c := closest[name]
-		if j.Stop != nil && (c.Standing == nil || c.Standing.Stop == nil) {
-			c = types.NowContainer{Name: j.StopOf, Standing: &types.Standing{Stop: j.Stop}}
+		if s := (&types.Standing{Stop: j.Stop}); rankUrgency(s) > rankUrgency(c.Standing) { // the picture lacks members that wait
+			c = types.NowContainer{Name: j.StopOf, Standing: s}
 		}
 		if notes[name] = turns.Note(c.Standing, p.Time); notes[name] != "" && j.Nodes == 0 && j.Size() > 1 {
 			notes[name] = c.Name + " " + notes[name]

@@ -18,7 +18,7 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{At: at(12, 15), Leaving: []types.Leaver{{Name: "nb", User: "alice"}}}},
 			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{Beyond: true}},
 		},
-		Jobs: []types.Job{{Name: "lr", Runs: 2}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
+		Jobs: []types.Job{{Name: "lr", Runs: 2, Stop: stopped, StopOf: "lr-3"}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
 		Hosts: []types.NowHost{{
 			Name:  "h",
 			Cards: []types.NowCard{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},

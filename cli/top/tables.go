@@ -46,8 +46,8 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 				memory = gigabytes(*c.Used, c.Memory)
 			}
 			standing := findStanding(&h, c.Container)
-			if standing != nil {
-				c.Until = cmp.Or(standing.OverAt, c.Until)
+			if standing != nil && standing.Kept > 0 && !c.Until.IsZero() { // its time counts anew
+				c.Until = standing.OverAt
 			}
 			rows = append(rows, []cell{
 				word(h.Name), word(c.Index), word(shortModel(&c)), word(stateOn(&c, &h)), word(c.Owner), word(c.Container),

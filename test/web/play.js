@@ -233,6 +233,24 @@ const plays = {
     ddocker('rm', '-f', 'nb');
   },
 
+  async 'notices stay text, and dismissed; an older agent has none'(alice) {
+    const news = alice.getByRole('log', { name: 'Notices' });
+    const answer = async response => {
+      await alice.route('**/api/ddocker/notices', route => route.fulfill(response));
+      await Promise.all([alice.waitForResponse('**/api/ddocker/notices'), load(alice)]);
+    };
+    const json = ['a', 'b', 'c', 'd'].map(ID => ({ ID, At: new Date(), Container: ID, Text: `<b>${ID}</b> has failed` }));
+    await answer({ json });
+    await click(news, 'Dismiss the notice about d');
+    await answer({ json });
+    await see(news, 'li', '<b>a</b> has failed');
+    assert.equal(await news.locator('li').count(), 3);
+    await answer({ status: 502, json: { message: 'the agent is an older ddocker' } });
+    await see(alice, '#free');
+    assert.equal(await alice.innerText('#notices') + await news.innerText(), '');
+    await alice.unrouteAll();
+  },
+
   async 'hosts, raft and checks'(alice, open) {
     const carol = await open(adminAddress);
     await click(carol, 'Hosts');

@@ -21,6 +21,7 @@ async function keep(name, time) {
     const s = await ask('POST', `/ddocker/keep/${encodeURIComponent(name)}?` + new URLSearchParams({ for: time }));
     const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its sleep and its time count from now'}.`;
     tell(isPressing(s) ? `${done} That does not help it now: ${note(s)}.` : done, { good: true });
+    setTimeout(() => state.notice === done && tell(''), 60_000); // it must not stand beside the next notice
     await new Promise(resolve => setTimeout(resolve, 3000)); // until the picture has it
   } catch (error) {
     tell(error.message);
@@ -45,7 +46,6 @@ export function keepButtons(name, { urgent } = {}) {
 export function standingLine(s, name, owner, { subject, buttons = true } = {}) {
   const words = note(s), keeps = buttons && mayKeep(s, owner);
   return (words || keeps) && h('div.standing', { key: 'standing ' + name, class: isPressing(s) && 'pressing' },
-    h('p.grow', words && h('b', subject ? `${subject} ${words}.` : sentence(words)), ' ',
-      h('span.soft', explainOutlook(s) || !words && 'After its time it can be asked to make way.')),
+    h('p.grow', words && h('b', subject ? `${subject}: ${words}.` : sentence(words)), ' ', h('span.soft', explainOutlook(s))),
     keeps && keepButtons(name));
 }

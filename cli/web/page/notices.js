@@ -33,7 +33,7 @@ function dismiss(list) {
 function row(n) {
   const rests = n.Event === 'made-way' && state.mine.find(c => c.Name === n.Container && c.State === 'exited');
   return h('li', { key: n.ID, class: n.Keep && 'pressing' },
-    h('p.grow', n.Text, ' ', h('span.soft.when', clock(n.At))),
+    h('p.grow', h('span.soft.when', clock(n.At)), ' ', n.Text),
     h('div.buttons', n.Keep && keepButtons(n.Container, { urgent: true }), rests && startButton(rests),
       h('button', { onclick: () => dismiss([n]), 'aria-label': n.Container ? 'Dismiss the notice about ' + n.Container : 'Dismiss the notice' }, 'Dismiss')));
 }

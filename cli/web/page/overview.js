@@ -109,9 +109,10 @@ function week() {
   const { value, error } = recent('/ddocker/usage', 300);
   const rows = value?.Rows?.filter(r => r.Held > 0) ?? [];
   const most = Math.max(...rows.map(r => r.Held));
+  const hours = seconds => (seconds < 3600 ? `${Math.ceil(seconds / 60)} min` : `${rounded(seconds / 3600)} h`);
   const row = r => h('li', { key: r.User, vars: { hue: hue(r.User) } }, h('div', person(r.User)),
     h('span.bar', { vars: { part: r.Measured && r.Worked / r.Measured, length: r.Held / most } }),
-    h('span', facts(r.Held < 3600 ? `${Math.ceil(r.Held / 60)} min` : `${rounded(r.Held / 3600)} h`, r.Measured && `${Math.round(100 * r.Worked / r.Measured)}% at work`)));
+    h('span', facts(hours(r.Held), r.Measured && `${Math.round(100 * r.Worked / r.Measured)}% at work`, r.Asleep >= 60 && hours(r.Asleep) + ' asleep')));
   return section('week', 'GPU time of the last seven days', null, problem(error),
     rows.length ? h('ul.week.panel', rows.map(row)) : value && empty('None is on record.'),
     value?.Missing?.map(m => h('p.soft', `Not complete: host ${m.Host} ${m.Why}.`)));

@@ -27,15 +27,16 @@ export function note(s) {
     s.Kept && (s.Kept > 1 ? `kept ${s.Kept} times` : 'kept once') + (s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ''));
 }
 
-// describeTime says how long a container's time lasts: by the limits if they apply, or else as its owner has said.
-export const describeTime = (s, said) => !s?.Stop && !s?.Reasons?.includes('time') && until(s?.OverAt ?? said);
+// describeTime says until when a container runs, as its owner has said, unless the standing knows better.
+export const describeTime = (s, said) => !s?.Stop && !s?.Kept && !s?.Reasons?.includes('time') && until(said);
 
 // explainOutlook returns a sentence about what follows from a standing, or ''.
 export function explainOutlook(s) {
   if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are as it left them.' : 'Its files stay; what is only in memory is lost.';
   if (s.Exempt) return 'It is never stopped for others.';
   if (s.Reasons) return `It ${needsNotice(s.Reasons[0]) ? 'gets a notice' : 'makes way without notice'} when somebody waits for its place.`;
-  return s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt)) ? `If it sleeps on, it can be asked to make way from ${clock(s.SleepsAt)}.` : '';
+  if (s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt))) return `If it sleeps on, it can be asked to make way from ${clock(s.SleepsAt)}.`;
+  return s.OverAt ? `Its time lasts until ${clock(s.OverAt)}; after that it can be asked to make way.` : '';
 }
 
 // describeProspect says who makes way for a container in line and when, or why none does.
@@ -52,7 +53,7 @@ export function describeProspect(is) {
 
 // findClosest returns the member of a job that is closest to making way, as {Name, Standing}.
 export function findClosest(job) {
-  const rank = s => (s.Stop ? 4 : s.Reasons ? 3 : s.AsleepSince ? 2 : s.Kept ? 1 : 0);
+  const rank = s => (isPressing(s) ? (s.Stop ? 5 : 4) : s.Stop ? 3 : s.AsleepSince ? 2 : s.Kept ? 1 : 0);
   const members = job.Runs ? state.now.Hosts.flatMap(host => host.Containers.filter(c => c.Job === job.Name && c.Standing)) : [];
   if (job.Stop) members.push({ Name: job.StopOf, Standing: { Stop: job.Stop } });
   return members.sort((a, b) => rank(b.Standing) - rank(a.Standing))[0] ?? {};

@@ -1,13 +1,14 @@
 // An answer of "ddocker why".
 import { h } from './dom.js';
 import { facts, room } from './parts.js';
-import { describeTime, note } from './standing.js';
+import { describeProspect, describeTime, note } from './standing.js';
 
 export function explanation(x) {
   const inWay = w => facts(w.Name ? w.Name + (w.User && ` (${w.User})`) : 'a container of ' + w.User,
-    w.Stopped ? 'stopped' : describeTime(w.Standing, w.Until), note(w.Standing) || w.Spare && 'spare');
+    w.Stopped ? 'stopped' : describeTime(w.Standing, w.Until), note(w.Standing) || w.Spare && 'spare', w.Standing?.Exempt && 'never makes way');
   return [
-    h('div.verdict', { role: 'status' }, h('strong', x.Says), h('p.soft', `It wants ${x.Wants}.`), x.Change && h('p', x.Change)),
+    h('div.verdict', { role: 'status' }, h('strong', x.Says), x.Prospect && h('p', describeProspect(x.Prospect)),
+      h('p.soft', `It wants ${x.Wants}.`), x.Change && h('p', x.Change)),
     h('ul.rows', x.Hosts.toSorted((a, b) => !!a.Never - !!b.Never).map(host => h('li', { key: host.Host },
       h('div.grow', h('b', host.Host), ' ', h('span.soft', facts(host.Free) && `has ${host.Free} free`),
         h('p', facts(facts(host.Lacks) && 'lacks ' + host.Lacks, host.Reason)),
