@@ -8,8 +8,11 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// minWait is how long a container must have stood in line for its start to be news.
-const minWait = time.Minute
+// How long a container must have stood in line for its start to be news. A gang stands there while its members are made.
+const (
+	minWait     = 2 * time.Second
+	minGangWait = time.Minute
+)
 
 // Reader is those for whom a list is made.
 type Reader struct {
@@ -49,7 +52,7 @@ func tellOwner(p *ledger.Placement, event types.NoticeEvent, at time.Time, text 
 
 // tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
 func tellTurn(l *ledger.Ledger, p *ledger.Placement) []Notice {
-	if p.Waited < minWait || p.Job != nil && (p.Job.Index > 1 || p.Job.Retried > 0) {
+	if p.Waited < minWait || p.Gang() != nil && p.Waited < minGangWait || p.Job != nil && (p.Job.Index > 1 || p.Job.Retried > 0) {
 		return nil
 	}
 	waited := sayLength(p.Waited)
