@@ -101,13 +101,15 @@ const (
 	rowLine   = "line"
 	rowJobs   = "jobs"
 	rowEnded  = "ended"
+	rowWeek   = "week"
+	rowTurns  = "turns"
 )
 
 var (
 	onThree    = []string{rowRest, rowCreate, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded})
+		[]string{rowScrape, rowJobs, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -136,8 +138,10 @@ func (b *bench) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer os.RemoveAll(b.dir)
-	if err := b.build(ctx); err != nil {
-		return err
+	if slices.ContainsFunc(b.want, func(row string) bool { return row != rowWeek && row != rowTurns }) {
+		if err := b.build(ctx); err != nil {
+			return err
+		}
 	}
 	b.finish("the lab", b.onLab(ctx))
 	b.measure(ctx, rowCrowd, b.crowd)
@@ -151,6 +155,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 	b.measure(ctx, rowGPUPs, b.gpuPs)
 	b.measure(ctx, rowLine, b.line)
 	b.measure(ctx, rowEnded, b.ended)
+	b.measure(ctx, rowWeek, b.week)
+	b.measure(ctx, rowTurns, b.turns)
 	if len(b.failed) > 0 {
 		return fmt.Errorf("failed: %s", strings.Join(b.failed, ", "))
 	}

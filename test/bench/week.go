@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/consensus/ledger"
+	"ddocker/test/week"
+)
+
+// weeks has a result for each seed.
+type weeks []week.Result
+
+func (w weeks) sample(unit string, figure func(*week.Result) float64) sample {
+	s := sample{unit: unit}
+	for i := range w {
+		s.values = append(s.values, figure(&w[i]))
+	}
+	return s
+}
+
+// week plays the same weeks of a lab with and without limits.
+func (b *bench) week(ctx context.Context) error {
+	with, without := make(weeks, b.n), make(weeks, b.n)
+	playing, ctx := errgroup.WithContext(ctx)
+	playing.SetLimit(runtime.GOMAXPROCS(0))
+	for limits, results := range map[bool]weeks{true: with, false: without} {
+		for i := range results {
+			playing.Go(func() error {
+				if ctx.Err() != nil {
+					return ctx.Err()
+				}
+				config := week.Config{Seed: uint64(1 + i), Limits: limits, Days: b.size(7, 2), Hosts: 5, Sweep: 150}
+				if results[i] = week.Play(config); len(results[i].Faults) > 0 {
+					return fmt.Errorf("%+v: %s", config, results[i].Faults[0])
+				}
+				return nil
+			})
+		}
+	}
+	if err := playing.Wait(); err != nil {
+		return err
+	}
+	compare := func(what, unit string, figure func(*week.Result) float64) {
+		if a, c := with.sample(unit, figure), without.sample(unit, figure); c.median() > 0 {
+			b.ratio(what, a, c, 0)
+		} else {
+			b.limited(what+" (with limits)", a.median(), "%.0f "+unit, 0, fmt.Sprintf("%s; without: %s", a, c))
+		}
+	}
+	percent := func(r *week.Result, d time.Duration) float64 { return 100 * d.Hours() / r.Capacity.Hours() }
+	compare("a model of a lab's week, with ÷ without limits: cards at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
+	compare("  cards held", "%", func(r *week.Result) float64 { return percent(r, r.Held) })
+	compare("  jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
+	for _, group := range []struct {
+		name string
+		has  func(week.Wait) bool
+	}{
+		{"all", func(week.Wait) bool { return true }},
+		{"all but the hog", func(w week.Wait) bool { return !w.Hog }},
+		{"those within their share", func(w week.Wait) bool { return w.Within }},
+	} {
+		for i, name := range []string{"waits of " + group.name + ": median", "… 95th percentile", "… longest"} {
+			compare("  "+name, "min", func(r *week.Result) float64 {
+				minutes, _ := sampleWaits(r, group.has)
+				return minutes.quantile([]float64{0.5, 0.95, 1}[i])
+			})
+		}
+		compare("  … that end without a turn", "%", func(r *week.Result) float64 {
+			minutes, unserved := sampleWaits(r, group.has)
+			return 100 * float64(unserved) / float64(len(minutes.values))
+		})
+	}
+	for _, reason := range []ledger.Reason{ledger.ReasonSpare, ledger.ReasonShare, ledger.ReasonAsleep, ledger.ReasonTime} {
+		stops := with.sample("stops", func(r *week.Result) float64 { return float64(r.Stops[reason]) })
+		b.limited("  with limits: stops for the reason "+string(reason), stops.median(), "%.0f", 0, stops.String())
+	}
+	lost := with.sample("h", func(r *week.Result) float64 { return r.Lost.Hours() })
+	b.limited("  work of cards that these lose", lost.median(), "%.1f h", 0, lost.String())
+	overdue := with.sample("min", func(r *week.Result) float64 { return r.Overdue.Minutes() })
+	b.limited("  the longest wait within a share while sleeping cards would give room", overdue.quantile(1), "%.0f min", week.Promise.Minutes(), overdue.String())
+	atAll := func(r *week.Result) float64 { return r.OverdueAtAll.Minutes() }
+	overdue = with.sample("min", atAll)
+	b.limited("  … without the three exceptions", overdue.quantile(1), "%.0f min", 0, fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
+	return nil
+}
+
+// sampleWaits returns the minutes of some waits, and how many of them have ended without a turn.
+func sampleWaits(r *week.Result, has func(week.Wait) bool) (minutes sample, unserved int) {
+	for _, w := range r.Waits {
+		if !has(w) {
+			continue
+		}
+		if minutes.values = append(minutes.values, w.For.Minutes()); !w.Served {
+			unserved++
+		}
+	}
+	return minutes, unserved
+}
+
+// turns measures how the work under the ledger's lock grows with the cluster and its line, and what limits add to it.
+func (b *bench) turns(context.Context) (err error) {
+	var crowds [3]*week.Crowd // small, large, and small without limits
+	for i, size := range []int{1, b.size(10, 2), 1} {
+		if crowds[i], err = week.NewCrowd(size, i < 2); err != nil {
+			return err
+		}
+	}
+	for _, chore := range week.Chores() {
+		var took [3]sample
+		for range b.n {
+			for i, crowd := range crowds {
+				began := time.Now()
+				if err := chore.Do(crowd); err != nil {
+					return err
+				}
+				took[i].add(time.Since(began))
+			}
+		}
+		// Sorting alone makes it 13.
+		b.ratio(chore.Name+": ten times as much ÷ 50 hosts × 8 GPUs, 1,000 in line, 30 earmarks", took[1], took[0], 20)
+		b.ratio("  with ÷ without limits", took[0], took[2], 0)
+	}
+	return nil
+}

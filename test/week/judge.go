@@ -1,0 +1,190 @@
+package week
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+)
+
+// Promise is how long a container within its owner's share may wait while cards sleep.
+const Promise = notice + grace
+
+// Result is what has happened in a week.
+type Result struct {
+	// These are times of cards. Lost is the part of Worked that had to be done again.
+	Capacity, Held, Worked, Lost time.Duration
+	Waits                        []Wait
+	Stops                        map[ledger.Reason]int
+	// InTime is how many of the jobs for the deadline have ended before it.
+	InTime int
+	// Overdue is the longest that a container within its owner's share has waited at a stretch while sleeping cards would
+	// have given it room. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
+	Overdue, OverdueAtAll time.Duration
+	// Faults are the rules that were broken. The week ends with the step that has the first one.
+	Faults []string
+}
+
+// Wait is the time from a create, a start or a stop by the cluster until the container runs.
+type Wait struct {
+	For time.Duration
+	// Within says that all that its owner held and waited for at the beginning was within the share.
+	Within bool
+	// Served is false if its owner gave up, or the week ended.
+	Served bool
+	// Hog says that it is a member of a sweep.
+	Hog bool
+}
+
+// account is what the judge remembers of a task.
+type account struct {
+	wait                  Wait
+	after                 ledger.Reason // why it has made way, if that has put it in line
+	overdue, overdueAtAll time.Duration
+	pushed                map[*task]int // how often these have made way for it since its owner has last started it
+	roomMade              bool          // others have made way for its present wait or run
+}
+
+// countGPUs returns how many GPUs count for the share of a user in tasks with these states.
+func (l *lab) countGPUs(owner string, states ...state) (gpus int) {
+	for _, t := range l.tasks {
+		if !t.spare && t.owner == owner && slices.Contains(states, t.state) {
+			gpus += t.gpus * t.hosts
+		}
+	}
+	return gpus
+}
+
+// countFree returns the free cards by node.
+func (l *lab) countFree() map[string]int {
+	free := map[string]int{}
+	for _, node := range l.cluster.nodes {
+		free[node] = gpusPerHost
+	}
+	for _, t := range l.tasks {
+		for rank := 0; t.state >= running && rank < t.hosts; rank++ {
+			free[t.nodes[rank]] -= t.gpus
+		}
+	}
+	return free
+}
+
+func (l *lab) sleepsAt(t *task) time.Duration { return max(t.worked+idle, t.kept+idle, t.keptUntil) }
+
+func (l *lab) overAt(t *task) time.Duration {
+	return max(t.started+timeLimit, t.kept+timeLimit, t.keptUntil)
+}
+
+func (l *lab) beginWait(t *task, after ledger.Reason) {
+	if after == "" {
+		t.pushed = map[*task]int{}
+	}
+	t.state, t.since, t.after, t.overdue, t.overdueAtAll, t.roomMade = waiting, l.now, after, 0, 0, false
+	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= share, Hog: t.sweep != ""}
+}
+
+func (l *lab) endWait(t *task, served bool) {
+	t.wait.For, t.wait.Served = l.now-t.since, served
+	l.Waits = append(l.Waits, t.wait)
+}
+
+func (l *lab) noteFinished(t *task) {
+	if t.urgent && l.now <= deadline {
+		l.InTime++
+	}
+}
+
+// checkStop holds the stop of t for the waiter w against the rules.
+func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
+	if l.Stops == nil {
+		l.Stops = map[ledger.Reason]int{}
+	}
+	l.Stops[reason]++
+	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)+w.gpus*w.hosts > share {
+		l.failf("%s is stopped while none waits for it within a share", t.name)
+		return
+	}
+	told := t.noticed > 0 && l.now-t.noticed >= notice
+	if !map[ledger.Reason]bool{
+		ledger.ReasonSpare:  t.spare,
+		ledger.ReasonShare:  l.countGPUs(t.owner, running) > share,
+		ledger.ReasonAsleep: told && l.now-notice >= l.sleepsAt(t),
+		ledger.ReasonTime:   told && l.now-notice >= l.overAt(t),
+	}[reason] {
+		l.failf("%s is stopped for the reason %s, which does not hold", t.name, reason)
+	}
+	w.pushed[t]++
+	w.roomMade = true
+	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.roomMade && reason == ledger.ReasonShare {
+		l.failf("%s got its place from others, and %s pushes it out in turn", t.name, w.name)
+	}
+}
+
+// noteAnswer records that the owner of a task with a notice keeps it, or works again.
+func (l *lab) noteAnswer(t *task) {
+	if w := l.WaiterOf(l.Placement(t.ids[0])); w != nil {
+		l.named[w.ID].overdue = 0
+	}
+}
+
+// checkPromise adds a step for those who wait within their shares while sleeping cards would give them room. The
+// promise has three exceptions:
+//   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
+//   - Room that is being made for another waiter does not count, and fills the share of that waiter's owner.
+//   - A job that is in line because it slept itself does not count.
+func (l *lab) checkPromise() {
+	if !l.HasLine() {
+		return
+	}
+	free, asleep, promised, held := l.countFree(), map[string]int{}, map[string]int{}, map[string]int{}
+	for _, t := range l.tasks {
+		if t.state == running && !t.spare {
+			held[t.owner] += t.gpus * t.hosts
+		}
+		for rank := 0; t.state >= running && l.now >= l.sleepsAt(t) && rank < t.hosts; rank++ {
+			asleep[t.nodes[rank]] += t.gpus
+		}
+	}
+	coming := map[string]int{} // by owner
+	for _, w := range l.Earmarked() {
+		for _, node := range w.Turn.Earmarked {
+			promised[node] += len(w.Request.GPUs)
+			coming[w.Owner] += len(w.Request.GPUs)
+		}
+	}
+	for _, t := range l.tasks {
+		if t.state != waiting {
+			continue
+		}
+		within := !t.spare && held[t.owner]+t.gpus*t.hosts <= share
+		if t.overdueAtAll += step; !within || !l.hasRoom(t, asleep, func(node string) int { return free[node] }) {
+			t.overdueAtAll = 0
+		}
+		earmarked := l.Placement(t.ids[0]).Turn.Earmarked
+		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > share
+		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasRoom(t, asleep, func(node string) int {
+			if slices.Contains(earmarked, node) {
+				return free[node] - promised[node] + t.gpus
+			}
+			return free[node] - promised[node]
+		}) {
+			t.overdue = 0
+		}
+		l.Overdue, l.OverdueAtAll = max(l.Overdue, t.overdue), max(l.OverdueAtAll, t.overdueAtAll)
+	}
+}
+
+// hasRoom reports whether sleeping cards, with the free ones, would give a task room. Once it has run, it needs the
+// hosts that have its files.
+func (l *lab) hasRoom(t *task, asleep map[string]int, free func(node string) int) bool {
+	nodes, roomy, sleepers := t.nodes, 0, 0
+	if nodes == nil {
+		nodes = l.cluster.nodes
+	}
+	for _, node := range nodes {
+		if asleep[node]+free(node) >= t.gpus {
+			roomy, sleepers = roomy+1, sleepers+asleep[node]
+		}
+	}
+	return roomy >= t.hosts && sleepers > 0
+}

@@ -1,0 +1,360 @@
+package week
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+	"ddocker/node/queue"
+)
+
+const (
+	step = time.Minute
+	// lookEvery is how often the leader looks while nothing happens. The real one does so every two seconds.
+	lookEvery = time.Hour
+	// maxRounds is how often in one step the leader may find something to do.
+	maxRounds = 100
+)
+
+// Config says which week is played.
+type Config struct {
+	Seed   uint64
+	Limits bool // {"*": {"gpus": 2, "time": "72h", "idle": "2h"}}
+	Days   int  // how many of its seven
+	Hosts  int  // with four GPUs each
+	Sweep  int  // how many jobs each of the hog's two sweeps has
+}
+
+// state is what a task does.
+type state uint8
+
+const (
+	absent state = iota // not made yet, or at rest
+	waiting
+	running
+	stopping
+)
+
+// task is what has become of a wish.
+type task struct {
+	*wish
+	ids   []string // of its placements, by rank
+	state state
+	since time.Duration // when that state began
+	nodes []string      // where it runs or has run, by rank
+
+	started, worked time.Duration // when its present run began, and when it last did any work
+	done            time.Duration // how much of a job's work
+	removed         time.Duration // when a job that hangs is removed
+
+	noticed         time.Duration // when it got its present notice; 0 without one
+	kept, keptUntil time.Duration
+
+	account
+}
+
+// lab is one week under way.
+type lab struct {
+	*cluster
+	Config
+	Result
+	tasks []*task          // those that may still do something
+	named map[string]*task // by placement
+	// looks has the steps in which something may matter to the leader although the ledger does not change.
+	looks map[time.Duration]bool
+}
+
+// Play plays a week. The same Config gives the same Result.
+func Play(config Config) Result {
+	l := &lab{cluster: newCluster(config.Hosts, gpusPerHost), Config: config, named: map[string]*task{}, looks: map[time.Duration]bool{}}
+	if config.Limits {
+		l.setLimits()
+	}
+	coming := drawWishes(config.Seed, config.Sweep)
+	slices.SortStableFunc(coming, func(a, b *wish) int { return cmp.Compare(a.submitted, b.submitted) })
+	for ; l.now < time.Duration(config.Days)*day && len(l.faults) == 0; l.now += step {
+		before := l.accepted
+		for _, t := range slices.Clone(l.tasks) {
+			l.live(t)
+		}
+		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
+			t := &task{wish: coming[0]}
+			if l.tasks = append(l.tasks, t); t.isJob() {
+				l.create(t)
+			}
+		}
+		if l.accepted != before || l.looks[l.now] || l.now%lookEvery == 0 {
+			l.settle()
+		}
+		l.checkPromise()
+		l.work()
+	}
+	for _, t := range l.tasks {
+		if t.state == waiting {
+			l.endWait(t, false)
+		}
+	}
+	l.Capacity, l.Faults = l.now*time.Duration(config.Hosts*gpusPerHost), l.faults
+	return l.Result
+}
+
+func (l *lab) isIn(spans []span) bool {
+	return slices.ContainsFunc(spans, func(s span) bool { return s.has(l.now) })
+}
+
+func (l *lab) works(t *task) bool {
+	return t.state == running && (t.done < t.work || l.isIn(t.sessions))
+}
+
+// asleep returns for how long a task that has its place has done no work.
+func (l *lab) asleep(t *task) time.Duration { return l.now - t.worked }
+
+// live does what a container and its owner do at the beginning of a step.
+func (l *lab) live(t *task) {
+	if l.works(t) {
+		if t.noticed > 0 {
+			l.looks[l.now] = true
+			l.noteAnswer(t)
+		}
+		t.worked = l.now
+	}
+	if t.state == running && (l.now == l.sleepsAt(t) || l.now == l.overAt(t)) {
+		l.looks[l.now] = true
+	}
+	if t.state == stopping && l.now-t.since >= min(t.ends, grace) {
+		l.endStop(t)
+	}
+	if t.isJob() {
+		l.liveJob(t)
+	} else {
+		l.liveNotebook(t)
+	}
+}
+
+func (l *lab) liveJob(t *task) {
+	if t.state == running && t.done >= t.work && t.removed == 0 {
+		t.removed = l.now + t.hangs
+		l.noteFinished(t)
+	}
+	if t.removed == 0 || l.now < t.removed {
+		return
+	}
+	if t.state == waiting {
+		l.endWait(t, false)
+	}
+	for _, id := range t.ids {
+		l.apply(ledger.Command{Release: &ledger.Release{Placement: id}})
+	}
+	t.state = absent
+	l.tasks = slices.DeleteFunc(l.tasks, func(other *task) bool { return other == t })
+}
+
+func (l *lab) liveNotebook(t *task) {
+	present, hour := l.isIn(t.visits), l.now%day/time.Hour
+	switch {
+	case t.state == absent && l.isIn(t.sessions) && t.ids == nil:
+		l.create(t)
+	case t.state == absent && l.isIn(t.sessions):
+		l.beginWait(t, "")
+		l.apply(ledger.Command{Wake: &ledger.Wake{Placement: t.name, Node: l.Placement(t.name).Node, Wait: true, Fresh: t.nodes == nil}})
+	case t.state == waiting && !present: // its owner goes home
+		l.endWait(t, false)
+		l.apply(ledger.Command{Rest: &ledger.Rest{Placement: t.name, Quit: true}})
+		t.state = absent
+	case t.state == running && !present && t.tidy:
+		l.rest(t)
+	case t.state == running && t.noticed > 0 && t.answers > 0 && l.now-t.noticed == t.answers && hour >= 8 && hour < 23:
+		l.noteAnswer(t)
+		l.apply(ledger.Command{Keep: &ledger.Keep{Placement: t.name, For: t.keeps}})
+		t.kept, t.keptUntil, t.noticed = l.now, l.now+t.keeps, 0
+	}
+}
+
+// create reserves and makes a task's containers. The host with the fewest free cards is tried first.
+func (l *lab) create(t *task) {
+	free := l.countFree()
+	nodes := slices.SortedStableFunc(slices.Values(l.cluster.nodes), func(a, b string) int { return free[a] - free[b] })
+	l.beginWait(t, "")
+	for rank := range t.hosts {
+		r := newReserve(t.name, t.owner, t.gpus, nodes)
+		if r.Spare = t.spare; t.hosts > 1 {
+			r.Name = fmt.Sprint(t.name, "-", rank)
+			r.Placement, r.Job = r.Name, &ledger.Job{Name: t.name, Index: rank + 1, Gang: &ledger.Gang{Size: t.hosts}}
+		} else if t.isJob() {
+			r.Job = &ledger.Job{Name: cmp.Or(t.sweep, t.name), Index: t.index}
+		}
+		l.apply(ledger.Command{Reserve: r})
+		l.confirm(r.Placement)
+		t.ids, l.named[r.Placement] = append(t.ids, r.Placement), t
+	}
+	l.start(t)
+}
+
+// settle lets the leader and the holders act until they have nothing left to do.
+func (l *lab) settle() {
+	for range maxRounds {
+		before := l.accepted
+		if l.HasLine() {
+			l.callNext()
+		}
+		for _, t := range l.tasks {
+			l.start(t)
+		}
+		if l.accepted != before {
+			continue
+		}
+		if l.HasLine() && l.Limits || len(l.Leaving()) > 0 {
+			if command, due := queue.PlanPreemption(l.Ledger, l.clock(), allWell(), l.listActivities()); due {
+				l.apply(command)
+			}
+		}
+		l.yield()
+		if l.accepted == before {
+			return
+		}
+	}
+	l.failf("the leader does not come to rest")
+}
+
+// callNext applies the leader's plan for the line. One command may change the order or keep a host, so the ledger may
+// refuse a call that follows it. The next plan then has the right one.
+func (l *lab) callNext() {
+	for i, command := range queue.Plan(l.Ledger, l.clock(), allWell()) {
+		if err := l.try(command); err != nil && (i == 0 || command.Call == nil) {
+			l.failf("the ledger refuses %v", err)
+		}
+	}
+}
+
+func (l *lab) listActivities() queue.Activities {
+	seen := queue.Activities{}
+	for _, node := range l.cluster.nodes {
+		seen[node] = map[string]types.Activity{}
+	}
+	for _, t := range l.tasks {
+		for rank := 0; t.state >= running && rank < t.hosts; rank++ {
+			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = types.Activity{Asleep: l.asleep(t)}
+		}
+	}
+	return seen
+}
+
+// start starts a task if it has got its place.
+func (l *lab) start(t *task) {
+	if t.state != waiting || l.Placement(t.ids[0]).Rests() {
+		return
+	}
+	t.nodes = nil
+	for _, id := range t.ids {
+		p := l.Placement(id)
+		if t.nodes = append(t.nodes, p.Node); !p.IsMade() {
+			l.confirm(id)
+			l.apply(ledger.Command{Observe: &ledger.Observe{Node: p.Was[len(p.Was)-1].Node}}) // the old container is gone
+		}
+		if t.hosts > 1 {
+			l.apply(ledger.Command{Ready: &ledger.Ready{Placement: id, Node: p.Node, Woke: p.Woke}})
+		}
+	}
+	for rank, id := range t.ids {
+		l.apply(ledger.Command{Begin: &ledger.Begin{Placement: id, Node: t.nodes[rank]}})
+	}
+	l.endWait(t, true)
+	t.state, t.started, t.worked, t.kept, t.keptUntil = running, l.now, l.now, 0, 0
+}
+
+// yield is the holders' part of a preemption: they agree when all notices for a waiter are over, and send SIGTERM.
+func (l *lab) yield() {
+	for _, w := range l.Earmarked() {
+		noticed := slices.DeleteFunc(l.LeavingFor(w.ID), (*ledger.Placement).IsStopping)
+		if len(noticed) == 0 || slices.ContainsFunc(noticed, func(p *ledger.Placement) bool {
+			return l.clock().Before(p.Preemption.At.Add(p.Preemption.Notice))
+		}) {
+			continue
+		}
+		for _, node := range l.cluster.nodes {
+			yield := &ledger.Yield{For: w.ID, Node: node, At: ledger.NewestNotice(noticed)}
+			for _, p := range noticed {
+				if p.Node == node {
+					yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: l.asleep(l.named[p.ID])})
+				}
+			}
+			if yield.Victims == nil {
+				continue
+			}
+			if err := l.try(ledger.Command{Yield: yield}); err != nil && !l.sharesHost(w) {
+				l.failf("the ledger refuses %v", err)
+			}
+		}
+	}
+	var stopped []*task
+	for _, t := range l.tasks {
+		if t.state != running {
+			continue
+		}
+		switch p := l.Placement(t.ids[0]); {
+		case p.IsStopping():
+			l.checkStop(t, p.Preemption.Reason, l.named[p.Preemption.For])
+			stopped = append(stopped, t)
+		case !p.IsNoticed():
+			t.noticed = 0
+		case t.noticed == 0:
+			t.noticed = l.now
+			l.looks[l.now+notice] = true
+		}
+	}
+	for _, t := range stopped {
+		t.state, t.since, t.noticed = stopping, l.now, 0
+	}
+}
+
+// sharesHost reports whether a notice for another waiter runs on a host that is earmarked for w. If w needs a part of
+// that room, the ledger stops nothing for it until that notice is over.
+func (l *lab) sharesHost(w *ledger.Placement) bool {
+	return slices.ContainsFunc(l.Leaving(), func(p *ledger.Placement) bool {
+		return p.IsNoticed() && p.Preemption.For != w.ID && slices.Contains(w.Turn.Earmarked, p.Node)
+	})
+}
+
+// endStop ends a task that has got SIGTERM.
+func (l *lab) endStop(t *task) {
+	reason := l.Placement(t.ids[0]).Preemption.Reason
+	l.looks[l.now+step] = true // the leader gives its cards a minute to become free
+	if l.rest(t); !t.isJob() {
+		return
+	}
+	if !t.saves && t.removed == 0 {
+		lost := t.done % t.checkpoints
+		t.done -= lost
+		l.Lost += lost * time.Duration(t.gpus*t.hosts)
+	}
+	if l.beginWait(t, reason); !l.Placement(t.ids[0]).Waits() {
+		l.failf("%s has made way and is not back in line", t.name)
+	}
+}
+
+func (l *lab) rest(t *task) {
+	for _, id := range t.ids {
+		p := l.Placement(id)
+		l.apply(ledger.Command{Rest: &ledger.Rest{Placement: id, Node: p.Node, Container: p.Container, Woke: p.Woke, End: &ledger.End{Code: 143, At: l.clock()}}})
+	}
+	t.state, t.noticed = absent, 0
+}
+
+// work lets the step pass.
+func (l *lab) work() {
+	for _, t := range l.tasks {
+		cards := step * time.Duration(t.gpus*t.hosts)
+		if t.state >= running {
+			l.Held += cards
+		}
+		if !l.works(t) {
+			continue
+		}
+		if t.worked, l.Worked = l.now+step, l.Worked+cards; t.isJob() {
+			t.done += step
+		}
+	}
+}

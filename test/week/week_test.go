@@ -1,0 +1,28 @@
+package week
+
+import (
+	"testing"
+
+	"ddocker/consensus/ledger"
+)
+
+func TestTurnsAreFair(t *testing.T) {
+	for _, seed := range []uint64{0, 29} { // in the second one a later notice would make room for two
+		r := Play(Config{Seed: seed, Limits: true, Days: 2, Hosts: 3, Sweep: 10})
+		for _, fault := range r.Faults {
+			t.Errorf("seed %d: %s", seed, fault)
+		}
+		if r.Overdue > Promise {
+			t.Errorf("seed %d: a container within its share waits for %s while cards sleep", seed, r.Overdue)
+		}
+		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonShare] == 0 || r.Overdue == 0 {
+			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for a sleeper is %s", seed, r.Stops, r.Overdue)
+		}
+	}
+}
+
+func TestWithoutLimitsSleepersStay(t *testing.T) {
+	if r := Play(Config{Days: 2, Hosts: 3, Sweep: 10}); len(r.Faults)+len(r.Stops) > 0 || r.Overdue <= Promise {
+		t.Errorf("the faults are %q, the stops %v, and the longest wait for a sleeper is %s", r.Faults, r.Stops, r.Overdue)
+	}
+}
