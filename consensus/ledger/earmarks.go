@@ -107,6 +107,11 @@ func (l *Ledger) FitsAfter(w *Placement, nodes []string, gone func(*Placement) b
 	return l.fitsAfter(w, nodes, true, gone)
 }
 
+// FitsAlone is FitsAfter without the room that the notices for other entries would make.
+func (l *Ledger) FitsAlone(w *Placement, nodes []string, gone func(*Placement) bool) bool {
+	return l.fitsAfter(w, nodes, false, gone)
+}
+
 // fitsAfter is FitsAfter. Noticed is as for vacate.
 func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func(*Placement) bool) bool {
 	entrants := l.Entrants(w)

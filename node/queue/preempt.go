@@ -149,11 +149,25 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return true
 	}
 	noticed := slices.DeleteFunc(p.l.LeavingFor(w.ID), (*ledger.Placement).IsStopping)
-	fitsWithout := func(kept []*ledger.Placement) bool {
-		return p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(kept, v) })
+	isNeedless := func(v *ledger.Placement) bool {
+		kept := p.l.Together(v)
+		gone := func(v *ledger.Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(kept, v) }
+		return p.l.FitsAfter(w, nodes, gone) && (!p.hasLaterNotice(w) || p.l.FitsAlone(w, nodes, gone))
 	}
-	return p.mayGetRoom(w) && fitsWithout(nil) && (len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
-		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) || fitsWithout(p.l.Together(v)) })
+	return p.mayGetRoom(w) && p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool { return slices.Contains(noticed, v) }) &&
+		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
+		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) || isNeedless(v) })
+}
+
+// hasLaterNotice reports whether a notice on a node that is earmarked for an entry of the line ends after the entry's
+// own. The entry would wait longer for that room.
+func (p *planner) hasLaterNotice(w *ledger.Placement) bool {
+	due := p.l.DueAt(w.ID)
+	return slices.ContainsFunc(w.Turn.Earmarked, func(node string) bool {
+		return slices.ContainsFunc(p.l.Placed(node), func(v *ledger.Placement) bool {
+			return v.IsNoticed() && p.l.WaiterOf(v) != nil && p.l.DueAt(v.Preemption.For).After(due)
+		})
+	})
 }
 
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
