@@ -1,5 +1,5 @@
-// Package usage counts who held the GPUs of this host, how much they worked, and who waited in
-// line. It keeps these sums for a year.
+// Package usage knows for how long each container of this host has done no work: [Meter.Activities] is the one answer
+// to that. It also counts who held the GPUs, how much they worked, and who waited in line, and keeps these sums for a year.
 //
 // Package agent runs a [Meter]. Package api asks the meters of all hosts the same [Query] and adds
 // up their rows. A meter also keeps copies of the days of other meters, so that the hours of a host

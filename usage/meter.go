@@ -43,8 +43,15 @@ type Meter struct {
 	trouble error                     // why counting or saving fails at present
 }
 
-// tenancy is a card while it has the same holder.
-type tenancy struct{ uuid, user, container string }
+// tenancy is a card while it has the same holder, and runs no kernel.
+type tenancy struct {
+	uuid, user, container string
+	bursts                int
+}
+
+func (c *Card) tenancy() tenancy {
+	return tenancy{c.UUID, c.User, c.Container, cmp.Or(c.Reading, &gpu.Card{}).Bursts}
+}
 
 // NewMeter returns a meter that counts for a node. It makes dir when it has something to keep.
 func NewMeter(dir, node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, e Engine, log *slog.Logger) *Meter {
@@ -93,8 +100,7 @@ func (m *Meter) count(moment Moment, at time.Time, lasted time.Duration) (err er
 	unused := map[tenancy]time.Duration{}
 	for _, c := range moment.Cards {
 		if percent, known := c.Utilization(); known && percent == 0 && c.User != "" {
-			t := tenancy{c.UUID, c.User, c.Container}
-			unused[t] = m.unused[t] + lasted
+			unused[c.tenancy()] = m.unused[c.tenancy()] + lasted
 		}
 	}
 	m.mu.Lock()
@@ -139,7 +145,7 @@ func (m *Meter) Asleep(c *Card) time.Duration {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.unused[tenancy{c.UUID, c.User, c.Container}]
+	return m.unused[c.tenancy()]
 }
 
 // Report returns the rows that a query selects, without the host's name. With an error, they have
