@@ -217,8 +217,9 @@ func (h *watchedHost) take(said hostAnswer) {
 	h.said, h.answer, h.changed, h.running = said, nil, true, standing.Running{}
 	h.running.Add(said.Activities, said.at)
 	for id, run := range h.running {
-		if was := before[id]; run.AsleepSince.Sub(was.AsleepSince).Abs() < sameSleep {
-			h.running[id] = was
+		if was := before[id].AsleepSince; run.AsleepSince.Sub(was).Abs() < sameSleep {
+			run.AsleepSince = was
+			h.running[id] = run
 		}
 	}
 }
@@ -232,11 +233,9 @@ func (p *painter) readStandings() {
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := standing.NewView(l, running, time.Now())
 		for _, h := range p.hosts {
-			var standings map[string]*types.Standing
+			standings := map[string]*types.Standing{}
 			for _, placed := range h.placed {
-				if s := view.Of(placed); s != nil && standings == nil {
-					standings = map[string]*types.Standing{placed.ID: s}
-				} else if s != nil {
+				if s := view.Of(placed); s != nil {
 					standings[placed.ID] = s
 				}
 			}

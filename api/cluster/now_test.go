@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/gpu"
+	"ddocker/settings"
 )
 
 // lookAt returns the picture after a pause in which the last one has expired.
@@ -251,6 +253,37 @@ func TestNowShowsTheViewersContainersAtOnceInALargeCluster(t *testing.T) {
 		}
 		if time.Sleep(16 * time.Second); streams.Load() != 0 {
 			w.Errorf("no page is open, but %d streams are open", streams.Load())
+		}
+	})
+}
+
+func TestASleepThatGoesOnIsNoNewsUntilItIsAReason(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{Idle: 3 * time.Minute})
+		h := w.Hosts[0]
+		h.Machine.SetUtilization("GPU-n1", 0)
+		h.Machine.SetUtilization("GPU-n1b", 0)
+		w.RunAs("bob", "brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
+		w.RunAs("bob", "nb", apitest.BodyWithGPUs(1, "", ""))
+		h.Twin.UseCPU("brief", 1)
+		var news []string
+		stamp := ""
+		for range 100 {
+			time.Sleep(2300 * time.Millisecond)
+			now := apitest.Read[types.Now](w, h.Want(http.StatusOK, "", wire.Get, types.PathNow+"?since="+stamp, ""))
+			if stamp = now.Stamp; len(now.Hosts) == 0 || now.Hosts[0].Name != "n1" {
+				continue
+			}
+			brief, nb := now.Hosts[0].Containers[0].Standing, now.Hosts[0].Containers[1].Standing
+			if brief == nil || brief.Exempt != types.ExemptAutoRemove || !brief.AsleepSince.IsZero() {
+				t.Fatalf("the container with --rm has %+v", brief)
+			}
+			if nb != nil {
+				news = append(news, string(wire.Raw(nb)))
+			}
+		}
+		if news = slices.Compact(news); len(news) != 2 || strings.Contains(news[0], "Reasons") || !strings.Contains(news[1], `"Reasons":["asleep"]`) {
+			t.Errorf("the standings were %s", news)
 		}
 	})
 }
