@@ -120,7 +120,7 @@ func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func
 	}
 	for rank, p := range entrants {
 		n := l.nodes[nodes[rank]]
-		if n == nil || !p.Waits() || !p.IsMade() || !slices.Contains(l.MayTake(p), n.host) || p.Gang().WhyUnsuited(n) != "" ||
+		if n == nil || !p.Waits() || !p.IsMade() || !slices.Contains(l.mayTakeAmong(p, []*sched.Host{n.host}), n.host) || p.Gang().WhyUnsuited(n) != "" ||
 			!l.vacate(n, w.ID, noticed, nil).Fits(p, gone) {
 			return false
 		}

@@ -328,13 +328,16 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 }
 
 // MayTake returns the hosts on which a container in line may run, the one that has it first.
-func (l *Ledger) MayTake(p *Placement) []*sched.Host {
+func (l *Ledger) MayTake(p *Placement) []*sched.Host { return l.mayTakeAmong(p, l.hosts) }
+
+// mayTakeAmong is MayTake if there were no other hosts than the container's own and these.
+func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host {
 	own := l.nodes[p.Node].host
 	if p.Turn.Stays || l.checkMove([]*Placement{p}) != nil {
 		return []*sched.Host{own}
 	}
 	hosts := []*sched.Host{own}
-	for _, h := range l.hosts {
+	for _, h := range others {
 		if _, may := p.Request.Admits(h); may && h != own && l.whyImmovable([]*Placement{p}, l.nodes[h.ID]) == "" {
 			hosts = append(hosts, h)
 		}
