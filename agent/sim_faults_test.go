@@ -143,6 +143,9 @@ func (s *simulation) begin(f *fault) {
 		s.excuse(h) // it may end when there is room again
 		h.disk.Fill(true)
 	case clockJump:
+		if at := slices.Index(s.machines, s.leaderHost()); s.rivalry != nil && at >= 0 {
+			f.Host, h = at, s.machines[at]
+		}
 		h.disk.SetClock(time.Duration(f.Nth) * time.Minute)
 	case transferred:
 		did = s.try(h, http.MethodPost, "/ddocker/raft/transfer-leader") == nil

@@ -289,28 +289,41 @@ func (s *simulation) keep(w *work) {
 func simulate(t *testing.T, plan schedule) {
 	defer forgiveRaft()
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		s := &simulation{
-			world: w, plan: plan, images: map[string]string{}, used: map[string]bool{}, noImages: map[string]bool{}, swept: map[string]int64{}, reborn: map[string]bool{}, anews: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{},
-			outcome: outcome{Seed: plan.Seed, Machines: plan.Machines, Counts: map[string]int{}}, deaths: map[*fault]time.Time{},
+		s := newSimulation(w, plan)
+		s.found()
+		if s.live(); s.heal(agreeFor) {
+			s.judgeAll()
 		}
-		for _, f := range plan.Faults {
-			s.outcome.Faults = append(s.outcome.Faults, f.Kind)
-		}
-		s.history.began, s.mixed = time.Now(), true
-		s.batch.tasks, s.batch.rng = map[string]*task{}, rand.New(rand.NewPCG(plan.Seed, 8))
-		if plan.Rules != nil {
-			s.playTurns()
-		} else {
-			s.found()
-			if s.live(); s.heal(agreeFor) {
-				s.judgeAll()
-			}
-		}
-		s.outcome.print()
-		if len(s.outcome.Wrong) > 0 {
-			t.Errorf("seed %d: %s\n%s", plan.Seed, strings.Join(s.outcome.Wrong, "\n"), s.write())
-		}
+		s.report()
 	})
+}
+
+func newSimulation(w *world, plan schedule) *simulation {
+	s := &simulation{
+		world: w, images: map[string]string{}, used: map[string]bool{}, noImages: map[string]bool{}, swept: map[string]int64{}, reborn: map[string]bool{},
+		anews: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{}, deaths: map[*fault]time.Time{},
+	}
+	s.history.began, s.mixed = time.Now(), true
+	s.batch.tasks, s.batch.rng = map[string]*task{}, rand.New(rand.NewPCG(plan.Seed, 8))
+	s.setPlan(plan)
+	return s
+}
+
+// setPlan begins the outcome of a schedule.
+func (s *simulation) setPlan(plan schedule) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.plan, s.outcome = plan, outcome{Seed: plan.Seed, Machines: plan.Machines, Counts: map[string]int{}}
+	for _, f := range plan.Faults {
+		s.outcome.Faults = append(s.outcome.Faults, f.Kind)
+	}
+}
+
+// report prints the outcome, and fails the test if a promise was broken.
+func (s *simulation) report() {
+	if s.outcome.print(); len(s.outcome.Wrong) > 0 {
+		s.t.Errorf("seed %d: %s\n%s", s.plan.Seed, strings.Join(s.outcome.Wrong, "\n"), s.write())
+	}
 }
 
 // forgiveRaft lets a world end if the only goroutines left are two that raft leaks when a transfer
@@ -360,6 +373,11 @@ func (s *simulation) found() {
 	if s.rivalry == nil {
 		s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
 	}
+	s.setSpeeds()
+}
+
+// setSpeeds makes the network and the engines as slow as the schedule says.
+func (s *simulation) setSpeeds() {
 	s.setWeather(s.plan.Net)
 	for _, m := range s.machines {
 		s.slow(m, s.plan.Engine)
@@ -408,10 +426,14 @@ func (s *simulation) write() string {
 }
 
 // Clusters under random clients and faults keep the invariants.
-func TestSimulation(t *testing.T) { playSeeds(t, 6, draw) }
+func TestSimulation(t *testing.T) {
+	for _, seed := range listSeeds(t, 6) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, draw(seed)) })
+	}
+}
 
-// playSeeds plays the first schedules of a family, or those that the environment names.
-func playSeeds(t *testing.T, count int, draw func(seed uint64) schedule) {
+// listSeeds returns the first seeds, or those that the environment names.
+func listSeeds(t *testing.T, count int) (seeds []uint64) {
 	first := 1
 	if said := os.Getenv(envSim); said != "" {
 		a, b, _ := strings.Cut(said, ",")
@@ -423,8 +445,7 @@ func playSeeds(t *testing.T, count int, draw func(seed uint64) schedule) {
 		}
 	}
 	for i := range count {
-		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
-			simulate(t, draw(uint64(first+i)))
-		})
+		seeds = append(seeds, uint64(first+i))
 	}
+	return seeds
 }

@@ -45,22 +45,20 @@ func (r *rivalry) judge() {
 		r.judgeAudit()
 		r.outcome.Created = len(r.tenants)
 		for _, t := range r.tenants {
-			r.outcome.Runs += len(t.stays)
+			if r.outcome.Runs += len(t.stays); r.placeOf(t).waited {
+				r.outcome.Waited++
+			}
 			if slices.ContainsFunc(r.placeOf(t).verdicts, func(v *verdict) bool { return v.met }) {
 				r.outcome.Counts["schedules in which a container made way"] = 1
 			}
 		}
 	})
-	for _, wrong := range r.judgeLine() {
-		r.wrong("%s", wrong)
-	}
 	r.judgeReplicas()
 }
 
 // await returns what list still returns after a while.
 func (r *rivalry) await(within time.Duration, list func() []string) []string {
 	for end := time.Now().Add(within); ; time.Sleep(500 * time.Millisecond) {
-		r.supervise()
 		if wrong := list(); len(wrong) == 0 || time.Now().After(end) {
 			return wrong
 		}
@@ -330,6 +328,9 @@ func (r *rivalry) isEntryOf(e types.AuditEntry, t *tenant, v *verdict) bool {
 func (r *rivalry) judgeAudit() {
 	for _, h := range r.hosts {
 		for _, e := range h.preemptions() {
+			if e.Time.Sub(r.history.began) < r.began {
+				continue
+			}
 			if t := r.find(e.Object); t == nil || !slices.ContainsFunc(r.placeOf(t).verdicts, func(v *verdict) bool { return r.isEntryOf(e, t, v) }) {
 				r.wrong("the audit log of %s has a stop that was not decided: %+v", h.name, e)
 			}

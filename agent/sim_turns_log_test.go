@@ -27,6 +27,7 @@ type place struct {
 	created, since    time.Duration // by the leader's clock: its reservation, and its latest grant
 	noticed           time.Duration // when its present notice began
 	notice, grace     time.Duration // the least that the rules have promised since
+	waited            bool          // it has stood in line
 	verdicts          []*verdict
 	halts             []time.Duration // when its gang's round ended for another reason than to make way
 }
@@ -61,12 +62,13 @@ func (r *rivalry) follow() {
 		r.log = replay{book: ledger.New(), places: map[*tenant]*place{}, promises: map[*tenant]*promise{}}
 	}
 	for _, h := range r.hosts {
-		if a := h.inside(); a != nil && ledger.See(a.Log, (*ledger.Ledger).Index) > r.log.book.Index() {
-			h.stores.Commands(ledger.See(a.Log, (*ledger.Ledger).Index), func(index uint64, at time.Time, data []byte) {
-				if index > r.log.book.Index() {
-					r.repeat(index, at, data)
-				}
-			})
+		end := ledger.See(h.inside().Log, (*ledger.Ledger).Index)
+		if end > r.log.book.Index() && !h.stores.Commands(end, func(index uint64, at time.Time, data []byte) {
+			if index > r.log.book.Index() {
+				r.repeat(index, at, data)
+			}
+		}) {
+			r.wrong("%s lacks a part of the log", h.name)
 		}
 	}
 }
@@ -80,7 +82,9 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	for w, p := range r.log.promises {
 		hadRoom[w] = r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping)
 	}
-	l.Apply(index, at, data)
+	for _, wrong := range slices.Concat(passed(l, index, at, data), findPartial(l)) { // passed applies it
+		r.wrong("%s", wrong)
+	}
 	var victims, granted []*tenant
 	for _, t := range r.tenants {
 		was, now := r.placeOf(t).Placement, findPlacement(l, t.name)
@@ -140,7 +144,7 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	if p.Placement = now; was == nil {
 		p.created = r.log.stamp
 	}
-	if holds(now) && !holds(was) {
+	if p.waited = p.waited || now.Waits(); holds(now) && !holds(was) {
 		p.since = max(p.created, r.log.stamp)
 	}
 	if g := now.Gang(); now == nil || g != nil && g.Outcome != nil && g.Outcome.Kind != ledger.OutcomePreempted {

@@ -25,6 +25,7 @@ type rivalry struct {
 	lock    sync.Mutex // guards all below, and what it refers to; engines take it with their own lock held
 	rng     *rand.Rand
 	phase   phase
+	began   time.Duration // the present schedule
 	tenants []*tenant
 	names   int               // that were given
 	crowd   int               // how many tenants there may be
@@ -122,7 +123,7 @@ type term struct {
 }
 
 func newRivalry(s *simulation) *rivalry {
-	s.rivalry = &rivalry{simulation: s, rng: rand.New(rand.NewPCG(s.plan.Seed, 10)), blind: map[*simHost]int{}, kernels: map[string]bool{}, spells: map[*fault]*spell{}}
+	s.rivalry = &rivalry{simulation: s, blind: map[*simHost]int{}, kernels: map[string]bool{}, spells: map[*fault]*spell{}}
 	s.admitUsers(simUsers()...)
 	return s.rivalry
 }

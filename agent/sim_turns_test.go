@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine/enginetest"
 )
@@ -63,19 +64,26 @@ func drawRules(rng *rand.Rand) rules {
 	return r
 }
 
+const (
+	// rivalFor is how long users and faults act on a cluster.
+	rivalFor = 9 * time.Second
+	// season is how many schedules run on one cluster, one after the other. Founding it costs half as much as a schedule.
+	season = 10
+)
+
 // drawTurns returns the schedule of turns for a seed.
 func drawTurns(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	s := schedule{
 		Seed: seed, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
-		Cards:  oneOf(rng, []int{2, 2, 1}, []int{2, 2, 2}, []int{3, 1, 1}, []int{1, 2, 1}, []int{1, 1, 3}, []int{1, 2, 2}, []int{2, 1, 1, 1}),
+		Cards:  [][]int{{2, 2, 1}, {2, 1, 1}, {3, 1, 1}, {1, 2, 1}, {2, 1, 1, 1}, {1, 1, 2}, {1, 2, 2}}[(seed-1)/season%7],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
 	s.Machines, s.Rules[0].None = len(s.Cards), rng.IntN(20) == 0
 	if rng.IntN(3) == 0 {
 		next := drawRules(rng)
-		next.At, next.None = between(rng, 2, under.Seconds()), rng.IntN(3) == 0
+		next.At, next.None = between(rng, 2, rivalFor.Seconds()), rng.IntN(3) == 0
 		s.Rules = append(s.Rules, next)
 	}
 	if rng.IntN(3) > 0 {
@@ -83,7 +91,7 @@ func drawTurns(seed uint64) schedule {
 		if rng.IntN(5) == 0 {
 			step = oneOf(rng, crash.RestFreed, crash.TurnCalled, crash.TurnStarted, crash.LogCommitted)
 		}
-		s.Faults = append(s.Faults, fault{Kind: crashedAtStep, For: under, Step: step, Nth: oneOf(rng, 1, 1, 1, 2), Down: between(rng, 0.1, 5)})
+		s.Faults = append(s.Faults, fault{Kind: crashedAtStep, For: rivalFor + 2*time.Second, Step: step, Nth: oneOf(rng, 1, 1, 1, 2), Down: between(rng, 0.1, 5)})
 	}
 	const sec = time.Second
 	kinds := []likelihood{
@@ -93,9 +101,9 @@ func drawTurns(seed uint64) schedule {
 	}
 	for range 1 + rng.IntN(2) {
 		f := s.fault(rng, kinds)
-		switch f.Kind {
+		switch f.At = between(rng, 0, rivalFor.Seconds()-1); f.Kind {
 		case clockJump:
-			f.Host, f.Nth = 0, oneOf(rng, -60, 60) // the founder usually leads; see trueTime
+			f.Nth = oneOf(rng, -60, 60) // see trueTime
 		case lying:
 			f.Nth = slices.Index(lies(), enginetest.Stop)
 		case blind:
@@ -107,34 +115,74 @@ func drawTurns(seed uint64) schedule {
 	return s
 }
 
-// playTurns runs a schedule of turns, and judges the cluster.
-func (s *simulation) playTurns() {
-	r := newRivalry(s)
-	s.found()
+// playSeason runs schedules on one cluster until a promise is broken, and takes them from the list.
+func playSeason(t *testing.T, seeds *[]uint64) {
+	defer forgiveRaft()
+	first := drawTurns((*seeds)[0])
+	*seeds = (*seeds)[1:]
+	inWorldAlone(t, 0, func(t *testing.T, w *world) {
+		r := newRivalry(newSimulation(w, first))
+		r.found()
+		for r.playTurns(); !t.Failed() && len(*seeds) > 0 && ((*seeds)[0]-1)%season > 0; r.playTurns() {
+			next := drawTurns((*seeds)[0])
+			*seeds = (*seeds)[1:]
+			r.clear()
+			r.setPlan(next)
+			r.setSpeeds()
+		}
+	})
+}
+
+// clear removes all containers, and forgets them.
+func (r *rivalry) clear() {
+	r.removeWorks()
+	r.eventually("no container is left", func() bool {
+		return ledger.See(r.hosts[0].inside().Log, func(l *ledger.Ledger) bool {
+			return !slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return len(l.Placed(n.Node))+len(n.Observed.Containers) > 0 })
+		})
+	})
+	r.change(func() {
+		r.follow()
+		r.tenants, r.applied, r.works = nil, nil, nil
+		clear(r.spells)
+		clear(r.log.promises)
+	})
+}
+
+// playTurns runs the schedule, and judges the cluster.
+func (r *rivalry) playTurns() {
+	defer r.report()
+	r.change(func() { r.rng, r.phase, r.began = rand.New(rand.NewPCG(r.plan.Seed, 10)), phaseBusy, r.now() })
 	r.fill()
-	first := r.findPoorest()
 	var users sync.WaitGroup
-	until := time.Now().Add(under)
-	broken, over := context.WithCancel(context.Background())
-	for id := range s.plan.Clients {
+	until := time.Now().Add(rivalFor)
+	done, cancel := context.WithCancel(context.Background())
+	cancel() // they do not go on while something is broken
+	for id := range r.plan.Clients {
 		u := r.newUser(id)
 		users.Go(func() {
-			if time.Sleep(between(u.rng, 0.1, 1)); u.name == first {
+			if time.Sleep(between(u.rng, 0.1, 1)); id == r.plan.Clients-1 {
 				u.addOne(1, true)
 			}
-			u.client.run(broken, until, u.actions())
+			u.client.run(done, until, u.actions())
 		})
 	}
 	users.Go(r.changeRules)
-	s.play()
-	over()
+	r.play()
 	users.Wait()
-	s.probes.Wait()
-	r.setPhase(phaseQuiet)
-	if s.heal(time.Second) {
+	r.probes.Wait()
+	if r.setPhase(phaseQuiet); r.heal(time.Second) {
 		r.judge()
 	}
 }
 
 // Under limits, random users and faults, containers are stopped only as the rules allow.
-func TestSimulationOfTurns(t *testing.T) { playSeeds(t, 2, drawTurns) }
+func TestSimulationOfTurns(t *testing.T) {
+	t.Parallel()
+	for seeds := listSeeds(t, 2); len(seeds) > 0; {
+		before := len(seeds)
+		if t.Run(fmt.Sprint("from seed ", seeds[0]), func(t *testing.T) { playSeason(t, &seeds) }); len(seeds) == before {
+			seeds = seeds[1:] // the flag -run has left it out
+		}
+	}
+}

@@ -16,8 +16,9 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// simUsers returns the users of a simulation of turns. The first is a hog.
-func simUsers() []string { return []string{"alice", "bob", "carol", "dave"} }
+// simUsers returns the users of a simulation of turns. The first is a hog, and the last of a schedule comes when all
+// cards are taken.
+func simUsers() []string { return []string{"alice", "carol", "bob", "dave"} }
 
 const (
 	// userGrace is the longest grace of a user's stop. Limits give more, which tells their signals apart.
@@ -41,14 +42,14 @@ func (r *rivalry) newUser(id int) *rival {
 }
 
 func (u *rival) actions() []action {
-	return []action{{2, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {2, u.startOne}, {1, u.removeOne}, {8, func() { time.Sleep(2 * time.Second) }}}
+	return []action{{3, u.addWaiter}, {3, u.keepOne}, {3, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
 }
 
 // fill applies the first rules, and takes all cards.
 func (r *rivalry) fill() {
 	r.applyRules(0)
 	var users []*rival
-	for id := range r.plan.Clients {
+	for id := range r.plan.Clients - 1 {
 		users = append(users, r.newUser(id))
 		users[id].rng = rand.New(rand.NewPCG(r.plan.Seed, uint64(30+id)))
 	}
@@ -74,23 +75,10 @@ func (r *rivalry) fill() {
 		if most == 0 {
 			break
 		}
-		u := oneOf(rng, append(users, users[0], users[0])...)
+		u := oneOf(rng, append(users, users[0])...)
 		u.addOne(min(most, oneOf(rng, 1, 1, 2)), false)
 	}
 	r.change(func() { r.crowd = len(r.tenants) + maxWaiters })
-}
-
-// findPoorest returns the user who has most of their share left.
-func (r *rivalry) findPoorest() string {
-	r.lock.Lock()
-	defer r.lock.Unlock()
-	left := map[string]int{}
-	for _, t := range r.tenants {
-		left[t.owner] -= t.gpus
-	}
-	return slices.MaxFunc(simUsers()[:r.plan.Clients], func(a, b string) int {
-		return r.plan.Rules[0].shareOf(a) + left[a] - r.plan.Rules[0].shareOf(b) - left[b]
-	})
 }
 
 // runOutsider runs a container that sleeps on the first card of a machine, without its agent.
@@ -140,6 +128,11 @@ func (u *rival) drawTenant(name string, gpus int) *tenant {
 		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitSleeps, habitSleeps, habitDozes), lasts: between(u.rng, 3, 30),
 		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, 4*time.Second),
 	}
+	u.change(func() {
+		if len(u.tenants) == 0 { // so that one can make way
+			t.habit, t.lasts = habitSleeps, time.Minute
+		}
+	})
 	t.gang = []*tenant{t}
 	return t
 }
@@ -164,7 +157,7 @@ func (u *rival) addWaiter() {
 // addOne creates a notebook, a job or a sweep.
 func (u *rival) addOne(gpus int, waits bool) {
 	t, labels := u.drawTenant(u.nextName(), gpus), url.Values{}
-	if t.spare = u.rng.IntN(map[bool]int{true: 12, false: 5}[waits]) == 0; t.spare {
+	if t.spare = u.rng.IntN(8) == 0 && u.id < u.plan.Clients-1; t.spare {
 		labels.Set(types.LabelSpare, "")
 	}
 	switch kind := u.rng.IntN(16); {
@@ -237,19 +230,22 @@ func (u *rival) anyUp() *simHost {
 	return u.machines[0]
 }
 
-// act sends a request about one of the user's containers. It prefers those for which likes is true, and is often
-// content with no other.
+// act sends a request about one of the user's containers. It waits a while for one for which likes is true, and
+// seldom takes another.
 func (u *rival) act(likes func(*ledger.Placement) bool, do func(ctx context.Context, by *simHost, t *tenant)) {
 	by := u.anyUp()
 	var own []*tenant
 	u.change(func() {
 		own = slices.DeleteFunc(slices.Clone(u.tenants), func(t *tenant) bool { return t.owner != u.name || t.made == never || len(t.removals) > 0 })
 	})
-	liked := slices.DeleteFunc(slices.Clone(own), func(t *tenant) bool {
-		p := by.placement(t.name)
-		return p == nil || !likes(p)
-	})
-	if len(liked) == 0 && u.rng.IntN(4) == 0 {
+	var liked []*tenant
+	for end := time.Now().Add(time.Second); len(liked) == 0 && time.Now().Before(end); time.Sleep(between(u.rng, 0, 0.2)) {
+		liked = slices.DeleteFunc(slices.Clone(own), func(t *tenant) bool {
+			p := by.placement(t.name)
+			return p == nil || !likes(p)
+		})
+	}
+	if len(liked) == 0 && u.rng.IntN(8) == 0 {
 		liked = own
 	}
 	if len(liked) > 0 {
@@ -274,8 +270,10 @@ func (u *rival) keepOne() {
 	})
 }
 
-// isAffected reports whether a container makes way or has done so, or others make way for it.
-func isAffected(p *ledger.Placement) bool { return p.Preemption != nil || p.IsEarmarked() }
+// isAffected reports whether a container is being stopped, or others are for it.
+func isAffected(p *ledger.Placement) bool {
+	return p.IsStopping() || p.IsEarmarked() && !p.Turn.Freed.IsZero()
+}
 
 func (u *rival) stopOne() {
 	u.act(isAffected, func(ctx context.Context, by *simHost, t *tenant) {

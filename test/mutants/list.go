@@ -28,7 +28,13 @@ type catcher struct {
 	args  []string // a pattern and flags; or the number of schedules and what a violation must match
 }
 
-const simulator = "sim"
+// The names of the simulator's families of schedules.
+const (
+	simulator = "sim"
+	turns     = "turns"
+)
+
+func (c *catcher) isSimulator() bool { return c.where == simulator || c.where == turns }
 
 // edit replaces lines of a file.
 type edit struct{ file, old, new string }

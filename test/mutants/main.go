@@ -16,7 +16,7 @@ import (
 )
 
 func main() {
-	only := flag.String("only", "", "run only the mutants with this `text` in their names, or those that this package must find (./node, sim)")
+	only := flag.String("only", "", "run only the mutants with this `text` in their names, or those that this package must find (./node, sim, turns)")
 	jobs := flag.Int("j", 2, "run this `number` of mutants at a time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -75,12 +75,12 @@ func (h *hunt) sound(ctx context.Context, all []mutant) error {
 	for _, m := range all {
 		c := catcher{m.caught.where, slices.Clone(m.caught.args)}
 		at := slices.IndexFunc(catchers, func(o catcher) bool {
-			return o.where == c.where && (c.where == simulator || slices.Equal(o.args[1:], c.args[1:]))
+			return o.where == c.where && (c.isSimulator() || slices.Equal(o.args[1:], c.args[1:]))
 		})
 		switch {
 		case at < 0:
 			catchers = append(catchers, c)
-		case c.where != simulator && !slices.Contains(strings.Split(catchers[at].args[0], "|"), c.args[0]):
+		case !c.isSimulator() && !slices.Contains(strings.Split(catchers[at].args[0], "|"), c.args[0]):
 			catchers[at].args[0] += "|" + c.args[0]
 		}
 	}
@@ -138,11 +138,11 @@ func (h *hunt) plantAndRun(ctx context.Context, m *mutant) (verdict, error) {
 // each calls do for 0 to n-1, in as many goroutines as there are jobs.
 func (h *hunt) each(n int, do func(i int)) {
 	var all sync.WaitGroup
-	turns := make(chan struct{}, h.jobs)
+	slots := make(chan struct{}, h.jobs)
 	for i := range n {
-		turns <- struct{}{}
+		slots <- struct{}{}
 		all.Go(func() {
-			defer func() { <-turns }()
+			defer func() { <-slots }()
 			do(i)
 		})
 	}

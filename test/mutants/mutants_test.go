@@ -60,7 +60,7 @@ func TestEveryMutantIsCaughtByATestThatThereIs(t *testing.T) {
 	list, root := all(t)
 	names := map[string][]string{}
 	for _, m := range list {
-		if m.caught.where == simulator {
+		if m.caught.isSimulator() {
 			continue
 		}
 		if names[m.caught.where] == nil {

@@ -101,7 +101,7 @@ func (c *catcher) run(ctx context.Context, root, overlay string) (verdict, error
 func (c *catcher) look(ctx context.Context, root, overlay string) (verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if c.where == simulator {
+	if c.isSimulator() {
 		return c.simulate(ctx, root, overlay)
 	}
 	args := []string{"test", "-json", "-vet=off", "-ldflags=-w", "-timeout", (limit - 10*time.Second).String()}
@@ -120,9 +120,12 @@ func (c *catcher) look(ctx context.Context, root, overlay string) (verdict, erro
 // simulate runs the simulator. Its complaint must match what the defect is expected to break.
 func (c *catcher) simulate(ctx context.Context, root, overlay string) (verdict, error) {
 	args, wanted := []string{"run", "./test/sim", "-n", c.args[0]}, regexp.MustCompile("(?s).+")
+	if c.where == turns {
+		args = []string{"run", "./test/sim", "-n", "0", "-turns", c.args[0]}
+	}
 	if overlay != "" {
 		var err error
-		if wanted, err = regexp.Compile("(?m)^seed [0-9]+: .*(" + strings.Join(c.args[1:], " ") + ").*$"); err != nil {
+		if wanted, err = regexp.Compile("(?m)^seed [0-9]+( of turns)?: .*(" + strings.Join(c.args[1:], " ") + ").*$"); err != nil {
 			return verdict{}, err
 		}
 		args = append(args, "-until", strings.Join(c.args[1:], " "))
