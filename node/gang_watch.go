@@ -229,7 +229,10 @@ func (n *Node) stopMember(p *ledger.Placement) error {
 	}
 	var err error
 	if now := n.placement(p.ID); now.IsStopping() && now.Woke.Equal(p.Woke) {
-		err = n.terminate(now)
+		var has engine.Fixed
+		if has, err = n.Cfg.Engine.Fixed(n.Life, p.Container); err == nil {
+			err = n.terminate(now, &has)
+		}
 	} else if now.Gang() != nil && !now.Rests() && now.Woke.Equal(p.Woke) {
 		var grace *int
 		if outcome := now.Gang().Outcome; outcome != nil {

@@ -137,21 +137,21 @@ func (n *Node) stopPreempted(p *ledger.Placement) error {
 		return err
 	}
 	defer n.unlockContainer(container)
+	has, err := n.Cfg.Engine.Fixed(n.Life, container) // first: the looks below must not grow old while an engine hangs
+	if err != nil {
+		return err
+	}
 	if err := n.readLedger(); err != nil {
 		return err
 	}
 	if p = n.placementOf(container); !p.IsStopping() {
 		return nil
 	}
-	has, err := n.Cfg.Engine.Fixed(n.Life, container)
-	if err != nil {
-		return err
-	}
 	if has.Running {
 		if !n.runOf(container).preempted && !n.isStillDue(p) {
 			return n.callOffStop(p, &has)
 		}
-		if err := n.terminate(p); err != nil {
+		if err := n.terminate(p, &has); err != nil {
 			return err
 		}
 	}
@@ -192,14 +192,10 @@ func graceOf(p *ledger.Placement, has *engine.Fixed) time.Duration {
 }
 
 // terminate stops a preempted container, which must be locked.
-func (n *Node) terminate(p *ledger.Placement) error {
-	has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
-	if err != nil {
-		return err
-	}
+func (n *Node) terminate(p *ledger.Placement, has *engine.Fixed) error {
 	n.Cfg.Crash.At(crash.PreemptDecided)
 	n.auditPreemption(p)
-	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, &has)); err != nil {
+	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, has)); err != nil {
 		return err
 	}
 	n.changeRun(p.Container, func(run *lastRun) { run.stopped = time.Now() })

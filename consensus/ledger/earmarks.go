@@ -128,6 +128,13 @@ func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func
 	return true
 }
 
+// canStay reports whether an entry of the line has its earmarked room if one of the noticed containers stays, with its gang.
+func (l *Ledger) canStay(p, w *Placement, noticed []*Placement) bool {
+	together := l.Together(p)
+	gone := func(v *Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(together, v) }
+	return l.FitsAfter(w, w.Turn.Earmarked, gone) && l.FitsAlone(w, w.Turn.Earmarked, gone)
+}
+
 // findEarmark returns an entry of the line that would lose its earmarked room if p ran on the node with the
 // request r, or nil.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {

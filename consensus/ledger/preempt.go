@@ -277,7 +277,8 @@ func (l *Ledger) yield(c *Yield) Result {
 	noticed := slices.DeleteFunc(l.LeavingFor(w.ID), (*Placement).IsStopping)
 	gone := func(p *Placement) bool { return slices.Contains(noticed, p) }
 	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w) || !l.areWhole(noticed) ||
-		!l.fitsAfter(w, w.Turn.Earmarked, false, gone) || l.fitsAfter(w, w.Turn.Earmarked, false, func(*Placement) bool { return false }) {
+		!l.fitsAfter(w, w.Turn.Earmarked, false, gone) || l.fitsAfter(w, w.Turn.Earmarked, false, func(*Placement) bool { return false }) ||
+		slices.ContainsFunc(noticed, func(p *Placement) bool { return l.canStay(p, w, noticed) }) {
 		return refuseOutdated(c.For)
 	}
 	all := true

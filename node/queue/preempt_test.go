@@ -66,3 +66,11 @@ func TestWhoMakesWay(t *testing.T) {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
 }
+
+// A card may become free between the leader's last look and the end of the notices.
+func TestAHolderStopsNoMoreThanAreNeededByThen(t *testing.T) {
+	w := newLab(t)
+	w.play("add a1 rich a 1; add a2 rich a 1; add b1 rich b 4; add nb bob a 1; add nb2 carol a 1; sleep nb 3h; sleep nb2 3h; add w alice any 2; pass 15m")
+	w.step("rm", []string{"a2"})
+	w.play("yield w a refused; want nb=runs nb2=asleep/w/0; yield w a; want nb=runs nb2=stopping")
+}
