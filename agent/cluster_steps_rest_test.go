@@ -164,7 +164,7 @@ func (h *member) preemptions() (entries []types.AuditEntry) {
 	if a == nil {
 		return nil
 	}
-	lines, _, err := a.audit.Last(audit.Filter{User: clusterUser}, 1000)
+	lines, _, err := a.audit.Last(audit.Filter{User: types.ClusterUser}, 1000)
 	entries = make([]types.AuditEntry, len(lines))
 	for i, line := range lines {
 		err = errors.Join(err, json.Unmarshal(line, &entries[i]))
