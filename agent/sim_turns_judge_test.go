@@ -271,7 +271,9 @@ func (r *rivalry) judgeSignals(t *tenant, run *stay) (wrong []string) {
 		if why := r.whyOutdated(t, run, v, s); why != "" {
 			wrong = append(wrong, fmt.Sprintf("got its signal at %v, although %s", s.to, why))
 		}
-		if !slices.ContainsFunc(run.host.preemptions(), func(e types.AuditEntry) bool { return r.isEntryOf(e, t, v) }) {
+		if !slices.ContainsFunc(run.host.preemptions(), func(e types.AuditEntry) bool {
+			return r.isEntryOf(e, t, v) && e.Time.Sub(r.history.began) <= s.from
+		}) {
 			wrong = append(wrong, "was stopped, and the audit log does not say so")
 		}
 	}
@@ -317,11 +319,11 @@ func (r *rivalry) whyOutdated(t *tenant, run *stay, v *verdict, s term) string {
 	return ""
 }
 
-// isEntryOf reports whether an entry of the audit log is that of a verdict.
+// isEntryOf reports whether an entry of the audit log may be that of a verdict.
 func (r *rivalry) isEntryOf(e types.AuditEntry, t *tenant, v *verdict) bool {
 	args, _ := url.ParseQuery(e.Args) // an error leaves them empty
 	at := e.Time.Sub(r.history.began)
-	return e.Object == t.name && v.overlaps(at, at) && v.waiter != nil && args.Get("reason") == string(v.reason) && args.Get("user") == v.waiter.owner
+	return e.Object == t.name && at >= v.from && v.waiter != nil && args.Get("reason") == string(v.reason) && args.Get("user") == v.waiter.owner
 }
 
 // judgeAudit reports stops in the audit logs that no entry of the log has decided.

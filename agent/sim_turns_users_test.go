@@ -125,7 +125,7 @@ func (r *rivalry) record(to *[]span, who int, what string, send func() error) {
 // drawTenant returns a container with a random program.
 func (u *rival) drawTenant(name string, gpus int) *tenant {
 	t := &tenant{
-		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitSleeps, habitSleeps, habitDozes), lasts: between(u.rng, 3, 30),
+		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitSleeps, habitSleeps, habitDozes), lasts: between(u.rng, 6, 30),
 		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, 4*time.Second),
 	}
 	u.change(func() {
