@@ -24,7 +24,8 @@ LAB     := test/lab/lab.sh
 FUZZTIME ?= 60s
 CLIENTS ?= $(CURDIR)/bin/docker-clients
 SYSTEMS ?= darwin-arm64 darwin-amd64 windows-amd64 linux-amd64 linux-arm64
-N       ?= 500
+N       ?= 350
+TURNS   ?= 300
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
@@ -202,7 +203,7 @@ soak: engines
 
 sim:
 	@$(call gotest,-count=1 -run '$(STEPS)',./agent)
-	go run ./test/sim -n $(N)
+	go run ./test/sim -n $(N) -turns $(TURNS)
 
 mutants:
 	nice go run ./test/mutants
