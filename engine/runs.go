@@ -21,6 +21,7 @@ type Run struct {
 	AutoRemove bool
 
 	counter string // the file with its CPU time; empty if none was found
+	root    string // its files, as its first process sees them; empty likewise
 }
 
 // FindRun returns the present run of the container with this whole ID, or nil if it is gone or does not run. One that
@@ -44,6 +45,9 @@ func (e *Engine) FindRun(ctx context.Context, id string) (*Run, error) {
 	run := &Run{Container: id, Started: in.State.StartedAt, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove}
 	if e.local {
 		run.counter = findCounter(e.root, string(process{e.root, in.State.Pid}.read("cgroup")), id)
+	}
+	if run.counter != "" { // so the process is the container's
+		run.root = filepath.Join(e.root, "proc", strconv.Itoa(in.State.Pid), "root")
 	}
 	return run, nil
 }

@@ -39,6 +39,7 @@ type Engine interface {
 	Ping(ctx context.Context) error
 	FindRun(ctx context.Context, container string) (*engine.Run, error)
 	CPUTime(*engine.Run) (time.Duration, error)
+	LastKey(*engine.Run) time.Time
 }
 
 // ErrEngineSilent means that it is not known which containers run.
@@ -66,8 +67,8 @@ type holder struct {
 	cards []string
 	run   *engine.Run // nil if it does not run, or has not been inspected
 	cpu   cpuWatch
-	// touched is when a user last did something in it.
-	touched time.Time
+	// touched is when a user last did something in it. Key is the last answer of [Engine.LastKey].
+	touched, key time.Time
 	// inspected is closed after its first inspection. The next begins at due, unless one is under way.
 	inspected chan struct{}
 	due       time.Time
@@ -128,7 +129,7 @@ func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.D
 			h.touched = now
 		}
 		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
-			w.readCPU(h, now)
+			w.readRun(h, now)
 		}
 		if h.isDue(now) {
 			w.wakeInspector()
@@ -157,13 +158,16 @@ func (w *watch) follow(placed []*ledger.Placement) {
 
 func newHolder(cards []string) *holder { return &holder{cards: cards, inspected: make(chan struct{})} }
 
-// readCPU reads the CPU time of a running container. The caller must hold mu.
-func (w *watch) readCPU(h *holder, now time.Time) {
+// readRun reads the CPU time and the terminals of a running container. The caller must hold mu.
+func (w *watch) readRun(h *holder, now time.Time) {
 	used, err := w.engine.CPUTime(h.run)
 	if err != nil && !h.cpu.read.IsZero() {
 		h.due = now // it may have ended
 	}
 	h.cpu.note(used, err, now)
+	if key := w.engine.LastKey(h.run); !key.Equal(h.key) { // only the change counts, because the wall clock may jump
+		h.touched, h.key = now, key
+	}
 }
 
 // isDue reports whether the container needs an inspection. One whose CPU time can be read still runs.
@@ -220,7 +224,7 @@ func (w *watch) inspect(ctx context.Context, id string, h *holder) {
 		h.due = now.Add(pingEvery)
 	}
 	if run != nil {
-		w.readCPU(h, now)
+		w.readRun(h, now)
 	}
 }
 

@@ -79,6 +79,7 @@ type restingEngine struct {
 	readings int
 }
 
+func (*restingEngine) LastKey(*engine.Run) time.Time                { return time.Time{} }
 func (e *restingEngine) CPUTime(*engine.Run) (time.Duration, error) { e.readings++; return 0, nil }
 
 func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
