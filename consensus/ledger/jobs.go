@@ -167,7 +167,9 @@ func (l *Ledger) endJob(p *Placement) {
 		endMember(p)
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
-	} else if job := *p.Job; !p.Stopped && !p.WasPreempted() && job.Retried < job.Retries {
+	} else if p.WasPreempted() {
+		return // it uses no retry
+	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
 		job.Retried++
 		p.Job, p.Turn = &job, &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: true}
 	}
@@ -252,7 +254,8 @@ func (g *Gate) Bar(p *Placement) Bar {
 	case len(p.Job.After) > 0:
 		return BarAfter
 	case p.Gang() != nil:
-	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel+map[bool]int{true: 1}[p.IsEarmarked()]:
+	case p.IsEarmarked() && p.Job.Parallel > 0 && g.counts()[p.Job.Name] == p.Job.Parallel: // it is counted itself
+	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel:
 		return BarParallel
 	}
 	return BarNone

@@ -262,7 +262,8 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return Result{Refusal: refusal}
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
-	p.Woke, p.Waited, p.Turn, p.Start = at.UTC(), 0, nil, ""
+	p.Woke, p.Turn, p.Start = at.UTC(), nil, ""
+	p.Waited = 0
 	return l.awake(&p, grant)
 }
 

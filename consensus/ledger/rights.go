@@ -32,8 +32,8 @@ func withoutCommon(c Command) Command {
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep = nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
-	c.Call, c.Arrange, c.Rotate, c.Advance, c.Preempt = nil, nil, nil, nil, nil
-	if c.Reprieve != nil && c.Reprieve.Node == "" {
+	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
+	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
 		c.Reprieve = nil
 	}
 	if c.Release != nil && c.Release.Expired && c.Release.Node == "" {
