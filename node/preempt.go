@@ -75,7 +75,7 @@ func (n *Node) watchPreemptions() {
 func (n *Node) listDue(entry string) (noticed []*ledger.Placement) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if l.Placement(entry).IsEarmarked() {
-			noticed = slices.DeleteFunc(l.LeavingFor(entry), (*ledger.Placement).IsStopping)
+			noticed = l.NoticedFor(entry)
 		}
 	})
 	if len(noticed) == 0 || slices.ContainsFunc(noticed, func(p *ledger.Placement) bool { return !n.stages.hasLasted(p, p.Preemption.Notice) }) {

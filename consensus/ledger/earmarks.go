@@ -31,25 +31,19 @@ func (l *Ledger) Entrants(w *Placement) []*Placement {
 	return l.Mates(w)
 }
 
-// Vacancy is a node as it will be for an entry of the line: without the containers that leave in any case or for
-// other entries, and with those entries. It is valid as long as its ledger does not change.
-type Vacancy struct {
+// layout is a node without some containers that leave, and with other entries of the line in their room.
+type layout struct {
 	ledger *Ledger
 	node   *Node
 	leaves func(*Placement) bool
 	took   []sched.Grant
-	seated []*Placement // the other entries that find room
+	seated []*Placement // the entries that find room
 }
 
-// Vacancy returns the Vacancy of a node, which must exist, for the entry w.
-func (l *Ledger) Vacancy(node string, w *Placement) *Vacancy {
-	return l.vacate(l.nodes[node], w.ID, true, nil)
-}
-
-// vacate computes a Vacancy. Noticed says that containers count as leaving which may still be kept. Beside, which
-// may be nil, is held as well.
-func (l *Ledger) vacate(n *Node, entry string, noticed bool, beside *sched.Grant) *Vacancy {
-	v := &Vacancy{ledger: l, node: n, leaves: func(p *Placement) bool {
+// layOut returns a node as it will be for an entry of the line. With noticed, all notices for other entries count
+// as carried out; otherwise only the stops that are decided. Beside, which may be nil, is held as well.
+func (l *Ledger) layOut(n *Node, entry string, noticed bool, beside *sched.Grant) *layout {
+	v := &layout{ledger: l, node: n, leaves: func(p *Placement) bool {
 		return p.IsStopping() || noticed && l.WaiterOf(p) != nil && p.Preemption.For != entry
 	}}
 	if beside != nil {
@@ -58,11 +52,11 @@ func (l *Ledger) vacate(n *Node, entry string, noticed bool, beside *sched.Grant
 	var host *sched.Host
 	for _, w := range l.listUnder(&l.earmarkedOn, n.Node) {
 		rank, entrants := slices.Index(w.Turn.Earmarked, n.Node), l.Entrants(w)
-		if w.ID == entry || rank >= len(entrants) || !entrants[rank].Rests() {
+		if w.ID == entry || rank >= len(entrants) || !entrants[rank].Rests() || !noticed && (w.Turn.Freed.IsZero() || len(l.NoticedFor(w.ID)) > 0) {
 			continue
 		}
 		if host == nil {
-			host = v.without(func(*Placement) bool { return false })
+			host = v.without(noPlacement)
 		}
 		r := entrants[rank].next(n.Node)
 		if g, _, ok := sched.Allocate(host, &r, l.settings.StartPort, nil); ok {
@@ -73,7 +67,9 @@ func (l *Ledger) vacate(n *Node, entry string, noticed bool, beside *sched.Grant
 	return v
 }
 
-func (v *Vacancy) without(gone func(*Placement) bool) *sched.Host {
+func noPlacement(*Placement) bool { return false }
+
+func (v *layout) without(gone func(*Placement) bool) *sched.Host {
 	h := *v.node.host
 	h.Held = v.ledger.heldOutside(v.node)
 	for _, p := range v.node.held {
@@ -88,11 +84,7 @@ func (v *Vacancy) without(gone func(*Placement) bool) *sched.Host {
 	return &h
 }
 
-// Leaves reports whether a container of the node leaves in any case, or for another entry of the line.
-func (v *Vacancy) Leaves(p *Placement) bool { return v.leaves(p) }
-
-// Fits reports whether a waiting placement has room if some more containers are gone.
-func (v *Vacancy) Fits(p *Placement, gone func(*Placement) bool) bool {
+func (v *layout) fits(p *Placement, gone func(*Placement) bool) bool {
 	r := p.next(v.node.Node)
 	if _, fits := sched.Fit(v.without(gone), &r); !fits || len(r.Ports) == 0 {
 		return fits
@@ -102,18 +94,57 @@ func (v *Vacancy) Fits(p *Placement, gone func(*Placement) bool) bool {
 	return !forwards
 }
 
-// FitsAfter reports whether an entry of the line has room on the nodes, one for each rank, if some containers are gone.
-func (l *Ledger) FitsAfter(w *Placement, nodes []string, gone func(*Placement) bool) bool {
-	return l.fitsAfter(w, nodes, true, gone)
+// Vacancy is the room that a node will have for an entry of the line. It is valid as long as its ledger does not change.
+type Vacancy struct {
+	// end is the node when all notices are carried out, and sure if none of them is.
+	end, sure *layout
 }
 
-// FitsAlone is FitsAfter without the room that the notices for other entries would make.
-func (l *Ledger) FitsAlone(w *Placement, nodes []string, gone func(*Placement) bool) bool {
-	return l.fitsAfter(w, nodes, false, gone)
+// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free cards of a host that is kept for
+// another entry are not a part of it.
+func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
+	n := l.nodes[node]
+	v := Vacancy{l.layOut(n, w.ID, true, nil), l.layOut(n, w.ID, false, nil)}
+	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return k.ID != w.ID && l.countWanted(k) > 0 }) {
+		var kept sched.Grant
+		for _, c := range n.host.Cards {
+			if !n.host.Held.HasGPU(c.UUID) {
+				kept.GPUs = append(kept.GPUs, c.UUID)
+			}
+		}
+		v.end.took, v.sure.took = append(v.end.took, kept), append(v.sure.took, kept)
+	}
+	return v
 }
 
-// fitsAfter is FitsAfter. Noticed is as for vacate.
-func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func(*Placement) bool) bool {
+// Leaves reports whether a container of the node leaves in any case, or for another entry of the line.
+func (v Vacancy) Leaves(p *Placement) bool { return v.end.leaves(p) }
+
+// Fits reports whether a waiting placement has room if some more containers are gone, whatever becomes of the notices
+// for other entries. So no two entries wait for each other's stops.
+func (v Vacancy) Fits(p *Placement, gone func(*Placement) bool) bool {
+	return v.end.fits(p, gone) && v.sure.fits(p, gone)
+}
+
+// FitsBeside reports whether a waiting placement has room in what containers leave for other entries.
+func (v Vacancy) FitsBeside(p *Placement) bool { return v.end.fits(p, noPlacement) }
+
+// FitsAfter reports whether an entry of the line has room on the nodes, one for each rank, if the victims are gone.
+// Without victims it asks as [Vacancy.FitsBeside] does.
+func (l *Ledger) FitsAfter(w *Placement, nodes []string, victims []*Placement) bool {
+	if len(victims) == 0 {
+		return l.fitsAll(w, nodes, Vacancy.FitsBeside)
+	}
+	return l.fitsWithout(w, nodes, victims)
+}
+
+func (l *Ledger) fitsWithout(w *Placement, nodes []string, victims []*Placement) bool {
+	return l.fitsAll(w, nodes, func(v Vacancy, p *Placement) bool {
+		return v.Fits(p, func(other *Placement) bool { return slices.Contains(victims, other) })
+	})
+}
+
+func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Placement) bool) bool {
 	entrants := l.Entrants(w)
 	if len(entrants) != len(nodes) {
 		return false
@@ -121,24 +152,37 @@ func (l *Ledger) fitsAfter(w *Placement, nodes []string, noticed bool, gone func
 	for rank, p := range entrants {
 		n := l.nodes[nodes[rank]]
 		if n == nil || !p.Waits() || !p.IsMade() || !slices.Contains(l.mayTakeAmong(p, []*sched.Host{n.host}), n.host) || p.Gang().WhyUnsuited(n) != "" ||
-			!l.vacate(n, w.ID, noticed, nil).Fits(p, gone) {
+			!fits(l.Vacancy(n.Node, w), p) {
 			return false
 		}
 	}
 	return true
 }
 
-// canStay reports whether an entry of the line has its earmarked room if one of the noticed containers stays, with its gang.
-func (l *Ledger) canStay(p, w *Placement, noticed []*Placement) bool {
-	together := l.Together(p)
-	gone := func(v *Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(together, v) }
-	return l.FitsAfter(w, w.Turn.Earmarked, gone) && l.FitsAlone(w, w.Turn.Earmarked, gone)
+// Trim returns the victims without those that can stay, with their gangs, while an entry of the line still has room on
+// the nodes. The last ones are let off first.
+func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Placement {
+	for _, p := range slices.Backward(victims) {
+		together := l.Together(p)
+		others := slices.DeleteFunc(slices.Clone(victims), func(v *Placement) bool { return slices.Contains(together, v) })
+		if l.fitsWithout(w, nodes, others) {
+			victims = others
+		}
+	}
+	return victims
+}
+
+// HasJustRoom reports whether the noticed containers give an earmarked entry of the line its room, and none of them
+// could stay. The leader and the holders' [Yield] ask the same, so what the one leaves alone, the others can carry out.
+func (l *Ledger) HasJustRoom(w *Placement) bool {
+	nodes, noticed := w.Turn.Earmarked, l.NoticedFor(w.ID)
+	return l.areWhole(noticed) && l.FitsAfter(w, nodes, noticed) && len(l.Trim(w, nodes, noticed)) == len(noticed)
 }
 
 // findEarmark returns an entry of the line that would lose its earmarked room if p ran on the node with the
 // request r, or nil.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {
-	seated := l.vacate(n, p.ID, true, nil).seated
+	seated := l.layOut(n, p.ID, true, nil).seated
 	if len(seated) == 0 {
 		return nil
 	}
@@ -149,7 +193,7 @@ func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement
 	if !ok {
 		return nil // it has no room in any case
 	}
-	beside := l.vacate(n, p.ID, true, g).seated
+	beside := l.layOut(n, p.ID, true, g).seated
 	if at := slices.IndexFunc(seated, func(w *Placement) bool { return !slices.Contains(beside, w) }); at >= 0 {
 		return seated[at]
 	}

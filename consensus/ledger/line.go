@@ -364,14 +364,14 @@ func (p *Placement) next(node string) sched.Request {
 
 // isKept reports whether the node is kept for another container in line than p, so that p must not run there
 // with the request r. It may if it ends before, or takes nothing that the other one lacks. Room that is earmarked is
-// kept against all, and a host that is kept is open for those with an earmark there.
+// kept against all, and a host that is kept is open for those for which a container there has made way.
 func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Time) bool {
 	return l.KeptFor(node, p, r, now) != nil
 }
 
 // KeptFor returns that other container of isKept, or nil.
 func (l *Ledger) KeptFor(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
-	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) {
+	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) && !p.Turn.Freed.IsZero() {
 		return w
 	}
 	for _, w := range l.listUnder(&l.keptOn, node) {

@@ -110,6 +110,11 @@ func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
 // LeavingFor returns those of Leaving that make way for an entry of the line.
 func (l *Ledger) LeavingFor(entry string) []*Placement { return l.listUnder(&l.leavingFor, entry) }
 
+// NoticedFor returns those of LeavingFor whose stop is not decided yet.
+func (l *Ledger) NoticedFor(entry string) []*Placement {
+	return slices.DeleteFunc(l.LeavingFor(entry), (*Placement).IsStopping)
+}
+
 // WaiterOf returns the entry of the line that waits for the place of a noticed or stopping container, or nil.
 func (l *Ledger) WaiterOf(p *Placement) *Placement {
 	if l.leaving[p.ID] && l.earmarks[p.Preemption.For] {
@@ -167,7 +172,8 @@ func (l *Ledger) changeTurn(id string, change func(*Turn)) {
 // MayPreempt reports whether a container may be preempted for an entry of the line, if the reason applies.
 //
 // An entry that is in line because it has made way does not get its place back in the same manner: two jobs that
-// run too long, or sleep, would stop each other for ever.
+// run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has made way because
+// of a share: that was within its own when it was promised the place.
 func MayPreempt(w, p *Placement, r Reason) bool {
 	var own Reason
 	if w.WasPreempted() {
@@ -175,13 +181,21 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	}
 	switch r {
 	case ReasonShare:
-		return p.Owner != w.Owner && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
+		return p.Owner != w.Owner && (own == "" || w.Preemption.Name != p.nameInLine()) && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
 	case ReasonAsleep:
 		return own != ReasonAsleep
 	case ReasonTime:
 		return p.Owner != w.Owner && !own.NeedsNotice()
 	}
 	return true
+}
+
+// nameInLine returns the name of the placement, or of its gang.
+func (p *Placement) nameInLine() string {
+	if p.Gang() != nil {
+		return p.Job.Name
+	}
+	return p.Name
 }
 
 // isDue reports whether a container is still as its holder has seen it, and may be preempted for an entry of the line.
@@ -221,18 +235,14 @@ func (l *Ledger) preempt(c *Preempt) Result {
 		}
 		victims = append(victims, p)
 	}
-	gone := func(p *Placement) bool { return slices.Contains(victims, p) }
-	if len(c.Nodes)+len(c.Victims) > 0 && (!l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, gone)) {
+	if len(c.Nodes)+len(c.Victims) > 0 && (!l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
 		return refuseOutdated(c.For)
 	}
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
 		limit := shares.Of(p.Owner)
-		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.Name, Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
-		if w.Gang() != nil {
-			notice.Name = w.Job.Name
-		}
+		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.nameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
 		} else if v.Reason.NeedsNotice() {
@@ -264,7 +274,7 @@ func NewestNotice(noticed []*Placement) (at time.Time) {
 
 func (l *Ledger) yield(c *Yield) Result {
 	w, shares := l.placements[c.For], l.Shares()
-	if !w.IsEarmarked() {
+	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.Turn.Earmarked, c.Node) {
 		return refuseOutdated(c.For)
 	}
 	if c.Unable {
@@ -274,11 +284,8 @@ func (l *Ledger) yield(c *Yield) Result {
 		l.earmark(w.ID, nil)
 		return Result{}
 	}
-	noticed := slices.DeleteFunc(l.LeavingFor(w.ID), (*Placement).IsStopping)
-	gone := func(p *Placement) bool { return slices.Contains(noticed, p) }
-	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w) || !l.areWhole(noticed) ||
-		!l.fitsAfter(w, w.Turn.Earmarked, false, gone) || l.fitsAfter(w, w.Turn.Earmarked, false, func(*Placement) bool { return false }) ||
-		slices.ContainsFunc(noticed, func(p *Placement) bool { return l.canStay(p, w, noticed) }) {
+	noticed := l.NoticedFor(w.ID)
+	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w) || !l.HasJustRoom(w) {
 		return refuseOutdated(c.For)
 	}
 	all := true

@@ -76,7 +76,7 @@ func (w *lab) must(c ledger.Command) {
 // to, and the ledger is restored from its snapshot.
 //
 //	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB]
-//	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, silent HOST
+//	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, drain HOST, silent HOST
 //	yield ENTRY HOST [refused]   the holder agrees at the end of the notices
 //	end NAME, stop NAME, start NAME, rm NAME
 //	want NAME=STATE…             see state
@@ -122,10 +122,14 @@ func (w *lab) step(verb string, args []string) {
 		w.limit(strings.Join(args, " "))
 	case "down":
 		w.down[args[0]] = true
+	case "drain":
+		w.must(ledger.Command{Drain: &ledger.Drain{Node: args[0], By: "root"}})
 	case "silent":
 		w.silent[args[0]] = true
 	case "yield":
-		w.yield(args[0], args[1], len(args) > 2)
+		if refusal := w.yield(args[0], args[1]); len(args) > 2 != (refusal != nil) {
+			w.t.Fatalf("yield %s: %v", args, refusal)
+		}
 	case "stop":
 		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
 	case "end":
@@ -207,7 +211,8 @@ func (w *lab) add(args []string) {
 	}
 }
 
-func (w *lab) yield(entry, node string, refused bool) {
+// yield returns the ledger's answer to a holder that has looked once more.
+func (w *lab) yield(entry, node string) *ledger.Refusal {
 	noticed := w.l.LeavingFor(entry)
 	yield := &ledger.Yield{For: entry, Node: node, At: ledger.NewestNotice(noticed)}
 	for _, p := range noticed {
@@ -215,9 +220,7 @@ func (w *lab) yield(entry, node string, refused bool) {
 			yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Asleep: w.asleep[p.ID]})
 		}
 	}
-	if refusal := w.apply(ledger.Command{Yield: yield}); refused != (refusal != nil) {
-		w.t.Fatalf("yield for %s on %s: %v", entry, node, refusal)
-	}
+	return w.apply(ledger.Command{Yield: yield})
 }
 
 // lead carries out what the leader proposes and what holders do with called containers, until nothing is left.

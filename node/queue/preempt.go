@@ -7,6 +7,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 const (
@@ -14,6 +15,8 @@ const (
 	// needs a moment until it is free. After a start that has failed all the same, it is calmAfterFailure.
 	calmFor          = time.Minute
 	calmAfterFailure = time.Hour
+	// stopWithin is how long a stop may take until room is sought on other hosts.
+	stopWithin = settings.MaxGrace + 5*time.Minute
 	// maxSought is for how many different entries of the line room is sought at a time.
 	maxSought = 256
 )
@@ -40,6 +43,8 @@ type planner struct {
 	gate   *ledger.Gate
 	// calling has the nodes to which an entry of the line is about to be called.
 	calling map[string]bool
+	// stuck has the nodes with a container that does not end although it was killed.
+	stuck map[string]bool
 	// hopeful has the answers of findHopeful.
 	hopeful map[sched.Demand]map[string]bool
 }
@@ -48,6 +53,12 @@ type planner struct {
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
+	p.stuck = map[string]bool{}
+	for _, v := range l.Leaving() {
+		if v.IsStopping() && now.Sub(v.Preemption.At) > stopWithin {
+			p.stuck[v.Node] = true
+		}
+	}
 	line, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
 	var roomless []*ledger.Placement
 	for i, w := range line {
@@ -113,7 +124,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	bare.Request.Ports = nil
 	for _, h := range p.l.Hosts() {
 		if p.l.Vacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
-			return len(p.shares.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
+			return v.IsNoticed() || len(p.shares.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
 		}) {
 			nodes[h.ID] = true
 		}
@@ -131,7 +142,7 @@ func (p *planner) mayGetRoom(w *ledger.Placement) bool {
 // isServed reports whether containers are being stopped for an entry of the line, or have just ended for it.
 func (p *planner) isServed(w *ledger.Placement) bool {
 	return p.now.Sub(w.Turn.Freed).Abs() < calmFor ||
-		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.Alive(v.Node) })
+		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.isOpen(v.Node) })
 }
 
 // isSound reports whether the earmark of an entry, and its notices, should stay as they are.
@@ -141,33 +152,22 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return false
 	}
 	for rank, node := range nodes {
-		if !p.mayCall(p.l, entrants[rank], node) {
+		if !p.mayCall(p.l, entrants[rank], node) || !p.isOpen(node) {
 			return false
 		}
 	}
 	if p.isServed(w) {
 		return true
 	}
-	noticed := slices.DeleteFunc(p.l.LeavingFor(w.ID), (*ledger.Placement).IsStopping)
-	isNeedless := func(v *ledger.Placement) bool {
-		kept := p.l.Together(v)
-		gone := func(v *ledger.Placement) bool { return slices.Contains(noticed, v) && !slices.Contains(kept, v) }
-		return p.l.FitsAfter(w, nodes, gone) && (!p.hasLaterNotice(w) || p.l.FitsAlone(w, nodes, gone))
-	}
-	return p.mayGetRoom(w) && p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool { return slices.Contains(noticed, v) }) &&
+	noticed := p.l.NoticedFor(w.ID)
+	return p.mayGetRoom(w) && p.l.HasJustRoom(w) &&
 		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
-		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) || isNeedless(v) })
+		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) })
 }
 
-// hasLaterNotice reports whether a notice on a node that is earmarked for an entry of the line ends after the entry's
-// own. The entry would wait longer for that room.
-func (p *planner) hasLaterNotice(w *ledger.Placement) bool {
-	due := p.l.DueAt(w.ID)
-	return slices.ContainsFunc(w.Turn.Earmarked, func(node string) bool {
-		return slices.ContainsFunc(p.l.Placed(node), func(v *ledger.Placement) bool {
-			return v.IsNoticed() && p.l.WaiterOf(v) != nil && p.l.DueAt(v.Preemption.For).After(due)
-		})
-	})
+// isOpen reports whether room can be made on a node. A container that is stopped there must be able to return.
+func (p *planner) isOpen(node string) bool {
+	return p.Alive(node) && p.l.Host(node).Closed == "" && !p.stuck[node]
 }
 
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
@@ -180,7 +180,7 @@ func (p *planner) isStillDue(w, v *ledger.Placement) bool {
 			return false
 		}
 	}
-	return p.Alive(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.shares.Applies(reason, v, asleep, p.now)
+	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.shares.Applies(reason, v, asleep, p.now)
 }
 
 func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }

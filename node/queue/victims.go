@@ -27,10 +27,6 @@ type candidate struct {
 	since   time.Time // when it got its place
 }
 
-func (c *candidate) has(p *ledger.Placement) bool {
-	return slices.ContainsFunc(c.victims, func(v ledger.Victim) bool { return v.Placement == p.ID })
-}
-
 // compare puts the one first that should go first: by rank, and then the newest.
 func (c *candidate) compare(other *candidate) int {
 	return cmp.Or(cmp.Compare(c.rank, other.rank), other.since.Compare(c.since))
@@ -50,12 +46,23 @@ func (o offer) compare(other offer) int {
 	return o.chosen[len(o.chosen)-1].compare(other.chosen[len(other.chosen)-1])
 }
 
-// findRoom returns the fewest containers that must go for an entry of the line, or nil if none can or need to.
+// findRoom returns the fewest containers that must go for an entry of the line, or nil if none can or need to. Those
+// are none if the containers that leave for other entries make room for this one, too.
 func (p *planner) findRoom(w *ledger.Placement) *ledger.Preempt {
 	if !p.mayGetRoom(w) {
 		return nil
 	}
-	entrants, offers := p.l.Entrants(w), p.listOffers(w)
+	if len(p.l.NoticedFor(w.ID)) == 0 { // otherwise it would give up a notice that is over sooner
+		if beside := p.chooseOffers(w, p.listOffers(w, p.findOfferBeside)); beside != nil {
+			return beside
+		}
+	}
+	return p.chooseOffers(w, p.listOffers(w, p.findOffer))
+}
+
+// chooseOffers takes the cheapest offers that give each member of an entry a node.
+func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Preempt {
+	entrants := p.l.Entrants(w)
 	slices.SortStableFunc(offers, offer.compare)
 	best := map[string]offer{}
 	for _, o := range offers {
@@ -77,41 +84,38 @@ func (p *planner) findRoom(w *ledger.Placement) *ledger.Preempt {
 
 // trim leaves out the candidates that need not go, because a gang on one node makes room on another one, too.
 func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate) *ledger.Preempt {
-	fits := func(chosen []*candidate) bool {
-		return p.l.FitsAfter(w, nodes, func(v *ledger.Placement) bool {
-			return slices.ContainsFunc(chosen, func(c *candidate) bool { return c.has(v) })
-		})
-	}
-	if !fits(chosen) {
-		return nil
-	}
-	for i := len(chosen) - 1; i >= 0; i-- {
-		if others := slices.Delete(slices.Clone(chosen), i, i+1); fits(others) {
-			chosen = others
+	var victims []*ledger.Placement
+	seen := map[string]ledger.Victim{}
+	for _, c := range chosen {
+		for _, v := range c.victims {
+			if _, twice := seen[v.Placement]; !twice {
+				seen[v.Placement], victims = v, append(victims, p.l.Placement(v.Placement))
+			}
 		}
 	}
-	if len(chosen) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
+	victims = p.l.Trim(w, nodes, victims)
+	if !p.l.FitsAfter(w, nodes, victims) || len(victims) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
 		return nil
 	}
 	preempt := &ledger.Preempt{For: w.ID, Nodes: nodes}
-	for _, c := range chosen {
-		preempt.Victims = append(preempt.Victims, c.victims...)
+	for _, v := range victims {
+		preempt.Victims = append(preempt.Victims, seen[v.ID])
 	}
 	return preempt
 }
 
 // listOffers returns the nodes on which there can be room for an entry of the line, or for a member of its gang.
-func (p *planner) listOffers(w *ledger.Placement) (offers []offer) {
+func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placement, node string) (offer, bool)) (offers []offer) {
 	entrants, asked := p.l.Entrants(w), map[string]bool{}
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
-			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || h.Closed != "" || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
+			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
 				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants)) {
 				continue
 			}
 			asked[h.ID] = true
 			// If a single container has room and is not called, the host is kept for another one.
-			if o, ok := p.findOffer(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
+			if o, ok := find(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
 				offers = append(offers, o)
 			}
 		}
@@ -124,6 +128,11 @@ func (p *planner) hasFailedOn(entrants []*ledger.Placement, node string) bool {
 	return slices.ContainsFunc(entrants, func(m *ledger.Placement) bool {
 		return slices.ContainsFunc(m.Tried, func(t ledger.Try) bool { return t.Node == node && p.now.Sub(t.At) < calmAfterFailure })
 	})
+}
+
+// findOfferBeside is findOffer if no further container goes.
+func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, bool) {
+	return offer{node: node}, p.l.Vacancy(node, w).FitsBeside(m)
 }
 
 // findOffer returns the fewest containers that must leave a node for m, which is the entry w or a member of its gang.
@@ -166,7 +175,7 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 	victims := make([]ledger.Victim, len(together))
 	for i, m := range together {
 		activity, runs := p.seen[m.Node][m.Container]
-		if !runs || activity.AutoRemove || !p.Alive(m.Node) || hasOutcome(m) {
+		if !runs || activity.AutoRemove || !p.isOpen(m.Node) || hasOutcome(m) {
 			return nil
 		}
 		victims[i] = ledger.Victim{Placement: m.ID, Woke: m.Woke, Asleep: activity.Asleep}
