@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -23,7 +24,12 @@ const (
 // judge waits until all is quiet, lets all programs end, and reports what is wrong.
 func (r *rivalry) judge() {
 	r.countLies()
-	for _, wrong := range r.await(quietWithin, r.listUnsettled) {
+	unsettled := r.await(quietWithin, r.listUnsettled)
+	if revenge := r.findRevenge(); len(unsettled) == 0 && revenge > 0 {
+		time.Sleep(revenge)
+		unsettled = r.await(quietWithin, r.listUnsettled)
+	}
+	for _, wrong := range unsettled {
 		r.wrong("when all is quiet, %s", wrong)
 	}
 	r.judgePlaces()
@@ -54,6 +60,21 @@ func (r *rivalry) judge() {
 		}
 	})
 	r.judgeReplicas()
+}
+
+// findRevenge returns how soon a container that waits because it has made way after a notice could give one to its
+// successor, or 0 if none waits so.
+func (r *rivalry) findRevenge() time.Duration {
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	rules := r.plan.Rules[r.version()]
+	if !slices.ContainsFunc(r.tenants, func(t *tenant) bool {
+		v := r.lastVerdict(t)
+		return r.placeOf(t).Waits() && v != nil && (v.reason == ledger.ReasonAsleep || v.reason == ledger.ReasonTime)
+	}) {
+		return 0
+	}
+	return cmp.Or(rules.Idle, rules.Time) + 2*readEvery
 }
 
 // await returns what list still returns after a while.

@@ -178,6 +178,9 @@ func (r *rivalry) equip(m *simHost, gpus int) {
 				if run.terms = append(run.terms, term{span{c.Asked.Sub(r.history.began), r.now()}, c.Grace, c.Given}); t.linger != never {
 					time.AfterFunc(t.linger, func() { r.exit(t, run, endObeyed) })
 				}
+				if c.Grace > userGrace && r.phase == phaseBusy && t.owner != "" && r.rng.IntN(6) == 0 {
+					r.probes.Go(func() { r.stopTenant(r.soon(), m, t, 1) })
+				}
 			}
 		})
 	})
@@ -288,6 +291,9 @@ func (r *rivalry) noteFault(f *fault, ends bool) {
 		return
 	}
 	r.change(func() {
+		if first := r.tenants[0].running(); f.Kind == blind && !ends && first != nil { // it sleeps
+			f.Host = slices.Index(r.machines, first.host)
+		}
 		m, step := r.machines[f.Host], 1
 		if ends {
 			r.spells[f].to, step = r.now(), -1

@@ -97,7 +97,7 @@ func drawTurns(seed uint64) schedule {
 	kinds := []likelihood{
 		{crashed, 5, 4 * sec}, {beheaded, 6, 4 * sec}, {stopped, 2, 3 * sec}, {transferred, 2, 0},
 		{cutOff, 4, 6 * sec}, {deaf, 2, 6 * sec}, {mute, 2, 6 * sec}, {pairCut, 2, 6 * sec}, {reset, 4, 0}, {badWeather, 2, 6 * sec},
-		{hung, 2, 6 * sec}, {slowEngine, 2, 6 * sec}, {lying, 2, 0}, {newEngine, 2, 0}, {clockJump, 4, 6 * sec}, {blind, 4, 8 * sec},
+		{hung, 2, 6 * sec}, {slowEngine, 2, 6 * sec}, {lying, 2, 0}, {newEngine, 2, 0}, {clockJump, 4, 6 * sec}, {blind, 5, 0},
 	}
 	for range 1 + rng.IntN(2) {
 		f := s.fault(rng, kinds)
@@ -107,7 +107,7 @@ func drawTurns(seed uint64) schedule {
 		case lying:
 			f.Nth = slices.Index(lies(), enginetest.Stop)
 		case blind:
-			f.For += readEvery
+			f.At, f.For = f.At/3, rivalFor-f.At/3
 		}
 		s.Faults = append(s.Faults, f)
 	}
@@ -170,8 +170,8 @@ func (r *rivalry) playTurns() {
 	users.Go(r.changeRules)
 	r.play()
 	users.Wait()
-	r.probes.Wait()
-	if r.setPhase(phaseQuiet); r.heal(time.Second) {
+	r.setPhase(phaseQuiet)
+	if r.probes.Wait(); r.heal(time.Second) {
 		r.judge()
 	}
 }

@@ -42,7 +42,7 @@ func (r *rivalry) newUser(id int) *rival {
 }
 
 func (u *rival) actions() []action {
-	return []action{{3, u.addWaiter}, {3, u.keepOne}, {3, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
+	return []action{{3, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
 }
 
 // fill applies the first rules, and takes all cards.
@@ -277,9 +277,14 @@ func isAffected(p *ledger.Placement) bool {
 
 func (u *rival) stopOne() {
 	u.act(isAffected, func(ctx context.Context, by *simHost, t *tenant) {
-		u.record(&t.stops, u.id, "stop "+t.name+" by "+by.name, func() error {
-			return by.dockerOf(u.name).ContainerStop(ctx, t.name, container.StopOptions{Timeout: new(u.rng.IntN(1 + int(userGrace/time.Second)))})
-		})
+		u.stopTenant(ctx, by, t, u.rng.IntN(2))
+	})
+}
+
+// stopTenant stops a container as its owner. Seconds must not exceed userGrace.
+func (r *rivalry) stopTenant(ctx context.Context, by *simHost, t *tenant, seconds int) {
+	r.record(&t.stops, slices.Index(simUsers(), t.owner), "stop "+t.name+" by "+by.name, func() error {
+		return by.dockerOf(t.owner).ContainerStop(ctx, t.name, container.StopOptions{Timeout: &seconds})
 	})
 }
 

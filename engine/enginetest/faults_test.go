@@ -187,3 +187,24 @@ func BenchmarkStartAndStop(b *testing.B) {
 		}
 	}
 }
+
+func TestAProgramWithAHandlerHasItsGrace(t *testing.T) {
+	inBubble(t, enginetest.Config{}, func(twin *enginetest.Twin, l lab) {
+		l.must(createBy(l, time.Second))
+		for needs, want := range map[time.Duration]int{2 * time.Second: 0, time.Hour: 137} {
+			twin.HandleTerm(func(term enginetest.Term) {
+				if needs < term.Grace {
+					time.AfterFunc(needs, func() { twin.Exit(term.ID, 0) })
+				}
+			})
+			l.must(l.ContainerStart(l.ctx, "late", container.StartOptions{}))
+			began := time.Now()
+			l.must(l.ContainerStop(l.ctx, "late", container.StopOptions{Timeout: new(5)}))
+			in, err := l.ContainerInspect(l.ctx, "late")
+			l.must(err)
+			if took := time.Since(began); took != min(needs, 5*time.Second) || in.State.Running || in.State.ExitCode != want {
+				t.Errorf("a program that needs %v is %+v after %v", needs, in.State, took)
+			}
+		}
+	})
+}
