@@ -289,11 +289,11 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 }
 
 // isInTheWay reports whether a container or its gang holds cards of a node that a waiter needs, beside the others for
-// which room is being made there.
+// which room is being made there, or the host is kept.
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	needed := w.gpus
 	for _, other := range r.tenants {
-		if p := r.placeOf(other); other != w && p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) {
+		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.Turn.Earmarked, p.Turn.Kept()), node) {
 			needed += other.gpus
 		}
 	}
