@@ -158,7 +158,7 @@ func (c *containerSummary) note(now time.Time) string {
 	words = append(words, turns.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
 		words = append(words, turns.DescribeProspect(is, now))
-	} else if is != nil && is.Beyond {
+	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != types.ReasonShare) {
 		words = append(words, turns.DescribeReason(types.ReasonShare))
 	}
 	if c.Ddocker.Why != "" {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/flags"
@@ -60,6 +61,7 @@ func (a *app) dockerClient(*command.DockerCli) (client.APIClient, error) {
 }
 
 func (a *app) dockerClientOver(transport http.RoundTripper, more ...client.Opt) (client.APIClient, error) {
+	var created atomic.Value // the warning of the last create, which its body has, too, and its start repeats
 	docker, err := client.New(append(more,
 		client.WithHost("tcp://"+agentName),
 		client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}),
@@ -71,7 +73,11 @@ func (a *app) dockerClientOver(transport http.RoundTripper, more ...client.Opt) 
 			return nil
 		}),
 		client.WithHTTPResponseHook(func(r *http.Response) {
-			a.passWarning(r.Header)
+			if warning := r.Header.Get(types.HeaderWarning); isCreate(r.Request) {
+				created.Store(warning)
+			} else if created.Load() != warning {
+				a.passWarning(r.Header)
+			}
 			recordHead(r)
 		}),
 	)...)

@@ -114,6 +114,22 @@ func TestStartPassesOnTheWarningAboutTheShare(t *testing.T) {
 	}
 }
 
+func TestTheWarningAboutTheShareComesOnce(t *testing.T) {
+	g := newAgent(t)
+	g.HandleFunc("POST /containers/create", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.WriteHeader(http.StatusCreated)
+		fmt.Fprint(w, `{"Id":"nb","Warnings":["bob has 2"]}`)
+	})
+	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.WriteHeader(http.StatusNoContent)
+	})
+	if got := g.runs(t, "", "run", "-d", "busybox"); got.stderr != "WARNING: bob has 2\n" {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	g := newAgent(t)
 	var looks, readings atomic.Int32

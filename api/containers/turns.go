@@ -214,8 +214,10 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) strin
 		subject = "each further member of job " + p.Job.Name
 	}
 	switch {
-	case p.Waits():
+	case p.Waits() && (autoRemove || p.IsComposed()):
 		return head + ": none makes way for " + subject
+	case p.Waits(): // a gang waits also if there is room
+		return head + ": none makes way for " + subject + ", and once it runs it makes way when somebody waits"
 	case autoRemove, p.IsComposed():
 		return head + ": this one is never stopped, but counts for that share"
 	}
