@@ -378,7 +378,7 @@ func (l *Ledger) keep(c *Keep) Result {
 			kept = *p.Kept
 		}
 		if kept.At, kept.Count = l.at.UTC(), kept.Count+1; c.For > 0 {
-			kept.Until = kept.At.Add(c.For)
+			kept.Until = later(kept.Until, kept.At.Add(c.For))
 		}
 		if p.Kept = &kept; p.IsNoticed() && p.Preemption.Reason.NeedsNotice() {
 			p.Preemption = nil

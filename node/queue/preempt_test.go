@@ -27,6 +27,7 @@ func TestWhoMakesWay(t *testing.T) {
 		"also at the holder's last look":                       noticed + "silent a; sleep nb 0; want nb=asleep/w/15; yield w a refused",
 		"keep renews the sleep":                                noticed + "keep nb; none; pass 119m; none; pass 2m; want nb=asleep/w/15",
 		"keep for a time":                                      noticed + "keep nb 8h; pass 479m; keep nb; pass 119m; none; pass 2m; want nb=asleep/w/15",
+		"a shorter keep shortens nothing":                      noticed + "keep nb 8h; keep nb 1m; pass 479m; none",
 		"the waiter leaves":                                    noticed + "rm w; none",
 		"the waiter finds other room":                          noticed + "rm b1; want w=runs; none",
 		"the limits are lifted":                                noticed + "limits; none",
