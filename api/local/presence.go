@@ -111,12 +111,19 @@ func (p *presence) isTransfer(n int) bool {
 // find returns the stream's container, or "" if the engine does not tell.
 func (p *presence) find() (container string, piped bool) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.container == "" && p.exec != "" && time.Since(p.asked) > transferTime {
-		p.container, p.piped = p.local.inspectExec(p.exec)
+	container, piped = p.container, p.piped
+	ask := container == "" && p.exec != "" && time.Since(p.asked) > transferTime
+	if ask {
 		p.asked = time.Now()
 	}
-	return p.container, p.piped
+	if p.mu.Unlock(); !ask {
+		return container, piped
+	}
+	container, piped = p.local.inspectExec(p.exec) // without the lock, which the stream's other direction needs
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.container, p.piped = container, piped
+	return container, piped
 }
 
 // inspectExec returns the container of an exec session, or "".
