@@ -15,8 +15,6 @@ import (
 // Run is a container from one start to its end.
 type Run struct {
 	Container string // ID
-	// Started is when it began, as the engine writes it.
-	Started string
 	// AutoRemove says that the engine removes the container at its end.
 	AutoRemove bool
 
@@ -42,7 +40,7 @@ func (e *Engine) FindRun(ctx context.Context, id string) (*Run, error) {
 	case in.State == nil || !in.State.Running:
 		return nil, nil
 	}
-	run := &Run{Container: id, Started: in.State.StartedAt, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove}
+	run := &Run{Container: id, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove}
 	if e.local {
 		run.counter = findCounter(e.root, string(process{e.root, in.State.Pid}.read("cgroup")), id)
 	}

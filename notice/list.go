@@ -38,16 +38,8 @@ func List(l *ledger.Ledger, ended []types.Job, r Reader, now time.Time) (list []
 	return slices.DeleteFunc(list, func(n Notice) bool { return now.Sub(n.At) > MaxAge })
 }
 
-// nameOf returns the name by which commands take the container, or its whole gang.
-func nameOf(p *ledger.Placement) string {
-	if p.Gang() != nil {
-		return p.Job.Name
-	}
-	return p.Name
-}
-
 func tellOwner(p *ledger.Placement, event types.NoticeEvent, at time.Time, text Text) []Notice {
-	return []Notice{{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: nameOf(p), Text: text}}
+	return []Notice{{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInLine(), Text: text}}
 }
 
 // tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
@@ -82,9 +74,9 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 	if left := due.Sub(now); left >= time.Second {
 		when = say("in %s", sayLength(left))
 	}
-	text := say("%s %s and must make way for %s: it stops %s, and what is only in memory is lost", nameOf(p), sayReason(by.Reason), sayWaiter(by, r), when)
+	text := say("%s %s and must make way for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
 	if by.Reason.NeedsNotice() {
-		text = text.then(". If you need it: %s", command("ddocker keep "+nameOf(p)))
+		text = text.then(". If you need it: %s", command("ddocker keep "+p.NameInLine()))
 	}
 	told := tellOwner(p, types.NoticeMakeWay, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
@@ -102,7 +94,7 @@ func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
 	} else if p.HasTurn() {
 		at = latest(at, p.Turn.Since)
 	}
-	text := say("%s has made way for %s, because it %s. Its files stay", nameOf(p), sayWaiter(by, r), sayFormerReason(by.Reason))
+	text := say("%s has made way for %s, because it %s. Its files stay", p.NameInLine(), sayWaiter(by, r), sayFormerReason(by.Reason))
 	if p.HasTurn() {
 		return tellOwner(p, types.NoticeMadeWay, at, text.then(", and it is back in line"))
 	}

@@ -147,10 +147,7 @@ func (v *View) Prospect(w *ledger.Placement) *types.Prospect {
 	var is types.Prospect
 	if w.IsEarmarked() {
 		for _, p := range v.ledger.LeavingFor(w.ID) {
-			one := types.Leaver{Name: p.Name, User: p.Owner, Reason: types.Reason(p.Preemption.Reason)}
-			if p.Gang() != nil {
-				one.Name = p.Job.Name
-			}
+			one := types.Leaver{Name: p.NameInLine(), User: p.Owner, Reason: types.Reason(p.Preemption.Reason)}
 			if !slices.Contains(is.Leaving, one) {
 				is.Leaving = append(is.Leaving, one)
 			}

@@ -181,7 +181,7 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	}
 	switch r {
 	case ReasonShare:
-		return p.Owner != w.Owner && (own == "" || w.Preemption.Name != p.nameInLine()) && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
+		return p.Owner != w.Owner && (own == "" || w.Preemption.Name != p.NameInLine()) && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
 	case ReasonAsleep:
 		return own != ReasonAsleep
 	case ReasonTime:
@@ -190,8 +190,8 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	return true
 }
 
-// nameInLine returns the name of the placement, or of its gang.
-func (p *Placement) nameInLine() string {
+// NameInLine returns the name of the placement, or of its gang.
+func (p *Placement) NameInLine() string {
 	if p.Gang() != nil {
 		return p.Job.Name
 	}
@@ -242,7 +242,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
 		limit := shares.Of(p.Owner)
-		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.nameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
+		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
 		} else if v.Reason.NeedsNotice() {
