@@ -55,7 +55,7 @@ func TestNoticesComeBelowTheOutputOnATerminal(t *testing.T) {
 	}
 	var told []string
 	if g.body(t, "POST "+types.PathUnseen, &told); !slices.Equal(told, []string{"a"}) {
-		t.Errorf("the agent is told %q", told)
+		t.Errorf("the agent gets %q", told)
 	}
 	if code, shown := typeCommand(t, environment, nil, "top", "nosuch"); code != 1 || !strings.HasPrefix(shown, "Error: ") || !strings.HasSuffix(shown, line) {
 		t.Errorf("after one of docker's commands, which fails, %d: %q", code, shown)

@@ -43,7 +43,7 @@ func newPs(a *app) *cobra.Command {
 			"the cluster has GPUs. With GPUs there are also the columns GPU, the numbers of the\n" +
 			"container's cards on its host, and UTIL, how busy each of them is.\n\n" +
 			"NOTE appears if there is something to note: that a container waits in line, until when\n" +
-			"it runs, since when it sleeps, when and for whom it makes way, why it could not start,\n" +
+			"it runs, since when it sleeps, when it makes way and who waits, why it could not start,\n" +
 			"or how it has failed.\n\n" +
 			"Templates for --format can use docker's fields and .Host .Type .Running .Owner\n" +
 			".Created .User .GPU .GPUs .Util .Note; .GPUs are UUIDs.",

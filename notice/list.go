@@ -14,7 +14,7 @@ const (
 	minGangWait = time.Minute
 )
 
-// Reader is those for whom a list is made.
+// Reader stands for the people who read a list.
 type Reader struct {
 	// Gets reports whether they get the notices of an owner, and Sees whether they may read the names of its things.
 	Gets, Sees func(owner string) bool

@@ -263,7 +263,7 @@ func (w *watch) Notice(e engine.Event) {
 	}
 }
 
-// NoticeGap is told that events of the engine were missed. All sleep begins anew.
+// NoticeGap records that events of the engine were missed. All sleep begins anew.
 func (w *watch) NoticeGap() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -25,7 +25,7 @@ const (
 	maxStrangers = 10
 )
 
-// trySettings checks settings, and says whom their limits would touch now. It plays the leader's part on a copy of the ledger.
+// trySettings checks settings, and says which containers their limits would touch now. It plays the leader's part on a copy of the ledger.
 func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 	s, ok := readSettings(w, c)
 	if !ok {
