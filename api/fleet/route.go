@@ -101,7 +101,7 @@ func (row *Route) flows() bool {
 // is not worth an entry.
 func (r *Route) Audited() bool {
 	switch r.Path {
-	case PathWait, "/containers/{}/resize", "/exec/{}/resize", types.PathWhyNew, types.PathUnseen, types.PathTrial:
+	case PathWait, "/containers/{}/resize", "/exec/{}/resize", types.PathWhyNew:
 		return false
 	case PathLogs, "/containers/{}/export", "/containers/{}/archive", "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
