@@ -1,0 +1,56 @@
+package files
+
+import (
+	"encoding/json"
+	"errors"
+)
+
+// Parts says which files of a container are meant. Its writable layer and its log always are.
+type Parts struct {
+	// Volumes are the paths at which it mounts the volumes that are meant, too.
+	Volumes []string `json:"volumes,omitempty"`
+}
+
+// Source is a container on a node, which may be this one.
+type Source struct {
+	Node, Container string
+}
+
+// Description is what a node says about one of its containers.
+type Description struct {
+	// Inspection is the engine's own, with the values of secrets.
+	Inspection json.RawMessage `json:"inspection"`
+	// Image is the cluster's ID of the image below its writable layer, which may have no name.
+	Image string `json:"image"`
+}
+
+// Size is how much room files take. Holes take none, and hard links count once.
+type Size struct {
+	Layer   int64 `json:"layer"`   // bytes of the writable layer and the log
+	Volumes int64 `json:"volumes"` // bytes
+	Files   int64 `json:"files"`
+}
+
+// Bytes returns the size of all parts.
+func (s Size) Bytes() int64 { return s.Layer + s.Volumes }
+
+// Pull is one pass that makes a stage equal to the files of a container. It sends only what the stage lacks.
+type Pull struct {
+	// Stage names the copy on this host: letters, digits and dashes.
+	Stage string
+	From  Source
+	Parts Parts
+	// Final makes the pass fail unless the container was stopped from before its beginning until after its end.
+	// Otherwise files may change and vanish while they are read.
+	Final bool
+	// Atomic keeps the stage's last complete pass as it is until this one is complete.
+	Atomic bool
+	// Report, unless it is nil, is called with the bytes of files that this pass has received so far.
+	Report func(bytes int64)
+}
+
+// ErrNoRoom means that the disk of this host is too full for a stage.
+var ErrNoRoom = errors.New("not enough room on the disk")
+
+// ErrUnsupported means that a host's engine keeps the files of containers where or how the agent cannot use them.
+var ErrUnsupported = errors.New("the files of its containers cannot be moved")

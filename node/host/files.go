@@ -1,0 +1,28 @@
+package host
+
+import (
+	"context"
+
+	"ddocker/files"
+)
+
+// Files copies what containers have of their own to stages on this host, and from there into new containers: see
+// [files.Store].
+type Files interface {
+	// Describe and Measure ask a node about one of its containers.
+	Describe(ctx context.Context, from files.Source) (files.Description, error)
+	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
+	// CheckRoom returns an error unless this host can install files, and has room for a stage of that size.
+	CheckRoom(ctx context.Context, stage string, size files.Size) error
+	// Pull returns when the pass is on the disk, with the bytes of files that it has received.
+	Pull(ctx context.Context, pass files.Pull) (bytes int64, err error)
+	// Staged returns the container's description at the end of the stage's last complete pass.
+	Staged(stage string) (files.Description, error)
+	// Install makes the files of a stage those of a container that has never run, and returns when that is on the disk.
+	// Retract undoes as much of it as was done, also in an earlier life of the agent.
+	Install(ctx context.Context, stage, container string) error
+	Retract(ctx context.Context, stage string) error
+	// Stages lists the stages, also incomplete ones. Drop removes one, but nothing that is installed.
+	Stages() ([]string, error)
+	Drop(ctx context.Context, stage string) error
+}
