@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 14
+const Version = 15
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -41,6 +41,10 @@ type Command struct {
 	Yield     *Yield             `json:"yield,omitempty"`
 	Reprieve  *Reprieve          `json:"reprieve,omitempty"`
 	Keep      *Keep              `json:"keep,omitempty"`
+	Migrate   *Migrate           `json:"migrate,omitempty"`
+	Proceed   *Proceed           `json:"proceed,omitempty"`
+	Abort     *Abort             `json:"abort,omitempty"`
+	Sweep     *Sweep             `json:"sweep,omitempty"`
 	Rename    *Rename            `json:"rename,omitempty"`
 	Limit     *Limit             `json:"limit,omitempty"`
 	Configure *settings.Settings `json:"configure,omitempty"`
@@ -95,7 +99,7 @@ func (c *Command) ofTrust() bool {
 // Overrides reports whether a late copy of the command would undo, or repeat, what was decided
 // after it. Such a command needs a request ID: see Consensus.Propose.
 func (c *Command) Overrides() bool {
-	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.LabelNode != nil || c.Vote != nil ||
+	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
@@ -110,6 +114,11 @@ func (c *Command) ofLine() bool {
 // ofPreemption reports whether the command is about containers that make way.
 func (c *Command) ofPreemption() bool {
 	return c.Preempt != nil || c.Yield != nil || c.Reprieve != nil || c.Keep != nil
+}
+
+// ofMigration reports whether the command is about containers that move with their files.
+func (c *Command) ofMigration() bool {
+	return c.Migrate != nil || c.Proceed != nil || c.Abort != nil || c.Sweep != nil || c.Wake != nil && c.Wake.Roam != nil
 }
 
 // Encode encodes a command for the log, with the lowest version that supports it.

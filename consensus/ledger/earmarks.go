@@ -72,6 +72,7 @@ func noPlacement(*Placement) bool { return false }
 func (v *layout) without(gone func(*Placement) bool) *sched.Host {
 	h := *v.node.host
 	h.Held = v.ledger.heldOutside(v.node)
+	v.ledger.addOtherSides(&h.Held, v.node.Node, "")
 	for _, p := range v.node.held {
 		if !p.Rests() && (v.leaves(p) || gone(p)) {
 			p = p.resting()

@@ -12,7 +12,9 @@ import (
 // A gang is one entry in the line: its member of rank 0 stands there for all.
 
 // standsInLine reports whether the placement is an entry of the line.
-func (p *Placement) standsInLine() bool { return p.Waits() && (p.Gang() == nil || p.Rank() == 0) }
+func (p *Placement) standsInLine() bool {
+	return p.Waits() && !p.IsMigrating() && (p.Gang() == nil || p.Rank() == 0)
+}
 
 // EntryOf returns the placement that stands in line for p: rank 0 of its gang, or p itself.
 func (l *Ledger) EntryOf(p *Placement) *Placement {

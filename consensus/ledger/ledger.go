@@ -52,6 +52,8 @@ type Ledger struct {
 	waiting    map[string]bool   // IDs of the placements that are entries of the line
 	earmarks   map[string]bool   // IDs of those for which room is being made
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
+	migrating  map[string]bool   // IDs of the placements that have a Migration
+	remnants   []Remnant         // oldest first; replaced, never modified
 
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
@@ -174,6 +176,9 @@ type Placement struct {
 	// Preemption is set if it must make way, or has done so. Kept is its owner's answer.
 	Preemption *Preemption `json:"preemption,omitempty"`
 	Kept       *Kept       `json:"kept,omitempty"`
+	// Migration is set while it moves with its files, and Migrated says how that has last ended.
+	Migration *Migration `json:"migration,omitempty"`
+	Migrated  *Migrated  `json:"migrated,omitempty"`
 }
 
 // Had reports whether the container is one that the placement had before it moved or was made anew.
@@ -204,6 +209,7 @@ func New() *Ledger {
 		waiting:    map[string]bool{},
 		earmarks:   map[string]bool{},
 		leaving:    map[string]bool{},
+		migrating:  map[string]bool{},
 		gangs:      map[string]map[string]bool{},
 	}
 }
@@ -246,6 +252,9 @@ func newer(what string, version int) *Refusal {
 
 // apply carries out the one verb that the command has.
 func (l *Ledger) apply(c *Command, at time.Time) Result {
+	if refusal := l.refuseChange(c); refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	switch {
 	// Containers and settings.
 	case c.Register != nil:
@@ -290,6 +299,14 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.reprieve(c.Reprieve)
 	case c.Keep != nil:
 		return l.keep(c.Keep)
+	case c.Migrate != nil:
+		return l.migrate(c.Migrate)
+	case c.Proceed != nil:
+		return l.proceed(c.Proceed)
+	case c.Abort != nil:
+		return l.abortAsked(c.Abort)
+	case c.Sweep != nil:
+		return l.sweep(c.Sweep)
 	case c.Rename != nil:
 		return l.rename(c.Rename)
 	case c.Limit != nil:

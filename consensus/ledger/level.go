@@ -54,6 +54,9 @@ const level13 = 13
 // level14 is the first level at which containers make way for others, and at which there are webhooks.
 const level14 = 14
 
+// level15 is the first level at which containers move with their files.
+const level15 = 15
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -106,6 +109,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofMigration():
+		return level15
 	case c.ofPreemption(), c.Configure != nil && c.Configure.SetsTurns():
 		return level14
 	case c.ofSpans(), c.ofGangs(), c.Inherit != nil && c.Inherit.hasSpans():

@@ -58,6 +58,7 @@ func (l *Ledger) without(n *Node, placement string) *sched.Host {
 // held returns the sum of what is held on a node, except by the placement but.
 func (l *Ledger) held(n *Node, but string) sched.Held {
 	held := l.heldOutside(n)
+	l.addOtherSides(&held, n.Node, but)
 	for id, p := range n.held {
 		if id != but {
 			p.addTo(&held)

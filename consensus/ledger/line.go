@@ -42,6 +42,8 @@ type Turn struct {
 	// when a container was last stopped for it, or ended.
 	Earmarked []string  `json:"earmarked,omitempty"`
 	Freed     time.Time `json:"freed,omitzero"`
+	// Roam is set if it may leave with its files.
+	Roam *Roam `json:"roam,omitempty"`
 }
 
 // Kept returns the nodes that are kept for the container.
@@ -126,8 +128,11 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line, and those of gangs and preemption.
+// noteTurn keeps the index of those in line, and those of gangs, preemption and migration.
 func (l *Ledger) noteTurn(p *Placement) {
+	if delete(l.migrating, p.ID); p.IsMigrating() {
+		l.migrating[p.ID] = true
+	}
 	l.notePreemption(p.ID)
 	if l.noteMember(p); p.standsInLine() {
 		l.waiting[p.ID] = true
@@ -333,10 +338,13 @@ func (l *Ledger) MayTake(p *Placement) []*sched.Host { return l.mayTakeAmong(p, 
 // mayTakeAmong is MayTake if there were no other hosts than the container's own and these.
 func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host {
 	own := l.nodes[p.Node].host
-	if p.Turn.Stays || l.checkMove([]*Placement{p}) != nil {
-		return []*sched.Host{own}
-	}
 	hosts := []*sched.Host{own}
+	if p.Turn.Roam != nil {
+		return append(hosts, except(others, func(h **sched.Host) bool { return *h == own || !l.mayRoam(p, l.nodes[(*h).ID]) })...)
+	}
+	if p.Turn.Stays || l.checkMove([]*Placement{p}) != nil {
+		return hosts
+	}
 	for _, h := range others {
 		if _, may := p.Request.Admits(h); may && h != own && l.whyImmovable([]*Placement{p}, l.nodes[h.ID]) == "" {
 			hosts = append(hosts, h)
@@ -492,6 +500,9 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
+		if p.Turn.Roam != nil && n.Node != p.Node {
+			return l.roam(p, n, grant)
+		}
 		return l.grantCalled(p, n, grant)
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
@@ -526,7 +537,7 @@ func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
 
 func (l *Ledger) begin(c *Begin) Result {
 	old := l.placements[c.Placement]
-	if !old.Called() || old.Node != c.Node {
+	if !old.Called() || old.Node != c.Node || old.IsMigrating() {
 		return Result{}
 	}
 	p := *old

@@ -156,7 +156,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	l.putNode(&n)
 
 	p := *was
-	p.Node, p.Container, p.Name, p.Replaces, p.Turn = node, r.Container, r.Name, "", nil
+	p.Node, p.Container, p.Name, p.Replaces, p.Turn, p.Migration = node, r.Container, r.Name, "", nil, nil
 	if p.Asked == was.Node {
 		p.Asked = node
 	}

@@ -16,6 +16,9 @@ func (l *Ledger) move(c *Move) Result {
 		if p.Gang() != nil {
 			return refuse(Conflict, "container %s moves only with its job", p.Name)
 		}
+		if p.IsMigrating() {
+			return Result{Refusal: l.RefuseMigrating(p)}
+		}
 		if !p.IsMade() || len(group) > 0 && p.Node != group[0].Node || slices.Contains(group, p) {
 			return refuse(Unknown, "the containers to move are no longer on one host")
 		}
@@ -130,8 +133,13 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	l.revise(&n)
 	l.putNode(&n)
 	l.addPlacement(to, &p)
+	l.moveHomes(&p, old.Node)
+}
+
+// moveHomes makes the placement's node the home of those of its objects that it has left unused on another node.
+func (l *Ledger) moveHomes(p *Placement, from string) {
 	for _, key := range p.objectKeys() {
-		if o := l.objects[key]; o != nil && !o.Cache && o.Home == old.Node && l.uses[key][old.Node] == 0 {
+		if o := l.objects[key]; o != nil && !o.Cache && o.Home == from && l.uses[key][from] == 0 {
 			moved := *o
 			moved.Home = p.Node
 			l.objects[key] = &moved

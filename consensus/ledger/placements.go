@@ -269,14 +269,23 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	if c.Node != "" && c.Node != old.Node {
 		return refuse(Unknown, "placement %s has moved to another host", c.Placement)
 	}
+	if old.IsFrozen() {
+		return Result{Refusal: l.RefuseMigrating(old)}
+	}
+	if old.IsMigrating() && c.Container != old.Container {
+		l.abort(old, "it was made anew for other GPUs meanwhile")
+		old = l.placements[c.Placement]
+	}
 	if c.Written && c.Container != old.Container {
 		return refuse(Unknown, "container %s has moved to another host", old.Name)
 	}
 	p := *old
 	p.Container, p.ImageID, p.Written = c.Container, cmp.Or(c.ImageID, p.ImageID), p.Written || c.Written
 	if l.level >= level8 && old.Container != "" && old.Container != c.Container { // it was made anew
-		was := append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container})
-		p.Was = was[max(0, len(was)-maxWas):]
+		if p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container}); l.KeepsMigrations() {
+			l.forgetOldest(&p)
+		}
+		p.Was = p.Was[max(0, len(p.Was)-maxWas):]
 	}
 	done := l.replace(&p)
 	for _, was := range p.Was {
@@ -312,6 +321,10 @@ func (l *Ledger) release(c *Release) Result {
 		if c.Expired && p.Container != "" {
 			return refuse(Conflict, "placement %s has not expired: its container is %s", c.Placement, p.Container)
 		}
+		if p.IsMigrating() && !p.IsMade() {
+			l.abort(p, "host "+l.nodeName(p.Node)+" could not make the new container")
+			return Result{}
+		}
 		if l.mayReturn(p) {
 			return l.sendBack(p, &Rest{Again: true})
 		}
@@ -321,6 +334,7 @@ func (l *Ledger) release(c *Release) Result {
 		l.noteRemoved(p)
 		delete(l.placements, p.ID)
 		delete(l.waiting, p.ID)
+		delete(l.migrating, p.ID)
 		l.noteMember(p)
 		l.notePreemption(p.ID)
 		delete(l.names, p.Name)
@@ -333,6 +347,9 @@ func (l *Ledger) release(c *Release) Result {
 		l.endProject(p)
 		n := l.nodes[p.Node]
 		delete(n.held, p.ID)
+		if p.IsMigrating() {
+			l.recount(p.Migration.Other.Node)
+		}
 		l.putNode(n)
 		l.publish(p)
 	}

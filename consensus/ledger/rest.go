@@ -46,6 +46,8 @@ type Wake struct {
 	Runs bool `json:"runs,omitempty"`
 	// Start, with Wait, is as in Placement.
 	Start ClientStart `json:"start,omitempty"`
+	// Roam, with Wait, is as in Turn.
+	Roam *Roam `json:"roam,omitempty"`
 }
 
 // maxWas is how many earlier containers of a placement are remembered.
@@ -59,7 +61,7 @@ func (l *Ledger) Rests() bool {
 
 // MayRest reports whether a placement, which may be nil, gives back what it holds when its container has ended.
 func (l *Ledger) MayRest(p *Placement) bool {
-	return p.State() == StateHolding && p.IsMade() && (p.Job != nil || p.IsStopping() || l.Rests() && p.Occupies())
+	return p.State() == StateHolding && p.IsMade() && !p.IsFrozen() && (p.Job != nil || p.IsStopping() || l.Rests() && p.Occupies())
 }
 
 // MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
@@ -98,6 +100,9 @@ func (l *Ledger) rest(c *Rest) Result {
 	old := l.placements[c.Placement]
 	if c.Quit && old == nil && l.level >= level12 {
 		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Turn, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
+	}
+	if l.restMigrating(old, c) {
+		return Result{}
 	}
 	if c.Quit && c.Stop && old.Gang() != nil {
 		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped})
@@ -173,7 +178,7 @@ func (p *Placement) former() Instance {
 // mayReturn reports whether the placement was called to another host, is not made there yet, and still
 // has its former host to return to.
 func (l *Ledger) mayReturn(p *Placement) bool {
-	return p.Called() && p.Presence() == PresenceMoving && l.nodes[p.former().Node] != nil
+	return p.Called() && p.Presence() == PresenceMoving && !p.IsMigrating() && l.nodes[p.former().Node] != nil
 }
 
 // sendBack makes a placement belong to the host again from which it was called, where its container
@@ -202,13 +207,7 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	p.Endpoints = l.keptEndpoints(p)
 	l.giveBlocks(p)
 	l.addPlacement(l.nodes[was.Node], p)
-	for _, key := range p.objectKeys() {
-		if o := l.objects[key]; o != nil && !o.Cache && o.Home == old.Node && l.uses[key][old.Node] == 0 {
-			home := *o
-			home.Home = p.Node
-			l.objects[key] = &home
-		}
-	}
+	l.moveHomes(p, old.Node)
 	return Result{Placement: p}
 }
 
@@ -230,11 +229,17 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if old == nil || old.Node != c.Node {
 		return refuse(Unknown, "placement %s has been released or has moved", c.Placement)
 	}
-	if !old.Rests() {
+	if refusal := l.wakeMigrating(old, c); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	if old = l.placements[c.Placement]; !old.Rests() {
 		return Result{Placement: old}
 	}
 	if old.Waits() && c.Wait {
-		return Result{Placement: old}
+		if c.Roam != nil && old.Gang() == nil {
+			l.changeTurn(old.ID, func(t *Turn) { t.Roam = c.Roam })
+		}
+		return Result{Placement: l.placements[old.ID]}
 	}
 	if old.Gang() != nil && (c.Wait || !c.Runs) {
 		return l.wakeGang(old, c)
@@ -251,8 +256,8 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		p.Stopped, p.Preemption = false, nil
 		p.changeJob(func(job *Job) { job.Retried = 0 })
 	}
-	if c.Wait && (l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
-		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh}
+	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
+		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
 		return l.replace(&p)
 	}
 	if !ok {

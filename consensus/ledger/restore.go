@@ -75,7 +75,7 @@ func (l *Ledger) readHead(h *head) error {
 	if l.rotations, l.spilled = h.Rotations, h.Spilled; l.tangled() {
 		return errors.New("two rotations of one secret are in progress")
 	}
-	l.given = h.Given
+	l.given, l.remnants = h.Given, h.Remnants
 	for _, u := range h.Users {
 		if u == nil || u.Name == "" || l.users[u.Name] != nil {
 			return errors.New("a user occurs twice or has no name")
@@ -98,6 +98,12 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 		if err := l.readPlacement(in); err != nil {
 			return err
 		}
+	}
+	for _, p := range l.Migrating() {
+		if l.nodes[p.Migration.Other.Node] == nil && !p.HasReached(MigrationArrived) || p.HasReached(MigrationSwitched) && len(p.Was) == 0 {
+			return fmt.Errorf("the migration of placement %s lacks its other side", p.ID)
+		}
+		l.recount(p.Migration.Other.Node)
 	}
 	for range h.Memos {
 		if err := l.readMemo(in); err != nil {

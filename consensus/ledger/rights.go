@@ -30,7 +30,7 @@ func withoutCommon(c Command) Command {
 	c.AddUser, c.ChangeUser, c.RemoveUser, c.AddKey, c.AddLogin, c.RevokeKey = nil, nil, nil, nil, nil, nil
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
-	c.Inherit, c.Keep = nil, nil
+	c.Inherit, c.Keep, c.Migrate, c.Abort = nil, nil, nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
 	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
@@ -104,7 +104,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if r := c.Reprieve; r != nil {
 		says(r.Node)
 	}
-	c.Yield, c.Reprieve = nil, nil
+	if p := c.Proceed; p != nil {
+		says(p.Node)
+	}
+	if s := c.Sweep; s != nil {
+		says(s.Node)
+	}
+	c.Yield, c.Reprieve, c.Proceed, c.Sweep = nil, nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

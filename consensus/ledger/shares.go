@@ -201,7 +201,7 @@ func (s *Shares) SleepsAt(p *Placement, asleep time.Duration, now time.Time) tim
 
 // Applies reports whether a container may be preempted for the reason. It has done no work for the time asleep.
 func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
-	if s == nil || p.State() != StateHolding || !p.IsMade() || p.IsComposed() {
+	if s == nil || p.State() != StateHolding || !p.IsMade() || p.IsComposed() || p.IsMigrating() {
 		return false
 	}
 	var from time.Time

@@ -47,6 +47,7 @@ type head struct {
 	Spilled    bool              `json:"spilled,omitempty"`
 	Given      map[string]string `json:"given,omitempty"`
 
+	Remnants    []Remnant    `json:"remnants,omitempty"`
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
 }
@@ -82,7 +83,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Origins: l.origins, Expected: l.expected,
 		Objects: len(s.objects), Leftovers: l.leftovers,
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
-		Given:       l.given,
+		Given: l.given, Remnants: l.remnants,
 		LostObjects: l.lostObjects, LostImages: l.lostImages,
 	}
 	return s

@@ -65,6 +65,17 @@ func stateTransitions() []transition[State] {
 		{"Move", StateResting, StateHolding}, // a move always comes with a grant
 		{"Move", StateWaiting, StateCalled},
 
+		{"Proceed", StateResting, StateHolding}, // the switch of a migration, to room on the target
+		{"Proceed", StateWaiting, StateCalled},
+		{"Proceed", StateHolding, StateCalled}, // its end: the container is started
+		{"Proceed", StateHolding, StateResting},
+		{"Proceed", StateCalled, StateWaiting},
+		{"Rest", StateCalled, StateHolding}, // with Quit, after the switch
+
+		{"Abort", StateHolding, StateCalled}, // by whichever command: the container is started again on its source
+		{"Abort", StateHolding, StateResting},
+		{"Abort", StateCalled, StateWaiting},
+
 		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile
 		{"Release", StateHolding, StateNone},
@@ -106,6 +117,10 @@ func presenceTransitions() []transition[Presence] {
 
 		{"Move", PresenceMade, PresenceMoving},
 		{"Call", PresenceMade, PresenceMoving}, // to another host
+
+		{"Proceed", PresenceMade, PresenceMoving},
+		{"Proceed", PresenceMoving, PresenceMade},
+		{"Abort", PresenceMoving, PresenceMade},
 
 		{"Rest", PresenceMoving, PresenceMade}, // it was called, and returns to its former host
 		{"Release", PresenceMoving, PresenceMade},

@@ -129,7 +129,8 @@ func (l *Ledger) UsersOf(o *Object) (list []*Placement) {
 // Arriving reports whether a placement that uses the object is moving to the object's home and has
 // no container there yet. The move may still fail.
 func (l *Ledger) Arriving(o *Object) bool {
-	return slices.ContainsFunc(l.UsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving })
+	return o.Kind == Volume && l.isVolumeInTransit(o.Name) ||
+		slices.ContainsFunc(l.UsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving })
 }
 
 // UsedOn reports whether a placement on the node uses the object.

@@ -1,0 +1,368 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// A container migrates with its files. It stays its source's until all of them are on the target's disk, and both of its
+// places are held until the new container is confirmed. So a migration can be aborted at every stage but the last.
+
+// maxMigrations is how many containers may migrate at a time.
+const maxMigrations = 256
+
+// MigrationStage is how far a migration has come.
+type MigrationStage string
+
+// The stages, in their order. The target proposes all but the third and the fourth.
+const (
+	MigrationCopying  MigrationStage = "copying"  // the target copies the files; the container may run
+	MigrationCopied   MigrationStage = "copied"   // little is left to copy
+	MigrationStopping MigrationStage = "stopping" // the source stops the container, and starts it no more
+	MigrationStopped  MigrationStage = "stopped"  // the target copies the rest
+	MigrationSwitched MigrationStage = "switched" // the placement is the target's, which makes the new container
+	MigrationArrived  MigrationStage = "arrived"  // the new container is confirmed, with all files
+	MigrationDone     MigrationStage = "done"     // the target has seen it since; this stage is not stored
+)
+
+func (s MigrationStage) order() int {
+	return slices.Index([]MigrationStage{
+		MigrationCopying, MigrationCopied, MigrationStopping, MigrationStopped, MigrationSwitched, MigrationArrived, MigrationDone,
+	}, s)
+}
+
+// Migration is a container's move with its files, to another host or to another size. It is never modified.
+type Migration struct {
+	// ID is the log index at which it began.
+	ID    uint64         `json:"id"`
+	Stage MigrationStage `json:"stage"`
+	// By is the user who asked for it.
+	By string `json:"by,omitempty"`
+	// Other is the target's side until the switch, and the source's from then on.
+	Other Side `json:"other"`
+	// Volumes are those whose files travel.
+	Volumes []MountedVolume `json:"volumes,omitempty"`
+	// Start says that the container is started on the target in any case, and Ran that the source had to stop it.
+	// Halted says that a user has stopped it meanwhile, so that it stays stopped.
+	Start  bool `json:"start,omitempty"`
+	Ran    bool `json:"ran,omitempty"`
+	Halted bool `json:"halted,omitempty"`
+	// Started is when the old container was last started, as its engine writes it; empty if never.
+	Started string `json:"started,omitempty"`
+}
+
+// Side is what a placement has on one of the nodes of its migration.
+type Side struct {
+	Node      string        `json:"node"`
+	Container string        `json:"container,omitempty"`
+	Type      string        `json:"type,omitempty"`
+	Request   sched.Request `json:"request"`
+	// Place is as [Placement.Place], and Holds says that it is held.
+	Place sched.Grant `json:"place"`
+	Holds bool        `json:"holds,omitempty"`
+}
+
+// MountedVolume is a volume by its name on the source, and the path at which the container mounts it.
+type MountedVolume struct {
+	Name string `json:"name"`
+	At   string `json:"at"`
+}
+
+// Migrated says how a placement's latest migration has ended.
+type Migrated struct {
+	ID uint64 `json:"id"`
+	// From and To are the names of the hosts.
+	From string    `json:"from"`
+	To   string    `json:"to"`
+	By   string    `json:"by,omitempty"`
+	At   time.Time `json:"at"`
+	// Why says why it was aborted. It is empty if the container has arrived.
+	Why string `json:"why,omitempty"`
+}
+
+// Migrate begins a migration to the first of the candidates that can take the container. Its own node may be one of
+// them. Room is held there if the container has its place, or is to be started. The result has the Migration.
+type Migrate struct {
+	Placement string `json:"placement"`
+	// Container is the one that the proposer has examined.
+	Container  string   `json:"container"`
+	Candidates []string `json:"candidates"`
+	// Request and Type replace those of the placement, which keeps its ports.
+	Request sched.Request `json:"request"`
+	Type    string        `json:"type,omitempty"`
+	// The others are as in Migration.
+	By      string          `json:"by,omitempty"`
+	Volumes []MountedVolume `json:"volumes,omitempty"`
+	Start   bool            `json:"start,omitempty"`
+}
+
+// Roam lets a container in line be called to other nodes, to which it then migrates.
+type Roam struct {
+	Nodes []string `json:"nodes"`
+	// The others are as in Migrate.
+	Request sched.Request   `json:"request"`
+	By      string          `json:"by,omitempty"`
+	Volumes []MountedVolume `json:"volumes,omitempty"`
+}
+
+// KeepsMigrations reports whether all nodes read the commands of migration.
+func (l *Ledger) KeepsMigrations() bool { return l.level >= level15 }
+
+// IsMigrating reports whether the placement, which may be nil, has a Migration.
+func (p *Placement) IsMigrating() bool { return p != nil && p.Migration != nil }
+
+// HasReached reports whether the placement, which may be nil, has a Migration at this stage or a later one.
+func (p *Placement) HasReached(stage MigrationStage) bool {
+	return p.IsMigrating() && p.Migration.Stage.order() >= stage.order()
+}
+
+// IsFrozen reports whether a migration is so far that the container must not be started or changed. P may be nil.
+func (p *Placement) IsFrozen() bool { return p.HasReached(MigrationStopping) }
+
+// Source returns the node from which a migrating placement comes.
+func (p *Placement) Source() string {
+	if p.HasReached(MigrationSwitched) {
+		return p.Migration.Other.Node
+	}
+	return p.Node
+}
+
+// Target returns the node to which a migrating placement goes.
+func (p *Placement) Target() string {
+	if p.HasReached(MigrationSwitched) {
+		return p.Node
+	}
+	return p.Migration.Other.Node
+}
+
+// Migrating returns the placements that have a Migration, sorted by ID.
+func (l *Ledger) Migrating() []*Placement { return l.listIndexed(l.migrating) }
+
+// RefuseMigrating returns the refusal of a change to a placement that migrates, or nil. P may be nil.
+func (l *Ledger) RefuseMigrating(p *Placement) *Refusal {
+	if !p.IsMigrating() {
+		return nil
+	}
+	return refuse(Conflict, `container %s is moving to host %s: wait for that with "ddocker move %[1]s", or end it with "ddocker move --cancel %[1]s"`,
+		p.Name, l.nodeName(p.Target())).Refusal
+}
+
+// refuseChange refuses the commands that would change a placement, or one of its volumes, behind its migration.
+func (l *Ledger) refuseChange(c *Command) *Refusal {
+	switch {
+	case c.Rename != nil:
+		return l.RefuseMigrating(l.placements[c.Rename.Placement])
+	case c.Limit != nil:
+		return l.RefuseMigrating(l.placements[c.Limit.Placement])
+	case c.Attach != nil:
+		return l.RefuseMigrating(l.placements[c.Attach.Placement])
+	case c.Reserve != nil:
+		for _, name := range c.Reserve.Volumes {
+			if l.isVolumeMigrating(name) {
+				return refuse(Conflict, `volume %s is moving to another host with its container: see "ddocker ps -a --filter volume=%[1]s", and try again`, name).Refusal
+			}
+		}
+		return l.RefuseMigrating(l.placements[c.Reserve.Replaces])
+	}
+	return nil
+}
+
+func (l *Ledger) isVolumeMigrating(name string) bool {
+	for id := range l.migrating {
+		if slices.ContainsFunc(l.placements[id].Migration.Volumes, func(v MountedVolume) bool { return v.Name == name }) {
+			return true
+		}
+	}
+	return false
+}
+
+// addOtherSides adds what migrating placements hold on the node besides their grants, except the placement but.
+func (l *Ledger) addOtherSides(held *sched.Held, node, but string) {
+	for id := range l.migrating {
+		p := l.placements[id]
+		if other := &p.Migration.Other; id != but && other.Node == node && other.Holds {
+			g := other.Place
+			if !p.HasReached(MigrationSwitched) {
+				g.Ports = nil // the node still answers on them for the source
+			}
+			if p.Node == node { // only one of the two containers runs
+				g.Memory, g.MilliCPU = g.Memory-p.Grant.Memory, g.MilliCPU-p.Grant.MilliCPU
+			}
+			held.Add(&g)
+		}
+	}
+}
+
+// WhyTied says what ties a container to its host, as far as the ledger knows. It is empty if nothing does.
+func (l *Ledger) WhyTied(p *Placement) string {
+	switch {
+	case p.Gang() != nil:
+		return "it is a member of job " + p.Job.Name + ", which runs on several hosts at once"
+	case l.placements[p.Replaces] != nil || l.Successor(p) != nil:
+		return "it replaces another container, or is being replaced"
+	}
+	for _, key := range p.objectKeys() {
+		switch o := l.objects[key]; {
+		case key.kind == Network && (o == nil || o.Stays):
+			return "network " + key.name + " was made there with plain docker"
+		case o == nil, o.Cache, l.uses[key][p.Node] == 1, l.mayLeave(p, o):
+		case key.kind == Network:
+			return fmt.Sprintf("other containers there use network %s, which does not spread (%s)", key.name, o.WhyConfined())
+		case key.kind == Project:
+			return "the other containers of project " + key.name + " are there"
+		default:
+			return "other containers use volume " + key.name
+		}
+	}
+	own := uses{}
+	own.add(p, 1)
+	if a, shared := l.sharedAddress([]*Placement{p}, own); shared {
+		return fmt.Sprintf("other containers have its address %s, too", a)
+	}
+	return ""
+}
+
+// ruleOut says why a placement cannot come to another node, room aside. It is empty if it can.
+func (l *Ledger) ruleOut(p *Placement, n *Node) string {
+	if n.Node == p.Node {
+		return ""
+	}
+	if why := l.WhyTied(p); why != "" {
+		return why
+	}
+	if l.hasNamesake(n, &Reserve{Networks: p.Networks, Volumes: p.Volumes}) {
+		return "it has another network or volume of the same name"
+	}
+	return l.whyImmovable([]*Placement{p}, n)
+}
+
+// PlanMigration returns the side that Migrate would get now, or its refusal.
+func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
+	p := l.placements[c.Placement]
+	if refusal := l.checkMigrate(p, c); refusal != nil {
+		return nil, refusal
+	}
+	asks := p.resized(c.Request)
+	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
+	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
+	for _, id := range c.Candidates {
+		n := l.nodes[id]
+		if n == nil {
+			continue
+		}
+		if why := l.ruleOut(p, n); why != "" {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
+			continue
+		}
+		place, lack, ok := l.findRestingPlace(asks, n)
+		if r := asks.next(id); ok && holds {
+			if prospect = Later; l.isKept(id, asks, &r, now) {
+				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+			} else {
+				place, lack, ok = l.grantOn(n, asks, before[id])
+			}
+		}
+		if ok {
+			return &Side{Node: id, Type: c.Type, Request: asks.Request, Place: *place, Holds: holds}, nil
+		}
+		misfit.Lacks = append(misfit.Lacks, lack)
+	}
+	return nil, NoRoom(&misfit, prospect)
+}
+
+func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
+	switch {
+	case p == nil:
+		return refuse(Unknown, "placement %s has been released", c.Placement).Refusal
+	case p.IsMigrating():
+		return l.RefuseMigrating(p)
+	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():
+		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
+	case len(l.migrating) >= maxMigrations:
+		return refuse(Conflict, "%d containers are moving, which is the maximum: try again later", maxMigrations).Refusal
+	}
+	if err := c.Request.Check(); err != nil {
+		return refuse(Invalid, "invalid request for container %s: %v", p.Name, err).Refusal
+	}
+	if why := l.WhyTied(p); why != "" && (p.Gang() != nil || !slices.Contains(c.Candidates, p.Node)) {
+		return refuse(Conflict, "container %s cannot move away from host %s: %s", p.Name, l.nodeName(p.Node), why).Refusal
+	}
+	return nil
+}
+
+// resized returns a resting copy of the placement that asks for another size, with its ports.
+func (p *Placement) resized(r sched.Request) *Placement {
+	now := *p
+	if !p.Rests() {
+		now = *p.resting()
+	}
+	if last := *now.Last; r.AllGPUs != p.Request.AllGPUs || !slices.Equal(r.GPUs, p.Request.GPUs) {
+		last.GPUs, last.Of = nil, nil // they may be of another kind
+		now.Last = &last
+	}
+	r.Ports = p.Request.Ports
+	now.Request = r
+	return &now
+}
+
+// findRestingPlace returns what a resting placement would get on an open node that holds nothing. The ports that it
+// keeps must be free now.
+func (l *Ledger) findRestingPlace(p *Placement, n *Node) (*sched.Grant, sched.Lack, bool) {
+	h, r := emptied(n), p.next("")
+	if n.Node == p.Node {
+		h.Closed = ""
+	}
+	place, lack, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
+	if why := l.findTakenPort(n, p, p.Grant.Ports); ok && why != "" {
+		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why}, false
+	}
+	return place, lack, ok
+}
+
+// findTakenPort says which of a placement's ports is held on the node by something else, or returns "".
+func (l *Ledger) findTakenPort(n *Node, p *Placement, ports []sched.Binding) string {
+	held := l.held(n, p.ID)
+	if at := slices.IndexFunc(ports, func(b sched.Binding) bool { return held.HasSocket(b.Socket()) }); at >= 0 {
+		return fmt.Sprintf("port %d/%s is in use there", ports[at].Host, ports[at].Proto)
+	}
+	return ""
+}
+
+func (l *Ledger) migrate(c *Migrate) Result {
+	to, refusal := l.PlanMigration(c, l.at)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	return l.beginMigration(l.placements[c.Placement], Migration{By: c.By, Other: *to, Volumes: c.Volumes, Start: c.Start})
+}
+
+func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
+	if m.ID, m.Stage = l.index, MigrationCopying; m.Other.Node == old.Node {
+		m.Volumes = nil // both containers mount the same ones
+	}
+	p := *old
+	if p.Migration = &m; old.IsNoticed() {
+		p.Preemption = nil
+	}
+	if old.Waits() {
+		p.Turn = &Turn{Since: old.Turn.Since, Rank: old.Turn.Rank, First: old.Turn.First, Stays: old.Turn.Stays, Roam: old.Turn.Roam}
+	}
+	done := l.replace(&p)
+	l.putNode(l.nodes[m.Other.Node])
+	return done
+}
+
+// mayRoam reports whether a container in line may be called to another node with its files.
+func (l *Ledger) mayRoam(p *Placement, n *Node) bool {
+	return p.Turn.Roam != nil && slices.Contains(p.Turn.Roam.Nodes, n.Node) && len(l.migrating) < maxMigrations && l.ruleOut(p, n) == ""
+}
+
+// roam begins the migration of a container in line that is granted a place on another node.
+func (l *Ledger) roam(p *Placement, n *Node, grant *sched.Grant) Result {
+	terms := p.Turn.Roam
+	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(terms.Request).Request, Place: *grant, Holds: true}
+	return l.beginMigration(p, Migration{By: terms.By, Other: to, Volumes: terms.Volumes, Start: true})
+}
