@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"fmt"
+
+	"github.com/containerd/errdefs"
 )
 
 // CreateNetwork creates a network. Body is that of Docker's API. It returns the status and the body
@@ -36,6 +38,21 @@ func (e *Engine) Networks(ctx context.Context) (ids map[string]string, err error
 func (e *Engine) Volumes(ctx context.Context) (ids map[string]string, err error) {
 	ids, _, err = e.ListVolumes(ctx)
 	return ids, err
+}
+
+// RemoveVolume removes a volume with its files. It reports false if a container uses the volume. One that is gone
+// counts as removed.
+func (e *Engine) RemoveVolume(ctx context.Context, name string) (removed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	c, err := e.docker(ctx)
+	if err != nil {
+		return false, err
+	}
+	if err = c.VolumeRemove(ctx, name, false); err != nil && !IsNotFound(err) && !errdefs.IsConflict(err) {
+		return false, fmt.Errorf("remove volume %s: %w", name, err)
+	}
+	return !errdefs.IsConflict(err), nil
 }
 
 // RemoveNetwork removes a network that no running container uses. See IsNotFound.

@@ -42,6 +42,7 @@ func (n *Node) lineLoop(ctx context.Context) {
 		n.startAllCalled()
 		n.watchGangs()
 		n.watchPreemptions()
+		n.watchMigrations()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {
 			if hasLine && !n.callNext(ctx) {
 				changed = nil // a refusal is an entry of the log, too, and may come again
@@ -92,7 +93,7 @@ func (n *Node) called() (list []*ledger.Placement) {
 	n.Mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.CalledOn(n.Cfg.ID) {
-			if p.Presence() != ledger.PresenceReserved { // otherwise its create is still under way
+			if p.Presence() != ledger.PresenceReserved && !p.IsMigrating() && !l.HasRemnant(p.ID, n.Cfg.ID) { // otherwise it is still being made
 				list = append(list, p)
 				delete(over, p.ID)
 			}
@@ -128,8 +129,11 @@ func (n *Node) startCalled(id string) error {
 		return err
 	}
 	p := n.placement(id)
-	if !p.Called() || p.Node != n.Cfg.ID {
+	if !p.Called() || p.Node != n.Cfg.ID || p.IsMigrating() {
 		return nil
+	}
+	if err := n.awaitMigration(p); err != nil {
+		return err
 	}
 	if p.Presence() == ledger.PresenceMoving {
 		if n.hasUnconfirmed(p) {

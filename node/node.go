@@ -55,6 +55,8 @@ type Node struct {
 	rounds rounds
 	stages stages
 
+	migrations migrations
+
 	relaying  sync.Mutex // guards [Node.Forwarded]
 	Forwarded ForwardedPorts
 	// current says that this replica shows all that this host has asked for: see catchUp.

@@ -184,11 +184,15 @@ func (n *Node) callOffStop(p *ledger.Placement, has *engine.Fixed) error {
 
 // graceOf returns how long a preempted container has from SIGTERM to SIGKILL. Its own --stop-timeout may prolong that.
 func graceOf(p *ledger.Placement, has *engine.Fixed) time.Duration {
+	return prolongGrace(p.Preemption.Grace, has)
+}
+
+func prolongGrace(grace time.Duration, has *engine.Fixed) time.Duration {
 	own := time.Duration(min(has.StopTimeout, int(settings.MaxGrace/time.Second))) * time.Second
 	if own < 0 {
 		own = settings.MaxGrace
 	}
-	return max(p.Preemption.Grace, own)
+	return max(grace, own)
 }
 
 // terminate stops a preempted container, which must be locked.

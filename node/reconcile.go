@@ -96,6 +96,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				returned = append(returned, c)
 				return true
 			}
+			if !c.Running && l.InTransit(n.Cfg.ID, c.Placement, c.ID, c.Fresh) {
+				return true
+			}
 			p := placementOrLost(l, c.Placement)
 			expired[c.Placement] = c.Placement != "" && l.Expired(c.Placement) && !n.kept[c.ID]
 			expired[c.ID] = (n.leftBehind(p, &c) || n.madeInVain(l, p, &c) || l.Expired(c.ID)) && !n.kept[c.ID]
@@ -140,9 +143,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.settleResting(placed, list)
 	n.settleAliases(ctx, list)
 	n.settleDevices(ctx, placed, list)
-	if err := n.Cfg.Engine.SweepFiles(ctx); err != nil {
-		n.Log.Debug("images with the files of removed containers not removed yet", "err", err)
-	}
+	n.sweepFiles(ctx)
 	return cmp.Or(n.movePinned(ctx), lostErr, surveyErr)
 }
 

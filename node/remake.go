@@ -40,17 +40,15 @@ func (n *Node) remake(p *ledger.Placement) (id string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("make container %s anew with other cards: %w", p.Name, err)
 	}
-	first, later, err := engine.FirstEndpoint(body)
-	if err != nil {
-		return "", err
-	}
 	if old.Name != asideName(p, old.ID) {
 		if err := n.Cfg.Engine.Rename(n.Life, old.ID, asideName(p, old.ID)); err != nil {
 			return "", err
 		}
 	}
 	n.Cfg.Crash.At(crash.RemakeAside)
-	id, err = n.createAnew(p, first, later)
+	if id, err = n.createAnew(p, body, crash.RemakeMade); err == nil {
+		err = n.confirmAnew(p, id)
+	}
 	if err != nil && id != "" && ledger.RefusalIn(err) == nil {
 		n.current.Store(false)
 		n.Kick() // the ledger may still take the new container: see Settle
@@ -84,29 +82,14 @@ func (n *Node) dropUnfinished(p *ledger.Placement) error {
 	return nil
 }
 
-// createAnew creates the new container and confirms it. It returns the ID also with an error if the
-// container exists.
-func (n *Node) createAnew(p *ledger.Placement, body []byte, later map[string]json.RawMessage) (id string, err error) {
-	status, reply, err := n.Cfg.Engine.Create(n.Life, p.Name, "", body)
-	if err != nil {
-		return "", err
-	}
-	var made struct{ ID, Message string }
-	if err := json.Unmarshal(reply, &made); err != nil || status != host.StatusCreated {
-		return "", fmt.Errorf("make container %s anew: %s", p.Name, cmp.Or(made.Message, string(reply)))
-	}
-	n.Cfg.Crash.At(crash.RemakeMade)
-	for network, endpoint := range later {
-		if err := n.Cfg.Engine.Connect(n.Life, made.ID, network, endpoint); err != nil {
-			return made.ID, err
-		}
-	}
-	confirm := &ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: made.ID}
+// confirmAnew tells the ledger of the new container.
+func (n *Node) confirmAnew(p *ledger.Placement, id string) error {
+	confirm := &ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: id}
 	_, index, err := n.Cfg.Log.Propose(n.Life, ledger.Command{Confirm: confirm})
 	if err == nil {
 		err = n.Cfg.Log.Wait(n.Life, index)
 	}
-	return made.ID, err
+	return err
 }
 
 // bodyAnew returns the body that makes the container anew, with the present grant. The files of a
@@ -176,7 +159,7 @@ func withoutFilesLabel(body []byte) ([]byte, error) {
 	return json.Marshal(top)
 }
 
-// changing returns the placements whose containers may have been made anew since they were read from the ledger.
+// changing returns the placements whose containers may have been made anew since they were read from the ledger, or are moving.
 // A list from that time may have the old container, the new one, both or none.
 func (n *Node) changing(placed []*ledger.Placement) map[string]bool {
 	n.Mu.Lock()
@@ -185,7 +168,7 @@ func (n *Node) changing(placed []*ledger.Placement) map[string]bool {
 	ids := map[string]bool{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range placed {
-			if now := l.Placement(p.ID); p.Container != "" && (busy[p.Container] != nil || now != nil && now.Container != p.Container) {
+			if now := l.Placement(p.ID); p.IsFrozen() || now.IsFrozen() || p.Container != "" && (busy[p.Container] != nil || now != nil && now.Container != p.Container) {
 				ids[p.ID] = true
 			}
 		}

@@ -290,6 +290,10 @@ func (n *Node) Ready(ctx context.Context, container string) (id string, done fun
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Rests() || l.Settings().Limits != nil || l.Node(n.Cfg.ID) == nil }) || n.isJob(container) {
 		err = n.catchUp()
 	}
+	if frozen := n.CheckUnfrozen(container); frozen != nil {
+		n.unlockContainer(container)
+		return "", nil, frozen
+	}
 	p := n.placementOf(container)
 	if p == nil {
 		p, err = n.findPlacement(container, err)
@@ -392,6 +396,11 @@ func (n *Node) catchUp() error {
 
 func (n *Node) ready(p *ledger.Placement) (id string, err error) {
 	if !p.Rests() {
+		if p.IsMigrating() && p.Migration.Halted { // it shall run on its target again
+			if _, err := n.regain(p, false); err != nil {
+				return "", err
+			}
+		}
 		return n.equip(p)
 	}
 	// First the restart policy: afterwards the ledger does not have it any more.

@@ -38,6 +38,17 @@ func FindUnreached(id string, first int, signal unix.Signal) *Unreached {
 	return u
 }
 
+// FindHearing returns what the stop signal does to the container with this ID and first process. It returns Handled if its
+// processes are hidden.
+func FindHearing(id string, first int, signal unix.Signal) Hearing {
+	all := listProcesses(id)
+	if !slices.ContainsFunc(all, func(p *process) bool { return p.pid == first }) {
+		return Handled
+	}
+	_, hearing := planStop(all, first, signal)
+	return hearing
+}
+
 // Signal sends each of them the signal, and lets those go on that were stopped, as by Ctrl-Z.
 func (u *Unreached) Signal() {
 	for _, p := range u.programs {

@@ -115,6 +115,8 @@ type Config struct {
 	// Images brings images to this node's engine, Library reads what they consist of.
 	Images  *image.Mover
 	Library *store.Library
+	// Files copies the files of containers that move.
+	Files Files
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay
 	Spreading

@@ -1,0 +1,41 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/image"
+)
+
+// ProvideFrom makes sure that this engine has the image with this ID, for a placement that comes from another node with its
+// files. The image may have no name, and be on that node alone. It returns the reference for the engine's create.
+func (n *Images) ProvideFrom(ctx context.Context, p *ledger.Placement, id, from string) (ref string, err error) {
+	n.Cfg.Images.Used(id)
+	n.awaitEviction(id)
+	if means, err := n.Resolve(ctx, p.Image); err != nil || means == id {
+		return p.Image, err
+	}
+	if name := n.clusterName(p); name != "" && id == p.ImageID {
+		err = n.Bring(ctx, id, name, nil)
+	} else if err = n.Cfg.Images.Bring(ctx, image.Request{ID: id, Holders: func() []string { return n.holdersWith(id, from) }}); err != nil {
+		err = fmt.Errorf("bring image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
+	}
+	if err != nil {
+		return "", err
+	}
+	n.Cfg.Images.Used(id)
+	if means, err := n.Resolve(ctx, p.Image); err != nil || means == id {
+		return p.Image, err
+	}
+	return n.Cfg.Library.EngineID(ctx, id)
+}
+
+// holdersWith is holders with one more node, which the ledger may not list.
+func (n *Images) holdersWith(id, node string) []string {
+	if on := n.holders(id); node == n.Cfg.ID || slices.Contains(on, node) {
+		return on
+	}
+	return append(n.holders(id), node)
+}

@@ -1,0 +1,228 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ddocker/clock"
+	"ddocker/consensus/ledger"
+	"ddocker/files"
+	"ddocker/image"
+	"ddocker/node/host"
+)
+
+// Each node does its part of a migration when the ledger shows its stage, so an agent that starts anew goes on where the
+// last one ended. See migrate_source.go and migrate_target.go.
+
+// MigrationPatience is how long a migration may fail, or its other host may be silent, until it is aborted.
+const MigrationPatience = 30 * time.Second
+
+// migrations has the migrations in which this node takes part, by placement.
+type migrations struct {
+	mu      sync.Mutex
+	running map[string]*migration
+}
+
+// migration is what this life of the agent knows of one beyond the ledger.
+type migration struct {
+	id uint64
+	// ctx ends with the migration, or with the agent. Done is closed when this node's work has ended, too.
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     chan struct{}
+	heard    time.Time    // when the other host was last believed to answer; belongs to watchMigrations
+	received atomic.Int64 // bytes of files
+	switched bool         // this life of the agent has proposed the switch; belongs to runMigration
+}
+
+func (all *migrations) find(placement string) *migration {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.running[placement]
+}
+
+// MigrationProgress returns how many bytes of files this node has received for the migration of a placement.
+func (n *Node) MigrationProgress(placement string) int64 {
+	if m := n.migrations.find(placement); m != nil {
+		return m.received.Load()
+	}
+	return 0
+}
+
+// watchMigrations starts and ends this node's work on migrations, in the background.
+func (n *Node) watchMigrations() {
+	mine := map[string]*ledger.Placement{}
+	var remnants []ledger.Remnant
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		remnants = l.Remnants(n.Cfg.ID)
+		for _, p := range l.Migrating() {
+			if p.Source() == n.Cfg.ID || p.Target() == n.Cfg.ID {
+				mine[p.ID] = p
+			}
+		}
+	})
+	for _, r := range remnants {
+		n.inBackground(fmt.Sprint("sweep ", r.Migration), func() error { return n.sweepRemnant(r) })
+	}
+	all := &n.migrations
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for id, m := range all.running {
+		if p := mine[id]; p == nil || p.Migration.ID != m.id {
+			m.cancel()
+		} else {
+			n.watchOtherHost(p, m)
+		}
+	}
+	for id, p := range mine {
+		if all.running[id] == nil {
+			n.beginMigration(p)
+		}
+	}
+}
+
+// beginMigration starts this node's work on a migration. It is called with the lock of the migrations.
+func (n *Node) beginMigration(p *ledger.Placement) {
+	all, m := &n.migrations, &migration{id: p.Migration.ID, done: make(chan struct{}), heard: time.Now()}
+	m.ctx, m.cancel = context.WithCancel(n.Life)
+	if all.running == nil {
+		all.running = map[string]*migration{}
+	}
+	all.running[p.ID] = m
+	end := func() {
+		m.cancel()
+		close(m.done)
+	}
+	if !n.Go(func() {
+		defer end()
+		n.runMigration(p.ID, m)
+		all.mu.Lock()
+		delete(all.running, p.ID)
+		all.mu.Unlock()
+		n.Kick() // gives a container that stays its name back, and removes the stage
+	}) {
+		end()
+	}
+}
+
+// watchOtherHost aborts a migration that waits for a host that does not answer.
+func (n *Node) watchOtherHost(p *ledger.Placement, m *migration) {
+	other := p.Target()
+	if other == n.Cfg.ID && !p.HasReached(ledger.MigrationSwitched) {
+		other = p.Source()
+	}
+	if other == n.Cfg.ID || n.Cfg.Peers.Alive(other) || p.HasReached(ledger.MigrationArrived) {
+		m.heard = time.Now()
+	} else if time.Since(m.heard) > MigrationPatience {
+		n.inBackground("abort "+p.ID, func() error { return n.abortMigration(p, fmt.Errorf("host %s does not answer", n.hostName(other))) })
+	}
+}
+
+// runMigration does this node's part of each stage until the migration has ended.
+func (n *Node) runMigration(placement string, m *migration) {
+	var failing time.Time // since when
+	for read := false; m.ctx.Err() == nil; {
+		if !read { // a replica that is catching up shows stages that are over
+			if read = n.readLedger() == nil; !read {
+				clock.Sleep(m.ctx, host.RetryEvery)
+				continue
+			}
+		}
+		changed, p := n.Cfg.Changed(), n.placement(placement)
+		if !p.IsMigrating() || p.Migration.ID != m.id {
+			return
+		}
+		step := n.findStep(p)
+		if step == nil {
+			select {
+			case <-changed:
+			case <-m.ctx.Done():
+			}
+			continue
+		}
+		before := m.received.Load()
+		err := step(p, m)
+		if err == nil || m.ctx.Err() != nil {
+			failing = time.Time{}
+			continue
+		}
+		n.Log.Warn("container not moved yet", "container", p.Name, "stage", p.Migration.Stage, "err", err)
+		if failing.IsZero() || !p.IsFrozen() && m.received.Load() > before {
+			failing = time.Now()
+		}
+		if read = false; !isFinal(err) && time.Since(failing) < MigrationPatience || n.abortMigration(p, err) != nil {
+			clock.Sleep(m.ctx, host.RetryEvery)
+		}
+	}
+}
+
+// findStep returns what this node must do at the stage of a migration, or nil.
+func (n *Node) findStep(p *ledger.Placement) func(*ledger.Placement, *migration) error {
+	switch stage := p.Migration.Stage; {
+	case stage == ledger.MigrationCopied, stage == ledger.MigrationStopping:
+		if p.Source() == n.Cfg.ID {
+			return n.freeze
+		}
+	case p.Target() != n.Cfg.ID:
+	case stage == ledger.MigrationCopying:
+		return n.copyMost
+	case stage == ledger.MigrationStopped:
+		return n.copyRest
+	case stage == ledger.MigrationSwitched:
+		return n.makeArrival
+	case stage == ledger.MigrationArrived:
+		return n.finishMigration
+	}
+	return nil
+}
+
+// finalError is a failure of a migration that another try would not mend.
+type finalError struct{ error }
+
+func isFinal(err error) bool {
+	_, final := errors.AsType[finalError](err)
+	_, full := errors.AsType[*image.NoRoomError](err)
+	return final || full || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported)
+}
+
+// proceed takes a migration to the next stage, unless it has ended.
+func (n *Node) proceed(p *ledger.Placement, next ledger.Proceed) error {
+	next.Placement, next.Migration, next.Node = p.ID, p.Migration.ID, n.Cfg.ID
+	_, err := n.record(ledger.Command{Proceed: &next})
+	return err
+}
+
+func (n *Node) abortMigration(p *ledger.Placement, why error) error {
+	_, err := n.record(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID, Why: why.Error()}})
+	return err
+}
+
+// awaitMigration returns when this node's work on a migration of the placement has ended, which the ledger shows as over.
+func (n *Node) awaitMigration(p *ledger.Placement) error {
+	m := n.migrations.find(p.ID)
+	if m == nil || p.IsMigrating() {
+		return nil
+	}
+	select {
+	case <-m.done:
+		return nil
+	case <-n.Life.Done():
+		return n.Life.Err()
+	}
+}
+
+func (n *Node) hostName(node string) string {
+	if m := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(node) }); m != nil {
+		return m.Name
+	}
+	return node
+}
+
+// stageName returns the name of the stage with the files of a migration.
+func stageName(migration uint64) string { return fmt.Sprint(migrationStages, migration) }
+
+const migrationStages = "move-"

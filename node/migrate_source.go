@@ -1,0 +1,108 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+	"ddocker/engine"
+)
+
+// The source's part of a migration: it stops the container, and sees to it that it stays stopped.
+
+// freeze stops the container of a migration, without its restart policy and under another name. That name tells the next
+// life of the agent that the container may have moved, also while it hears no leader.
+func (n *Node) freeze(p *ledger.Placement, m *migration) error {
+	container := p.Container
+	if err := n.lockContainer(m.ctx, container); err != nil {
+		return err
+	}
+	defer n.unlockContainer(container)
+	has, err := n.Cfg.Engine.Fixed(n.Life, container)
+	if err != nil {
+		return err
+	}
+	if !p.IsFrozen() {
+		if err := n.beginFreeze(p, &has); err != nil {
+			return err
+		}
+	}
+	if p = n.placement(p.ID); !p.IsFrozen() || p.Migration.ID != m.id {
+		return nil
+	}
+	n.Cfg.Crash.At(crash.MigrateFrozen)
+	if has.Restart != "" {
+		if err := n.setRestart(container, ""); err != nil {
+			return err
+		}
+	}
+	if has.Running || has.Restart != "" { // its policy may have started it since
+		grace := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) time.Duration { return l.Shares().Of(p.Owner).Grace })
+		if err := n.Cfg.Engine.Interrupt(n.Life, container, prolongGrace(grace, &has)); err != nil {
+			return err
+		}
+	}
+	n.Cfg.Crash.At(crash.MigrateStopped)
+	if err := n.setAside(p); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.MigrateAside)
+	if has, err = n.Cfg.Engine.Fixed(n.Life, container); err != nil {
+		return err
+	}
+	if has.Running {
+		return fmt.Errorf("the container still runs on host %s", n.Cfg.Name)
+	}
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started})
+}
+
+// beginFreeze records how a locked container must be started again, wherever that is.
+func (n *Node) beginFreeze(p *ledger.Placement, has *engine.Fixed) error {
+	switch {
+	case has.Running && has.AutoRemove:
+		return finalError{errors.New("it runs with --rm, so a stop would remove its files")}
+	case has.Running && n.placement(p.ID).Rests():
+		return finalError{fmt.Errorf("it was started on host %s with plain docker", n.Cfg.Name)}
+	case !has.Running && has.Started != "" && !n.restLocked(p.Container, func(has *engine.Fixed) bool { return !has.Running }):
+		return errors.New("the end of its last run is not recorded yet")
+	}
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopping, Ran: has.Running, Restart: has.Restart})
+}
+
+// setAside gives the container of a placement its name of the meantime.
+func (n *Node) setAside(p *ledger.Placement) error {
+	made, err := n.Cfg.Engine.Origin(n.Life, p.Container)
+	if err != nil || made.Name == asideName(p, p.Container) {
+		return err
+	}
+	return n.Cfg.Engine.Rename(n.Life, p.Container, asideName(p, p.Container))
+}
+
+// CheckUnfrozen returns an error if a container of this engine must not be started or changed, because its files are
+// travelling or may have travelled.
+func (n *Node) CheckUnfrozen(container string) error {
+	if !n.current.Load() && n.isAside(container) {
+		if err := n.catchUp(); err != nil {
+			return err
+		}
+	}
+	var refusal *ledger.Refusal
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if t, unknown := l.Resolve(container); unknown == nil && t.Placement.IsFrozen() {
+			refusal = l.RefuseMigrating(t.Placement)
+		}
+	})
+	if refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// isAside reports whether a container has its name of the meantime.
+func (n *Node) isAside(container string) bool {
+	made, err := n.Cfg.Engine.Origin(n.Life, container)
+	return err == nil && strings.HasPrefix(made.Name, ledger.Short(container)+".")
+}

@@ -1,0 +1,196 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+	"ddocker/engine"
+	"ddocker/files"
+)
+
+// The target's part of a migration: it copies the files to a stage, and makes the new container with them.
+
+const (
+	// maxPasses is how often the files of a running container are copied at most before it is stopped.
+	maxPasses = 5
+	// shortPass is the time of a pass after which another one would gain nothing.
+	shortPass = 2 * time.Second
+)
+
+func partsOf(m *ledger.Migration) (parts files.Parts) {
+	for _, v := range m.Volumes {
+		parts.Volumes = append(parts.Volumes, v.At)
+	}
+	return parts
+}
+
+// copyMost brings the image and the files while the container may run, until what changes meanwhile is little or gets no less.
+func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
+	n.Cfg.Crash.At(crash.MigrateBegun)
+	from := files.Source{Node: p.Node, Container: p.Container}
+	if err := n.checkVolumesAbsent(p); err != nil {
+		return err
+	}
+	size, err := n.Cfg.Files.Measure(m.ctx, from, partsOf(p.Migration))
+	if err != nil {
+		return err
+	}
+	described, err := n.Cfg.Files.Describe(m.ctx, from)
+	if err != nil {
+		return err
+	}
+	if _, err := n.Images.ProvideFrom(m.ctx, p, described.Image, from.Node); err != nil {
+		return err
+	}
+	if err := n.Cfg.Files.CheckRoom(m.ctx, stageName(m.id), size); err != nil {
+		return err
+	}
+	last := int64(-1)
+	for range maxPasses {
+		began := time.Now()
+		sent, err := n.pull(p, m, false)
+		if err != nil {
+			return err
+		}
+		if sent == 0 || time.Since(began) < shortPass || last >= 0 && sent > last/2 {
+			break
+		}
+		last = sent
+	}
+	if err := n.checkOpen(p); err != nil {
+		return finalError{err}
+	}
+	n.Cfg.Crash.At(crash.MigrateCopied)
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationCopied})
+}
+
+// pull is one pass over the files of a placement that is still its source's.
+func (n *Node) pull(p *ledger.Placement, m *migration, final bool) (sent int64, err error) {
+	before := m.received.Load()
+	return n.Cfg.Files.Pull(m.ctx, files.Pull{
+		Stage: stageName(m.id), From: files.Source{Node: p.Node, Container: p.Container}, Parts: partsOf(p.Migration), Final: final,
+		Report: func(bytes int64) { m.received.Store(before + bytes) },
+	})
+}
+
+// checkVolumesAbsent returns an error if this engine has a volume with the name of one that travels. It would be overwritten.
+func (n *Node) checkVolumesAbsent(p *ledger.Placement) error {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnant(p.ID, n.Cfg.ID) }) {
+		return fmt.Errorf("host %s has not removed yet what an earlier move has left there", n.Cfg.Name)
+	}
+	if len(p.Migration.Volumes) == 0 {
+		return nil
+	}
+	has, complete, err := n.Cfg.Engine.ListVolumes(n.Life)
+	if err != nil || !complete {
+		return cmp.Or(err, fmt.Errorf("host %s cannot tell which volumes it has", n.Cfg.Name))
+	}
+	if at := slices.IndexFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
+		return finalError{fmt.Errorf(`host %s has another volume of the name %s: see "ddocker volume ls", or choose another host`, n.Cfg.Name, p.Migration.Volumes[at].Name)}
+	}
+	return nil
+}
+
+// checkOpen returns an error if this host could not start the container now. That is asked before the container is stopped.
+func (n *Node) checkOpen(p *ledger.Placement) error {
+	to := &p.Migration.Other
+	if why := n.unenforced(&to.Place); why != "" {
+		return fmt.Errorf("host %s: %s", n.Cfg.Name, why)
+	}
+	if !to.Holds || len(to.Place.GPUs) == 0 {
+		return nil
+	}
+	n.Cards.Verify(n.Life, 0)
+	if why := n.Cards.Unusable(to.Place.GPUs); why != nil {
+		return ledger.Refuse(ledger.Conflict, why)
+	}
+	return nil
+}
+
+// copyRest completes the stage, and takes the placement over.
+func (n *Node) copyRest(p *ledger.Placement, m *migration) error {
+	if _, err := n.pull(p, m, true); err != nil {
+		return err
+	}
+	if err := n.checkVolumesAbsent(p); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.MigrateComplete)
+	m.switched = true
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationSwitched})
+}
+
+// makeArrival makes the new container with the files of the stage, and confirms it. It tries once: after a failure the
+// container is better off on its source.
+func (n *Node) makeArrival(p *ledger.Placement, m *migration) error {
+	if !m.switched {
+		return finalError{fmt.Errorf("host %s was interrupted while it made the new container", n.Cfg.Name)}
+	}
+	m.switched = false
+	n.Cfg.Crash.At(crash.MigrateSwitched)
+	id, err := n.createArrival(p, m)
+	if err == nil {
+		err = n.Cfg.Files.Install(n.Life, stageName(m.id), id)
+	}
+	if err != nil {
+		return finalError{fmt.Errorf("host %s: %w", n.Cfg.Name, err)}
+	}
+	n.Cfg.Crash.At(crash.MigrateInstalled)
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationArrived, Container: id})
+}
+
+// createArrival creates the new container of a migration, with its networks and its empty volumes.
+func (n *Node) createArrival(p *ledger.Placement, m *migration) (id string, err error) {
+	described, err := n.Cfg.Files.Staged(stageName(m.id))
+	if err != nil {
+		return "", err
+	}
+	image, err := n.Images.ProvideFrom(m.ctx, p, described.Image, p.Source())
+	if err != nil {
+		return "", err
+	}
+	if err := n.furnish(p); err != nil {
+		return "", err
+	}
+	if err := n.Networks.Join(n.Life, p.ID); err != nil && !p.Apart {
+		return "", err
+	}
+	if taken := n.busyPorts(p); taken != "" && p.Source() != n.Cfg.ID {
+		return "", fmt.Errorf("port %s is in use by a process of the host", taken)
+	}
+	body, err := arrivalBody(described.Inspection, p)
+	if err != nil {
+		return "", err
+	}
+	_, shared, cards := n.granted(p.ID)
+	as := *p // a container that rests is made with what it may get
+	as.Grant = *p.Place()
+	if body, err = n.completeBody(body, &as, shared, n.gpuMeans(&as, image, body, cards), image); err != nil {
+		return "", err
+	}
+	return n.createAnew(p, body, crash.MigrateMade)
+}
+
+// finishMigration lets the old container go, if the new one is still there now that the ledger protects it.
+func (n *Node) finishMigration(p *ledger.Placement, m *migration) error {
+	n.Cfg.Crash.At(crash.MigrateArrived)
+	_, err := n.Cfg.Engine.Origin(n.Life, p.Container)
+	if engine.IsNotFound(err) {
+		return errors.Join(err, n.ReleaseAbsent(n.Life, p.Container))
+	}
+	if err != nil {
+		return err
+	}
+	n.noteVolumes(p)
+	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationDone}); err != nil {
+		return err
+	}
+	n.Log.Info("container has arrived", "container", p.Name, "from", n.hostName(p.Source()), "bytes", m.received.Load())
+	n.Cfg.Crash.At(crash.MigrateDone)
+	return nil
+}

@@ -1,0 +1,129 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+	"ddocker/engine"
+)
+
+// sweepRemnant removes what a migration has left on this host.
+func (n *Node) sweepRemnant(r ledger.Remnant) error {
+	if m := n.migrations.find(r.Placement); m != nil && m.id == r.Migration {
+		<-m.done // it may still make the container
+	}
+	if err := n.readLedger(); err != nil {
+		return err
+	}
+	due := func(other ledger.Remnant) bool { return other.Migration == r.Migration }
+	if !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Remnants(n.Cfg.ID), due) }) {
+		return nil
+	}
+	remove := n.removeOld
+	if r.Container == "" {
+		remove = n.removeUnfinished
+	}
+	kept, err := remove(r)
+	if err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.MigrateRemoved)
+	if kept {
+		n.Log.Warn("the old container of a move stays: it was started with plain docker", "container", r.Name)
+	} else if err := n.removeVolumes(r); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.MigrateSwept)
+	defer n.Kick()
+	_, err = n.record(ledger.Command{Sweep: &ledger.Sweep{Node: n.Cfg.ID, Migration: r.Migration, Kept: kept}})
+	return err
+}
+
+// removeOld removes the container that has moved away, unless it has run since.
+func (n *Node) removeOld(r ledger.Remnant) (kept bool, err error) {
+	has, err := n.Cfg.Engine.Fixed(n.Life, r.Container)
+	if err == nil && (has.Running || has.Started != r.Started) {
+		return true, nil
+	}
+	if err == nil {
+		err = n.Cfg.Engine.Remove(n.Life, r.Container, false, false)
+	}
+	if engine.IsNotFound(err) {
+		return false, nil
+	}
+	return false, err
+}
+
+// removeUnfinished removes the new container of a migration that was aborted. What was installed in it goes back to its
+// stage first.
+func (n *Node) removeUnfinished(r ledger.Remnant) (kept bool, err error) {
+	list, err := n.Cfg.Engine.ContainersOf(n.Life, r.Placement)
+	if err != nil {
+		return false, err
+	}
+	for _, c := range list {
+		if c.Name != r.Name || n.placementOf(c.ID) != nil {
+			continue
+		}
+		if !c.Fresh {
+			return true, nil
+		}
+		if err := n.Cfg.Files.Retract(n.Life, stageName(r.Migration)); err != nil {
+			n.Log.Debug("files not taken out of an unfinished container", "container", r.Name, "err", err) // the source has them
+		}
+		if err := n.Cfg.Engine.Remove(n.Life, c.ID, false, true); err != nil && !engine.IsNotFound(err) {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// removeVolumes removes the volumes of a remnant, unless the cluster has them on this host by now.
+func (n *Node) removeVolumes(r ledger.Remnant) error {
+	for _, name := range r.Volumes {
+		if o := n.object(ledger.Volume, name); o != nil && o.Home == n.Cfg.ID {
+			continue
+		}
+		removed, err := n.Cfg.Engine.RemoveVolume(n.Life, name)
+		if err != nil {
+			return err
+		}
+		if !removed {
+			n.Log.Warn("the volume of a container that has moved stays: another container uses it", "volume", name)
+		}
+	}
+	return nil
+}
+
+// sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. The ledger
+// must have been read.
+func (n *Node) sweepFiles(ctx context.Context) {
+	var stages []string // listed first: a stage is made after its migration is in the ledger
+	var err error
+	if n.Cfg.Files != nil {
+		stages, err = n.Cfg.Files.Stages()
+	}
+	needed, arriving := map[string]bool{}, false
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range l.Migrating() {
+			needed[stageName(p.Migration.ID)], arriving = true, arriving || p.Target() == n.Cfg.ID
+		}
+		for _, r := range l.Remnants(n.Cfg.ID) {
+			needed[stageName(r.Migration)] = r.Container == ""
+		}
+	})
+	for _, stage := range stages {
+		if strings.HasPrefix(stage, migrationStages) && !needed[stage] {
+			n.inBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage) })
+		}
+	}
+	if err == nil && !arriving { // the image of an arrival has no container yet
+		err = n.Cfg.Engine.SweepFiles(ctx)
+	}
+	if err != nil {
+		n.Log.Debug("files of removed containers not removed yet", "err", err)
+	}
+}
