@@ -100,13 +100,13 @@ var houseRules = []rule{
 	},
 	{
 		rooms: []string{"..."}, except: testRooms,
-		never: []string{"testing", "ddocker/test", "ddocker/api/apitest", "ddocker/node/nodetest", "ddocker/image/imagetest", "ddocker/engine/enginetest"},
+		never: []string{"testing", "ddocker/test", "ddocker/api/apitest", "ddocker/node/nodetest", "ddocker/image/imagetest", "ddocker/engine/enginetest", "ddocker/files/filestest"},
 		why:   "packages for tests are not part of the program",
 	},
 }
 
 // testRooms are there for tests alone. They may import everything.
-var testRooms = []string{"test", "api/apitest", "node/nodetest", "image/imagetest", "engine/enginetest"}
+var testRooms = []string{"test", "api/apitest", "node/nodetest", "image/imagetest", "engine/enginetest", "files/filestest"}
 
 // floors orders the packages: an import goes down only. A package below another one that is
 // not listed here counts as that one.
@@ -141,6 +141,8 @@ var floors = map[string]int{
 	"doctor":           6,
 	"node/host":        5,
 	"image/store":      4,
+	"files":            4,
+	"files/tree":       1,
 	"usage":            4,
 	"notice/webhook":   4,
 	"notice":           3,

@@ -29,6 +29,7 @@ import (
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
+	"ddocker/files"
 	"ddocker/gossip"
 	"ddocker/gpu"
 	"ddocker/identity"
@@ -52,6 +53,7 @@ type agent struct {
 	gpus    *gpu.Reader
 	library *store.Library
 	mover   *image.Mover
+	files   *files.Store
 	node    *node.Node
 	checkup *checkup.Checkup
 	api     *api.API
@@ -172,6 +174,7 @@ func (a *agent) build(ctx context.Context) (err error) {
 		return errors.Join(err, tcp.Close(), udp.Close())
 	}
 	a.buildImages()
+	a.buildFiles()
 	a.buildNode()
 	return a.members.FoundLog(ctx)
 }
@@ -237,6 +240,7 @@ func (a *agent) buildNode() {
 		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption,
 		Relay: a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
+		Files: a.files,
 		Crash: a.Cfg.Crash,
 	})
 	a.buildCheckup()

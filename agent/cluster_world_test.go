@@ -27,6 +27,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine/enginetest"
+	"ddocker/files/filestest"
 	"ddocker/gpu"
 	"ddocker/sched"
 	"ddocker/test/vnet"
@@ -65,6 +66,7 @@ type member struct {
 	data       string
 	stores     *consensus.Stores
 	twin       *enginetest.Twin
+	disks      *filestest.Disks // has the files of the twin's containers
 	machine    *fakeMachine
 	kernel     *kernel
 
@@ -151,6 +153,7 @@ func (w *world) add() *member {
 	w.kernels.Store(h.name, h.kernel)
 	h.data = w.dir + "/" + h.name
 	h.twin = enginetest.New(enginetest.Config{Name: h.name})
+	h.disks = filestest.NewDisks(h.twin, w.dir+"/engine-"+h.name)
 	h.plug("GPU-" + h.name)
 	h.twin.AddImage(busybox)
 	ip := fmt.Sprintf("10.1.0.%d", number)
@@ -223,6 +226,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		Logger: slog.New(slog.NewTextHandler(&h.of.logs, &slog.HandlerOptions{Level: slog.LevelInfo})).With("on", h.name),
 		Net:    life, RelayNet: life, Stores: stores, Machine: h.machine, Listener: socket, PeerUser: func(net.Conn) (uint32, error) { return 0, nil },
 		CPUTime:    h.twin.CPUTime,
+		Disks:      h.disks,
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
 		Spreading:  spreading,

@@ -100,12 +100,10 @@ func (e *Engine) Root(ctx context.Context) (Root, error) {
 		return Root{}, fmt.Errorf("ask engine for its image store: %w", err)
 	}
 	return Root{
-		Dir:    info.DockerRootDir,
-		Driver: info.Driver,
-		Containerd: slices.ContainsFunc(info.DriverStatus, func(s [2]string) bool {
-			return s == [2]string{"driver-type", "io.containerd.snapshotter.v1"}
-		}),
-		Local: e.local,
+		Dir:        info.DockerRootDir,
+		Driver:     info.Driver,
+		Containerd: usesSnapshotter(info),
+		Local:      e.local,
 	}, nil
 }
 

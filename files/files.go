@@ -54,3 +54,9 @@ var ErrNoRoom = errors.New("not enough room on the disk")
 
 // ErrUnsupported means that a host's engine keeps the files of containers where or how the agent cannot use them.
 var ErrUnsupported = errors.New("the files of its containers cannot be moved")
+
+// ErrRunning means that a container has run during a final pass.
+var ErrRunning = errors.New("the container was not stopped all the time")
+
+// ErrIncomplete means that a stage does not exist, or has no complete pass.
+var ErrIncomplete = errors.New("there is no complete copy of the files")

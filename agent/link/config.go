@@ -17,6 +17,7 @@ import (
 	"ddocker/api/wish"
 	"ddocker/consensus"
 	"ddocker/crash"
+	"ddocker/files"
 	"ddocker/firewall"
 	"ddocker/node/host"
 	"ddocker/settings"
@@ -35,6 +36,7 @@ type Config struct {
 	DialEngine      func(context.Context) (net.Conn, error)
 	CPUTime         func(container string) (time.Duration, error)
 	Machine         host.Machine
+	Disks           files.Disks
 	Listener        net.Listener
 	MaxFiles        int                                    // limit of open file descriptors
 	CertificateLife time.Duration                          // of certificates

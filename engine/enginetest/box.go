@@ -32,7 +32,8 @@ type box struct {
 	held               []hostPort // the keys of its bindings in Twin.bound
 	out                []byte     // its output, in stdcopy's frames unless it has a tty
 	execs              []string
-	written            []string                             // paths of files that were copied into it
+	written            content                              // the files that were copied into it
+	dir                string                               // has its layer and its log, in place of written and out; see Directories
 	on                 map[string]bool                      // networks, by ID
 	asked              map[string]*network.EndpointSettings // what was asked for on them, by name
 	places             []place                              // its volumes and where it mounts them
@@ -100,7 +101,7 @@ func (t *Twin) create(c call) reply {
 	if len(req.Cmd)+len(req.Entrypoint) == 0 {
 		return refuse(http.StatusBadRequest, "No command specified")
 	}
-	b := &box{id: newID(), name: name, image: img, created: time.Now(), config: req.Config, host: req.HostConfig}
+	b := &box{id: newID(), name: name, image: img, created: time.Now(), config: req.Config, host: req.HostConfig, written: content{}}
 	if name == "" {
 		b.name = "box_" + b.id[:12]
 	}

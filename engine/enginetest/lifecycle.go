@@ -2,6 +2,7 @@ package enginetest
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"time"
 )
@@ -62,7 +63,7 @@ func (b *box) run() (code int, ran bool) {
 	}
 	var out strings.Builder
 	code = p.run(strings.NewReader(""), &out)
-	b.out = append(b.out, out.String()...)
+	b.print(out.String())
 	return code, true
 }
 
@@ -126,10 +127,10 @@ func (t *Twin) destroy(b *box, volumes bool) {
 	}
 	delete(t.containers, b.id)
 	delete(t.names, b.name)
+	os.RemoveAll(b.dir)
 	for _, p := range b.places {
 		if volumes && p.nameless {
-			delete(t.objects.volumes, p.volume)
-			delete(t.objects.files, p.volume)
+			t.objects.removeVolume(p.volume)
 		}
 	}
 	for _, id := range b.execs {

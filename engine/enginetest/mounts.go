@@ -43,7 +43,7 @@ func (t *Twin) mount(b *box) {
 			p.volume = newID()
 		}
 		t.objects.volume(volume.CreateOptions{Name: p.volume})
-		if files := t.objects.files[p.volume]; copies && len(files) == 0 {
+		if files := t.objects.files[p.volume]; copies && len(files) == 0 && t.objects.dirs[p.volume] == "" {
 			maps.Copy(files, b.image.files().below(at))
 		}
 		b.places = append(b.places, p)
@@ -108,24 +108,28 @@ func (c content) below(dir string) content {
 }
 
 // at returns the volume that a container has mounted at a path, and the path in it. If the path is
-// not in a volume, the volume is nil.
-func (t *Twin) at(b *box, name string) (volume content, rest string) {
+// not in a volume, the volume is "".
+func (b *box) at(name string) (volume, rest string) {
 	for _, p := range b.places {
 		if rest, ok := strings.CutPrefix(name+"/", p.at+"/"); ok {
-			return t.objects.files[p.volume], path.Clean("/" + rest)
+			return p.volume, path.Clean("/" + rest)
 		}
 	}
-	return nil, name
+	return "", name
 }
 
-// putArchive is PUT /containers/{id}/archive. It stores files in volumes completely, and of all
-// others only the names.
+// putArchive is PUT /containers/{id}/archive.
 func (t *Twin) putArchive(c call, b *box) reply {
 	for name, data := range laid(c.body, c.FormValue("path")) {
-		if volume, rest := t.at(b, name); volume != nil {
-			volume[rest] = data
-		} else {
-			b.written = append(b.written, name)
+		switch volume, rest := b.at(name); {
+		case t.objects.dirs[volume] != "":
+			content{rest: data}.store(t.objects.dirs[volume])
+		case volume != "":
+			t.objects.files[volume][rest] = data
+		case b.dir != "":
+			content{name: data}.store(b.layerDir())
+		default:
+			b.written[name] = data
 		}
 	}
 	return reply{http.StatusOK, nil}
@@ -134,10 +138,11 @@ func (t *Twin) putArchive(c call, b *box) reply {
 // getArchive is GET /containers/{id}/archive, for a directory whose path ends with "/.".
 func (t *Twin) getArchive(c call, b *box) reply {
 	dir := path.Clean("/" + c.FormValue("path"))
-	files, rest := t.at(b, dir)
-	there := files != nil
+	volume, rest := b.at(dir)
+	files, there := t.objects.content(volume), volume != ""
 	if !there {
 		files = b.image.files()
+		maps.Copy(files, b.content())
 	}
 	files = files.below(rest)
 	if !there && len(files) == 0 {
@@ -157,7 +162,7 @@ func (t *Twin) getArchive(c call, b *box) reply {
 // changes is GET /containers/{id}/changes.
 func (t *Twin) changes(_ call, b *box) reply {
 	var list []container.FilesystemChange
-	for _, name := range b.written {
+	for _, name := range slices.Sorted(maps.Keys(b.content())) {
 		list = append(list, container.FilesystemChange{Path: name, Kind: container.ChangeAdd})
 	}
 	return reply{http.StatusOK, list}

@@ -17,10 +17,11 @@ type objects struct {
 	networks map[string]*network.Inspect // by ID
 	volumes  map[string]*volume.Volume   // by name
 	files    map[string]content          // files of the volumes, by volume name
+	dirs     map[string]string           // by volume name: the real directory that has them instead; see Directories
 }
 
 func newObjects() objects {
-	o := objects{map[string]*network.Inspect{}, map[string]*volume.Volume{}, map[string]content{}}
+	o := objects{map[string]*network.Inspect{}, map[string]*volume.Volume{}, map[string]content{}, map[string]string{}}
 	for _, name := range []string{"bridge", "host", "none"} {
 		o.add(network.CreateRequest{Name: name, CreateOptions: network.CreateOptions{Driver: strings.Replace(name, "none", "null", 1)}})
 	}
@@ -224,7 +225,7 @@ func (t *Twin) removeVolume(c call) reply {
 			return refuse(http.StatusConflict, "remove %s: volume is in use - [%s]", name, b.id)
 		}
 	}
-	delete(t.objects.volumes, name)
+	t.objects.removeVolume(name)
 	return reply{http.StatusNoContent, nil}
 }
 
@@ -238,7 +239,7 @@ func (t *Twin) pruneVolumes(call) reply {
 		}
 		if !used {
 			gone = append(gone, name)
-			delete(t.objects.volumes, name)
+			t.objects.removeVolume(name)
 		}
 	}
 	return reply{http.StatusOK, volume.PruneReport{VolumesDeleted: gone}}

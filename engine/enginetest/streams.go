@@ -82,7 +82,7 @@ func (t *Twin) streamLogs(w http.ResponseWriter, r *http.Request) {
 		if b, refusal = t.lookup(r.PathValue("id")); refusal != nil {
 			return *refusal
 		}
-		life, out = t.life, slices.Clone(b.out)
+		life, out = t.life, b.output()
 		if c.flag("follow") && b.running {
 			b.untilExit = append(b.untilExit, done)
 		} else {

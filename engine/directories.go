@@ -1,0 +1,167 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/system"
+)
+
+// Storage says where an engine keeps the files of its containers.
+type Storage struct {
+	// Layers is a directory on the file system of the writable layers, Data one on that of volumes and logs. The engine
+	// ignores directories that others make in them.
+	Layers string `json:"layers"`
+	Data   string `json:"data"`
+	// Remap is the "UID.GID" to which userns-remap shifts the owners of files, or "".
+	Remap string `json:"remap,omitempty"`
+}
+
+// Directories are those of one container.
+type Directories struct {
+	Layer   string            // the upper directory of its overlay
+	Volumes map[string]string // by the path at which it mounts them
+	Log     Log
+	Remap   string // see Storage
+}
+
+// Log is the files in Dir whose names begin with Prefix. Dir may not exist yet.
+type Log struct {
+	Driver, Dir, Prefix string
+}
+
+// OutOfReachError means that an engine keeps files where or how the agent cannot use them.
+type OutOfReachError struct{ Why string }
+
+// Error returns the reason.
+func (e *OutOfReachError) Error() string { return e.Why }
+
+func outOfReach(format string, args ...any) error {
+	return &OutOfReachError{fmt.Sprintf(format, args...)}
+}
+
+// Storage returns where the engine keeps the files of containers, or an [*OutOfReachError].
+func (e *Engine) Storage(ctx context.Context) (Storage, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	info, err := e.reachableInfo(ctx)
+	if err != nil {
+		return Storage{}, err
+	}
+	s := Storage{Layers: filepath.Join(info.DockerRootDir, "overlay2"), Data: info.DockerRootDir, Remap: remapOf(info)}
+	if usesSnapshotter(info) {
+		s.Layers, err = snapshotterRoot(ctx, info)
+	}
+	return s, err
+}
+
+// reachableInfo returns the engine's information if the agent can use the files of its containers.
+func (e *Engine) reachableInfo(ctx context.Context) (info system.Info, err error) {
+	if !e.local {
+		return info, outOfReach("its engine is not reached through a unix socket, and may be on another machine")
+	}
+	c, err := e.docker(ctx)
+	if err != nil {
+		return info, err
+	}
+	if info, err = c.Info(ctx); err != nil {
+		return info, fmt.Errorf("ask engine for its storage: %w", err)
+	}
+	if err := checkStorage(info); err != nil {
+		return info, err
+	}
+	if os.Geteuid() != 0 {
+		return info, outOfReach("its agent does not run as root")
+	}
+	if _, err := os.Stat(filepath.Join(info.DockerRootDir, "containers")); err != nil {
+		return info, outOfReach("its agent does not see the engine's directory: %v", err)
+	}
+	return info, nil
+}
+
+func checkStorage(info system.Info) error {
+	switch snapshots := usesSnapshotter(info); {
+	case slices.Contains(info.SecurityOptions, "name=rootless"):
+		return outOfReach("its engine is rootless")
+	case snapshots && info.Driver != "overlayfs":
+		return outOfReach("its engine has the snapshotter %s, not overlayfs", info.Driver)
+	case snapshots && (info.Containerd == nil || info.Containerd.Address == ""):
+		return outOfReach("its engine uses containerd's store and does not tell containerd's address, as Docker 27 and later do")
+	case !snapshots && info.Driver != "overlay2":
+		return outOfReach("its engine has the storage driver %s, not overlay2", info.Driver)
+	}
+	return nil
+}
+
+func usesSnapshotter(info system.Info) bool {
+	return slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"})
+}
+
+func remapOf(info system.Info) string {
+	if slices.Contains(info.SecurityOptions, "name=userns") {
+		return filepath.Base(info.DockerRootDir)
+	}
+	return ""
+}
+
+// Directories returns the directories of a container in any state, with those of the volumes that it mounts at these
+// paths. The error may be an [*OutOfReachError].
+func (e *Engine) Directories(ctx context.Context, id string, volumes []string) (Directories, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	info, err := e.reachableInfo(ctx)
+	if err != nil {
+		return Directories{}, err
+	}
+	c, err := e.docker(ctx)
+	if err != nil {
+		return Directories{}, err
+	}
+	in, err := c.ContainerInspect(ctx, id)
+	if err != nil {
+		return Directories{}, fmt.Errorf("inspect container %s: %w", id, err)
+	}
+	d := Directories{
+		Layer: in.GraphDriver.Data["UpperDir"], Volumes: map[string]string{}, Remap: remapOf(info),
+		Log: logOf(in.HostConfig.LogConfig.Type, filepath.Join(info.DockerRootDir, "containers", in.ID), in.ID),
+	}
+	if usesSnapshotter(info) {
+		if d.Layer, err = snapshotDir(ctx, info, in.ID); err != nil {
+			return Directories{}, err
+		}
+	}
+	if d.Layer == "" {
+		return Directories{}, fmt.Errorf("the engine names no writable layer of container %s", id)
+	}
+	for _, at := range volumes {
+		i := slices.IndexFunc(in.Mounts, func(m container.MountPoint) bool { return m.Type == mount.TypeVolume && m.Destination == at })
+		if i < 0 {
+			return Directories{}, fmt.Errorf("container %s has no volume at %s", id, at)
+		}
+		v, err := c.VolumeInspect(ctx, in.Mounts[i].Name)
+		if err != nil {
+			return Directories{}, fmt.Errorf("inspect volume %s: %v", in.Mounts[i].Name, err) // "not found" would mean the container
+		}
+		if v.Driver != "local" || v.Options["device"] != "" {
+			return Directories{}, outOfReach("volume %s is mounted from elsewhere, by the driver %s", v.Name, v.Driver)
+		}
+		d.Volumes[at] = v.Mountpoint
+	}
+	return d, nil
+}
+
+// logOf returns where an engine keeps what docker logs shows. For drivers that it cannot read, that is a cache.
+func logOf(driver, dir, id string) Log {
+	switch driver {
+	case "json-file":
+		return Log{driver, dir, id + "-json.log"}
+	case "local":
+		return Log{driver, filepath.Join(dir, "local-logs"), "container.log"}
+	}
+	return Log{driver, dir, "container-cached.log"}
+}

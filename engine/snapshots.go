@@ -1,0 +1,63 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	introspection "github.com/containerd/containerd/api/services/introspection/v1"
+	snapshots "github.com/containerd/containerd/api/services/snapshots/v1"
+	"github.com/docker/docker/api/types/system"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+)
+
+// An engine with containerd's store does not say where a container's files are, so its containerd is asked. Both calls
+// only read.
+
+func dialContainerd(info system.Info) (*grpc.ClientConn, error) {
+	return grpc.NewClient("unix://"+strings.TrimPrefix(info.Containerd.Address, "unix://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+}
+
+// snapshotterRoot returns the directory of the engine's snapshotter.
+func snapshotterRoot(ctx context.Context, info system.Info) (string, error) {
+	conn, err := dialContainerd(info)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	filter := "type==io.containerd.snapshotter.v1,id==" + info.Driver
+	reply, err := introspection.NewIntrospectionClient(conn).Plugins(ctx, &introspection.PluginsRequest{Filters: []string{filter}})
+	if err != nil {
+		return "", fmt.Errorf("ask containerd for its snapshotter: %w", err)
+	}
+	for _, p := range reply.Plugins {
+		if root := p.Exports["root"]; root != "" {
+			return root, nil
+		}
+	}
+	return "", outOfReach("its containerd does not tell the directory of the snapshotter %s", info.Driver)
+}
+
+// snapshotDir returns the upper directory of a container. Its snapshot has its ID.
+func snapshotDir(ctx context.Context, info system.Info, id string) (string, error) {
+	conn, err := dialContainerd(info)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	ctx = metadata.AppendToOutgoingContext(ctx, "containerd-namespace", info.Containerd.Namespaces.Containers)
+	reply, err := snapshots.NewSnapshotsClient(conn).Mounts(ctx, &snapshots.MountsRequest{Snapshotter: info.Driver, Key: id})
+	if err != nil {
+		return "", fmt.Errorf("ask containerd for the files of container %s: %w", id, err)
+	}
+	for _, m := range reply.Mounts {
+		for _, option := range m.Options {
+			if dir, ok := strings.CutPrefix(option, "upperdir="); ok {
+				return dir, nil
+			}
+		}
+	}
+	return "", outOfReach("its containerd has no overlay for container %s", id)
+}

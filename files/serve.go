@@ -1,0 +1,129 @@
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/containerd/errdefs"
+)
+
+const (
+	pathDescribe = "/rpc/files/describe"
+	pathMeasure  = "/rpc/files/measure"
+	pathRoom     = "/rpc/files/room"
+	pathSend     = "/rpc/files/send"
+
+	// headerLogDriver has the log driver of the container whose files are sent.
+	headerLogDriver = "Ddocker-Log-Driver"
+
+	maxMessage = 16 << 20 // bytes
+	// receiverTimeout is how long a sender waits for its receiver, which may be removing a million files.
+	receiverTimeout = 10 * time.Minute
+)
+
+// question names the files of a container.
+type question struct {
+	Container string `json:"container"`
+	Parts
+	Remap string `json:"remap,omitempty"` // of the engine that is to get them
+}
+
+// failure is the body of a reply with an error.
+type failure struct {
+	Message string `json:"message"`
+	Kind    string `json:"kind"` // a key of kinds, or kindOther
+}
+
+const kindOther = "other"
+
+// kinds are the errors that callers on other nodes can tell apart.
+var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound}
+
+// Handler serves the paths below /rpc/files/. It hands out the files and secrets of all containers, so only nodes of the
+// cluster may reach it.
+func (s *Store) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST "+pathDescribe, serveJSON(func(ctx context.Context, q question) (any, error) {
+		return s.Describe(ctx, Source{s.cfg.Self, q.Container})
+	}))
+	mux.Handle("POST "+pathMeasure, serveJSON(func(ctx context.Context, q question) (any, error) {
+		return s.Measure(ctx, Source{s.cfg.Self, q.Container}, q.Parts)
+	}))
+	mux.Handle("POST "+pathRoom, serveJSON(func(ctx context.Context, size Size) (any, error) {
+		return struct{}{}, s.CheckRoom(ctx, "", size)
+	}))
+	mux.HandleFunc("POST "+pathSend, s.serveFiles)
+	return mux
+}
+
+func serveJSON[Q any](answer func(context.Context, Q) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		var reply any
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessage)).Decode(&q)
+		if err == nil {
+			reply, err = answer(r.Context(), q)
+		}
+		if err != nil {
+			refuse(w, err)
+			return
+		}
+		json.NewEncoder(w).Encode(reply)
+	}
+}
+
+func refuse(w http.ResponseWriter, err error) {
+	f := failure{err.Error(), kindOther}
+	for name, kind := range kinds {
+		if errors.Is(err, kind) || kind == errdefs.ErrNotFound && errdefs.IsNotFound(err) {
+			f.Kind = name
+		}
+	}
+	w.WriteHeader(http.StatusConflict)
+	json.NewEncoder(w).Encode(f)
+}
+
+// serveFiles sends files. The bodies of request and reply are the two directions of one connection.
+func (s *Store) serveFiles(w http.ResponseWriter, r *http.Request) {
+	conn := servedConn{r.Body, w, http.NewResponseController(w)}
+	query := r.URL.Query()
+	q := question{query.Get("container"), Parts{query["volume"]}, query.Get("remap")}
+	if err := conn.control.EnableFullDuplex(); err != nil {
+		refuse(w, err)
+		return
+	}
+	dirs, err := s.locate(r.Context(), q)
+	if err != nil {
+		refuse(w, err)
+		conn.control.Flush()
+		io.Copy(io.Discard, conn) // see send
+		return
+	}
+	w.Header().Set(headerLogDriver, dirs.Log.Driver)
+	conn.control.Flush()
+	send(conn, dirs, q.Volumes)
+}
+
+type servedConn struct {
+	in      io.Reader
+	out     io.Writer
+	control *http.ResponseController
+}
+
+func (c servedConn) Read(p []byte) (int, error) {
+	c.control.SetReadDeadline(time.Now().Add(receiverTimeout))
+	return c.in.Read(p)
+}
+
+func (c servedConn) Write(p []byte) (int, error) {
+	c.control.SetWriteDeadline(time.Now().Add(receiverTimeout))
+	n, err := c.out.Write(p)
+	if err == nil {
+		err = c.control.Flush()
+	}
+	return n, err
+}
