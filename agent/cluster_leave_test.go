@@ -121,7 +121,7 @@ func TestAHostLeavesForGoodWithinTwoSecondsAndMayComeBack(t *testing.T) {
 				}
 				made["new"] = stay[0].mustRun(wanted{name: "new", port: "8080"}) // the port is free again
 				w.judge(made)
-				if left := slices.DeleteFunc(files(leaves.data), func(name string) bool { return name == dirUsage || name == dirAdmitted }); !slices.Equal(left, []string{dirAudit, membership.FileParted}) {
+				if left := slices.DeleteFunc(listFiles(leaves.data), func(name string) bool { return name == dirUsage || name == dirAdmitted }); !slices.Equal(left, []string{dirAudit, membership.FileParted}) {
 					t.Errorf("these files are left: %q", left)
 				}
 				leaves.start()
@@ -221,8 +221,8 @@ func TestADeadHostIsRemovedAndAMachineWithItsNameTakesItsPlace(t *testing.T) {
 	})
 }
 
-// files returns the names of the entries in a directory.
-func files(dir string) (names []string) {
+// listFiles returns the names of the entries in a directory.
+func listFiles(dir string) (names []string) {
 	entries, _ := os.ReadDir(dir) // if this fails, there are none
 	for _, e := range entries {
 		names = append(names, e.Name())
@@ -269,7 +269,7 @@ func TestAHostThatWasRemovedWhileItWasOffComesBackWithANewToken(t *testing.T) {
 		if said := away.refused(); !strings.Contains(said, "this token belongs to the previous membership; create a new one: host n2 was removed") {
 			t.Errorf("with the previous token it says: %s", said)
 		}
-		if made := files(away.data); !slices.Contains(made, link.TLSDir) {
+		if made := listFiles(away.data); !slices.Contains(made, link.TLSDir) {
 			t.Errorf("it deleted its identity though the user did not ask for that: %q", made)
 		}
 		w.hosts = slices.DeleteFunc(w.hosts, func(o *member) bool { return o == away })
