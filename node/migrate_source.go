@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine"
@@ -16,6 +17,9 @@ import (
 // freeze stops the container of a migration, without its restart policy and under another name. That name tells the next
 // life of the agent that the container may have moved, also while it hears no leader.
 func (n *Node) freeze(p *ledger.Placement, m *migration) error {
+	if n.awaitDeadline(p, m) {
+		return nil
+	}
 	container := p.Container
 	if err := n.lockContainer(m.ctx, container); err != nil {
 		return err
@@ -59,11 +63,27 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started})
 }
 
+// awaitDeadline waits a while if a drain has copied the files of a container that may still run, and reports whether it has.
+func (n *Node) awaitDeadline(p *ledger.Placement, m *migration) bool {
+	e := n.evacuationOf(p)
+	if !p.Migration.Early || p.IsFrozen() || p.Rests() || e == nil || !time.Now().Before(e.Due) {
+		return false
+	}
+	clock.Sleep(m.ctx, min(time.Until(e.Due), time.Second)) // the deadline may change
+	return true
+}
+
+func (n *Node) evacuationOf(p *ledger.Placement) *ledger.Evacuation {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Evacuation { return l.EvacuationOf(p) })
+}
+
 // beginFreeze records how a locked container must be started again, wherever that is.
 func (n *Node) beginFreeze(p *ledger.Placement, has *engine.Fixed) error {
 	switch {
 	case has.Running && has.AutoRemove:
 		return finalError{errors.New("it runs with --rm, so a stop would remove its files")}
+	case has.Running && p.Migration.Drain && !n.evacuationOf(p).IsDue(time.Now()):
+		return finalError{errors.New("it was started meanwhile, and may run on")}
 	case has.Running && n.placement(p.ID).Rests():
 		return finalError{fmt.Errorf("it was started on host %s with plain docker", n.Cfg.Name)}
 	case !has.Running && has.Started != "" && !n.restLocked(p.Container, func(has *engine.Fixed) bool { return !has.Running }):

@@ -52,6 +52,7 @@ type Command struct {
 	UseToken  *UseToken          `json:"useToken,omitempty"`
 	Revoke    *Revoke            `json:"revoke,omitempty"`
 	Drain     *Drain             `json:"drain,omitempty"`
+	Detain    *Detain            `json:"detain,omitempty"`
 	LabelNode *LabelNode         `json:"labelNode,omitempty"`
 	Claim     *Claim             `json:"claim,omitempty"`
 	Unclaim   *Unclaim           `json:"unclaim,omitempty"`
@@ -99,7 +100,7 @@ func (c *Command) ofTrust() bool {
 // Overrides reports whether a late copy of the command would undo, or repeat, what was decided
 // after it. Such a command needs a request ID: see Consensus.Propose.
 func (c *Command) Overrides() bool {
-	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.LabelNode != nil || c.Vote != nil ||
+	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.Detain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
@@ -119,6 +120,11 @@ func (c *Command) ofPreemption() bool {
 // ofMigration reports whether the command is about containers that move with their files.
 func (c *Command) ofMigration() bool {
 	return c.Migrate != nil || c.Proceed != nil || c.Abort != nil || c.Sweep != nil || c.Wake != nil && c.Wake.Roam != nil
+}
+
+// ofEvacuation reports whether the command is about moving the containers of a drained node.
+func (c *Command) ofEvacuation() bool {
+	return c.Detain != nil || c.Drain != nil && (c.Drain.Move != nil || c.Drain.Stay)
 }
 
 // Encode encodes a command for the log, with the lowest version that supports it.

@@ -78,6 +78,8 @@ type Node struct {
 	// Drained is the name of the user who closed the node for new containers. Empty if it is not
 	// drained.
 	Drained string
+	// Evacuation is set while the containers of a drained node are to move.
+	Evacuation *Evacuation
 	// Labels are the node's labels. Placement rules and users refer to them.
 	Labels map[string]string
 	// Vote is the administrator's setting for the node's vote.
@@ -179,6 +181,8 @@ type Placement struct {
 	// Migration is set while it moves with its files, and Migrated says how that has last ended.
 	Migration *Migration `json:"migration,omitempty"`
 	Migrated  *Migrated  `json:"migrated,omitempty"`
+	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].
+	Holdup *Holdup `json:"holdup,omitempty"`
 }
 
 // Had reports whether the container is one that the placement had before it moved or was made anew.
@@ -317,6 +321,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 	// Nodes and tokens.
 	case c.Drain != nil:
 		return l.drain(c.Drain)
+	case c.Detain != nil:
+		return l.detain(c.Detain)
 	case c.LabelNode != nil:
 		return l.labelNode(c.LabelNode)
 	case c.AddToken != nil:

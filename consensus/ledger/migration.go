@@ -50,6 +50,9 @@ type Migration struct {
 	Start  bool `json:"start,omitempty"`
 	Ran    bool `json:"ran,omitempty"`
 	Halted bool `json:"halted,omitempty"`
+	// Drain says that an [Evacuation] has begun it. Early says that the container ran then, and runs on until that is due.
+	Drain bool `json:"drain,omitempty"`
+	Early bool `json:"early,omitempty"`
 	// Started is when the old container was last started, as its engine writes it; empty if never.
 	Started string `json:"started,omitempty"`
 }
@@ -79,6 +82,8 @@ type Migrated struct {
 	To   string    `json:"to"`
 	By   string    `json:"by,omitempty"`
 	At   time.Time `json:"at"`
+	// Drain is as in Migration.
+	Drain bool `json:"drain,omitempty"`
 	// Why says why it was aborted. It is empty if the container has arrived.
 	Why string `json:"why,omitempty"`
 }
@@ -97,6 +102,9 @@ type Migrate struct {
 	By      string          `json:"by,omitempty"`
 	Volumes []MountedVolume `json:"volumes,omitempty"`
 	Start   bool            `json:"start,omitempty"`
+	Early   bool            `json:"early,omitempty"`
+	// Round is set by an [Evacuation]. The command is refused if that round is over.
+	Round uint64 `json:"round,omitempty"`
 }
 
 // Roam lets a container in line be called to other nodes, to which it then migrates.
@@ -281,6 +289,8 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return l.RefuseMigrating(p)
 	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
+	case c.Round != 0 && !l.isRound(p, c.Round):
+		return refuse(Conflict, "the drain of host %s has changed", l.nodeName(p.Node)).Refusal
 	case len(l.migrating) >= maxMigrations:
 		return refuse(Conflict, "%d containers are moving, which is the maximum: try again later", maxMigrations).Refusal
 	}
@@ -336,7 +346,7 @@ func (l *Ledger) migrate(c *Migrate) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	return l.beginMigration(l.placements[c.Placement], Migration{By: c.By, Other: *to, Volumes: c.Volumes, Start: c.Start})
+	return l.beginMigration(l.placements[c.Placement], Migration{By: c.By, Other: *to, Volumes: c.Volumes, Start: c.Start, Drain: c.Round != 0, Early: c.Early})
 }
 
 func (l *Ledger) beginMigration(old *Placement, m Migration) Result {

@@ -25,6 +25,8 @@ type Abort struct {
 	Placement string `json:"placement"`
 	Migration uint64 `json:"migration"`
 	Why       string `json:"why"`
+	// Cancel says that a user asks for it, so that an [Evacuation] does not try again.
+	Cancel bool `json:"cancel,omitempty"`
 }
 
 // migrationOf returns the placement if it has that migration, or nil.
@@ -93,6 +95,9 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	if !to.Holds {
 		ports = p.Grant.Ports
 	}
+	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
+		return "host " + n.Name + " is " + n.Closed()
+	}
 	if why := cmp.Or(l.ruleOut(p, n), l.findTakenPort(n, p, ports)); why != "" {
 		return "host " + n.Name + " cannot take it any more: " + why
 	}
@@ -143,6 +148,9 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 	}
 	if p != nil {
 		l.abort(p, cmp.Or(c.Why, "it was cancelled"))
+		if c.Cancel && p.Migration.Drain {
+			l.noteCancelled(p.ID)
+		}
 	}
 	return Result{}
 }
@@ -173,6 +181,7 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
 	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, Why: why}
 	p.Migration = nil
+	l.noteEvacuated(p, m, why)
 	switch {
 	case !frozen, p.Rests():
 	case start && !m.Halted:

@@ -122,7 +122,9 @@ func (l *Ledger) drain(c *Drain) Result {
 	if old == nil {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
 	}
-	n := *old
+	evacuation := l.nextEvacuation(old, c)
+	n := *l.nodes[c.Node]
+	n.Evacuation = evacuation
 	n.Drained = cmp.Or(c.By, unnamedUser)
 	if c.Open {
 		n.Drained = ""

@@ -111,6 +111,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 		says(s.Node)
 	}
 	c.Yield, c.Reprieve, c.Proceed, c.Sweep = nil, nil, nil, nil
+	if d := c.Detain; d != nil {
+		says(d.Node)
+	}
+	c.Detain = nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

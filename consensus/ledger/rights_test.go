@@ -56,6 +56,7 @@ var rights = []struct {
 	{"a token", Command{AddToken: &Token{}}, true, true},
 	{"a joiner's token", Command{UseToken: &UseToken{}}, true, true},
 	{"a token's end", Command{Revoke: &Revoke{}}, true, true},
+	{"a container of a cannot go", Command{Detain: &Detain{Node: "a"}}, true, false},
 	{"a is drained", Command{Drain: &Drain{Node: "a"}}, true, true},
 	{"a is labelled", Command{LabelNode: &LabelNode{Node: "a"}}, true, true},
 	{"a claim of an image that a makes", Command{Claim: &Claim{Node: "a"}}, true, true},

@@ -62,6 +62,8 @@ type nodeRecord struct {
 	Revision uint64            `json:"revision,omitempty"`
 	Storage  Storage           `json:"storage,omitzero"`
 	Survey   *Survey           `json:"survey,omitempty"`
+
+	Evacuation *Evacuation `json:"evacuation,omitempty"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -97,7 +99,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := json.NewEncoder(buffered)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey}))
+		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

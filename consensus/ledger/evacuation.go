@@ -1,0 +1,188 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A drained node can be evacuated: its agent moves its containers to other nodes, and records what keeps each of the
+// others there.
+
+// MaxEvacuationTries is how often the move of a container may fail in one round of an evacuation.
+const MaxEvacuationTries = 4
+
+// Evacuation is the order to move the containers of a drained node. It is never modified.
+type Evacuation struct {
+	// ID is the log index at which it was given, and Round the one at which it was last repeated.
+	ID    uint64 `json:"id"`
+	Round uint64 `json:"round"`
+	By    string `json:"by"`
+	Deadline
+	// Since is the leader's time when Due was set.
+	Since time.Time `json:"since"`
+}
+
+// Deadline says when containers that run are stopped for their move.
+type Deadline struct {
+	// Due is zero for never: they move when they have ended.
+	Due time.Time `json:"due,omitzero"`
+	// Typed is how the user has written it, such as "2h". It is empty if the user has named none.
+	Typed string `json:"typed,omitempty"`
+}
+
+// IsDue reports whether containers that run may be stopped. E may be nil.
+func (e *Evacuation) IsDue(now time.Time) bool {
+	return e != nil && !e.Due.IsZero() && !now.Before(e.Due)
+}
+
+// Holdup says why an evacuation has not moved a container. It is never modified.
+type Holdup struct {
+	// Evacuation and Round are those in which it was found.
+	Evacuation uint64     `json:"evacuation"`
+	Round      uint64     `json:"round"`
+	Kind       HoldupKind `json:"kind"`
+	Why        Sentence   `json:"why,omitempty"`
+	// At is the leader's time since when it is of this kind, or that of the latest failure.
+	At time.Time `json:"at"`
+	// Failures counts those of the round.
+	Failures int `json:"failures,omitempty"`
+}
+
+// HoldupKind is the kind of a [Holdup].
+type HoldupKind string
+
+// The kinds.
+const (
+	HoldupRuns      HoldupKind = "runs"    // it may run on until the deadline
+	HoldupRefused   HoldupKind = "refused" // it is tied to its host, or no other one can take it
+	HoldupFailed    HoldupKind = "failed"
+	HoldupCancelled HoldupKind = "cancelled"
+)
+
+// IsGivenUp reports whether the round makes no further try. H may be nil.
+func (h *Holdup) IsGivenUp() bool {
+	return h != nil && (h.Kind == HoldupCancelled || h.Failures >= MaxEvacuationTries)
+}
+
+// Stays reports whether the container cannot go unless somebody acts. H may be nil.
+func (h *Holdup) Stays() bool { return h.IsGivenUp() || h != nil && h.Kind == HoldupRefused }
+
+// Detain records a [Holdup]. It changes nothing if the round is over, or the container migrates. Only the holder sends it.
+type Detain struct {
+	Placement string     `json:"placement"`
+	Node      string     `json:"node"`
+	Round     uint64     `json:"round"`
+	Kind      HoldupKind `json:"kind"`
+	Why       Sentence   `json:"why,omitempty"`
+}
+
+// EvacuationOf returns that of the placement's node, or nil.
+func (l *Ledger) EvacuationOf(p *Placement) *Evacuation {
+	if n := l.nodes[p.Node]; n != nil {
+		return n.Evacuation
+	}
+	return nil
+}
+
+// HoldupOf returns what the evacuation has last found about a placement, also in an earlier round, or nil.
+func (l *Ledger) HoldupOf(p *Placement) *Holdup {
+	if e, h := l.EvacuationOf(p), p.Holdup; h != nil && e != nil && h.Evacuation == e.ID {
+		return h
+	}
+	return nil
+}
+
+// In returns the holdup if it was found in the present round of the evacuation, and otherwise nil. H may be nil.
+func (h *Holdup) In(e *Evacuation) *Holdup {
+	if h == nil || h.Round != e.Round {
+		return nil
+	}
+	return h
+}
+
+// Outsiders returns the containers of a node that the cluster did not create.
+func (l *Ledger) Outsiders(node string) []Target { return slices.Collect(l.outsiders(node)) }
+
+// nextEvacuation returns the evacuation that a node has after a Drain. It aborts the migrations that are not wanted
+// any more, unless their containers are being stopped.
+func (l *Ledger) nextEvacuation(n *Node, c *Drain) *Evacuation {
+	old := n.Evacuation
+	switch {
+	case c.Open, c.Stay:
+		l.abortEvacuation(n, false, "the drain of host "+n.Name+" was called off")
+		return nil
+	case c.Move == nil:
+		return old
+	}
+	e := Evacuation{ID: l.index, Deadline: *c.Move, Since: l.at.UTC()}
+	switch {
+	case old == nil:
+	case e.Typed == "", e.Typed == old.Typed: // "2h" is typed again, and means the same time
+		e = *old
+	default:
+		if e.ID = old.ID; e.Due.IsZero() || e.Due.After(old.Due) && e.Due.After(l.at) {
+			l.abortEvacuation(n, true, "the drain of host "+n.Name+" was put off")
+		}
+	}
+	e.Round, e.By = l.index, cmp.Or(c.By, unnamedUser)
+	return &e
+}
+
+func (l *Ledger) abortEvacuation(n *Node, onlyRunning bool, why string) {
+	for _, p := range l.Migrating() {
+		if m := p.Migration; m.Drain && p.Node == n.Node && !p.IsFrozen() && !(onlyRunning && p.Rests()) {
+			l.abort(p, why)
+		}
+	}
+}
+
+func (l *Ledger) detain(c *Detain) Result {
+	old := l.placements[c.Placement]
+	if old == nil || old.Node != c.Node || old.IsMigrating() || !l.isRound(old, c.Round) {
+		return Result{}
+	}
+	p := *old
+	l.setHoldup(&p, c.Kind, c.Why)
+	return l.replace(&p)
+}
+
+// isRound reports whether the placement's node is being evacuated, in this round.
+func (l *Ledger) isRound(p *Placement, round uint64) bool {
+	e := l.EvacuationOf(p)
+	return e != nil && e.Round == round
+}
+
+// setHoldup changes the copy of a placement, if its node is being evacuated.
+func (l *Ledger) setHoldup(p *Placement, kind HoldupKind, why Sentence) {
+	e, old := l.EvacuationOf(p), l.HoldupOf(p)
+	if e == nil {
+		return
+	}
+	h := Holdup{Evacuation: e.ID, Round: e.Round, Kind: kind, Why: why, At: l.at.UTC()}
+	if old.In(e) != nil {
+		h.Failures = old.Failures
+	}
+	if kind == HoldupFailed {
+		h.Failures++
+	} else if old != nil && old.Kind == kind {
+		h.At = old.At
+	}
+	p.Holdup = &h
+}
+
+// noteEvacuated records in the copy of a placement how its migration has ended. Why is as in [Migrated].
+func (l *Ledger) noteEvacuated(p *Placement, m *Migration, why string) {
+	if p.Migrated.Drain = m.Drain; why == "" {
+		p.Holdup = nil
+	} else if m.Drain {
+		l.setHoldup(p, HoldupFailed, Sentence{{Words: why}})
+	}
+}
+
+// noteCancelled records that a user has aborted a placement's migration for a drain.
+func (l *Ledger) noteCancelled(id string) {
+	p := *l.placements[id]
+	l.setHoldup(&p, HoldupCancelled, Sentence{{Words: p.Migrated.Why}})
+	l.replace(&p)
+}
