@@ -79,6 +79,16 @@ const (
 	CommitUnclaimed Step = "commit.unclaimed" // holder: the claim is released, the entry node does not know why
 )
 
+// Steps of a container's backup, and of the start of its copy. That has the steps of a migration from MigrateSwitched on, too.
+const (
+	BackupBegun    Step = "backup.begun"    // keeper: it has the image, and has copied nothing
+	BackupCopied   Step = "backup.copied"   // keeper: the copy is complete, the ledger does not know
+	BackupDropping Step = "backup.dropping" // former keeper: its copy is about to be removed
+	ShelveFound    Step = "shelve.found"    // old host: the displaced container has no restart policy, and may run
+	ShelveStopped  Step = "shelve.stopped"  // old host: it is stopped, and has its old name
+	ShelveRenamed  Step = "shelve.renamed"  // old host: it has its new name, the ledger does not know
+)
+
 // Steps of copying an image from one engine to another.
 const (
 	ImageWanted     Step = "image.wanted"     // receiver: the image is missing, no other node was asked for it
@@ -153,6 +163,7 @@ func Steps() []Step {
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{MigrateBegun, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete, MigrateSwitched, MigrateMade,
 			MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},
+		[]Step{BackupBegun, BackupCopied, BackupDropping, ShelveFound, ShelveStopped, ShelveRenamed},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,
 			ImagePublished, ImageNamed, ImageKept, ImageFailed, ImageScrapped},

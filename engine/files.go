@@ -75,8 +75,8 @@ func importImage(ctx context.Context, c *client.Client, files io.Reader, options
 	}
 }
 
-// SweepFiles removes the images of LabelFiles that no container uses.
-func (e *Engine) SweepFiles(ctx context.Context) error {
+// SweepFiles removes the images of LabelFiles that no container uses, but not those of the spared placements.
+func (e *Engine) SweepFiles(ctx context.Context, spared ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
@@ -89,7 +89,7 @@ func (e *Engine) SweepFiles(ctx context.Context) error {
 	}
 	named := func(ref string) bool { return !strings.HasPrefix(ref, "<none>") }
 	for _, i := range list {
-		if i.Labels[LabelFiles] == "" || slices.ContainsFunc(i.RepoTags, named) || time.Since(time.Unix(i.Created, 0)) < FilesAge {
+		if of := i.Labels[LabelFiles]; of == "" || slices.Contains(spared, of) || slices.ContainsFunc(i.RepoTags, named) || time.Since(time.Unix(i.Created, 0)) < FilesAge {
 			continue
 		}
 		// Without force, an image that a container uses stays.

@@ -43,6 +43,7 @@ func (n *Node) lineLoop(ctx context.Context) {
 		n.watchGangs()
 		n.watchPreemptions()
 		n.watchMigrations()
+		n.watchBackups()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {
 			if hasLine && !n.callNext(ctx) {
 				changed = nil // a refusal is an entry of the log, too, and may come again

@@ -37,6 +37,7 @@ type migration struct {
 	heard    time.Time    // when the other host was last believed to answer; belongs to watchMigrations
 	received atomic.Int64 // bytes of files
 	switched bool         // this life of the agent has proposed the switch; belongs to runMigration
+	tried    bool         // it has begun to revive a copy; likewise
 }
 
 func (all *migrations) find(placement string) *migration {
@@ -172,6 +173,8 @@ func (n *Node) findStep(p *ledger.Placement) func(*ledger.Placement, *migration)
 		return n.copyMost
 	case stage == ledger.MigrationStopped:
 		return n.copyRest
+	case stage == ledger.MigrationSwitched && p.IsReviving():
+		return n.revive
 	case stage == ledger.MigrationSwitched:
 		return n.makeArrival
 	case stage == ledger.MigrationArrived:
@@ -220,6 +223,14 @@ func (n *Node) hostName(node string) string {
 		return m.Name
 	}
 	return node
+}
+
+// stageOf returns the name of the stage from which a migrating placement's new container gets its files.
+func stageOf(p *ledger.Placement) string {
+	if p.IsReviving() {
+		return p.Backup.Copy.Stage
+	}
+	return stageName(p.Migration.ID)
 }
 
 // stageName returns the name of the stage with the files of a migration.

@@ -135,7 +135,7 @@ func (n *Node) makeArrival(p *ledger.Placement, m *migration) error {
 	n.Cfg.Crash.At(crash.MigrateSwitched)
 	id, err := n.createArrival(p, m)
 	if err == nil {
-		err = n.Cfg.Files.Install(n.Life, stageName(m.id), id)
+		err = n.Cfg.Files.Install(n.Life, stageOf(p), id)
 	}
 	if err != nil {
 		return finalError{fmt.Errorf("host %s: %w", n.Cfg.Name, err)}
@@ -146,7 +146,7 @@ func (n *Node) makeArrival(p *ledger.Placement, m *migration) error {
 
 // createArrival creates the new container of a migration, with its networks and its empty volumes.
 func (n *Node) createArrival(p *ledger.Placement, m *migration) (id string, err error) {
-	described, err := n.Cfg.Files.Staged(stageName(m.id))
+	described, err := n.Cfg.Files.Staged(stageOf(p))
 	if err != nil {
 		return "", err
 	}
@@ -164,6 +164,9 @@ func (n *Node) createArrival(p *ledger.Placement, m *migration) (id string, err 
 		return "", fmt.Errorf("port %s is in use by a process of the host", taken)
 	}
 	body, err := arrivalBody(described.Inspection, p)
+	if err == nil && p.IsReviving() {
+		body, err = engine.UnnameVolumes(body, p.Volumes)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -56,6 +56,7 @@ type Node struct {
 	stages stages
 
 	migrations migrations
+	backups    backups
 
 	relaying  sync.Mutex // guards [Node.Forwarded]
 	Forwarded ForwardedPorts

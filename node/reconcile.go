@@ -86,6 +86,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	}
 	expired := map[string]bool{}
 	var returned []engine.Container
+	var displaced []ledger.Displaced
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		lost := findLost(l, n.Cfg.Name)
 		list = slices.DeleteFunc(list, func(c engine.Container) bool {
@@ -94,6 +95,13 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				lostErr = cmp.Or(lostErr, errInventoryDue)
 				c.Placement = ""
 				returned = append(returned, c)
+				return true
+			}
+			if d := l.DisplacedAs(c.ID); d != nil { // it is no leftover either, and counts as made outside
+				c.Placement = ""
+				if returned = append(returned, c); d.Shelved.IsZero() {
+					displaced = append(displaced, *d)
+				}
 				return true
 			}
 			if !c.Running && l.InTransit(n.Cfg.ID, c.Placement, c.ID, c.Fresh) {
@@ -105,6 +113,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			return p != nil && p.Node == n.Cfg.ID && !known[p.ID] && l.Placement(p.ID) != nil // placed since the ledger was read: left to the next call
 		})
 	})
+	for _, d := range displaced {
+		n.inBackground("shelve "+d.Container, func() error { return n.shelve(d) })
+	}
 	n.Mu.Lock()
 	open, fresh := n.PendingPlacements(placed, time.Now())
 	maps.Copy(open, changing)

@@ -60,6 +60,11 @@ func (n *Node) removeOld(r ledger.Remnant) (kept bool, err error) {
 // removeUnfinished removes the new container of a migration that was aborted. What was installed in it goes back to its
 // stage first.
 func (n *Node) removeUnfinished(r ledger.Remnant) (kept bool, err error) {
+	if r.Stage != "" {
+		if err := n.Cfg.Files.Retract(n.Life, r.Stage); err != nil {
+			return false, err
+		}
+	}
 	list, err := n.Cfg.Engine.ContainersOf(n.Life, r.Placement)
 	if err != nil {
 		return false, err
@@ -106,10 +111,14 @@ func (n *Node) sweepFiles(ctx context.Context) {
 	if n.Cfg.Files != nil {
 		stages, err = n.Cfg.Files.Stages()
 	}
+	var kept []string // placements with a backup here
 	needed, arriving := map[string]bool{}, false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.Migrating() {
 			needed[stageName(p.Migration.ID)], arriving = true, arriving || p.Target() == n.Cfg.ID
+		}
+		for _, p := range l.KeptOn(n.Cfg.ID) {
+			kept = append(kept, p.ID)
 		}
 		for _, r := range l.Remnants(n.Cfg.ID) {
 			needed[stageName(r.Migration)] = r.Container == ""
@@ -121,7 +130,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		}
 	}
 	if err == nil && !arriving { // the image of an arrival has no container yet
-		err = n.Cfg.Engine.SweepFiles(ctx)
+		err = n.Cfg.Engine.SweepFiles(ctx, kept...)
 	}
 	if err != nil {
 		n.Log.Debug("files of removed containers not removed yet", "err", err)

@@ -70,6 +70,12 @@ type Command struct {
 	Survey    *Survey            `json:"survey,omitempty"`
 	Mute      *Mute              `json:"mute,omitempty"`
 
+	SetBackup *SetBackup `json:"setBackup,omitempty"`
+	Entrust   *Entrust   `json:"entrust,omitempty"`
+	Deposit   *Deposit   `json:"deposit,omitempty"`
+	Revive    *Revive    `json:"revive,omitempty"`
+	Shelve    *Shelve    `json:"shelve,omitempty"`
+
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`
 	SettleLostImages *SettleLostImages `json:"settleLostImages,omitempty"`
@@ -103,6 +109,7 @@ func (c *Command) Overrides() bool {
 	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.Detain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
+		c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil ||
 		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
@@ -256,6 +263,8 @@ type Reserve struct {
 	// Job makes it a member of a job. Start is as in Placement, and counts only if it gets a Turn.
 	Job   *Job        `json:"job,omitempty"`
 	Start ClientStart `json:"start,omitempty"`
+	// Backup is how often its files are copied to another host; 0: never.
+	Backup time.Duration `json:"backup,omitempty"`
 }
 
 // Confirm records that a placement's container exists. Only the holder sends it.

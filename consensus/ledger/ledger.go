@@ -54,6 +54,8 @@ type Ledger struct {
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
 	remnants   []Remnant         // oldest first; replaced, never modified
+	backedUp   map[string]bool   // IDs of the placements that have a Backup
+	displaced  []Displaced       // oldest first; replaced, never modified
 
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
@@ -181,6 +183,8 @@ type Placement struct {
 	// Migration is set while it moves with its files, and Migrated says how that has last ended.
 	Migration *Migration `json:"migration,omitempty"`
 	Migrated  *Migrated  `json:"migrated,omitempty"`
+	// Backup is set if another host is to keep a copy of its files.
+	Backup *Backup `json:"backup,omitempty"`
 	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].
 	Holdup *Holdup `json:"holdup,omitempty"`
 }
@@ -214,6 +218,7 @@ func New() *Ledger {
 		earmarks:   map[string]bool{},
 		leaving:    map[string]bool{},
 		migrating:  map[string]bool{},
+		backedUp:   map[string]bool{},
 		gangs:      map[string]map[string]bool{},
 	}
 }
@@ -311,6 +316,16 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.abortAsked(c.Abort)
 	case c.Sweep != nil:
 		return l.sweep(c.Sweep)
+	case c.SetBackup != nil:
+		return l.setBackup(c.SetBackup)
+	case c.Entrust != nil:
+		return l.entrust(c.Entrust)
+	case c.Deposit != nil:
+		return l.deposit(c.Deposit)
+	case c.Revive != nil:
+		return l.revive(c.Revive)
+	case c.Shelve != nil:
+		return l.shelve(c.Shelve)
 	case c.Rename != nil:
 		return l.rename(c.Rename)
 	case c.Limit != nil:

@@ -54,7 +54,7 @@ const level13 = 13
 // level14 is the first level at which containers make way for others, and at which there are webhooks.
 const level14 = 14
 
-// level15 is the first level at which containers move with their files.
+// level15 is the first level at which containers move with their files, and have backups.
 const level15 = 15
 
 // KeepsAbout reports whether all nodes read Register.About.

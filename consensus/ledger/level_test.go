@@ -97,6 +97,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Reserve.Start",     // see since and Command.At
 	}
 	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
+	later = append(later, "Reserve.Backup", "Move.Beside.Backup")                                                                  // see since; not stored
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                              // see Command.At
 	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)           // see since
 	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                      // see since

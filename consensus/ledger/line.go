@@ -128,10 +128,13 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line, and those of gangs, preemption and migration.
+// noteTurn keeps the index of those in line, and those of gangs, preemption, migration and backups.
 func (l *Ledger) noteTurn(p *Placement) {
 	if delete(l.migrating, p.ID); p.IsMigrating() {
 		l.migrating[p.ID] = true
+	}
+	if delete(l.backedUp, p.ID); p.Backup != nil {
+		l.backedUp[p.ID] = true
 	}
 	l.notePreemption(p.ID)
 	if l.noteMember(p); p.standsInLine() {

@@ -49,7 +49,7 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	case l.level < level12:
 	case c.Unseen && p.IsMade() && p.Node == c.Node:
 		l.releaseLost(p)
-		l.addLost(Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true})
+		l.addLost(Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
 		return Result{}
 	case p == nil && !c.Unseen && !c.Expired: // the holder has seen the removal after all
 		l.dropLost(func(p *Lost) bool {

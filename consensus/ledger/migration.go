@@ -55,6 +55,8 @@ type Migration struct {
 	Early bool `json:"early,omitempty"`
 	// Started is when the old container was last started, as its engine writes it; empty if never.
 	Started string `json:"started,omitempty"`
+	// Revival is set if the files come from a backup.
+	Revival *Revival `json:"revival,omitempty"`
 }
 
 // Side is what a placement has on one of the nodes of its migration.

@@ -73,8 +73,13 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		return Result{}
 	case MigrationArrived:
 		p.Container, p.Written, m.Other.Holds = c.Container, p.Written || m.Started != "", false
+		if m.Revival != nil {
+			l.displace(p)
+		}
 	case MigrationDone:
-		l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
+		if m.Revival == nil {
+			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
+		}
 		l.forgetOldest(p)
 		l.endMigration(p, m.Ran || m.Start, "")
 		return Result{}
@@ -157,6 +162,10 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 
 // abort ends a migration that has not arrived.
 func (l *Ledger) abort(old *Placement, why string) {
+	if old.IsReviving() {
+		l.abortRevival(old, why)
+		return
+	}
 	p, m := old.withMigration()
 	if old.HasReached(MigrationSwitched) {
 		l.addRemnant(Remnant{Node: p.Node}, p)

@@ -14,6 +14,8 @@ type Remnant struct {
 	Name      string `json:"name"`
 	// Volumes are the names of the volumes that go with it.
 	Volumes []string `json:"volumes,omitempty"`
+	// Stage is that of a backup whose files may be in the unfinished container, and nowhere else.
+	Stage string `json:"stage,omitempty"`
 }
 
 // Sweep records that a node is done with a remnant. Kept says that it has left the container and its volumes, because they

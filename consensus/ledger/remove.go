@@ -146,7 +146,7 @@ func (l *Ledger) forgetFound(c *Observe) {
 
 func (l *Ledger) forget(c *Forget) Result {
 	if l.level >= level12 { // if it comes back, it has its owner, and does not start
-		l.changeLost(c.Placement, func(p *Lost) { p.Quiet, p.Placement.Turn = true, nil })
+		l.changeLost(c.Placement, func(p *Lost) { p.Quiet, p.Placement.Turn, p.Placement.Backup = true, nil, nil })
 		return Result{}
 	}
 	l.lost = slices.DeleteFunc(slices.Clone(l.lost), func(p Lost) bool { return p.Placement.ID == c.Placement })

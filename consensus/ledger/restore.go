@@ -75,7 +75,7 @@ func (l *Ledger) readHead(h *head) error {
 	if l.rotations, l.spilled = h.Rotations, h.Spilled; l.tangled() {
 		return errors.New("two rotations of one secret are in progress")
 	}
-	l.given, l.remnants = h.Given, h.Remnants
+	l.given, l.remnants, l.displaced = h.Given, h.Remnants, h.Displaced
 	for _, u := range h.Users {
 		if u == nil || u.Name == "" || l.users[u.Name] != nil {
 			return errors.New("a user occurs twice or has no name")
@@ -100,7 +100,7 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 		}
 	}
 	for _, p := range l.Migrating() {
-		if l.nodes[p.Migration.Other.Node] == nil && !p.HasReached(MigrationArrived) || p.HasReached(MigrationSwitched) && len(p.Was) == 0 {
+		if l.nodes[p.Migration.Other.Node] == nil && !p.HasReached(MigrationArrived) && !(p.IsReviving() && p.Migration.Revival.Lost) || p.HasReached(MigrationSwitched) && len(p.Was) == 0 {
 			return fmt.Errorf("the migration of placement %s lacks its other side", p.ID)
 		}
 		l.recount(p.Migration.Other.Node)

@@ -31,6 +31,7 @@ func withoutCommon(c Command) Command {
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort = nil, nil, nil, nil
+	c.SetBackup, c.Revive = nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
 	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
@@ -115,6 +116,16 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 		says(d.Node)
 	}
 	c.Detain = nil
+	if e := c.Entrust; e != nil {
+		says(e.Node)
+	}
+	if d := c.Deposit; d != nil {
+		says(d.Node)
+	}
+	if s := c.Shelve; s != nil {
+		says(s.Node)
+	}
+	c.Entrust, c.Deposit, c.Shelve = nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

@@ -48,6 +48,7 @@ type head struct {
 	Given      map[string]string `json:"given,omitempty"`
 
 	Remnants    []Remnant    `json:"remnants,omitempty"`
+	Displaced   []Displaced  `json:"displaced,omitempty"`
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
 }
@@ -85,7 +86,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Origins: l.origins, Expected: l.expected,
 		Objects: len(s.objects), Leftovers: l.leftovers,
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
-		Given: l.given, Remnants: l.remnants,
+		Given: l.given, Remnants: l.remnants, Displaced: l.displaced,
 		LostObjects: l.lostObjects, LostImages: l.lostImages,
 	}
 	return s

@@ -76,6 +76,15 @@ func stateTransitions() []transition[State] {
 		{"Abort", StateHolding, StateResting},
 		{"Abort", StateCalled, StateWaiting},
 
+		{"Revive", StateHolding, StateResting}, // on the host that has its copy
+		{"Revive", StateWaiting, StateResting},
+		{"Revive", StateCalled, StateResting},
+		{"Revive", StateNone, StateResting},   // it was lost
+		{"Abort", StateResting, StateHolding}, // it is as it was before that
+		{"Abort", StateResting, StateWaiting},
+		{"Abort", StateResting, StateCalled},
+		{"Abort", StateResting, StateNone},
+
 		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile
 		{"Release", StateHolding, StateNone},
@@ -121,6 +130,9 @@ func presenceTransitions() []transition[Presence] {
 		{"Proceed", PresenceMade, PresenceMoving},
 		{"Proceed", PresenceMoving, PresenceMade},
 		{"Abort", PresenceMoving, PresenceMade},
+		{"Revive", PresenceMade, PresenceMoving},
+		{"Revive", PresenceNone, PresenceMoving},
+		{"Abort", PresenceMoving, PresenceNone},
 
 		{"Rest", PresenceMoving, PresenceMade}, // it was called, and returns to its former host
 		{"Release", PresenceMoving, PresenceMade},

@@ -99,7 +99,7 @@ func (l *Ledger) ImageUser(id string) string {
 // NameImageUser returns the phrase for the container of [Ledger.ImageUser], such as "container web on host gpu1".
 func (l *Ledger) NameImageUser(id string) Phrase {
 	for _, h := range l.hosts {
-		if name, owner := firstUser(l.nodes[h.ID], id); name != "" {
+		if name, owner := l.firstUser(l.nodes[h.ID], id); name != "" {
 			return NameContainer("container "+name+" on host "+h.Name, owner)
 		}
 	}
@@ -112,14 +112,14 @@ func (p *Placement) UsesImage(id string) bool {
 }
 
 func (l *Ledger) imageUserOn(n *Node, id string) string {
-	if name, _ := firstUser(n, id); name != "" {
+	if name, _ := l.firstUser(n, id); name != "" {
 		return name + " on host " + n.Name
 	}
 	return ""
 }
 
 // firstUser returns the name and the owner of a container on the node that uses the image, or "".
-func firstUser(n *Node, id string) (first, owner string) {
+func (l *Ledger) firstUser(n *Node, id string) (first, owner string) {
 	for _, p := range n.held { // map order is random: take the first by name
 		if p.UsesImage(id) && (first == "" || p.Name < first) {
 			first, owner = p.Name, p.Owner
@@ -128,6 +128,11 @@ func firstUser(n *Node, id string) (first, owner string) {
 	for i := range n.Observed.Containers {
 		if o := &n.Observed.Containers[i]; first == "" && o.ImageID == id {
 			first = o.Name
+		}
+	}
+	if first == "" && l.holders[id][n.Node] {
+		if p := l.CopyOnImage(n.Node, id); p != nil {
+			return p.Name + "'s backup", p.Owner
 		}
 	}
 	return first, owner

@@ -127,6 +127,9 @@ func (p *namePlan) untag(h *ledger.Holding, forced bool) {
 	if last && p.moved(h.ID) {
 		return // the engine would remove the image with its last name; the name goes when its new image arrives
 	}
+	if last && p.ledger.CopyOnImage(p.Node, h.ID) != nil {
+		return // likewise; the name goes with the backup
+	}
 	inUse, nameless := last && p.Used[h.ID], len(p.ledger.ImageNames(h.ID)) == 0
 	for _, name := range names {
 		switch {

@@ -1,0 +1,266 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// A container with a backup has a copy of its files on another host, its keeper. The holder chooses the keeper, which
+// renews the copy. The record is part of the placement, so it outlives the container's host among the lost ones.
+
+// retryBackup is the longest pause after a failed backup.
+const retryBackup = 15 * time.Minute
+
+// Backup is what the ledger knows about the copies of a container. It is never modified.
+type Backup struct {
+	Every time.Duration `json:"every"`
+	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
+	Asked uint64 `json:"asked,omitempty"`
+	// Keeper is where the next copy goes. Copy is the last complete one, which may be elsewhere.
+	Keeper Keeper `json:"keeper,omitzero"`
+	Copy   *Copy  `json:"copy,omitempty"`
+	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
+	Failure *BackupFailure `json:"failure,omitempty"`
+	Unfit   []string       `json:"unfit,omitempty"`
+}
+
+// Keeper is a node, and the name of the stage that has a copy there.
+type Keeper struct {
+	Node  string `json:"node"`
+	Stage string `json:"stage"`
+}
+
+// BackupStages begins the names of those stages.
+const BackupStages = "backup-"
+
+// Copy is a complete copy of a container's files.
+type Copy struct {
+	Keeper
+	// At is the leader's time when the copying began, and Index the log index at which it had ended.
+	At    time.Time     `json:"at,omitzero"`
+	Index uint64        `json:"index,omitempty"`
+	Took  time.Duration `json:"took,omitempty"`
+	Bytes int64         `json:"bytes"`
+	// Image is the ID of the image below the files, which the keeper has, too. Restart is the container's restart policy.
+	Image   string `json:"image"`
+	Restart string `json:"restart,omitempty"`
+	// Volumes are in the copy. Shared are those that are not, because others use them. Binds are the paths at which the
+	// container mounts directories of its host.
+	Volumes []MountedVolume `json:"volumes,omitempty"`
+	Shared  []MountedVolume `json:"shared,omitempty"`
+	Binds   []string        `json:"binds,omitempty"`
+}
+
+// BackupFailure says why the last try has failed. Since is the first of the failures in a row, At the last.
+type BackupFailure struct {
+	Why   string    `json:"why"`
+	Since time.Time `json:"since"`
+	At    time.Time `json:"at"`
+}
+
+// SetBackup changes how often a container is copied. Off ends that, and gives the copy up. Now asks for one at once.
+type SetBackup struct {
+	Placement string        `json:"placement"`
+	Every     time.Duration `json:"every,omitempty"`
+	Off       bool          `json:"off,omitempty"`
+	Now       bool          `json:"now,omitempty"`
+}
+
+// Entrust names the keeper of a container's next copy, or says why there is none. Only the holder sends it.
+type Entrust struct {
+	Placement string `json:"placement"`
+	Node      string `json:"node"`
+	Keeper    string `json:"keeper,omitempty"`
+	Why       string `json:"why,omitempty"`
+}
+
+// Deposit records a complete copy, or why there is no new one. Only the keeper sends it.
+type Deposit struct {
+	Placement string `json:"placement"`
+	Keeper
+	// Asked is that of the Backup when the keeper began.
+	Asked uint64 `json:"asked,omitempty"`
+	// Copy gets its Keeper, At and Index from the ledger.
+	Copy *Copy `json:"copy,omitempty"`
+	// Unfit says that another keeper may succeed.
+	Why   string `json:"why,omitempty"`
+	Unfit bool   `json:"unfit,omitempty"`
+}
+
+// ofBackups reports whether the command has something of the backups of containers.
+func (c *Command) ofBackups() bool {
+	return c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil || c.Shelve != nil || c.Reserve != nil && c.Reserve.Backup != 0 ||
+		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil })
+}
+
+// newBackup returns the Backup of a new placement, which may be nil.
+func newBackup(every time.Duration) *Backup {
+	if every <= 0 {
+		return nil
+	}
+	return &Backup{Every: every}
+}
+
+// BackedUp returns the placements that have a Backup, sorted by ID.
+func (l *Ledger) BackedUp() []*Placement { return l.listIndexed(l.backedUp) }
+
+// CopyOf returns the copy of a placement, which may be lost or nil. It returns nil if no host of the cluster has one.
+func (l *Ledger) CopyOf(p *Placement) *Copy {
+	if p == nil || p.Backup == nil || p.Backup.Copy == nil || l.nodes[p.Backup.Copy.Node] == nil {
+		return nil
+	}
+	return p.Backup.Copy
+}
+
+// KeptOn returns the placements, also the lost ones, of which the node has a copy or is to make one.
+func (l *Ledger) KeptOn(node string) []*Placement {
+	has := func(p *Placement) bool { c := l.CopyOf(p); return c != nil && c.Node == node }
+	list := slices.DeleteFunc(l.BackedUp(), func(p *Placement) bool { return !has(p) && p.Backup.Keeper.Node != node })
+	for i := range l.lost {
+		if p := &l.lost[i].Placement; has(p) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// CopyOnImage returns a placement whose copy on the node needs the image, or nil.
+func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
+	look := func(p *Placement) {
+		if c := l.CopyOf(p); c != nil && c.Node == node && c.Image == image && (first == nil || p.ID < first.ID) {
+			first = p
+		}
+	}
+	for id := range l.backedUp {
+		look(l.placements[id])
+	}
+	for i := range l.lost {
+		look(&l.lost[i].Placement)
+	}
+	return first
+}
+
+// IsBackupDue reports whether a placement's keeper should make a copy now.
+func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
+	b, c := p.Backup, l.CopyOf(p)
+	pause := min(b.Every, retryBackup)
+	switch {
+	case !p.IsMade() || p.IsMigrating():
+		return false
+	case b.Asked != 0:
+		return true
+	case b.Failure != nil && !slices.Contains(b.Unfit, b.Keeper.Node) && (len(b.Unfit) == 0 || b.Keeper.Node == ""):
+		return now.Sub(b.Failure.At) >= pause
+	case c == nil:
+		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere
+	case c.Keeper != b.Keeper:
+		return true
+	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
+		return now.Sub(c.At) >= max(pause, 2*c.Took)
+	}
+	return now.Sub(c.At) >= max(b.Every, 2*c.Took)
+}
+
+// anywhere returns a request without what only its present host can give.
+func anywhere(r sched.Request) sched.Request {
+	r.Host, r.HostReason, r.GPUs = "", "", slices.Clone(r.GPUs)
+	for i := range r.GPUs {
+		r.GPUs[i].UUID, r.GPUs[i].Index = "", ""
+	}
+	return r
+}
+
+// CouldRunCopy reports whether the node could run a copy of the placement's container if it held nothing else.
+func (l *Ledger) CouldRunCopy(p *Placement, n *Node) bool {
+	h, r := emptied(n), anywhere(p.Request)
+	h.Closed, r.Only, r.Ports = "", nil, nil
+	_, fits := sched.Fit(h, &r)
+	return fits && !l.hasNamesake(n, &Reserve{Networks: p.Networks, Volumes: p.Volumes})
+}
+
+// withBackup returns a copy of the placement with a copy of its Backup, both to be changed.
+func (p *Placement) withBackup() (*Placement, *Backup) {
+	now, b := *p, Backup{}
+	if p.Backup != nil {
+		b = *p.Backup
+	}
+	now.Backup = &b
+	return &now, &b
+}
+
+func (l *Ledger) setBackup(c *SetBackup) Result {
+	old := l.placements[c.Placement]
+	switch {
+	case old == nil:
+		return refuse(Unknown, "placement %s has been released", c.Placement)
+	case old.IsReviving():
+		return Result{Refusal: l.RefuseMigrating(old)}
+	case old.Gang() != nil:
+		return refuse(Invalid, "container %s can have no backup: it is a member of job %s, which runs on several hosts at once", old.Name, old.Job.Name)
+	case !c.Off && c.Every <= 0 && old.Backup == nil:
+		return refuse(Conflict, `container %s has no backup: begin one with "ddocker backup %[1]s 24h"`, old.Name)
+	}
+	p, b := old.withBackup()
+	if c.Every > 0 {
+		b.Every = c.Every
+	}
+	if c.Now {
+		b.Asked = l.index
+	}
+	if c.Off {
+		p.Backup = nil
+	}
+	return l.replace(p)
+}
+
+func (l *Ledger) entrust(c *Entrust) Result {
+	old := l.placements[c.Placement]
+	if old == nil || old.Backup == nil || old.Node != c.Node || old.IsMigrating() {
+		return Result{}
+	}
+	p, b := old.withBackup()
+	switch has := l.CopyOf(p); {
+	case c.Keeper == "":
+		b.Keeper, b.Unfit, b.Asked = Keeper{}, nil, 0
+		b.noteFailure(c.Why, l.at)
+	case c.Keeper == p.Node || l.nodes[c.Keeper] == nil:
+		return refuse(Invalid, "node %s cannot keep a copy of container %s", l.nodeName(c.Keeper), p.Name)
+	case has != nil && has.Node == c.Keeper:
+		b.Keeper = has.Keeper
+	case c.Keeper != b.Keeper.Node:
+		b.Keeper = Keeper{c.Keeper, fmt.Sprint(BackupStages, p.ID, "-", l.index)}
+	}
+	return l.replace(p)
+}
+
+func (l *Ledger) deposit(c *Deposit) Result {
+	old := l.placements[c.Placement]
+	if old == nil || old.Backup == nil || old.Backup.Keeper != c.Keeper || old.IsReviving() {
+		return Result{}
+	}
+	p, b := old.withBackup()
+	if b.Asked == c.Asked && !c.Unfit {
+		b.Asked = 0
+	}
+	if c.Copy != nil {
+		made := *c.Copy
+		made.Keeper, made.At, made.Index = c.Keeper, l.at.UTC().Add(-made.Took), l.index
+		b.Copy, b.Failure, b.Unfit = &made, nil, nil
+	} else if b.noteFailure(c.Why, l.at); c.Unfit {
+		b.Keeper, b.Unfit = Keeper{}, append(slices.Clip(b.Unfit), c.Node)
+	} else {
+		b.Unfit = nil
+	}
+	return l.replace(p)
+}
+
+func (b *Backup) noteFailure(why string, at time.Time) {
+	now := BackupFailure{Why: why, Since: at.UTC(), At: at.UTC()}
+	if b.Failure != nil {
+		now.Since = b.Failure.Since
+	}
+	b.Failure = &now
+}

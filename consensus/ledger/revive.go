@@ -1,0 +1,336 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// The copy of a container whose host is dead is revived by a migration that begins at the switch, with the keeper as its
+// target. The new container rests until it is started. The old one is displaced: it stays, as another container.
+
+// maxDisplaced is how many displaced containers are remembered. Those that are shelved are forgotten first.
+const maxDisplaced = 1024
+
+// Revive makes the copy of a placement, which may be lost, its container. The proposer has checked that the old host does
+// not show the container, and that the keeper has no volume with a name of those in the copy.
+type Revive struct {
+	Placement string `json:"placement"`
+	// Copy is the Index of the copy that the user has agreed to.
+	Copy uint64 `json:"copy"`
+	By   string `json:"by,omitempty"`
+}
+
+// Revival is what a Migration needs that revives a copy.
+type Revival struct {
+	// Before is the placement as an abort leaves it. Lost says that it is among the lost ones then.
+	Before Lost `json:"before"`
+	Lost   bool `json:"lost,omitempty"`
+	// Objects are the lost networks and volumes that it has brought back.
+	Objects []ObjectRef `json:"objects,omitempty"`
+}
+
+// Displaced is a container whose placement has gone to its copy. Whichever node has it stops it, and gives it another name.
+type Displaced struct {
+	Container string `json:"container"`
+	Placement string `json:"placement"`
+	Name      string `json:"name"`
+	Host      string `json:"host"` // name of the node
+	// Volumes are its own, whose names mean those of the copy now. Copied is when that was made.
+	Volumes []string  `json:"volumes,omitempty"`
+	Copied  time.Time `json:"copied"`
+	// Shelved is the leader's time when its node had done so.
+	Shelved time.Time `json:"shelved,omitzero"`
+}
+
+// Shelve records that a displaced container is stopped and renamed. Only its node sends it.
+type Shelve struct {
+	Node      string `json:"node"`
+	Container string `json:"container"`
+}
+
+// IsReviving reports whether the placement, which may be nil, has a Migration that revives its copy.
+func (p *Placement) IsReviving() bool { return p.IsMigrating() && p.Migration.Revival != nil }
+
+// Displaced returns the displaced containers, oldest first.
+func (l *Ledger) Displaced() []Displaced { return l.displaced }
+
+// DisplacedAs returns the record of a container, or nil if it is not displaced.
+func (l *Ledger) DisplacedAs(container string) *Displaced {
+	if at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == container }); at >= 0 {
+		return &l.displaced[at]
+	}
+	return nil
+}
+
+// RevivalPlan is what a Revive would do.
+type RevivalPlan struct {
+	Revival
+	Copy *Copy
+	// Moved are the volumes that keep their names. The container gets anonymous ones in place of those in Unnamed, which have
+	// their files, and of those in Empty.
+	Moved, Unnamed, Empty []MountedVolume
+	place                 sched.Grant
+}
+
+// PlanRevival returns what a Revive of the placement would do now, or its refusal.
+func (l *Ledger) PlanRevival(placement string) (*RevivalPlan, *Refusal) {
+	var plan RevivalPlan
+	if p := l.placements[placement]; p != nil {
+		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
+	} else if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
+		plan.Before, plan.Lost = l.lost[at], true
+	} else {
+		return nil, refuse(Unknown, "placement %s has been released", placement).Refusal
+	}
+	p := &plan.Before.Placement
+	if plan.Lost {
+		p.Migration = nil
+	}
+	plan.Copy = l.CopyOf(p)
+	if refusal := l.checkRevival(p, &plan); refusal != nil {
+		return nil, refusal
+	}
+	keeper := l.nodes[plan.Copy.Node]
+	place, lack, ok := l.findRevivalPlace(p, keeper, plan.Lost)
+	if !ok {
+		return nil, refuse(Conflict, "host %s has the copy of container %s, but cannot run it: %s", keeper.Name, p.Name, lack.Nameless()).Refusal
+	}
+	plan.place, plan.Empty = *place, plan.Copy.Shared
+	for _, v := range plan.Copy.Volumes {
+		switch {
+		case !slices.Contains(p.Volumes, v.Name):
+		case l.isStillOwn(&plan, v.Name):
+			plan.Moved = append(plan.Moved, v)
+		default:
+			plan.Unnamed = append(plan.Unnamed, v)
+		}
+	}
+	return &plan, nil
+}
+
+func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
+	switch {
+	case p.IsMigrating():
+		return l.RefuseMigrating(p)
+	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
+		return refuse(Conflict, "no other host has a copy of container %s", p.Name).Refusal
+	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
+		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
+	case plan.Lost && l.names[p.Name] != "":
+		return refuse(Conflict, `another container has the name %s by now: rename that one with "ddocker rename"`, p.Name).Refusal
+	}
+	for _, name := range p.Networks {
+		if o := l.Object(Network, name); o != nil && plan.Lost && o.Index > plan.Copy.Index && o.Owner != p.Owner {
+			return refuse(Conflict, "the name of network %s, which container %s uses, belongs to another user's network by now", name, p.Name).Refusal
+		}
+	}
+	return nil
+}
+
+// findRevivalPlace returns what a revived placement had, as far as a resting one knows. If a port that the cluster has chosen
+// for it is taken, it gets others.
+func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Lack, bool) {
+	p, h := old.resized(anywhere(old.Request)), emptied(n)
+	r := p.next("")
+	h.Closed = ""
+	taken := func(b sched.Binding) bool { return l.ports.count(b.Port()) > 0 }
+	if l.findTakenPort(n, p, p.Grant.Ports) != "" || lost && slices.ContainsFunc(p.Grant.Ports, taken) {
+		r.Ports = p.Request.Ports
+	}
+	return sched.Allocate(h, &r, l.settings.StartPort, l.ports.next)
+}
+
+// isStillOwn reports whether the name of a volume in a copy still means that volume, and no other container has it.
+func (l *Ledger) isStillOwn(plan *RevivalPlan, name string) bool {
+	p, key, users := &plan.Before.Placement, objectKey{Volume, name}, 1
+	if plan.Lost {
+		users = 0
+	}
+	shares := func(other Lost) bool {
+		return !other.Quiet && other.Placement.ID != p.ID && other.Host == plan.Before.Host && slices.Contains(other.Placement.Volumes, name)
+	}
+	if l.uses.count(key) != users || slices.ContainsFunc(l.lost, shares) {
+		return false
+	}
+	if o := l.objects[key]; o != nil {
+		return o.Home == p.Node && o.Index < plan.Copy.Index
+	}
+	lost := l.findLostObject(key, plan.Before.Host)
+	return lost != nil && (l.LostVolume(name) == nil || l.LostVolume(name) == lost)
+}
+
+// findLostObject returns the newest record of a network or volume that was lost on a host, or nil.
+func (l *Ledger) findLostObject(key objectKey, host string) *LostObject {
+	for i := len(l.lostObjects) - 1; i >= 0; i-- {
+		if o := &l.lostObjects[i]; o.Object.key() == key && o.Host == host {
+			return o
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) revive(c *Revive) Result {
+	plan, refusal := l.PlanRevival(c.Placement)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	old := &plan.Before.Placement
+	if plan.Copy.Index != c.Copy {
+		return refuse(Conflict, "container %s has got a newer copy meanwhile: try again", old.Name)
+	}
+	if plan.Lost {
+		l.dropLost(func(p *Lost) bool { return p.Placement.ID == old.ID })
+	} else {
+		l.lift(old)
+	}
+	p := plan.newPlacement()
+	for _, key := range p.objectKeys() {
+		if l.objects[key] == nil {
+			l.bringBack(key, p, plan)
+		}
+		if o := l.objects[key]; key.kind == Network && o != nil && o.Span == nil && l.uses.count(key) > l.uses[key][p.Node] {
+			p.Apart = true // it gets an instance of its own
+		}
+	}
+	p.Migration = &Migration{
+		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Revival: &plan.Revival,
+		Other: Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !plan.Lost && !old.Rests()},
+	}
+	l.settleDown(p, old.Node)
+	return Result{Placement: p}
+}
+
+// newPlacement returns the placement as it rests on its keeper, without a container.
+func (plan *RevivalPlan) newPlacement() *Placement {
+	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
+	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
+	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
+	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
+	p.Volumes = except(p.Volumes, func(name *string) bool {
+		return slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
+	})
+	return p.resting()
+}
+
+// bringBack makes a lost object of a revived placement the cluster's again. Its record stays, in case of an abort.
+func (l *Ledger) bringBack(key objectKey, p *Placement, plan *RevivalPlan) {
+	lost := l.findLostObject(key, plan.Before.Host)
+	if lost == nil {
+		l.addUse(key, p.Node, p.Owner, false)
+		return
+	}
+	o := lost.Object
+	if o.Home, o.On = p.Node, nil; o.Span != nil {
+		o.Span = &Span{VNI: l.findVNI(), Subnets: o.Span.Subnets}
+	}
+	l.objects[key] = &o
+	plan.Objects = append(plan.Objects, ObjectRef{o.Kind, o.Name, o.ID})
+}
+
+// lift takes a placement off its node. The caller must put it on another one.
+func (l *Ledger) lift(p *Placement) {
+	l.publish(p)
+	l.uses.add(p, -1)
+	delete(l.nodes[p.Node].held, p.ID)
+	delete(l.containers, p.Container)
+}
+
+// settleDown adds a placement that comes from another node, with the objects that it has left unused there.
+func (l *Ledger) settleDown(p *Placement, from string) {
+	p.Endpoints = l.keptEndpoints(p)
+	l.giveBlocks(p)
+	l.addPlacement(l.nodes[p.Node], p)
+	l.recount(from, p.Node)
+	l.moveHomes(p, from)
+}
+
+// abortRevival leaves a placement as it was before, with its copy.
+func (l *Ledger) abortRevival(now *Placement, why string) {
+	m, before := now.Migration, now.Migration.Revival.Before
+	l.addRemnant(Remnant{Node: now.Node, Stage: now.Backup.Copy.Stage}, now)
+	if !l.GaveUp(now.ID, now.Node) { // its engine may make the container late
+		l.expired = newest(append(l.expired, now.ID+"@"+now.Node))
+	}
+	p := &before.Placement
+	p.Owner, p.Given, p.Preemption = now.Owner, now.Given, nil
+	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
+	if p.HasTurn() {
+		p.Turn = &Turn{Since: p.Turn.Since, Rank: p.Turn.Rank, Stays: true}
+	}
+	if !m.Revival.Lost {
+		l.lift(now)
+		l.settleDown(p, now.Node)
+		return
+	}
+	gone := *now
+	gone.Migration, gone.Container, gone.Was = nil, p.Container, p.Was
+	l.replace(&gone)
+	l.releaseLost(&gone)
+	l.addLost(before)
+	for _, ref := range m.Revival.Objects {
+		if o := l.Object(ref.Kind, ref.Name); o != nil && l.uses.count(o.key()) == 0 {
+			l.addLeftovers(o, nil)
+			delete(l.objects, o.key())
+		}
+	}
+	if l.nodes[p.Node] != nil {
+		l.moveHomes(p, now.Node)
+	}
+}
+
+// displace records the old container of a revival that has arrived, and uses the copy up. P is a copy from withMigration.
+func (l *Ledger) displace(p *Placement) {
+	m, before := p.Migration, &p.Migration.Revival.Before
+	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Backup.Copy.At}
+	for _, v := range m.Volumes {
+		d.Volumes = append(d.Volumes, v.Name)
+		o := l.Object(Volume, v.Name)
+		if o == nil {
+			continue
+		}
+		if i, there := o.Instance(m.Other.Node); there && m.Other.Node != p.Node {
+			i.Found = true // so it is only removed on request
+			l.objects[o.key()] = o.with(i)
+		}
+		l.forgetVolume(&ForgetVolume{Name: o.Name, Owner: o.Owner})
+	}
+	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
+	l.give(d.Container, p.Owner)
+	p.Backup = newBackup(p.Backup.Every)
+}
+
+// give makes a container without a placement a user's.
+func (l *Ledger) give(container, owner string) {
+	given := map[string]string{}
+	if maps.Copy(given, l.given); len(given) >= maxGiven {
+		given = l.presentGiven()
+	}
+	if owner != "" {
+		given[container], l.given = owner, given
+	}
+}
+
+func (l *Ledger) shelve(c *Shelve) Result {
+	at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == c.Container && d.Shelved.IsZero() })
+	if at < 0 {
+		return Result{}
+	}
+	l.displaced = slices.Clone(l.displaced)
+	d := &l.displaced[at]
+	d.Shelved, d.Host = l.at.UTC(), l.nodeName(c.Node)
+	l.expired = except(l.expired, func(id *string) bool { return *id == d.Container })
+	isOld := func(was *Instance) bool { return was.ID == d.Container } // its ID means it again
+	l.changeLost(d.Placement, func(p *Lost) { p.Placement.Was = except(p.Placement.Was, isOld) })
+	if old := l.placements[d.Placement]; old != nil {
+		p := *old
+		p.Was = except(p.Was, isOld)
+		delete(l.containers, d.Container)
+		l.give(d.Container, p.Owner)
+		l.replace(&p)
+	}
+	return Result{}
+}

@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+)
+
+// Makeup is what a container has besides its writable layer, as far as a copy of it must know.
+type Makeup struct {
+	// Volumes has the names of the volumes of the local driver, by their paths in the container. It leaves out those for
+	// which the container itself names a device. Binds are the paths of directories of the host, sorted.
+	Volumes map[string]string
+	Binds   []string
+	Restart string // see Container
+	// AutoRemove is as in Fixed. Joins says that it has a namespace, a link or the volumes of another container.
+	AutoRemove, Joins bool
+}
+
+// ReadMakeup reads the inspection of a container.
+func ReadMakeup(inspection []byte) (Makeup, error) {
+	var in struct {
+		HostConfig container.HostConfig
+		Mounts     []container.MountPoint
+	}
+	if err := json.Unmarshal(inspection, &in); err != nil {
+		return Makeup{}, fmt.Errorf("read the inspection of a container: %w", err)
+	}
+	h := &in.HostConfig
+	has := Makeup{Volumes: map[string]string{}, Restart: restartPolicy(h.RestartPolicy), AutoRemove: h.AutoRemove}
+	has.Joins = h.NetworkMode.IsContainer() || h.PidMode.IsContainer() || h.IpcMode.IsContainer() || len(h.VolumesFrom)+len(h.Links) > 0
+	for _, m := range in.Mounts {
+		if m.Type == mount.TypeBind {
+			has.Binds = append(has.Binds, m.Destination)
+		} else if m.Type == mount.TypeVolume && cmp.Or(m.Driver, "local") == "local" {
+			has.Volumes[m.Destination] = m.Name
+		}
+	}
+	for _, m := range h.Mounts {
+		if o := m.VolumeOptions; o != nil && o.DriverConfig != nil && o.DriverConfig.Options["device"] != "" {
+			delete(has.Volumes, m.Target)
+		}
+	}
+	slices.Sort(has.Binds)
+	return has, nil
+}
+
+// UnnameVolumes returns the body of a create with an anonymous volume in place of each named one that is not kept.
+func UnnameVolumes(body []byte, kept []string) ([]byte, error) {
+	var top object
+	var parts struct {
+		Volumes    map[string]struct{}
+		HostConfig object
+	}
+	var asked struct {
+		HostConfig struct {
+			Binds  []string
+			Mounts []object
+		}
+	}
+	if err := errors.Join(json.Unmarshal(body, &top), json.Unmarshal(body, &parts), json.Unmarshal(body, &asked)); err != nil {
+		return nil, err
+	}
+	if parts.Volumes == nil {
+		parts.Volumes = map[string]struct{}{}
+	}
+	binds := slices.DeleteFunc(asked.HostConfig.Binds, func(bind string) bool {
+		fields := strings.Split(bind, ":")
+		if len(fields) < 2 || strings.HasPrefix(bind, "/") || slices.Contains(kept, fields[0]) {
+			return false
+		}
+		parts.Volumes[fields[1]] = struct{}{}
+		return true
+	})
+	for _, m := range asked.HostConfig.Mounts {
+		if string(m["Type"]) == quoted(string(mount.TypeVolume)) && !slices.ContainsFunc(kept, func(name string) bool { return string(m["Source"]) == quoted(name) }) {
+			delete(m, "Source")
+		}
+	}
+	parts.HostConfig["Binds"], parts.HostConfig["Mounts"] = encoded(binds), encoded(asked.HostConfig.Mounts)
+	top["Volumes"], top["HostConfig"] = encoded(parts.Volumes), encoded(parts.HostConfig)
+	return json.Marshal(top)
+}

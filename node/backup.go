@@ -1,0 +1,246 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+)
+
+// A holder chooses the keepers of its containers' backups. A keeper makes one copy at a time: see backup_copy.go.
+
+// KeeperPatience is how long a keeper may be silent until another host gets the copy.
+const KeeperPatience = 10 * time.Minute
+
+// backups is what this life of the agent knows about backups beyond the ledger.
+type backups struct {
+	// looked and displaced belong to watchBackups.
+	looked    time.Time
+	displaced string // the newest displaced container
+
+	mu     sync.Mutex
+	silent map[string]time.Time // since when other nodes have not answered
+	swept  []string             // the stages that were needed when the others were last removed; nil if that is due
+	pass   *ledger.Placement    // of which a copy is being made
+	cancel context.CancelCauseFunc
+}
+
+// SilentSince returns since when this node has not heard another one. It is zero if that answers, or has not done so
+// since this agent started.
+func (n *Node) SilentSince(node string) time.Time {
+	n.backups.mu.Lock()
+	defer n.backups.mu.Unlock()
+	if since := n.backups.silent[node]; since.Sub(n.born) > 2*LineEvery {
+		return since
+	}
+	return time.Time{}
+}
+
+// watchBackups starts and ends this node's work on backups, in the background.
+func (n *Node) watchBackups() {
+	all, now := &n.backups, time.Now()
+	if n.Cfg.Files == nil || now.Sub(all.looked) < LineEvery/2 {
+		return
+	}
+	all.looked = now
+	var entrusts []ledger.Entrust
+	var due *ledger.Placement
+	var needed []string
+	var displaced string
+	all.mu.Lock()
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		list := l.BackedUp()
+		all.silent = findSilent(list, all.silent, n.Cfg.Peers.Alive, now)
+		entrusts = PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, all.silent, now)
+		due, needed = n.findDueBackup(l, list, now), neededStages(l, n.Cfg.ID)
+		if all.pass != nil && !n.mayCopy(l, l.Placement(all.pass.ID), all.pass) {
+			all.cancel(errOvertaken)
+		}
+		if list := l.Displaced(); len(list) > 0 {
+			displaced = list[len(list)-1].Container
+		}
+	})
+	sweep := all.swept == nil || !slices.Equal(needed, all.swept)
+	all.mu.Unlock()
+	if displaced != all.displaced {
+		all.displaced = displaced
+		n.Kick() // looks whether this engine has it
+	}
+	if len(entrusts) > 0 {
+		n.inBackground("entrust", func() error { return n.entrust(entrusts) })
+	}
+	if sweep {
+		n.inBackground("sweep backups", n.sweepBackups)
+	}
+	if due != nil {
+		n.inBackground("backup", func() error { return n.backUp(due) })
+	}
+}
+
+// findSilent returns since when the holders and keepers of the placements have not answered.
+func findSilent(list []*ledger.Placement, before map[string]time.Time, alive func(string) bool, now time.Time) map[string]time.Time {
+	silent := map[string]time.Time{}
+	for _, p := range list {
+		for _, node := range []string{p.Node, p.Backup.Keeper.Node} {
+			if node != "" && !alive(node) {
+				silent[node] = cmp.Or(before[node], now)
+			}
+		}
+	}
+	return silent
+}
+
+// PlanKeepers returns the changes of keepers that the containers of a holder need. Silent says since when nodes have not answered.
+func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
+	all, kept := l.BackedUp(), map[string]int{}
+	for _, p := range all {
+		kept[p.Backup.Keeper.Node]++
+	}
+	for _, p := range all {
+		if p.Node != holder || !p.IsMade() || p.IsMigrating() {
+			continue
+		}
+		b, keeper := p.Backup, l.Node(p.Backup.Keeper.Node)
+		since, away := silent[b.Keeper.Node]
+		usable := keeper != nil && keeper.Node != holder && (!away || now.Sub(since) < KeeperPatience && b.Asked == 0 && l.CopyOf(p) != nil)
+		if usable && keeper.Closed() == "" && l.CouldRunCopy(p, keeper) || b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now) {
+			continue
+		}
+		if usable && keeper.Drained == "" && keeper.Closed() != "" && b.Failure == nil {
+			continue // its trouble may pass before the next copy is due
+		}
+		change := ledger.Entrust{Placement: p.ID, Node: holder, Keeper: chooseKeeper(l, p, alive, kept)}
+		switch {
+		case change.Keeper != "":
+			kept[change.Keeper]++
+		case usable:
+			continue
+		case len(b.Unfit) > 0:
+			change.Why = b.Failure.Why
+		default:
+			change.Why = `no other host answers, is open and could run it: see "ddocker nodes"`
+		}
+		list = append(list, change)
+	}
+	return list
+}
+
+// chooseKeeper returns the best keeper for a placement, or "". Kept counts the copies by node.
+func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool, kept map[string]int) string {
+	nodes := slices.DeleteFunc(l.Nodes(), func(n *ledger.Node) bool {
+		return n.Node == p.Node || !alive(n.Node) || n.Closed() != "" || slices.Contains(p.Backup.Unfit, n.Node) || !l.CouldRunCopy(p, n)
+	})
+	if len(nodes) == 0 {
+		return ""
+	}
+	rules := p.Request
+	rules.Host = ""
+	cost := func(n *ledger.Node) []int {
+		_, admitted := rules.Admits(l.Host(n.Node))
+		has := l.CopyOf(p)
+		return []int{unless(admitted), unless(has != nil && has.Node == n.Node), kept[n.Node]}
+	}
+	return slices.MinFunc(nodes, func(a, b *ledger.Node) int { return slices.Compare(cost(a), cost(b)) }).Node
+}
+
+func unless(good bool) int {
+	if good {
+		return 0
+	}
+	return 1
+}
+
+func (n *Node) entrust(list []ledger.Entrust) error {
+	before := ledger.See(n.Cfg.Log, (*ledger.Ledger).Index)
+	if err := n.readLedger(); err != nil || ledger.See(n.Cfg.Log, (*ledger.Ledger).Index) != before {
+		return err // a replica that is catching up shows keepers that have been replaced
+	}
+	for i := range list {
+		if _, err := n.record(ledger.Command{Entrust: &list[i]}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findDueBackup returns the placement of which this node should make a copy next, or nil.
+func (n *Node) findDueBackup(l *ledger.Ledger, list []*ledger.Placement, now time.Time) (first *ledger.Placement) {
+	order := func(p *ledger.Placement) []int64 {
+		var last time.Time
+		if f := p.Backup.Failure; f != nil {
+			last = f.At
+		} else if c := l.CopyOf(p); c != nil {
+			last = c.At
+		}
+		return []int64{int64(unless(p.Backup.Asked != 0)), last.Unix()}
+	}
+	for _, p := range list {
+		if n.mayCopy(l, p, p) && l.IsBackupDue(p, now) && (first == nil || slices.Compare(order(p), order(first)) < 0) {
+			first = p
+		}
+	}
+	return first
+}
+
+// errOvertaken means that a copy is not wanted any more, or that the container has moved or its host has fallen silent.
+var errOvertaken = errors.New("the backup was overtaken")
+
+// mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
+func (n *Node) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
+	return now != nil && now.Backup != nil && now.Backup.Keeper.Node == n.Cfg.ID && now.Backup.Keeper == began.Backup.Keeper &&
+		now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen() && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
+}
+
+// neededStages returns the stages of backups that a node must not remove. The result is not nil.
+func neededStages(l *ledger.Ledger, node string) []string {
+	stages := []string{}
+	for _, p := range l.KeptOn(node) {
+		if p.Backup.Keeper.Node == node {
+			stages = append(stages, p.Backup.Keeper.Stage)
+		}
+		if c := l.CopyOf(p); c != nil && c.Node == node {
+			stages = append(stages, c.Stage)
+		}
+	}
+	for _, r := range l.Remnants(node) {
+		stages = append(stages, r.Stage)
+	}
+	return slices.Compact(stages)
+}
+
+// sweepBackups removes the copies that the ledger does not have on this host.
+func (n *Node) sweepBackups() error {
+	stages, err := n.Cfg.Files.Stages() // listed first: a stage is made after the ledger has it
+	if stages = slices.DeleteFunc(stages, func(s string) bool { return !strings.HasPrefix(s, ledger.BackupStages) }); err == nil && len(stages) > 0 {
+		err = n.readLedger()
+	}
+	if err != nil {
+		return err
+	}
+	var needed []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if needed = neededStages(l, n.Cfg.ID); l.Node(n.Cfg.ID) == nil {
+			err = errors.New("the ledger does not have this host")
+		}
+	})
+	for _, stage := range stages {
+		if err == nil && !slices.Contains(needed, stage) {
+			n.Cfg.Crash.At(crash.BackupDropping)
+			err = n.Cfg.Files.Drop(n.Life, stage)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove old backups: %w", err)
+	}
+	n.backups.mu.Lock()
+	defer n.backups.mu.Unlock()
+	n.backups.swept = needed
+	return nil
+}

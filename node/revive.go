@@ -1,0 +1,72 @@
+package node
+
+import (
+	"fmt"
+	"regexp"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+)
+
+// revive makes the container of a placement from its backup on this host. Like makeArrival, it tries once.
+func (n *Node) revive(p *ledger.Placement, m *migration) error {
+	m.switched = !m.tried && !n.hasUnconfirmed(p)
+	m.tried = true
+	return n.makeArrival(p, m)
+}
+
+// unfitInName matches what the name of a container cannot have.
+var unfitInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
+
+// shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
+func (n *Node) shelve(d ledger.Displaced) error {
+	defer n.Kick() // reports its name, or tries again
+	if err := n.lockContainer(n.Life, d.Container); err != nil {
+		return err
+	}
+	defer n.unlockContainer(d.Container)
+	if err := n.readLedger(); err != nil {
+		return err
+	}
+	due, grace, name := false, time.Duration(0), d.Name+"-on-"+unfitInName.ReplaceAllString(n.Cfg.Name, "-")
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		now := l.DisplacedAs(d.Container)
+		due, grace = now != nil && now.Shelved.IsZero(), l.Shares().Of(l.OutsiderOwners()[d.Container]).Grace
+	})
+	has, err := n.Cfg.Engine.Fixed(n.Life, d.Container)
+	if err != nil || !due {
+		return err
+	}
+	if has.Restart != "" {
+		if err := n.setRestart(d.Container, ""); err != nil {
+			return err
+		}
+	}
+	n.Cfg.Crash.At(crash.ShelveFound)
+	if has.Running || has.Restart != "" { // its policy may have started it since
+		if err := n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(grace, &has)); err != nil {
+			return err
+		}
+	}
+	n.Cfg.Crash.At(crash.ShelveStopped)
+	if name, err = n.renameDisplaced(d.Container, name); err != nil {
+		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
+	}
+	n.Cfg.Crash.At(crash.ShelveRenamed)
+	n.Log.Warn("a container is back whose copy was started elsewhere: it stays, stopped and renamed", "container", name)
+	_, err = n.record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}})
+	return err
+}
+
+// renameDisplaced gives a container the name, or a longer one if that is taken, and returns it.
+func (n *Node) renameDisplaced(container, name string) (string, error) {
+	made, err := n.Cfg.Engine.Origin(n.Life, container)
+	if err != nil || made.Name == name || made.Name == spareName(name, container) {
+		return made.Name, err
+	}
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
+		name = spareName(name, container)
+	}
+	return name, n.Cfg.Engine.Rename(n.Life, container, name)
+}
