@@ -73,11 +73,10 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		return Result{}
 	case MigrationArrived:
 		p.Container, p.Written, m.Other.Holds = c.Container, p.Written || m.Started != "", false
+	case MigrationDone:
 		if m.Revival != nil {
 			l.displace(p)
-		}
-	case MigrationDone:
-		if m.Revival == nil {
+		} else {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)

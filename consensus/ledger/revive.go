@@ -282,7 +282,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	}
 }
 
-// displace records the old container of a revival that has arrived, and uses the copy up. P is a copy from withMigration.
+// displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Backup.Copy.At}
