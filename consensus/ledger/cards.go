@@ -53,6 +53,10 @@ func claimedCards(n *Node) []string {
 	for _, p := range n.held {
 		list = append(append(list, p.Grant.GPUs...), p.Grant.Of...)
 	}
+	for _, p := range n.guests {
+		g := &p.Migration.Other.Place
+		list = append(append(list, g.GPUs...), g.Of...)
+	}
 	for i := range n.Observed.Containers {
 		g := &n.Observed.Containers[i].Grant
 		list = append(append(list, g.GPUs...), g.Of...)
@@ -146,6 +150,9 @@ func holdersOn(n *Node) *holders {
 	h := &holders{map[string]holder{}, map[string]holder{}}
 	for _, p := range n.held {
 		h.add(&p.Grant, holder{p.ID, p.Name})
+	}
+	for _, p := range n.guests {
+		h.add(&p.Migration.Other.Place, holder{p.ID, p.Name})
 	}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]

@@ -120,6 +120,7 @@ func state(l *Ledger) string {
 	for _, id := range l.expired {
 		fmt.Fprintf(&b, "expired: %s\n", id)
 	}
+	migrationState(&b, l)
 	imageState(&b, l)
 	objectState(&b, l)
 	goneState(&b, l)

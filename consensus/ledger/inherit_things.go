@@ -22,6 +22,14 @@ func (t *Things) hasSpans() bool {
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
 }
 
+// forgetMigrations takes from the copy of a placement what only its own cluster can use.
+func (p *Placement) forgetMigrations() {
+	if p.Migration, p.Migrated = nil, nil; p.HasTurn() {
+		turn := *p.Turn
+		turn.Roam, p.Turn = nil, &turn
+	}
+}
+
 // AllAsLost returns what the ledger would remember if all its hosts were removed.
 func (l *Ledger) AllAsLost() Things {
 	t := Things{slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages), maps.Clone(l.given)}
@@ -30,6 +38,9 @@ func (l *Ledger) AllAsLost() Things {
 			t.Containers = append(t.Containers, Lost{Placement: *p, Host: n.Name})
 		}
 		t.Images = append(t.Images, l.unremovedImages(n)...)
+	}
+	for i := range t.Containers {
+		t.Containers[i].Placement.forgetMigrations()
 	}
 	for _, o := range l.allObjects() {
 		nodes := []string{o.Home}

@@ -28,6 +28,9 @@ func heldOf(l *Ledger) holdings {
 		for _, thing := range append(things(l, p.Node, &p.Grant), parts(&p.Grant)...) {
 			held[thing] = p.ID
 		}
+		for _, thing := range otherThings(l, p) {
+			held[thing] = p.ID
+		}
 		held["name "+p.Name] = p.ID
 	}
 	for _, n := range l.nodes {
@@ -134,9 +137,10 @@ func consistent(t fataler, l *Ledger) {
 	t.Helper()
 	consistentGone(t, l)
 	consistentGangs(t, l)
+	consistentMigrations(t, l)
 	holder, names := map[string]string{}, map[string]string{}
 	for _, p := range l.placements {
-		for _, thing := range append(things(l, p.Node, &p.Grant), "name "+p.Name) {
+		for _, thing := range slices.Concat(things(l, p.Node, &p.Grant), otherThings(l, p), []string{"name " + p.Name}) {
 			if other, ok := holder[thing]; ok && other != p.ID && other != p.Replaces && l.placements[other].Replaces != p.ID {
 				t.Fatalf("%s and %s both hold %s", other, p.ID, thing)
 			}
@@ -153,7 +157,7 @@ func consistent(t fataler, l *Ledger) {
 		}
 	}
 	for id, p := range l.placements {
-		if l.waiting[id] != (p.Turn != nil && p.Last != nil && (p.Gang() == nil || p.Rank() == 0)) {
+		if l.waiting[id] != (p.Turn != nil && p.Last != nil && p.Migration == nil && (p.Gang() == nil || p.Rank() == 0)) {
 			t.Fatalf("placement %s is in the index of those in line: %t", id, l.waiting[id])
 		}
 		if l.earmarks[id] != p.IsEarmarked() || l.leaving[id] != (p.IsNoticed() || p.IsStopping()) || l.leaving[id] && p.State() != StateHolding ||
@@ -191,6 +195,7 @@ func summed(t fataler, l *Ledger) {
 			}
 			want.Add(&p.Grant)
 		}
+		sumOtherSides(l, n, &want)
 		for _, o := range n.Observed.Containers {
 			want.AddOutside(&o.Grant)
 		}
@@ -273,6 +278,9 @@ func cut(n *Node, i int) bool {
 	for _, p := range n.held {
 		grants = append(grants, p.Grant)
 	}
+	for _, p := range n.guests {
+		grants = append(grants, p.Migration.Other.Place)
+	}
 	for _, o := range n.Observed.Containers {
 		grants = append(grants, o.Grant)
 	}
@@ -331,6 +339,7 @@ func FuzzApply(f *testing.F) {
 		place("p3", "db", sched.Request{MilliCPU: 2000, GPUs: []sched.GPUWish{{Model: "titan xp", Memory: 1}, {Index: "0:1", Profile: "1g.5gb", UUID: "card-n2"}}}),
 		{Remove: &Remove{Node: "n1", Force: true}}, {Forget: &Forget{"p1"}}, {Vote: &Vote{"n2", Never}}, {Raise: &Raise{5}},
 		{AddUser: &AddUser{Name: "alice", Role: Member}}, {ChangeUser: &ChangeUser{"alice", Admin}}, {RemoveUser: &RemoveUser{"alice"}}, {AddKey: &AddKey{"alice", UserKey{"k", start().Add(1)}}},
+		{Migrate: &Migrate{Placement: "p1", Container: "c1", Candidates: []string{"n2"}}}, {Proceed: &Proceed{Placement: "p1", Node: "n2", To: MigrationCopied}},
 		{Rotate: &Rotate{Kind: GossipKey, ID: "r1", Data: "d"}}, {Advance: &Advance{GossipKey, "r1", Use}},
 		{Observe: &Observe{Node: "n2", Seen: 3, Images: []Holding{has("sha256:f1", "debian:12")}}},
 	} {

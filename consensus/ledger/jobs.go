@@ -272,7 +272,7 @@ func (g *Gate) counts() map[string]int {
 	if g.placed == nil {
 		g.placed = map[string]int{}
 		for _, p := range g.ledger.placements {
-			if p.Job != nil && (!p.Rests() || p.IsEarmarked()) {
+			if p.Job != nil && (!p.Rests() || p.IsEarmarked() || p.willRun()) {
 				g.placed[p.Job.Name]++
 			}
 		}

@@ -97,8 +97,9 @@ type Node struct {
 
 	host   *sched.Host
 	held   map[string]*Placement
-	claims []string    // the cards that it claims: see cardClaims
-	spared *sched.Held // see spare
+	claims []string     // the cards that it claims: see cardClaims
+	spared *sched.Held  // see spare
+	guests []*Placement // those that hold the other side of their migration here, as they were when that last changed
 }
 
 // Placement is a container's place in the cluster and the resources that it is granted there. A

@@ -359,9 +359,7 @@ func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host 
 // next returns what a container in line asks of the node now. On its own node it holds the ports that
 // the cluster chose for it.
 func (p *Placement) next(node string) sched.Request {
-	r := p.Request
-	r.Host, r.HostReason, r.Only = "", "", nil // see MayTake
-	ports := keptPorts(p)
+	r, ports := p.requestOn(node), keptPorts(p)
 	if r.Ports = ports; node == p.Node {
 		r.Ports = nil
 		for i := range ports {

@@ -9,6 +9,9 @@ import (
 // RemembersLost reports whether the ledger remembers what vanishes from an engine: see [Miss].
 func (l *Ledger) RemembersLost() bool { return l.level >= level12 }
 
+// missingWords says why the migration of a lost container has ended.
+const missingWords = "its host's Docker Engine did not have it"
+
 func (l *Ledger) miss(c *Miss) Result {
 	n := l.nodes[c.Node]
 	if n == nil || n.Storage != c.Was {
@@ -16,7 +19,8 @@ func (l *Ledger) miss(c *Miss) Result {
 	}
 	var lost []Lost
 	for _, ref := range c.Containers {
-		if p := l.placements[ref.Placement]; p != nil && p.Node == c.Node && p.Container == ref.Container && p.Presence() != PresenceMoving {
+		if p := l.placements[ref.Placement]; p != nil && p.Node == c.Node && p.Container == ref.Container && p.Presence() != PresenceMoving && !l.fallBack(p) {
+			p = l.endLost(p, missingWords)
 			l.releaseLost(p)
 			lost = append(lost, Lost{Placement: *p, Host: n.Name, At: l.at.UTC(), Missing: true, Quiet: !p.IsMade()})
 		}
@@ -48,6 +52,10 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	switch {
 	case l.level < level12:
 	case c.Unseen && p.IsMade() && p.Node == c.Node:
+		if l.fallBack(p) {
+			return Result{}
+		}
+		p = l.endLost(p, missingWords)
 		l.releaseLost(p)
 		l.addLost(Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
 		return Result{}
@@ -156,7 +164,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	l.putNode(&n)
 
 	p := *was
-	p.Node, p.Container, p.Name, p.Replaces, p.Turn, p.Migration = node, r.Container, r.Name, "", nil, nil
+	p.Node, p.Container, p.Name, p.Replaces, p.Turn = node, r.Container, r.Name, "", nil
 	if p.Asked == was.Node {
 		p.Asked = node
 	}
@@ -222,9 +230,13 @@ func (l *Ledger) clashes(n *Node, g *sched.Grant) bool {
 	for _, p := range n.held {
 		p.addTo(&held)
 	}
+	l.addOtherSides(&held, n.Node, "")
+	sharesCard := func(o *sched.Grant) bool {
+		return shared(g.GPUs, o.GPUs) || shared(g.GPUs, o.Of) || shared(g.Of, o.GPUs)
+	}
 	if len(g.GPUs) > 0 {
 		for _, p := range l.placements { // a card may have gone into another machine
-			if shared(g.GPUs, p.Grant.GPUs) || shared(g.GPUs, p.Grant.Of) || shared(g.Of, p.Grant.GPUs) {
+			if sharesCard(&p.Grant) || p.IsMigrating() && p.Migration.Other.Holds && sharesCard(&p.Migration.Other.Place) {
 				return true
 			}
 		}

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,7 +10,7 @@ import (
 )
 
 // A container migrates with its files. It stays its source's until all of them are on the target's disk, and both of its
-// places are held until the new container is confirmed. So a migration can be aborted at every stage but the last.
+// places are held until the migration ends. So the container can go back to its source at every stage.
 
 // maxMigrations is how many containers may migrate at a time.
 const maxMigrations = 256
@@ -65,9 +66,10 @@ type Side struct {
 	Container string        `json:"container,omitempty"`
 	Type      string        `json:"type,omitempty"`
 	Request   sched.Request `json:"request"`
-	// Place is as [Placement.Place], and Holds says that it is held.
-	Place sched.Grant `json:"place"`
-	Holds bool        `json:"holds,omitempty"`
+	// Place is as [Placement.Place], and Holds says that it is held. Otherwise Kept has the ports of the resting container.
+	Place sched.Grant     `json:"place"`
+	Holds bool            `json:"holds,omitempty"`
+	Kept  []sched.Binding `json:"kept,omitempty"`
 }
 
 // MountedVolume is a volume by its name on the source, and the path at which the container mounts it.
@@ -169,39 +171,68 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 		return l.RefuseMigrating(l.placements[c.Limit.Placement])
 	case c.Attach != nil:
 		return l.RefuseMigrating(l.placements[c.Attach.Placement])
+	case c.Undefine != nil && c.Undefine.Kind == Volume:
+		return l.refuseMigratingVolumes(c.Undefine.Name)
 	case c.Reserve != nil:
-		for _, name := range c.Reserve.Volumes {
-			if l.isVolumeMigrating(name) {
-				return refuse(Conflict, `volume %s is moving to another host with its container: see "ddocker ps -a --filter volume=%[1]s", and try again`, name).Refusal
-			}
-		}
-		return l.RefuseMigrating(l.placements[c.Reserve.Replaces])
+		return cmp.Or(l.refuseMigratingVolumes(c.Reserve.Volumes...), l.RefuseMigrating(l.placements[c.Reserve.Replaces]))
 	}
 	return nil
 }
 
+func (l *Ledger) refuseMigratingVolumes(names ...string) *Refusal {
+	if at := slices.IndexFunc(names, l.isVolumeMigrating); at >= 0 {
+		return refuse(Conflict, `volume %s is moving to another host with its container: see "ddocker ps -a --filter volume=%[1]s", and try again`, names[at]).Refusal
+	}
+	return nil
+}
+
+// isVolumeMigrating reports whether a migration takes the files or the home of a volume to another node.
 func (l *Ledger) isVolumeMigrating(name string) bool {
+	o := l.Object(Volume, name)
 	for id := range l.migrating {
-		if slices.ContainsFunc(l.placements[id].Migration.Volumes, func(v MountedVolume) bool { return v.Name == name }) {
+		p := l.placements[id]
+		if slices.ContainsFunc(p.Migration.Volumes, func(v MountedVolume) bool { return v.Name == name }) ||
+			o != nil && !o.Cache && p.Source() != p.Target() && slices.Contains(p.Volumes, name) {
 			return true
 		}
 	}
 	return false
 }
 
+// willRun reports whether a resting placement has room on the target of its migration, and is started there.
+func (p *Placement) willRun() bool {
+	return p.IsMigrating() && p.Migration.Start && !p.Migration.Halted
+}
+
+// listOtherSides returns the placements that have the other side of their migration on the node, in no order.
+func (l *Ledger) listOtherSides(node string) (list []*Placement) {
+	for id := range l.migrating {
+		if p := l.placements[id]; p.Migration.Other.Node == node {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
 // addOtherSides adds what migrating placements hold on the node besides their grants, except the placement but.
 func (l *Ledger) addOtherSides(held *sched.Held, node, but string) {
-	for id := range l.migrating {
-		p := l.placements[id]
-		if other := &p.Migration.Other; id != but && other.Node == node && other.Holds {
-			g := other.Place
-			if !p.HasReached(MigrationSwitched) {
-				g.Ports = nil // the node still answers on them for the source
-			}
-			if p.Node == node { // only one of the two containers runs
-				g.Memory, g.MilliCPU = g.Memory-p.Grant.Memory, g.MilliCPU-p.Grant.MilliCPU
-			}
+	for _, p := range l.listOtherSides(node) {
+		other := &p.Migration.Other
+		g, kept := other.Place, other.Kept
+		if !p.HasReached(MigrationSwitched) {
+			g.Ports, kept = nil, nil // the node still answers on them for the source
+		}
+		if p.Node == node { // only one of the two containers runs
+			g.Memory, g.MilliCPU = max(0, g.Memory-p.Grant.Memory), max(0, g.MilliCPU-p.Grant.MilliCPU)
+		}
+		switch {
+		case p.ID == but:
+		case other.Holds:
 			held.Add(&g)
+		default:
+			for _, b := range kept {
+				held.AddSocket(b.Socket())
+			}
 		}
 	}
 }
@@ -293,6 +324,8 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
 	case c.Round != 0 && !l.isRound(p, c.Round):
 		return refuse(Conflict, "the drain of host %s has changed", l.nodeName(p.Node)).Refusal
+	case c.Start && p.Rests() && l.refuseBarred(p, nil) != nil:
+		return l.refuseBarred(p, nil)
 	case len(l.migrating) >= maxMigrations:
 		return refuse(Conflict, "%d containers are moving, which is the maximum: try again later", maxMigrations).Refusal
 	}
@@ -311,13 +344,26 @@ func (p *Placement) resized(r sched.Request) *Placement {
 	if !p.Rests() {
 		now = *p.resting()
 	}
-	if last := *now.Last; r.AllGPUs != p.Request.AllGPUs || !slices.Equal(r.GPUs, p.Request.GPUs) {
+	last := *now.Last
+	if r.AllGPUs != p.Request.AllGPUs || !slices.Equal(r.GPUs, p.Request.GPUs) {
 		last.GPUs, last.Of = nil, nil // they may be of another kind
-		now.Last = &last
+	}
+	if r.Cores.Count() > 0 {
+		last.Cores = r.Cores
 	}
 	r.Ports = p.Request.Ports
-	now.Request = r
+	now.Request, now.Last, now.Turn = r, &last, nil
 	return &now
+}
+
+// requestOn returns what a resting placement asks of a node, or with "" of any, ports aside.
+func (p *Placement) requestOn(node string) sched.Request {
+	r := p.Request
+	if p.Waits() && p.Turn.Roam != nil && node != p.Node {
+		r = p.Turn.Roam.Request
+	}
+	r.Host, r.HostReason, r.Only, r.Ports = "", "", nil, nil // rules have led it to its node, or to the nodes of MayTake
+	return r
 }
 
 // findRestingPlace returns what a resting placement would get on an open node that holds nothing. The ports that it

@@ -3,6 +3,8 @@ package ledger
 import (
 	"cmp"
 	"slices"
+
+	"ddocker/sched"
 )
 
 // Proceed takes a migration from one stage to the next. Only the node whose turn it is sends it. It changes nothing if
@@ -25,7 +27,7 @@ type Abort struct {
 	Placement string `json:"placement"`
 	Migration uint64 `json:"migration"`
 	Why       string `json:"why"`
-	// Cancel says that a user asks for it, so that an [Evacuation] does not try again.
+	// Cancel says that a user asks for it, so that neither an [Evacuation] nor the line tries again.
 	Cancel bool `json:"cancel,omitempty"`
 }
 
@@ -56,11 +58,14 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	if c.Node != sender || c.To == MigrationArrived && c.Container == "" {
 		return refuse(Invalid, "node %s cannot take the move of container %s to the stage %s", l.nodeName(c.Node), old.Name, c.To)
 	}
-	if why := l.whyObstructed(old, c.To); why != "" {
+	p, m := old.withMigration()
+	if c.To == MigrationStopping && p.Rests() && !p.willRun() { // it may have ended meanwhile, and then stays as it is
+		m.Other.Holds, m.Other.Kept = false, p.Grant.Ports
+	}
+	if why := l.whyObstructed(p, c.To); why != "" {
 		l.abort(old, why)
 		return Result{}
 	}
-	p, m := old.withMigration()
 	switch m.Stage = c.To; c.To {
 	case MigrationStopping:
 		m.Ran, p.Restart = c.Ran, cmp.Or(c.Restart, p.Restart)
@@ -72,7 +77,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		l.giveBlocks(p)
 		return Result{}
 	case MigrationArrived:
-		p.Container, p.Written, m.Other.Holds = c.Container, p.Written || m.Started != "", false
+		p.Container, p.Written = c.Container, p.Written || m.Started != ""
 	case MigrationDone:
 		if m.Revival != nil {
 			l.displace(p)
@@ -80,6 +85,13 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)
+		if p.Waits() && p.Turn.Roam != nil { // its terms were for the old container
+			turn := *p.Turn
+			turn.Roam, p.Turn = nil, &turn
+		}
+		if m.Start && !m.Ran && !p.HasTurn() {
+			p.changeJob(func(job *Job) { job.Retried = 0 }) // as by a Wake
+		}
 		l.endMigration(p, m.Ran || m.Start, "")
 		return Result{}
 	}
@@ -97,7 +109,7 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	to := &p.Migration.Other
 	n, ports := l.nodes[to.Node], to.Place.Ports
 	if !to.Holds {
-		ports = p.Grant.Ports
+		ports = to.Kept
 	}
 	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
 		return "host " + n.Name + " is " + n.Closed()
@@ -121,9 +133,12 @@ func (l *Ledger) recount(nodes ...string) {
 func (l *Ledger) swapSides(p *Placement) {
 	old, to := l.placements[p.ID], p.Migration.Other
 	p.Migration.Other = Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !old.Rests()}
+	if old.Rests() {
+		p.Migration.Other.Kept = old.Grant.Ports
+	}
 	p.Node, p.Container, p.Type, p.Request, p.Grant, p.Last = to.Node, to.Container, to.Type, to.Request, to.Place, nil
 	if !to.Holds {
-		*p = *p.resting()
+		p.Grant, p.Last = sched.Grant{Ports: to.Kept}, &to.Place
 	} else if !p.HasTurn() {
 		p.Preemption = nil
 	}
@@ -155,11 +170,14 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 		if c.Cancel && p.Migration.Drain {
 			l.noteCancelled(p.ID)
 		}
+		if c.Cancel { // otherwise it would be called away again
+			l.changeTurn(p.ID, func(t *Turn) { t.Roam = nil })
+		}
 	}
 	return Result{}
 }
 
-// abort ends a migration that has not arrived.
+// abort ends a migration, and gives the container back to its source: see mayGoBack.
 func (l *Ledger) abort(old *Placement, why string) {
 	if old.IsReviving() {
 		l.abortRevival(old, why)
@@ -198,7 +216,7 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 			turn.Since, turn.Rank = p.Turn.Since, p.Turn.Rank
 		}
 		p.Turn, p.Woke, p.Start = &turn, now, cmp.Or(p.Start, StartArrived) // no client is waited for
-		p.Why, p.Stopped = "", false
+		p.Why, p.Stopped, p.Waited = "", false, now.Sub(turn.Since)
 	case l.Rests() || p.Restart != "" || p.Job != nil || p.HasTurn():
 		l.publish(p)
 		if p = p.resting(); m.Halted {
@@ -209,11 +227,49 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	l.recount(p.Node, m.Other.Node)
 }
 
-// abortAround ends the migrations from and to a node that is being removed.
+// mayGoBack reports whether the old container of a migration can still be the placement's.
+func (l *Ledger) mayGoBack(p *Placement) bool {
+	return l.nodes[p.Source()] != nil || p.IsReviving() && p.Migration.Revival.Lost
+}
+
+// fallBack aborts a migration that has switched, because the new container is not there. It reports whether it did.
+func (l *Ledger) fallBack(p *Placement) bool {
+	if !p.HasReached(MigrationSwitched) || !l.mayGoBack(p) {
+		return false
+	}
+	l.abort(p, "the new container on host "+l.nodeName(p.Node)+" was removed, or could not be made")
+	return true
+}
+
+// endLost ends the migration, if any, of a placement whose container is about to be lost, and returns the placement. One that
+// was stopped for the migration stands in line if it comes back, and keeps its restart policy.
+func (l *Ledger) endLost(p *Placement, why string) *Placement {
+	if !p.IsMigrating() {
+		return p
+	}
+	if l.mayGoBack(p) {
+		l.abort(p, why)
+	} else {
+		now, m := p.withMigration()
+		l.endMigration(now, m.Ran || m.Start, "")
+	}
+	if p = l.placements[p.ID]; p.Called() {
+		l.publish(p)
+		p = l.replace(p.resting()).Placement
+		l.recount(p.Node)
+	}
+	return p
+}
+
+// abortAround ends the migrations from and to a node that is being removed. A container that has arrived needs no source.
 func (l *Ledger) abortAround(n *Node) {
 	for _, p := range l.Migrating() {
-		if (p.Source() == n.Node || p.Target() == n.Node) && !p.HasReached(MigrationArrived) {
-			l.abort(p, "host "+n.Name+" was removed from the cluster")
+		why := "host " + n.Name + " was removed from the cluster"
+		switch source, target := p.Source(), p.Target(); {
+		case target == n.Node && source != target && l.mayGoBack(p):
+			l.abort(p, why)
+		case target == n.Node, source == n.Node && !p.HasReached(MigrationArrived):
+			l.endLost(p, why)
 		}
 	}
 	l.remnants = except(l.remnants, func(r *Remnant) bool { return r.Node == n.Node })
@@ -224,11 +280,14 @@ func (l *Ledger) restMigrating(old *Placement, c *Rest) (done bool) {
 	if !old.IsMigrating() {
 		return false
 	}
-	if c.Quit {
+	if c.Quit && (c.Stop || old.HasTurn()) {
 		p, m := old.withMigration()
-		m.Halted = true
-		p.Stopped = p.Stopped || c.Stop && (p.HasTurn() || l.MayRequeue(p))
-		if p.Turn = nil; old.Called() {
+		m.Halted, p.Turn = true, nil
+		p.Stopped = p.Stopped || c.Stop && (old.HasTurn() || l.MayRequeue(old) && !old.Rests())
+		if old.HasTurn() {
+			p.Why = c.Why
+		}
+		if old.Called() {
 			p.Preemption = nil
 		}
 		l.replace(p)
@@ -236,19 +295,26 @@ func (l *Ledger) restMigrating(old *Placement, c *Rest) (done bool) {
 	return c.Quit || old.IsFrozen()
 }
 
-// wakeMigrating is what a Wake does to the migration of its placement. A container may get a place on its source if it has one on
-// its target. One that runs without that stays where it is.
-func (l *Ledger) wakeMigrating(old *Placement, c *Wake) *Refusal {
+// wakeMigrating returns the placement with which a Wake goes on, or the refusal. A container may get a place on its source if
+// it has one on its target. One that runs without that stays where it is.
+func (l *Ledger) wakeMigrating(old *Placement, c *Wake) (*Placement, *Refusal) {
+	if c.Roam != nil {
+		if err := c.Roam.Request.Check(); err != nil {
+			return nil, refuse(Invalid, "invalid request for container %s: %v", old.Name, err).Refusal
+		}
+	}
 	switch {
 	case !old.IsMigrating():
+		return old, nil
 	case old.IsFrozen() && !c.Runs, !old.Migration.Other.Holds && !c.Runs && !c.Wait, old.HasReached(MigrationSwitched):
-		return l.RefuseMigrating(old)
+		return nil, l.RefuseMigrating(old)
 	case c.Runs && old.Rests():
 		l.abort(old, "it was started on host "+l.nodeName(old.Node)+" with plain docker")
-	default:
-		p, m := old.withMigration()
-		m.Halted = false
+		return l.placements[old.ID], nil
+	}
+	p, m := old.withMigration()
+	if m.Halted = false; !p.Rests() { // otherwise only if the Wake is granted
 		l.replace(p)
 	}
-	return nil
+	return p, nil
 }

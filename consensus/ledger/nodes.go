@@ -94,6 +94,7 @@ func (l *Ledger) putNode(n *Node) {
 	for port := range n.host.Held.Ports() {
 		l.ports.add(port, 1)
 	}
+	n.guests = slices.DeleteFunc(l.listOtherSides(n.Node), func(p *Placement) bool { return !p.Migration.Other.Holds })
 	n.spared = nil
 	for _, p := range n.held {
 		if p.Rests() {

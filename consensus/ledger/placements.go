@@ -272,12 +272,12 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	if old.IsFrozen() {
 		return Result{Refusal: l.RefuseMigrating(old)}
 	}
+	if c.Written && c.Container != old.Container {
+		return refuse(Unknown, "container %s has moved to another host", old.Name)
+	}
 	if old.IsMigrating() && c.Container != old.Container {
 		l.abort(old, "it was made anew for other GPUs meanwhile")
 		old = l.placements[c.Placement]
-	}
-	if c.Written && c.Container != old.Container {
-		return refuse(Unknown, "container %s has moved to another host", old.Name)
 	}
 	p := *old
 	p.Container, p.ImageID, p.Written = c.Container, cmp.Or(c.ImageID, p.ImageID), p.Written || c.Written
@@ -321,8 +321,7 @@ func (l *Ledger) release(c *Release) Result {
 		if c.Expired && p.Container != "" {
 			return refuse(Conflict, "placement %s has not expired: its container is %s", c.Placement, p.Container)
 		}
-		if p.IsMigrating() && !p.IsMade() {
-			l.abort(p, "host "+l.nodeName(p.Node)+" could not make the new container")
+		if l.fallBack(p) {
 			return Result{}
 		}
 		if l.mayReturn(p) {

@@ -229,10 +229,11 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if old == nil || old.Node != c.Node {
 		return refuse(Unknown, "placement %s has been released or has moved", c.Placement)
 	}
-	if refusal := l.wakeMigrating(old, c); refusal != nil {
+	old, refusal := l.wakeMigrating(old, c)
+	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if old = l.placements[c.Placement]; !old.Rests() {
+	if !old.Rests() {
 		return Result{Placement: old}
 	}
 	if old.Waits() && c.Wait {
@@ -319,8 +320,7 @@ func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 // grantOn returns what a resting placement would be granted on a node, beside the places in before.
 // On its own node it gets what it had, if that is free.
 func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sched.Lack, bool) {
-	r := p.Request
-	r.Host, r.HostReason, r.Only = "", "", nil // the container is there, whatever rule led it there
+	r := p.requestOn(n.Node)
 	r.Ports = keptPorts(p)
 	taken, _ := l.PortForwarders(&Reserve{Request: r, Owner: p.Owner, Replaces: p.ID})
 	if lack, ok := taken[n.Node]; ok {

@@ -23,7 +23,7 @@ import (
 //	limit PLACEMENT [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [pin=LIST] [keep]
 //	rest PLACEMENT CONTAINER|- on=NODE [restart=POLICY] [why=WORD] [again] [quit] [stop] [exit=CODE]
 //	takestart PLACEMENT
-//	wake PLACEMENT on=NODE [wait] [fresh] [runs]
+//	wake PLACEMENT on=NODE [wait] [fresh] [runs] [roam=NODE[,NODE…] [a size, as in reserve]]
 //	call PLACEMENT on=NODE[,NODE…]
 //	ready PLACEMENT on=NODE
 //	halt PLACEMENT KIND
@@ -59,6 +59,11 @@ import (
 //	undefine KIND NAME ID [done=NODE]…
 //	attach PLACEMENT NETWORK [detach] [addressed]
 //	move PLACEMENT… to=NODE[,NODE…]
+//	migrate PLACEMENT to=NODE[,NODE…] [start] [vol=NAME]… [cpu=… and the others of a size, as in reserve]
+//	proceed PLACEMENT STAGE [on=NODE] [ran] [restart=POLICY] [new=CONTAINER] [migration=ID]   by default from the node whose turn it is
+//	advanceto PLACEMENT STAGE [ran] [restart=POLICY] [new=CONTAINER]   proceeds through all stages up to this one
+//	abort PLACEMENT [why=WORD] [migration=ID]
+//	sweep NODE [kept]    the node's oldest remnant
 //	chown USER [from=USER] [kind=KIND] [key=KEY]… [found=NODE:ID] [rename]
 //	adduser NAME ROLE
 //	owns USER            lists the user's things, with its own names of volumes
@@ -107,6 +112,8 @@ func (s *script) run(words []string) string {
 			s.t.Fatal(err)
 		}
 		return s.apply(data)
+	case "migrate", "proceed", "advanceto", "abort", "sweep":
+		return s.runMigration(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()
 		return "ok"
@@ -142,6 +149,9 @@ func (s *script) run(words []string) string {
 	c := a.command(words[0])
 	if c.Rest != nil && c.Rest.End != nil {
 		c.Rest.Woke = s.ledger.Placement(c.Rest.Placement).Woke
+	}
+	if a.key("roam") != "" {
+		c.Wake.Roam = &Roam{Nodes: strings.Split(a.key("roam"), ","), Request: a.sizeOf(s.ledger.Placement(c.Wake.Placement))}
 	}
 	if c.Ready != nil {
 		c.Ready.Woke = s.ledger.Placement(c.Ready.Placement).Woke

@@ -127,6 +127,8 @@ func drawSpreading(t *rapid.T, l *Ledger) Command {
 			Placement: id, Name: id, Image: "debian", Request: sched.Request{Memory: 3}, Candidates: []string{node}, Networks: []string{"net1"}, Endpoints: []Endpoint{endpoint},
 			Project: "shop", Replaces: pool(t, "replaces", "p", 12), Spread: verb > 2, Wait: verb%2 == 0,
 		}}
+	case p.IsMigrating() && verb > 2, p.IsMade() && verb > 9:
+		return drawMigration(t, l, p)
 	case !p.IsMade() && verb > 2:
 		return Command{Confirm: &Confirm{Placement: id, Container: fmt.Sprint("c", l.Index())}}
 	}

@@ -35,7 +35,8 @@ const (
 )
 
 // transition says that a command may lead from one state, or one presence, to another. By is the name
-// of its field in [Command], or "Gang" for what any command may do to the members of a gang.
+// of its field in [Command], or "Gang" for what any command may do to the members of a gang. "Abort" is any
+// command that aborts the placement's migration.
 type transition[T State | Presence] struct {
 	by       string
 	from, to T
@@ -69,10 +70,9 @@ func stateTransitions() []transition[State] {
 		{"Proceed", StateWaiting, StateCalled},
 		{"Proceed", StateHolding, StateCalled}, // its end: the container is started
 		{"Proceed", StateHolding, StateResting},
-		{"Proceed", StateCalled, StateWaiting},
 		{"Rest", StateCalled, StateHolding}, // with Quit, after the switch
 
-		{"Abort", StateHolding, StateCalled}, // by whichever command: the container is started again on its source
+		{"Abort", StateHolding, StateCalled}, // the container is started again on its source
 		{"Abort", StateHolding, StateResting},
 		{"Abort", StateCalled, StateWaiting},
 

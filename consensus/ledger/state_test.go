@@ -23,6 +23,9 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		moving   = waiting + "call p on=n2;"
 		mate     = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
 		member   = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
+		runs     = holding + "release filler; migrate p to=n1;"
+		starts   = resting + "release filler; migrate p to=n1 start;"
+		roams    = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
 		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
@@ -68,6 +71,19 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{waiting + "miss n1 root=b p; forget p; adopt n1 p:c:web", "resting made"},
 		{waiting + "remove n1; rest p - quit; adopt n2 p:c:web", "resting made"},
 		{called + "miss n1 root=b p; adopt n1 p:c:web fresh", "waiting made"},
+		{runs + "advanceto p done ran", "called made"},
+		{runs + "advanceto p done restart=always", "resting made"},
+		{runs + "advanceto p stopping ran; abort p", "called made"},
+		{runs + "advanceto p switched ran; release p", "called made"},
+		{runs + "advanceto p arrived ran; remove n1", "called made"},
+		{runs + "advanceto p arrived ran; miss n1 root=b p", "called made"},
+		{runs + "advanceto p stopped ran restart=always; rest p - quit stop; abort p", "resting made"},
+		{runs + "advanceto p stopped ran; remove n2; adopt n1 p:c:web", "waiting made"},
+		{starts + "advanceto p switched", "holding moving"},
+		{starts + "advanceto p switched; abort p", "resting made"},
+		{roams + "advanceto p done", "called made"},
+		{roams + "advanceto p switched; abort p", "waiting made"},
+		{roams + "advanceto p switched; rest p - quit stop; abort p", "resting made"},
 		{gang + "halt q again", "waiting made"},
 		{gang + "halt q stopped", "resting made"},
 		{mate + member + "halt q stopped", "resting reserved"},
@@ -171,6 +187,9 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 		if c, ok := drawPreemption(t, l, p); ok {
 			return c
 		}
+	}
+	if l.KeepsMigrations() && flag("migration") {
+		return drawMigration(t, l, p)
 	}
 	switch rapid.IntRange(0, 13).Draw(t, "step") {
 	case 0, 1:

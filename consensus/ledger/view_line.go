@@ -72,6 +72,7 @@ func (l *Ledger) RoomAt(p *Placement, node string, now time.Time) (time.Time, bo
 func (l *Ledger) WhenFits(r *sched.Request, node string, now time.Time) (time.Time, bool) {
 	n := l.nodes[node]
 	outside := l.heldOutside(n)
+	l.addOtherSides(&outside, node, "")
 	var ends []sched.End
 	for _, p := range l.Placed(node) {
 		if p.Rests() {

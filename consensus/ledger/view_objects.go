@@ -130,7 +130,7 @@ func (l *Ledger) UsersOf(o *Object) (list []*Placement) {
 // no container there yet. The move may still fail.
 func (l *Ledger) Arriving(o *Object) bool {
 	return o.Kind == Volume && l.isVolumeInTransit(o.Name) ||
-		slices.ContainsFunc(l.UsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving })
+		slices.ContainsFunc(l.UsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving || p.IsFrozen() })
 }
 
 // UsedOn reports whether a placement on the node uses the object.
