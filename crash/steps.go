@@ -52,19 +52,22 @@ const (
 
 // Steps of a container that moves with its files.
 const (
-	MigrateBegun     Step = "migrate.begun"     // target: the ledger has the migration, nothing is copied
-	MigrateCopied    Step = "migrate.copied"    // target: it has most files, the ledger does not know
-	MigrateFrozen    Step = "migrate.frozen"    // source: the ledger says that the container stops, it has got no signal
-	MigrateStopped   Step = "migrate.stopped"   // source: the container has ended, and still has its name
-	MigrateAside     Step = "migrate.aside"     // source: it has another name, the ledger does not know
-	MigrateComplete  Step = "migrate.complete"  // target: it has all files, the placement is still the source's
-	MigrateSwitched  Step = "migrate.switched"  // target: the placement is its own, and has no container
-	MigrateMade      Step = "migrate.made"      // target: the new container exists, without its files
-	MigrateInstalled Step = "migrate.installed" // target: it has its files, and is not confirmed
-	MigrateArrived   Step = "migrate.arrived"   // target: it is confirmed, and the old one must stay yet
-	MigrateDone      Step = "migrate.done"      // target: the migration has ended, its stage is not removed
-	MigrateRemoved   Step = "migrate.removed"   // either: the container that was left is removed, its volumes are not
-	MigrateSwept     Step = "migrate.swept"     // either: those are removed too, the ledger does not know
+	MigrateBegun      Step = "migrate.begun"      // target: the ledger has the migration, nothing is copied
+	MigrateReceived   Step = "migrate.received"   // target: a pass is on the disk, the stage's record does not know
+	MigrateRecorded   Step = "migrate.recorded"   // target: the record knows; after a backup, the former copy is still there
+	MigrateCopied     Step = "migrate.copied"     // target: it has most files, the ledger does not know
+	MigrateFrozen     Step = "migrate.frozen"     // source: the ledger says that the container stops, it has got no signal
+	MigrateStopped    Step = "migrate.stopped"    // source: the container has ended, and still has its name
+	MigrateAside      Step = "migrate.aside"      // source: it has another name, the ledger does not know
+	MigrateComplete   Step = "migrate.complete"   // target: it has all files, the placement is still the source's
+	MigrateSwitched   Step = "migrate.switched"   // target: the placement is its own, and has no container
+	MigrateMade       Step = "migrate.made"       // target: the new container exists, without its files
+	MigrateInstalling Step = "migrate.installing" // target: it has one more of its directories, and not its log
+	MigrateInstalled  Step = "migrate.installed"  // target: it has its files, and is not confirmed
+	MigrateArrived    Step = "migrate.arrived"    // target: it is confirmed, and the old one must stay yet
+	MigrateDone       Step = "migrate.done"       // target: the migration has ended, its stage is not removed
+	MigrateRemoved    Step = "migrate.removed"    // either: the container that was left is removed, its volumes are not
+	MigrateSwept      Step = "migrate.swept"      // either: those are removed too, the ledger does not know
 )
 
 // Steps of committing a container to an image.
@@ -161,8 +164,8 @@ func Steps() []Step {
 		[]Step{RemoveAsked, RemoveBegun, RemoveDone, RemoveReleased, RemoveTold},
 		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, TurnCalled, TurnCarried, TurnStarted},
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
-		[]Step{MigrateBegun, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete, MigrateSwitched, MigrateMade,
-			MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},
+		[]Step{MigrateBegun, MigrateReceived, MigrateRecorded, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete,
+			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},
 		[]Step{BackupBegun, BackupCopied, BackupDropping, ShelveFound, ShelveStopped, ShelveRenamed},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ddocker/crash"
 	"ddocker/durable"
 	"ddocker/engine"
 	"ddocker/files/tree"
@@ -91,6 +92,9 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 		if err := s.swapIn(ctx, w); err != nil {
 			return err
 		}
+		if err := s.reach(ctx, crash.MigrateInstalling); err != nil {
+			return err
+		}
 	}
 	for i, target := range r.Installation.Logs {
 		if err := installLog(logs[i], target); err != nil {
@@ -129,9 +133,6 @@ func (r *record) plan(container string, dirs engine.Directories) (logs []string,
 }
 
 func (s *Store) swapIn(ctx context.Context, w swap) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
 	err := w.exchange()
 	// Another file system or project quota, a mount point, or a file system that cannot exchange.
 	if !errors.Is(err, unix.EXDEV) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.EINVAL) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"ddocker/crash"
 	"ddocker/files/tree"
 )
 
@@ -58,10 +59,14 @@ func (s *Store) pull(ctx context.Context, pass Pull, report func(int64)) error {
 			return err
 		}
 	}
+	if err := s.reach(ctx, crash.MigrateReceived); err != nil {
+		return err
+	}
 	r.Generation, r.Volumes, r.LogDriver, r.Description, r.Whole = generation, pass.Parts.Volumes, logDriver, &description, true
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
+	s.cfg.Crash.At(crash.MigrateRecorded)
 	r.prune(ctx) // the pass counts; Install and the next pass try again
 	return nil
 }

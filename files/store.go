@@ -68,6 +68,12 @@ func (s *Store) takeTurn(ctx context.Context, stage string) (done func(), err er
 	return nil, context.Cause(ctx)
 }
 
+// reach reports a step, and returns an error if ctx has ended.
+func (s *Store) reach(ctx context.Context, step crash.Step) error {
+	s.cfg.Crash.At(step)
+	return context.Cause(ctx)
+}
+
 // classify turns the errors of this host's engine and disks into those of this package.
 func (s *Store) classify(err error) error {
 	_, outOfReach := errors.AsType[*engine.OutOfReachError](err)

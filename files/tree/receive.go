@@ -29,6 +29,8 @@ type Target struct {
 	// with the number of bytes of files that have just arrived. Both may be nil.
 	CheckRoom func() error
 	Report    func(bytes int64)
+
+	spillNames bool // for tests: as if the memory for names were full
 }
 
 // Receive makes a target equal to the source of the [Send] at the other end of a connection. It syncs nothing. If it
@@ -387,7 +389,7 @@ func (r *receiver) hashName(d *directory, name string) uint64 {
 func (r *receiver) noteName(d *directory, name string) error {
 	switch hash := r.hashName(d, name); {
 	case d.listed == nil || d.listed[hash]:
-	case r.namesInMemory < maxNamesInMemory:
+	case r.namesInMemory < maxNamesInMemory && !r.spillNames:
 		d.listed[hash] = true
 		r.namesInMemory++
 	default:
