@@ -36,6 +36,7 @@ type migration struct {
 	done     chan struct{}
 	heard    time.Time    // when the other host was last believed to answer; belongs to watchMigrations
 	received atomic.Int64 // bytes of files
+	expected atomic.Int64 // likewise, as the source has measured them
 	switched bool         // this life of the agent has proposed the switch; belongs to runMigration
 	tried    bool         // it has begun to revive a copy; likewise
 }
@@ -46,12 +47,13 @@ func (all *migrations) find(placement string) *migration {
 	return all.running[placement]
 }
 
-// MigrationProgress returns how many bytes of files this node has received for the migration of a placement.
-func (n *Node) MigrationProgress(placement string) int64 {
+// MigrationProgress returns how many bytes of files this node has received for the migration of a placement, and how many
+// it expects.
+func (n *Node) MigrationProgress(placement string) (received, bytes int64) {
 	if m := n.migrations.find(placement); m != nil {
-		return m.received.Load()
+		return m.received.Load(), m.expected.Load()
 	}
-	return 0
+	return 0, 0
 }
 
 // watchMigrations starts and ends this node's work on migrations, in the background.

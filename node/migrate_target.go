@@ -40,6 +40,7 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 	if err != nil {
 		return err
 	}
+	m.expected.Store(size.Bytes())
 	described, err := n.Cfg.Files.Describe(m.ctx, from)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func (a *Containers) applyRules(c *fleet.Call, rules []wish.Rule, r *sched.Reque
 	}
 	var facts []hostFacts
 	for _, one := range rules {
-		if one.Kind == wish.Constraint && one.Key == "node" && one.Exact() {
+		if one.NamesHost() {
 			if err := wish.RestrictToHost(r, a.nodeName(one.Value), one.Text+" says so"); err != nil {
 				return err
 			}

@@ -121,13 +121,18 @@ func (a *Containers) pinShared(ctx context.Context, paths, everywhere []string, 
 		if reach.Tie != fleet.Untied {
 			return a.explainTie(reach.Tie, source, o), nil
 		}
-		for _, rule := range reach.Rules {
-			if !slices.ContainsFunc(r.Only, func(known sched.Rule) bool { return known.Words == rule.Words }) {
-				r.Only = append(r.Only, rule)
-			}
-		}
+		addRules(r, reach.Rules)
 	}
 	return "", nil
+}
+
+// addRules restricts a request by those of the rules that it does not have yet.
+func addRules(r *sched.Request, rules []sched.Rule) {
+	for _, rule := range rules {
+		if !slices.ContainsFunc(r.Only, func(known sched.Rule) bool { return known.Words == rule.Words }) {
+			r.Only = append(r.Only, rule)
+		}
+	}
 }
 
 // explainTie says why a path restricts a container to one host. It does not reveal where a link leads.

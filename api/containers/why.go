@@ -144,19 +144,22 @@ func (a *Containers) explainHost(c *fleet.Call, t ledger.Target) string {
 }
 
 // explainRefusedStart returns more sentences for the owner and admins if the container's host would refuse to start
-// it, or "". A host checks a copy like a start, and its engine does nothing for a copy without a path.
+// it, or "".
 func (a *Containers) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
-	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), guardPatience)
-	defer cancel()
-	answer, err := a.Request(ctx, wire.Head, t.Node, "/containers/"+t.Container+"/archive", nil, nil)
-	if err != nil || answer.Status != http.StatusForbidden {
+	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) || !a.isStartRefused(c.Context(), t.Node, t.Container) {
 		return ""
 	}
 	return fmt.Sprintf(` Host %s refuses its next start because of a mount, network or volume: "ddocker start %s" says which.`+
 		` If it ended with exit code 137 just after a start, the host has probably killed it for that.`, a.Hosts.Name(t.Node), t.Placement.Name)
+}
+
+// isStartRefused reports whether a node would refuse to start its container. It checks a copy like a start, and its engine
+// does nothing for a copy without a path.
+func (a *Containers) isStartRefused(ctx context.Context, node, container string) bool {
+	ctx, cancel := context.WithTimeout(ctx, guardPatience)
+	defer cancel()
+	answer, err := a.Request(ctx, wire.Head, node, "/containers/"+container+"/archive", nil, nil)
+	return err == nil && answer.Status == http.StatusForbidden
 }
 
 // reservationOf returns what a placement asks for, as a new container would.

@@ -9,6 +9,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/files"
 )
 
 // Raft shows and controls the replicated log itself, for administrators.
@@ -36,6 +37,12 @@ type Members interface {
 	NodeKeys(ctx context.Context) []types.NodeKeys
 }
 
+// Files asks any node about the files of containers: see [files.Store].
+type Files interface {
+	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
+	CheckRoomOn(ctx context.Context, node string, size files.Size) error
+}
+
 // Config has everything that the API works with. A field is required unless its comment says
 // otherwise.
 type Config struct {
@@ -43,6 +50,7 @@ type Config struct {
 	Version string // ddocker's own
 	Raft    Raft
 	Members Members
+	Files   Files
 	// Peer returns what carries requests to the Local of another node. The host in the URL does not
 	// matter. An error means that the node was not reached, or that the connection broke off.
 	Peer func(node string) http.RoundTripper

@@ -54,15 +54,15 @@ func (a *Fleet) RequirePaths(ctx context.Context, r *sched.Request, files []stri
 		if len(on) > 0 && len(on) < len(all) {
 			r.Only = append(r.Only, sched.Rule{Words: "the need for " + what, Hosts: on})
 		}
-		if !isInterface && !everywhereSame(file) {
+		if !isInterface && !IsSameEverywhere(file) {
 			r.Prefer = append(r.Prefer, sched.Rule{Words: "the host where the device was asked for", Hosts: []string{a.Cfg.Self}})
 		}
 	}
 }
 
-// everywhereSame reports whether a device is the same on all hosts that have it, and not something
+// IsSameEverywhere reports whether a device is the same on all hosts that have it, and not something
 // that is plugged into one of them.
-func everywhereSame(device string) bool {
+func IsSameEverywhere(device string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(device), "/dev/"), "/")
 	return strings.HasPrefix(name, "nvidia") || slices.Contains([]string{
 		"fuse", "kvm", "net", "dri", "kfd", "infiniband", "vfio", "vhost-net", "vhost-vsock", "cuse", "loop-control", "mapper",

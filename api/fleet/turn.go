@@ -136,6 +136,15 @@ func (a *Fleet) watch(ctx context.Context, placement string, look func(*ledger.P
 	}
 }
 
+// AwaitPlacement waits until done is true for a placement, and returns it. It is nil when it has been released.
+func (a *Fleet) AwaitPlacement(ctx context.Context, id string, done func(*ledger.Placement) bool) (last *ledger.Placement, err error) {
+	err = a.watch(ctx, id, func(p *ledger.Placement) (bool, error) {
+		last = p
+		return done(p), nil
+	})
+	return last, err
+}
+
 // AwaitMates waits until done is true for all members of a placement's gang.
 func (a *Fleet) AwaitMates(ctx context.Context, p *ledger.Placement, done func(*ledger.Placement) bool) error {
 	return a.watch(ctx, p.ID, func(*ledger.Placement) (bool, error) {

@@ -85,6 +85,16 @@ func (s *witness) On(object string) {
 	s.entry.Object = object
 }
 
+// With notes the arguments of a request that has them in its body. It does nothing on a nil witness.
+func (s *witness) With(args url.Values) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.entry.Args = args.Encode()
+}
+
 // writeRunning writes an entry for a request that is still running. So the log has it even if this
 // agent dies before the end.
 func (s *witness) writeRunning() {

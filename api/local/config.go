@@ -53,6 +53,10 @@ type Node interface {
 	// RemoveMoved removes a container that has moved to another host from this engine, with its
 	// volumes. If somebody has used it, it stays, and RemoveMoved returns what was done with it.
 	RemoveMoved(ctx context.Context, container string) (what string, err error)
+	// CheckUnfrozen returns an error if a container must not be started or changed, because its files are travelling.
+	CheckUnfrozen(container string) error
+	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
+	MigrationProgress(placement string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.
 	EnsureNetwork(ctx context.Context, network string) error
 	// JoinNetworks lets the other hosts of a placement's networks know it, when it is connected to one.

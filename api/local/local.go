@@ -184,6 +184,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.freePlaces(r.Context())
 		w.WriteHeader(http.StatusNoContent)
 		return
+	case PathProgress:
+		l.progress(w, r)
+		return
 	case PathReady:
 		l.ready(w, r)
 		return

@@ -91,6 +91,11 @@ var all = []any{
 	types.Stop{},
 	types.Touched{},
 	types.Trial{},
+	types.GPURequest{},
+	types.MovePlan{},
+	types.MoveRequest{},
+	types.Move{},
+	types.NamedCard{},
 }
 
 // fill gives every field a value that is not left out.

@@ -18,5 +18,6 @@ const (
 	KindGone     Kind = "gone"     // the request was carried out before, and its result has been removed since
 	KindBusy     Kind = "busy"     // a granted resource was not free after all
 	KindNewer    Kind = "newer"    // the host does not read this version of the log
+	KindTied     Kind = "tied"     // something in the container forbids its move
 	KindNoRoute  Kind = "no-route" // the agent does not serve the path
 )

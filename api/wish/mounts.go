@@ -43,6 +43,13 @@ func (w *Wish) Volumes() (names []string) {
 	return slices.Compact(names)
 }
 
+// Describes reports whether the container's own mounts have the options with which the volume is made.
+func (w *Wish) Describes(volume string) bool {
+	return slices.ContainsFunc(w.HostConfig.Mounts, func(m mountRequest) bool {
+		return (m.Source == volume || m.Source == "") && len(m.VolumeOptions.DriverConfig.Options) > 0
+	})
+}
+
 // MountedImages returns the references to the images that are mounted, each once.
 func (w *Wish) MountedImages() (refs []string) {
 	for _, m := range w.HostConfig.Mounts {

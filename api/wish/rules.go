@@ -63,6 +63,9 @@ func ParseRule(text string) (Rule, error) {
 // Exact reports whether the rule asks for one thing by its exact name.
 func (r *Rule) Exact() bool { return !r.Not && !r.Soft && !strings.ContainsAny(r.Value, "*?/") }
 
+// NamesHost reports whether the rule asks for one host by its exact name.
+func (r *Rule) NamesHost() bool { return r.Kind == Constraint && r.Key == "node" && r.Exact() }
+
 // Matches reports whether the rule's value matches one of the words.
 func (r *Rule) Matches(words ...string) bool {
 	return slices.ContainsFunc(words, r.pattern.MatchString)

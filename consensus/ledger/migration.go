@@ -134,6 +134,11 @@ func (p *Placement) HasReached(stage MigrationStage) bool {
 // IsFrozen reports whether a migration is so far that the container must not be started or changed. P may be nil.
 func (p *Placement) IsFrozen() bool { return p.HasReached(MigrationStopping) }
 
+// WasResumed reports whether the placement, which may be nil, was last called by the end of its migration, to be started.
+func (p *Placement) WasResumed() bool {
+	return p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
+}
+
 // Source returns the node from which a migrating placement comes.
 func (p *Placement) Source() string {
 	if p.HasReached(MigrationSwitched) {
@@ -158,7 +163,7 @@ func (l *Ledger) RefuseMigrating(p *Placement) *Refusal {
 	if !p.IsMigrating() {
 		return nil
 	}
-	return refuse(Conflict, `container %s is moving to host %s: wait for that with "ddocker move %[1]s", or end it with "ddocker move --cancel %[1]s"`,
+	return refuse(Conflict, `container %s is moving to host %s: wait for that with "ddocker move %[1]s %[2]s", or end it with "ddocker move --cancel %[1]s"`,
 		p.Name, l.nodeName(p.Target())).Refusal
 }
 

@@ -1,0 +1,220 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/objects"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// The routes of a move with files only begin, show and cancel it. The two hosts carry it out from the ledger, without the
+// client and without this node.
+
+// stagePatience is how long a look at a move waits for its next stage.
+const stagePatience = 500 * time.Millisecond
+
+// moveContainer plans a move, and begins it.
+func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
+	var r types.MoveRequest
+	body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
+	body.DisallowUnknownFields()
+	if err := body.Decode(&r); err != nil && err != io.EOF {
+		wire.FailWith(w, wire.Invalid("read the request: %s", err))
+		return
+	}
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	plan, err := a.carryOutMove(c, t, r)
+	if err != nil {
+		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+		return
+	}
+	names := a.CallVolumes(c)
+	for i, volume := range plan.Volumes {
+		plan.Volumes[i] = names.Of(volume)
+	}
+	wire.Reply(w, http.StatusOK, plan.MovePlan)
+}
+
+func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r types.MoveRequest) (*PlannedMove, error) {
+	ctx, host := c.Context(), a.Hosts.Name(t.Node)
+	c.Audit.With(describeMoveForAudit(host, r.Host, &r))
+	if t.Placement == nil {
+		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it was made there with plain docker ("ddocker commit" makes an image of it for any host)`})
+	}
+	plan, err := a.PlanMove(ctx, t.Placement.ID, a.Who(c), r)
+	if err != nil {
+		return nil, err
+	}
+	if c.Audit.With(describeMoveForAudit(plan.From, plan.To, &r)); r.DryRun || plan.Stays {
+		return plan, nil
+	}
+	if _, err := a.takeTerms(c, t.Placement); err != nil {
+		return nil, err
+	}
+	if r.Wait {
+		return plan, a.joinLineForAny(ctx, t.Placement, &plan.Migrate, r.Start)
+	}
+	if err := a.BeginMove(ctx, plan); err != nil || ctx.Err() == nil {
+		return plan, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), decideTimeout)
+	defer cancel()
+	return plan, a.abortMove(ctx, t.Placement.ID, plan.ID) // its client has gone without hearing of it
+}
+
+func describeMoveForAudit(from, to string, r *types.MoveRequest) url.Values {
+	args := url.Values{"from": {from}}
+	if to != "" {
+		args.Set("to", to)
+	}
+	for key, is := range map[string]bool{"resize": r.Resizes(), "start": r.Start, "wait": r.Wait, "dry-run": r.DryRun} {
+		if is {
+			args.Set(key, "1")
+		}
+	}
+	return args
+}
+
+// BeginMove proposes a move that [Containers.PlanMove] has planned, and completes the plan's ID and target. It goes on
+// if ctx ends.
+func (a *Containers) BeginMove(ctx context.Context, plan *PlannedMove) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), decideTimeout)
+	defer cancel()
+	result, index, err := a.Cfg.Log.Propose(ctx, ledger.Command{ID: objects.NewID(), Migrate: &plan.Migrate})
+	if err != nil {
+		return err
+	}
+	if plan.ID = index; result.Placement.IsMigrating() {
+		plan.ID, plan.To = result.Placement.Migration.ID, a.Hosts.Name(result.Placement.Target())
+	}
+	return a.Cfg.Log.Wait(ctx, index)
+}
+
+// joinLineForAny puts a resting container in line for its own host and for the candidates of a move.
+func (a *Containers) joinLineForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
+	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Start: ledger.StartDue}
+	if wake.Roam = (&ledger.Roam{Nodes: m.Candidates, Request: m.Request, By: m.By, Volumes: m.Volumes}); start {
+		wake.Start = ledger.StartArrived
+	}
+	_, err := a.Decide(ctx, ledger.Command{Wake: wake})
+	return err
+}
+
+// cancelMove ends a move that has not arrived. For a container that may move when its turn comes, that is a stop's work.
+func (a *Containers) cancelMove(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	err := a.Cfg.Log.Read(c.Context())
+	if t = a.Refresh(t); err == nil && t.Placement.IsMigrating() {
+		c.Audit.With(url.Values{"from": {a.Hosts.Name(t.Placement.Source())}, "to": {a.Hosts.Name(t.Placement.Target())}})
+		err = a.abortMove(c.Context(), t.Placement.ID, t.Placement.Migration.ID)
+	} else if err == nil {
+		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + " is not moving: it is on host " + a.Hosts.Name(t.Node)}
+	}
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (a *Containers) abortMove(ctx context.Context, placement string, migration uint64) error {
+	_, err := a.Decide(ctx, ledger.Command{Abort: &ledger.Abort{Placement: placement, Migration: migration}})
+	return err
+}
+
+// showMove says where a container is, and how far its move has come.
+func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
+	known := types.MoveStage(c.URL.Query().Get("stage"))
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	if known == "" {
+		a.ReadSoon(c.Context())
+	} else if t.Placement != nil {
+		ctx, cancel := context.WithTimeout(c.Context(), stagePatience)
+		defer cancel()
+		a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return stageOf(p) != known }) // or it answers with the same stage
+	}
+	t = a.Refresh(t)
+	m := types.Move{Host: a.Hosts.Name(t.Node)}
+	if t.Placement != nil {
+		m = a.describeMove(c.Context(), t.Placement)
+	}
+	if !a.SeesOf(c, m.By) {
+		m.By = ""
+	}
+	m.Why, m.Unstarted = a.Tell(c, ledger.Sentence{{Words: m.Why}}), a.Tell(c, ledger.Sentence{{Words: m.Unstarted}})
+	wire.Reply(w, http.StatusOK, m)
+}
+
+// stageOf returns the stage of a placement's latest move, or "".
+func stageOf(p *ledger.Placement) types.MoveStage {
+	switch {
+	case p.IsFrozen():
+		return types.MoveSwitching
+	case p.IsMigrating():
+		return types.MoveCopying
+	case p == nil || p.Migrated == nil:
+		return ""
+	case p.Called() && p.WasResumed():
+		return types.MoveStarting
+	case p.Migrated.Why != "":
+		return types.MoveFailed
+	}
+	return types.MoveDone
+}
+
+func (a *Containers) describeMove(ctx context.Context, p *ledger.Placement) types.Move {
+	m := types.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		n := l.Node(p.Node)
+		if m.Drained = n != nil && n.Drained != ""; n == nil || m.Stage.IsUnderWay() {
+			return
+		}
+		for _, card := range l.Host(p.Node).Cards {
+			if slices.Contains(p.Grant.GPUs, card.UUID) {
+				m.GPUs = append(m.GPUs, types.NamedCard{Index: card.Index, Model: card.Model})
+			}
+		}
+	})
+	if p.IsMigrating() {
+		m.ID, m.By, m.From, m.To = p.Migration.ID, p.Migration.By, a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
+	} else if was := p.Migrated; was != nil {
+		m.ID, m.By, m.From, m.To, m.Ended, m.Why = was.ID, was.By, was.From, was.To, was.At, was.Why
+	}
+	switch {
+	case m.Stage == types.MoveCopying && a.Hosts.Answers(p.Target()):
+		var progress local.Progress
+		if body, err := a.Hosts.Get(ctx, p.Target(), local.PathProgress, url.Values{local.QueryPlacement: {p.ID}}); err == nil && json.Unmarshal(body, &progress) == nil {
+			m.Received, m.Bytes = progress.Received, progress.Bytes
+		}
+	case m.Stage.IsUnderWay():
+	case !p.Rests():
+		m.Runs = slices.Contains([]string{"running", "paused", "restarting"}, a.StateOf(ctx, p))
+	case p.WasResumed():
+		m.Waits, m.Unstarted = p.Waits(), p.Why
+	default:
+		m.Waits = p.Waits()
+	}
+	return m
+}

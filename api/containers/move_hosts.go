@@ -1,0 +1,226 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/containerd/platforms"
+
+	"ddocker/api/images"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+	"ddocker/files"
+	"ddocker/sched"
+)
+
+const (
+	// maxTargets is how many hosts a move names, and maxAwaited for how many others a container can wait.
+	maxTargets = 3
+	maxAwaited = 64
+	// diskPatience is how long a host may take to say whether its disk has room.
+	diskPatience = 10 * time.Second
+	// imageRate is the speed at which an image is expected to travel, in bytes a second.
+	imageRate = 100 << 20
+)
+
+// chooseTargets sets the candidates: hosts that meet the container's needs, and have room for it and its files. Only is
+// the ID of the one host that will do, or "".
+func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) error {
+	if only != m.p.Node {
+		if err := m.restrictHosts(ctx); err != nil {
+			return err
+		}
+	}
+	r := &m.Migrate.Request
+	m.Require(ctx, r, wish.LimitNeeds(r))
+	left, most, freed := m.rankHosts(only, resized), maxTargets, false
+	if m.asked.Wait {
+		most = maxAwaited
+	}
+	var refusal *ledger.Refusal
+	for len(left) > 0 && len(m.Migrate.Candidates) < most && !slices.Contains(m.Migrate.Candidates, m.p.Node) {
+		var side *ledger.Side
+		if side, refusal = m.tryHosts(left, m.Migrate.Start); refusal != nil {
+			if freed || len(m.Migrate.Candidates) > 0 || !lacksRoom(refusal) {
+				break
+			}
+			m.freePlaces(ctx, &ledger.Reserve{Request: *r})
+			m.ReadSoon(ctx)
+			freed = true
+			continue
+		}
+		left = slices.DeleteFunc(left, func(id string) bool { return id == side.Node })
+		if err := m.measure(ctx); err != nil {
+			return err
+		}
+		if err := m.checkDisk(ctx, side.Node); err != nil {
+			m.passed = append(m.passed, err.Error())
+			continue
+		}
+		m.Migrate.Candidates = append(m.Migrate.Candidates, side.Node)
+	}
+	if len(m.Migrate.Candidates) > 0 {
+		return nil
+	}
+	return m.refuseHosts(refusal, only)
+}
+
+// refuseHosts says why there is no candidate. Refusal is the ledger's for the hosts that it was asked about, or nil.
+func (m *planner) refuseHosts(refusal *ledger.Refusal, only string) error {
+	cannot := "container " + m.Name + " cannot move: "
+	switch {
+	case refusal == nil && len(m.passed) == 0:
+		m.passed = []string{"the cluster has no other host"}
+		fallthrough
+	case refusal == nil:
+		return &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: cannot + joinReasons(m.passed)}
+	case refusal.Code != ledger.Full:
+		return refusal
+	case only != "":
+		cannot = "container " + m.Name + " does not fit on host " + m.Hosts.Name(only) + ", and of those asked for, "
+	}
+	if len(m.passed) > 0 {
+		refusal = refusal.Between("", "; "+joinReasons(m.passed))
+	}
+	return refusal.Between(cannot, "")
+}
+
+// tryHosts returns what the ledger would answer to the move with these candidates.
+func (m *planner) tryHosts(ids []string, start bool) (side *ledger.Side, refusal *ledger.Refusal) {
+	try := m.Migrate
+	try.Candidates, try.Start = ids, start
+	m.Cfg.Log.View(func(l *ledger.Ledger) { side, refusal = l.PlanMigration(&try, time.Now()) })
+	return side, refusal
+}
+
+// restrictHosts adds the rules for hosts that a create of the container would get. The name of one host is no such rule.
+func (m *planner) restrictHosts(ctx context.Context) error {
+	r := &m.Migrate.Request
+	rules, err := wish.TakeRules(map[string]json.RawMessage{"Labels": wire.Raw(m.inspection.Config.Labels)})
+	if err != nil {
+		return wire.Invalid("%s", err)
+	}
+	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() })
+	if err := m.applyRules(m.owner, rules, r); err != nil {
+		return err
+	}
+	if h := &m.wish.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {
+		h.Runtime = "" // each host chooses its own
+	}
+	m.Require(ctx, r, m.wish.Needs(r.AllGPUs || len(r.GPUs) > 0))
+	m.RequirePaths(ctx, r, m.wish.Devices())
+	for kind, names := range map[ledger.Kind][]string{ledger.Network: m.p.Networks, ledger.Volume: m.p.Volumes} {
+		for _, name := range names {
+			if o := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(kind, name) }); o != nil {
+				m.RequireFor(ctx, r, kind, o.Spec)
+			}
+		}
+	}
+	if len(m.p.Mounted) > 0 {
+		r.Only = append(r.Only, sched.Rule{Words: "the mount of an image, which needs Docker Engine 28 or later", Hosts: m.Hosts.Speaking(ctx, mountsImages)})
+	}
+	return m.requireProcessor(ctx)
+}
+
+// requireProcessor rules out the hosts whose processors are neither the source's nor the image's.
+func (m *planner) requireProcessor(ctx context.Context) error {
+	image, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json")
+	if err != nil {
+		return err
+	}
+	is, machines, all := images.PlatformOf(image), m.Hosts.Machines(ctx), m.Hosts.All()
+	rule := sched.Rule{Words: "the need for a processor that runs " + is.Architecture}
+	for _, h := range all {
+		own, err := platforms.Parse("linux/" + machines[h.ID])
+		if err != nil || machines[h.ID] == machines[m.p.Node] || images.PlatformSuits(is, own) {
+			rule.Hosts = append(rule.Hosts, h.ID)
+		}
+	}
+	if slices.Sort(rule.Hosts); len(rule.Hosts) < len(all) {
+		addRules(&m.Migrate.Request, []sched.Rule{rule})
+	}
+	return nil
+}
+
+// rankHosts returns the hosts that answer and meet the rules, best first. For another size the container's own host is among
+// them: first if it has room now and is not drained.
+func (m *planner) rankHosts(only string, resized bool) (ids []string) {
+	r := m.Migrate.Request
+	r.Ports = nil // it has some of them already: the ledger checks them
+	var roomy int
+	var drained bool
+	m.Cfg.Log.View(func(l *ledger.Ledger) {
+		var usable []*sched.Host
+		for _, h := range l.Hosts() {
+			switch lack, admitted := r.Admits(h); {
+			case h.ID == m.p.Node:
+				drained = h.Closed != ""
+			case only != "" && h.ID != only:
+			case !m.Hosts.Answers(h.ID) || l.Node(h.ID).Observed.Node == "":
+				m.passed = append(m.passed, h.Name+" does not answer")
+			case !admitted:
+				m.passed = append(m.passed, lack.String())
+			default:
+				usable = append(usable, h)
+			}
+		}
+		missing := l.Missing(m.inspection.Image)
+		best, _ := sched.Pick(usable, func(id string) sched.Load { return sched.Load{Wait: int(missing(id) / imageRate)} }, &r, len(usable))
+		roomy = len(best)
+		for _, h := range append(best, slices.DeleteFunc(usable, func(h *sched.Host) bool { return slices.Contains(best, h) })...) {
+			ids = append(ids, h.ID)
+		}
+	})
+	if !resized || only != "" && only != m.p.Node {
+		return ids
+	}
+	if _, refusal := m.tryHosts([]string{m.p.Node}, true); refusal == nil && !drained {
+		roomy = 0
+	}
+	return slices.Insert(ids, roomy, m.p.Node)
+}
+
+// measure asks the source once how much will travel.
+func (m *planner) measure(ctx context.Context) error {
+	if m.size != nil {
+		return nil
+	}
+	var parts files.Parts
+	for _, v := range m.Migrate.Volumes {
+		parts.Volumes = append(parts.Volumes, v.At)
+	}
+	size, err := m.Cfg.Files.Measure(ctx, files.Source{Node: m.p.Node, Container: m.p.Container}, parts)
+	if errors.Is(err, files.ErrUnsupported) {
+		return refuseTied(m.Name, "cannot be moved", []string{err.Error()})
+	}
+	m.size = &size
+	return m.explainSource(err)
+}
+
+// checkDisk returns an error that begins with the host's name, unless the host has room for the files and the image.
+func (m *planner) checkDisk(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, diskPatience)
+	defer cancel()
+	size := *m.size
+	if size.Layer += m.lackedImageBytes(node); node == m.p.Node {
+		size.Volumes = 0
+	}
+	err := m.Cfg.Files.CheckRoomOn(ctx, node, size)
+	if err == nil || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported) {
+		return err
+	}
+	return fmt.Errorf("%s does not say whether its disk has room: %w", m.Hosts.Name(node), err)
+}
+
+func (m *planner) lackedImageBytes(node string) int64 {
+	if node == m.p.Node {
+		return 0
+	}
+	return ledger.See(m.Cfg.Log, func(l *ledger.Ledger) int64 { return l.Missing(m.inspection.Image)(node) })
+}

@@ -1,0 +1,271 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/files"
+	"ddocker/sched"
+)
+
+// PlannedMove is a move that would begin now: what its user is told, and the command for [Containers.BeginMove].
+type PlannedMove struct {
+	types.MovePlan
+	Migrate ledger.Migrate
+}
+
+// planner plans one move.
+type planner struct {
+	*Containers
+	PlannedMove
+	p     *ledger.Placement
+	asked types.MoveRequest
+	by    fleet.Caller
+	owner *fleet.Call // for what depends on the owner's sight and variables
+
+	inspection struct {
+		Image  string
+		State  container.State
+		Config struct {
+			Env    []string
+			Labels map[string]string
+		}
+		HostConfig      map[string]json.RawMessage
+		Mounts          []container.MountPoint
+		NetworkSettings struct{ Networks map[string]struct{} }
+	}
+	wish wish.Wish // the same, read like a create
+	size *files.Size
+
+	// Ties keep the container on its host. Bars forbid another size there, too. Each has its way out.
+	ties, bars []string
+	// passed says why hosts are no candidates, besides what the ledger says.
+	passed []string
+}
+
+// PlanMove finds out whether and where a container can move with its files, and changes nothing. The caller has checked that
+// by may move it. A refusal is a *wire.StatusError of [types.KindTied] if the container cannot leave, a *ledger.Refusal
+// with the code Full if no host can take it, and one with the code Conflict while it is busy. It names nothing that
+// the container's owner may not see. Other errors come from hosts that do not answer.
+func (a *Containers) PlanMove(ctx context.Context, placement string, by fleet.Caller, r types.MoveRequest) (*PlannedMove, error) {
+	if r.Wait && (r.Host != "" || r.Resizes()) {
+		return nil, wire.Invalid("a container that waits for any host keeps its size: give it another size or host with a move of its own")
+	}
+	ctx = fleet.WithLookups(ctx)
+	m := &planner{Containers: a, asked: r, by: by}
+	if err := m.readPlacement(ctx, placement); err != nil {
+		return nil, err
+	}
+	if err := m.inspect(ctx); err != nil {
+		return nil, err
+	}
+	resized, err := m.resize()
+	if err != nil {
+		return nil, err
+	}
+	target, err := m.findTarget()
+	if err != nil {
+		return nil, err
+	}
+	if !resized && (target == m.p.Node || target == "" && r.Resizes()) || r.Wait && !m.p.Rests() {
+		m.To, m.Stays = m.From, true
+		return &m.PlannedMove, nil
+	}
+	if err := m.findTies(ctx, target != m.p.Node); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(m.bars) > 0:
+		return nil, refuseTied(m.Name, "cannot be moved", m.nameVolumes(slices.Concat(m.bars, m.ties)))
+	case len(m.ties) > 0 && (!resized || target != ""):
+		return nil, refuseTied(m.Name, "cannot move away from host "+m.From, m.nameVolumes(m.ties))
+	case len(m.ties) > 0:
+		target, m.passed = m.p.Node, []string{"it cannot leave " + m.From + ": " + m.nameVolumes(m.ties)[0]}
+	}
+	if err := m.chooseTargets(ctx, target, resized); err != nil {
+		return nil, err
+	}
+	m.complete()
+	return &m.PlannedMove, nil
+}
+
+// readPlacement takes the placement from the newest ledger.
+func (m *planner) readPlacement(ctx context.Context, id string) (err error) {
+	if err := m.Cfg.Log.Read(ctx); err != nil {
+		return err
+	}
+	if err := m.checkKeeps("moves", (*ledger.Ledger).KeepsMigrations); err != nil {
+		return err
+	}
+	owner := fleet.Caller{Role: ledger.Admin}
+	m.Cfg.Log.View(func(l *ledger.Ledger) {
+		switch m.p = l.Placement(id); {
+		case m.p == nil:
+			err = &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: it was removed a moment ago"}
+		case m.p.IsMigrating():
+			err = l.RefuseMigrating(m.p)
+		case !m.p.IsMade():
+			err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + m.p.Name + " is still being created: try again in a moment"}
+		case m.p.Owner != "":
+			owner = fleet.Caller{Name: m.p.Owner, Role: l.RoleOf(m.p.Owner)}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	m.owner = &fleet.Call{Request: new(http.Request).WithContext(ctx), Caller: owner}
+	m.Name, m.From = m.p.Name, m.Hosts.Name(m.p.Node)
+	m.Migrate = ledger.Migrate{Placement: id, Container: m.p.Container, By: m.by.Name, Start: m.asked.Start && !m.asked.Wait}
+	return nil
+}
+
+// inspect asks the container's engine about it.
+func (m *planner) inspect(ctx context.Context) error {
+	body, err := m.askSource(ctx, "/containers/"+m.p.Container+"/json")
+	if err == nil {
+		err = errors.Join(json.Unmarshal(body, &m.inspection), json.Unmarshal(body, &m.wish))
+	}
+	if err != nil {
+		return err
+	}
+	m.Running = m.inspection.State.Running
+	if !m.Running && ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRest(m.p) }) { // then it needs no room on the target
+		m.Request(ctx, wire.Post, m.p.Node, local.PathFree, nil, nil) // otherwise it is planned with its place
+		return m.readPlacement(ctx, m.p.ID)
+	}
+	return nil
+}
+
+// askSource asks the engine that has the container. The error of a refusal wraps a *wire.StatusError.
+func (m *planner) askSource(ctx context.Context, path string) (body []byte, err error) {
+	if err = fleet.ErrSilent; m.Hosts.Answers(m.p.Node) {
+		body, err = m.Hosts.GetOf(ctx, m.p.Node, path, 0)
+	}
+	return body, m.explainSource(err)
+}
+
+func (m *planner) explainSource(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf(`container %s cannot move now, see "ddocker nodes": host %s, which has its files: %w`, m.Name, m.From, err)
+}
+
+// findTarget returns the ID of the host that was asked for, or "".
+func (m *planner) findTarget() (string, error) {
+	if m.asked.Host == "" {
+		return "", nil
+	}
+	n := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed(m.asked.Host) })
+	if n == nil {
+		return "", &ledger.Refusal{Code: ledger.Unknown, Message: "No such node: " + m.asked.Host + `: see "ddocker nodes"`}
+	}
+	return n.Node, nil
+}
+
+// The least that engines accept.
+const (
+	leastMemory   = 6 << 20
+	leastNanoCPUs = 1e7
+)
+
+// resize sets what the container asks of its next host, without any rule for hosts. It reports whether that is another size.
+func (m *planner) resize() (resized bool, err error) {
+	r, was := &m.asked, &m.p.Request
+	var w wish.Wish
+	if r.Type != "" {
+		w.Labels = map[string]string{types.LabelType: r.Type}
+	}
+	for _, g := range r.GPUs {
+		if g.Count != 0 || len(g.Devices) > 0 {
+			w.HostConfig.DeviceRequests = append(w.HostConfig.DeviceRequests, wish.DeviceWish{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
+		}
+	}
+	kind, now, err := w.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
+	if err == nil {
+		err = m.findCards(&now)
+	}
+	switch {
+	case err != nil:
+		return false, wire.Invalid("%s", err)
+	case r.Memory != nil && *r.Memory != 0 && *r.Memory < leastMemory:
+		return false, wire.Invalid("the least memory that a container can have is 6MB: write a size such as 16g, or 0 for no limit")
+	case r.NanoCPUs != nil && *r.NanoCPUs != 0 && *r.NanoCPUs < leastNanoCPUs:
+		return false, wire.Invalid("the least that a container can have is 0.01 cores: write a number such as 4, or 0 for no limit")
+	case r.Type == "":
+		now.MilliCPU, now.Cores, now.Memory = was.MilliCPU, was.Cores, was.Memory
+	}
+	if r.NanoCPUs != nil {
+		now.MilliCPU, now.Cores = sched.Thousandths(*r.NanoCPUs), sched.CPUSet{}
+	}
+	if r.Memory != nil {
+		now.Memory = *r.Memory
+	}
+	if len(r.GPUs) == 0 && r.Type == "" {
+		now.GPUs, now.AllGPUs = was.GPUs, was.AllGPUs
+	} else if len(r.GPUs) > 0 && len(w.HostConfig.DeviceRequests) == 0 {
+		now.GPUs = nil // also those of the type
+	}
+	if now.Ports = was.Ports; now.AllGPUs || len(now.GPUs) > 0 {
+		now.Requires = sched.ReadRequirements(m.inspection.Config.Env) // with the image's variables
+	}
+	resized = now.MilliCPU != was.MilliCPU || !now.Cores.Equal(was.Cores) || now.Memory != was.Memory || now.AllGPUs != was.AllGPUs || !slices.Equal(now.GPUs, was.GPUs)
+	if m.Migrate.Request, m.Migrate.Type = now, kind; !resized && kind == "" {
+		m.Migrate.Type = m.p.Type
+	}
+	if now.Ports = nil; resized {
+		m.Size = describeSize(&now)
+	}
+	return resized, nil
+}
+
+func describeSize(r *sched.Request) string {
+	if r.MilliCPU == 0 && r.Cores.Count() == 0 && r.Memory == 0 && !r.AllGPUs && len(r.GPUs) == 0 {
+		return "no GPU and no limits"
+	}
+	return r.String()
+}
+
+// nameVolumes gives volumes the names by which the one who asks knows them.
+func (m *planner) nameVolumes(reasons []string) (named []string) {
+	names := m.CallVolumes(&fleet.Call{Caller: m.by})
+	for _, text := range reasons {
+		named = append(named, names.InText(text))
+	}
+	return named
+}
+
+// complete describes the move to the first candidate.
+func (m *planner) complete() {
+	to, r := m.Migrate.Candidates[0], &m.Migrate.Request
+	m.Bytes, m.Files, m.ImageBytes = m.size.Bytes(), m.size.Files, m.lackedImageBytes(to)
+	if !m.asked.Wait {
+		m.To = m.Hosts.Name(to)
+	}
+	if to == m.p.Node {
+		m.Migrate.Candidates, m.Migrate.Volumes, m.Bytes = m.Migrate.Candidates[:1], nil, m.size.Layer
+		r.Host, r.HostReason, r.Only = m.p.Request.Host, m.p.Request.HostReason, m.p.Request.Only
+		return
+	}
+	if m.asked.Host != "" && m.inspection.State.Status == container.StateCreated && !m.p.Written { // the line could call it anywhere
+		r.Host, r.HostReason = m.To, "it was moved there before its first start"
+	}
+	for _, v := range m.Migrate.Volumes {
+		m.Volumes = append(m.Volumes, v.Name)
+	}
+	if m.wish.HostConfig.NetworkMode == "host" {
+		m.Warnings = append(m.Warnings, m.Name+" has the network of its host, so it will not answer at the address of "+m.From+" any more")
+	}
+}

@@ -1,0 +1,306 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/api/admission"
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+	"ddocker/sched"
+)
+
+const (
+	// shownReasons is how many ties, or hosts, a refusal of a move names.
+	shownReasons = 4
+	// maxInspecting is how many neighbours of a container are inspected at a time.
+	maxInspecting = 8
+)
+
+// refuseTied returns the refusal of a move for reasons that lie in the container.
+func refuseTied(name, cannot string, reasons []string) error {
+	return &wire.StatusError{Status: http.StatusConflict, Kind: types.KindTied, Message: "container " + name + " " + cannot + ": " + joinReasons(reasons)}
+}
+
+func joinReasons(reasons []string) string {
+	if more := len(reasons) - shownReasons; more > 0 {
+		reasons = append(reasons[:shownReasons:shownReasons], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(reasons, "; ")
+}
+
+func (m *planner) addTie(format string, args ...any) {
+	if why := fmt.Sprintf(format, args...); !slices.Contains(m.ties, why) {
+		m.ties = append(m.ties, why)
+	}
+}
+
+func (m *planner) addBar(format string, args ...any) {
+	m.bars = append(m.bars, fmt.Sprintf(format, args...))
+}
+
+// findTies finds what forbids the move. If the container may leave, it also finds what keeps it on its host, which
+// volumes travel, and which hosts have its paths.
+func (m *planner) findTies(ctx context.Context, leaves bool) error {
+	if m.p.Gang() != nil {
+		m.addBar(`it is a member of job %s, which runs on several hosts at once (stop the job, and submit it again)`, m.p.Job.Name)
+		return nil
+	}
+	neighbours, err := m.listNeighbours(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.findBars(ctx, neighbours); err != nil || !leaves {
+		return err
+	}
+	for _, ref := range m.wish.Companions() {
+		name := "another container"
+		if t, refusal := m.Resolve(ctx, ref); refusal == nil {
+			name = m.nameNeighbour(t.Container, t.Name)
+		}
+		m.addTie("it shares a namespace, volumes or a link with %s (make both anew on the other host)", name)
+	}
+	m.examineDevices()
+	m.examineNetworks()
+	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
+		return err
+	}
+	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyTied(m.p) }); why != "" && len(m.ties) == 0 {
+		m.addTie("%s (make them anew together on the other host)", why)
+	}
+	return nil
+}
+
+// findBars finds the reasons why the container cannot be made anew anywhere.
+func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) error {
+	switch state := &m.inspection.State; {
+	case state.Running && m.wish.HostConfig.AutoRemove:
+		m.addBar(`it runs with --rm, so its stop would remove its files (let it end, or save it with "ddocker commit")`)
+	case state.Paused:
+		m.addBar(`it is paused, and its memory cannot travel (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
+	case state.Running && m.p.Rests():
+		m.addBar(`it was started with plain docker and has no place in the cluster (run "ddocker stop %s" first)`, m.Name)
+	case state.Dead || state.Status == container.StateRemoving:
+		m.addBar("it is being removed")
+	}
+	if (m.Running || m.asked.Start || m.asked.Wait) && m.isStartRefused(ctx, m.p.Node, m.p.Container) {
+		m.addBar(`it would not start again because of a mount, network or volume (see "ddocker why %s")`, m.Name)
+	}
+	if _, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json"); isMissing(err) {
+		m.addBar(`its image %s does not exist any more ("ddocker export %s | ddocker import - IMAGE" saves its files)`, m.p.Image, m.Name)
+	} else if err != nil {
+		return err
+	}
+	followers, err := m.findFollowers(ctx, neighbours)
+	for _, name := range followers {
+		m.addBar("%s shares a namespace, volumes or a link with it (remove that one first)", name)
+	}
+	return err
+}
+
+func isMissing(err error) bool {
+	refused, ok := errors.AsType[*wire.StatusError](err)
+	return ok && refused.Status == http.StatusNotFound
+}
+
+// listNeighbours returns the other containers of the source's engine, without what earlier moves of this one have left.
+func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary, err error) {
+	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
+	defer cancel()
+	body, err := m.Hosts.Do(ctx, wire.Get, m.p.Node, wire.PathContainers, url.Values{"all": {"1"}})
+	if err == nil {
+		err = json.Unmarshal(body, &list)
+	}
+	return slices.DeleteFunc(list, func(c container.Summary) bool {
+		return c.ID == m.p.Container || m.p.Had(c.ID) && c.Labels[engine.LabelPlacement] == m.p.ID
+	}), m.explainSource(err)
+}
+
+// nameNeighbour returns words for another container that the owner of the moving one may read.
+func (m *planner) nameNeighbour(id, name string) string {
+	sees := m.Sight(m.owner)
+	if m.OnlyOwn(m.owner) && !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.SeesContainer(l, sees, id) }) {
+		return ledger.HiddenContainer
+	}
+	return "container " + name
+}
+
+func (m *planner) nameListed(c *container.Summary) string {
+	for _, name := range c.Names {
+		if name = strings.TrimPrefix(name, "/"); !strings.Contains(name, "/") { // the others are links
+			return m.nameNeighbour(c.ID, name)
+		}
+	}
+	return m.nameNeighbour(c.ID, ledger.Short(c.ID))
+}
+
+// findFollowers returns words for the neighbours that have the container as a companion. They would not find the new one.
+func (m *planner) findFollowers(ctx context.Context, neighbours []container.Summary) ([]string, error) {
+	names := make([]string, len(neighbours))
+	var asking errgroup.Group
+	asking.SetLimit(maxInspecting)
+	for i := range neighbours {
+		c := &neighbours[i]
+		if p := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOf(c.ID) }); p != nil && p.Request.Host == "" {
+			continue // a follower is restricted to its host
+		}
+		asking.Go(func() error {
+			var w wish.Wish
+			body, err := m.askSource(ctx, "/containers/"+c.ID+"/json")
+			if isMissing(err) {
+				return nil
+			}
+			if err == nil {
+				err = json.Unmarshal(body, &w)
+			}
+			if slices.ContainsFunc(w.Companions(), m.isMeant) {
+				names[i] = m.nameListed(c)
+			}
+			return err
+		})
+	}
+	err := asking.Wait()
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" }), err
+}
+
+// isMeant reports whether a reference means the container on its host.
+func (m *planner) isMeant(ref string) bool {
+	return ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool {
+		t, _ := l.Resolve(m.From + "/" + strings.TrimPrefix(ref, "/"))
+		return t.Container == m.p.Container
+	})
+}
+
+// examineDevices finds the devices and cards that only the source has.
+func (m *planner) examineDevices() {
+	for _, device := range m.wish.Devices() {
+		if !fleet.IsSameEverywhere(device) {
+			m.addTie("it uses device %s of that host (make it anew where the device is)", device)
+		}
+	}
+	for _, w := range m.Migrate.Request.GPUs {
+		if w.UUID != "" && len(m.asked.GPUs) == 0 {
+			m.addTie("it asks for GPU %s by its UUID (add --gpus %d)", w.UUID, len(m.Migrate.Request.GPUs))
+		}
+	}
+}
+
+// examineNetworks finds the networks and addresses that only the source has.
+func (m *planner) examineNetworks() {
+	for name := range m.inspection.NetworkSettings.Networks {
+		if name != "default" && !slices.Contains(wire.Predefined, name) && !slices.Contains(m.p.Networks, name) {
+			m.addTie(`network %s was made there with plain docker (run "ddocker network disconnect %[1]s %s" first)`, name, m.Name)
+		}
+	}
+	for _, w := range m.p.Request.Ports {
+		relayed := sched.IsLoopback(w.IP) && w.Proto == "tcp" && w.End == 0 // by the host that was asked for it
+		if !sched.IsAllAddresses(w.IP) && !relayed {
+			m.addTie("it publishes a port at address %s of that host (make it anew without the address)", w.IP)
+		}
+	}
+}
+
+// systemPaths mean the same on every host, although their files may differ.
+var systemPaths = []string{"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/sys/fs/cgroup"}
+
+// examinePaths finds the mounted paths that only the source has, and restricts the move to the hosts that have the others.
+func (m *planner) examinePaths(ctx context.Context) error {
+	shared, err := m.Local.SharedWish(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings), m.p.Owner)
+	if err != nil {
+		return err
+	}
+	r := &m.Migrate.Request
+	for _, source := range m.wish.HostPaths() {
+		if source == m.Cfg.Socket || wish.BelowAny(source, systemPaths) {
+			continue
+		}
+		reach, err := m.FindReach(ctx, fleet.Bind{Source: source, Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
+		if err != nil {
+			return err
+		}
+		if reach.Tie != fleet.Untied {
+			m.addTie("it mounts %s, whose files only that host has (keep them in a volume or on a network file system, and make it anew with that)", source)
+		}
+		addRules(r, reach.Rules)
+	}
+	return nil
+}
+
+// examineVolumes finds the volumes that travel, and those that cannot.
+func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Summary) error {
+	for _, mounted := range m.inspection.Mounts {
+		name := mounted.Name
+		o := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, name) })
+		if mounted.Type != mount.TypeVolume || o != nil && o.Cache || slices.ContainsFunc(m.Migrate.Volumes, func(v ledger.MountedVolume) bool { return v.Name == name }) {
+			continue
+		}
+		var v struct {
+			Driver  string
+			Options map[string]string
+		}
+		body, err := m.askSource(ctx, "/volumes/"+name)
+		if err == nil {
+			err = json.Unmarshal(body, &v)
+		}
+		if err != nil {
+			return err
+		}
+		user := slices.IndexFunc(neighbours, func(c container.Summary) bool {
+			return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
+		})
+		const anew = "copy its files into a plain volume, and make the container anew with that"
+		switch device := v.Options["device"]; {
+		case v.Driver != "local":
+			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, anew)
+		case wish.Directory(v.Driver, v.Options) != "" || v.Options["type"] == "overlay":
+			m.addTie("volume %s is %s of that host (%s)", name, device, anew)
+		case device != "" && (o == nil || len(o.Spec) == 0) && !m.wish.Describes(name):
+			m.addTie(`volume %s was made there with plain docker, so no other host knows its options (make it and the container anew with ddocker)`, name)
+		case device != "": // the target mounts it, too
+		case user >= 0:
+			m.addTie("%s uses volume %s, too (remove that container first, or keep the files on a network file system)", m.nameListed(&neighbours[user]), name)
+		default:
+			m.Migrate.Volumes = append(m.Migrate.Volumes, ledger.MountedVolume{Name: name, At: mounted.Destination})
+		}
+	}
+	slices.SortFunc(m.Migrate.Volumes, func(x, y ledger.MountedVolume) int { return strings.Compare(x.At, y.At) })
+	return nil
+}
+
+// examineRights finds the powers over its host that the container has, and that the one who asks could not give a new one.
+func (m *planner) examineRights() error {
+	asker := &fleet.Call{Caller: m.by}
+	if m.by.Admin() {
+		return nil
+	}
+	overlay, err := m.Overlay(m.owner)
+	if err != nil {
+		return err
+	}
+	body, given := map[string]json.RawMessage{}, map[string]json.RawMessage{}
+	if err := errors.Join(overlay.Apply(body), wish.DecodeField(body, "HostConfig", &given)); err != nil {
+		return err
+	}
+	for _, key := range []string{"Privileged", "CapAdd", "Devices", "NetworkMode", "PidMode", "IpcMode", "UTSMode", "UsernsMode"} {
+		if has := m.inspection.HostConfig[key]; has != nil && given[key] == nil {
+			if err := m.Admits(asker, admission.HostRules(), map[string]json.RawMessage{key: has}); err != nil {
+				m.addTie("only an admin can move it, because %s", err)
+			}
+		}
+	}
+	return nil
+}

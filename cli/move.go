@@ -1,0 +1,292 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/docker/cli/opts"
+	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
+	"ddocker/cli/moves"
+)
+
+const (
+	// moveOutage is how long the cluster may fail to answer before a command stops following a move.
+	moveOutage = 5 * time.Second
+	// movePause is the least time between two looks at a move that has not changed its stage.
+	movePause = 100 * time.Millisecond
+)
+
+type moveOptions struct {
+	types.MoveRequest
+	cpus   opts.NanoCPUs
+	memory opts.MemBytes
+	gpus   []string
+	cancel bool
+}
+
+func newMove(a *app) *cobra.Command {
+	o := &moveOptions{}
+	c := &cobra.Command{
+		Use:   "move [OPTIONS] CONTAINER [HOST]",
+		Short: "Move a container with its files to another host, or give it another size",
+		Long: "Move a container with its files, the volumes that only it uses, its name and its ports. Without a HOST it goes to the best one; " +
+			"with another size it stays on its host if it fits there.\n\n" +
+			"A running container goes on while most files are copied. Then it is stopped, and started again on the new host: " +
+			"its programs begin anew, because memory does not travel.\n\n" +
+			"Ctrl-C cancels the move, and leaves the container where it was. A lost connection does not: type the command again to follow it.",
+		Example: "  ddocker move nb gpu3\n  ddocker move --gpus 1:A100 nb\n  ddocker move --gpus 0 nb\n  ddocker move --dry-run nb",
+		Args:    named(1, 2, 1),
+		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return a.completeNames(1, containerNames)(c, args, typed)
+			}
+			return a.completeNames(2, nodeNames)(c, args, typed)
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := o.read(c, args); err != nil {
+				return err
+			}
+			cluster, err := a.connect()
+			if err != nil {
+				return err
+			}
+			m := &mover{a: a, cluster: cluster, name: args[0], out: a.Stdout}
+			if o.cancel {
+				return m.cancel(c.Context())
+			}
+			return m.moveOrFollow(c.Context(), o.MoveRequest)
+		},
+	}
+	f := c.Flags()
+	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' gives them back")
+	f.Var(amountFlag{&o.cpus}, "cpus", "Number of CPUs; 0 for no limit")
+	f.VarP(amountFlag{&o.memory}, "memory", "m", "Memory limit; 0 for no limit")
+	f.StringVar(&o.Type, "type", "", "Service type, which sets cores, memory and GPUs: its name, or its number in the menu")
+	f.BoolVar(&o.Start, "start", false, "Start the container there if it does not run")
+	f.BoolVar(&o.DryRun, "dry-run", false, "Only say where it would go, and how much would travel")
+	f.BoolVar(&o.cancel, "cancel", false, "End the container's move, and leave it where it was")
+	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
+	return c
+}
+
+// read completes the request from the command line.
+func (o *moveOptions) read(c *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		if o.Host = args[1]; o.Host == "" {
+			return usageError{c, 1, "the name of the host is empty"}
+		}
+	}
+	if c.Flag("cpus").Changed {
+		o.NanoCPUs = new(o.cpus.Value())
+	}
+	if c.Flag("memory").Changed {
+		o.Memory = new(o.memory.Value())
+	}
+	for _, text := range o.gpus {
+		if strings.EqualFold(text, "none") {
+			text = "0"
+		}
+		requests, err := parseGPUs(text)
+		if err != nil {
+			return flagError(c, fmt.Errorf(`invalid argument %q for "--gpus" flag: %w`, text, err))
+		}
+		for _, r := range requests {
+			o.GPUs = append(o.GPUs, types.GPURequest{Count: r.count, Devices: r.devices, Options: r.options})
+		}
+	}
+	if o.cancel && (o.Host != "" || o.Resizes() || o.Start || o.DryRun) {
+		return usageError{c, 125, "--cancel takes only the name of the container"}
+	}
+	return nil
+}
+
+// mover moves one container. Its sentences go to out, its progress to standard error.
+type mover struct {
+	a       *app
+	cluster *connection
+	name    string
+	out     io.Writer
+}
+
+func (m *mover) say(sentence string) { fmt.Fprintln(m.out, plain(sentence)) }
+
+func (m *mover) path() string { return types.FillPath(types.PathMove, m.name) }
+
+// look returns the container's move. It waits a moment for another stage than known, unless that is empty.
+func (m *mover) look(ctx context.Context, known types.MoveStage) (now types.Move, err error) {
+	query := url.Values{}
+	if known != "" {
+		query.Set("stage", string(known))
+	}
+	if err = m.cluster.get(ctx, m.path(), query, &now); refusalKind(err) == types.KindNoRoute {
+		err = errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + adviseUpgrade)
+	}
+	return now, err
+}
+
+// ask sends a request for a move. Terms are those of a start.
+func (m *mover) ask(ctx context.Context, r types.MoveRequest, terms url.Values) (plan types.MovePlan, err error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // the source counts the files
+	defer cancel()
+	body, _ := json.Marshal(r) // it always encodes
+	answer, err := m.cluster.send(ctx, http.MethodPost, m.path(), terms, body)
+	if err != nil {
+		return plan, err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(answer.Body, answerLimit))
+	if err != nil {
+		return plan, err
+	}
+	return plan, understand(m.path(), text, &plan)
+}
+
+// moveOrFollow follows the move that is under way if it may be the one that is asked for. Otherwise it asks for one.
+func (m *mover) moveOrFollow(ctx context.Context, r types.MoveRequest) error {
+	now, err := m.look(ctx, "")
+	if err != nil {
+		return err
+	}
+	if !now.Stage.IsUnderWay() || r.DryRun || r.Host != "" && r.Host != now.To {
+		return m.move(ctx, r, nil)
+	}
+	m.say(moves.DescribeUnderWay(m.name, &now))
+	if err := m.follow(ctx, now, 0, false); err != nil || !r.Resizes() {
+		return err
+	}
+	r.DryRun = true
+	if plan, err := m.ask(ctx, r, nil); err != nil || !plan.Stays {
+		return fmt.Errorf("that move has not given %s the size that you ask for: type the command again", m.name)
+	}
+	return nil
+}
+
+// move asks for a move, and follows it to its end.
+func (m *mover) move(ctx context.Context, r types.MoveRequest, terms url.Values) error {
+	plan, err := m.ask(ctx, r, terms)
+	if err != nil && ctx.Err() != nil && !r.DryRun {
+		return m.interrupt(ctx, false) // it may have begun
+	}
+	if err != nil {
+		return err
+	}
+	for _, line := range moves.DescribePlan(&plan, r.DryRun) {
+		m.say(line)
+	}
+	for _, warning := range plan.Warnings {
+		m.a.warn(plain(warning))
+	}
+	if plan.Stays && r.Start && !r.DryRun {
+		return m.a.startOn(ctx, m.cluster, &patience{}, m.name)
+	}
+	if plan.ID == 0 {
+		return nil
+	}
+	return m.follow(ctx, types.Move{ID: plan.ID, Stage: types.MoveCopying, From: plan.From, To: plan.To}, plan.Bytes, plan.Running)
+}
+
+// follow shows the progress of a move until it has ended, and says how. Bytes are those of the plan, and ran says that the
+// container has run then.
+func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran bool) error {
+	id, to := now.ID, now.To
+	bar := moves.NewProgress(m.a.Stderr, isTerminal(m.a.Stderr), m.name, bytes, ran)
+	var stopped time.Time
+	for answered := time.Now(); now.ID == id && now.Stage.IsUnderWay(); {
+		asked := time.Now()
+		next, err := m.look(ctx, now.Stage)
+		refusal, isRefusal := errors.AsType[*apiError](err)
+		switch {
+		case ctx.Err() != nil:
+			bar.End()
+			return m.interrupt(ctx, true)
+		case isRefusal && refusal.status < http.StatusInternalServerError:
+			bar.End()
+			return err
+		case err != nil && time.Since(answered) > moveOutage:
+			bar.End()
+			return fmt.Errorf(`%s. The move goes on without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
+		case err == nil && next.ID >= id: // otherwise another agent has answered, and is behind
+			if answered = time.Now(); stopped.IsZero() && next.Stage != types.MoveCopying {
+				stopped = answered
+			}
+			changed := next.Stage != now.Stage
+			now = next
+			if bar.Show(&now, answered); changed {
+				continue
+			}
+		}
+		select {
+		case <-time.After(movePause - time.Since(asked)):
+		case <-ctx.Done():
+		}
+	}
+	bar.End()
+	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
+		return errors.New(plain(failure))
+	}
+	pause := time.Duration(0)
+	if ran {
+		pause = time.Since(stopped)
+	}
+	m.say(moves.DescribeArrival(m.name, &now, pause))
+	return nil
+}
+
+// interrupt cancels the move after Ctrl-C, and says where the container is. Begun says that there certainly was a move.
+func (m *mover) interrupt(ctx context.Context, begun bool) error {
+	cause := context.Cause(ctx)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTimeout)
+	defer cancel()
+	now, cancelled, err := m.abort(ctx)
+	switch {
+	case err != nil:
+		m.a.complain(fmt.Errorf(`the move may go on (%s): "ddocker move --cancel %s" ends it`, describe(err), m.name))
+	case !cancelled && !begun:
+		m.say(moves.DescribePlace(m.name, &now) + ": nothing was moved")
+	default:
+		m.say(moves.DescribeCancelled(m.name, &now))
+	}
+	return cause
+}
+
+// cancel is move --cancel.
+func (m *mover) cancel(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	now, cancelled, err := m.abort(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !cancelled:
+		m.say(moves.DescribePlace(m.name, &now) + ", and is not moving")
+	case now.Stage != types.MoveFailed || now.Unstarted != "":
+		return errors.New(plain(moves.DescribeCancelled(m.name, &now)))
+	default:
+		m.say(moves.DescribeCancelled(m.name, &now))
+	}
+	return nil
+}
+
+// abort cancels a move that is under way, and returns it when it has ended, which may be with its arrival. Tried is false if
+// none was under way.
+func (m *mover) abort(ctx context.Context) (now types.Move, tried bool, err error) {
+	if now, err = m.look(ctx, ""); err != nil || !now.Stage.IsUnderWay() {
+		return now, false, err
+	}
+	if _, err := m.cluster.read(ctx, http.MethodDelete, m.path(), nil, nil); err != nil && refusalKind(err) != types.KindConflict {
+		return now, true, err
+	}
+	for id := now.ID; err == nil && now.ID == id && now.Stage.IsUnderWay(); {
+		now, err = m.look(ctx, now.Stage)
+	}
+	return now, true, err
+}

@@ -1,0 +1,80 @@
+package moves
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"ddocker/api/types"
+)
+
+const (
+	barWidth = 30
+	// lineEvery is the time between two lines about the same stage, where there is no terminal.
+	lineEvery = 10 * time.Second
+)
+
+// Progress shows how far a move has come: on a terminal in one line that changes, otherwise in a line now and then.
+type Progress struct {
+	out      io.Writer
+	terminal bool
+	name     string
+	bytes    int64
+	runs     bool
+
+	stage types.MoveStage // of the last line
+	shown time.Time
+}
+
+// NewProgress returns a Progress for the container with this name. Bytes are those of the plan, or 0, and runs says that the
+// container will be stopped.
+func NewProgress(out io.Writer, terminal bool, name string, bytes int64, runs bool) *Progress {
+	return &Progress{out: out, terminal: terminal, name: name, bytes: bytes, runs: runs, stage: types.MoveCopying}
+}
+
+// Show shows the move as it is now.
+func (p *Progress) Show(m *types.Move, now time.Time) {
+	if p.bytes = cmp.Or(m.Bytes, p.bytes); p.shown.IsZero() {
+		p.shown = now
+	}
+	words, done := "", p.bytes
+	switch {
+	case m.Stage == types.MoveCopying && m.Received == 0:
+		words, done = "waiting for "+m.To+", which gets the image first", 0
+	case m.Stage == types.MoveCopying && m.Received > p.bytes:
+		words = FormatSize(m.Received) + ", with what has changed meanwhile"
+	case m.Stage == types.MoveCopying:
+		words, done = FormatSize(m.Received)+"/"+FormatSize(p.bytes), m.Received
+	case m.Stage == types.MoveSwitching && p.runs:
+		words = "stopping for the last bytes"
+	case m.Stage == types.MoveSwitching:
+		words = "making it on " + m.To
+	case m.Stage == types.MoveStarting:
+		words = "starting on " + m.Host
+	default:
+		return
+	}
+	if p.terminal {
+		fmt.Fprintf(p.out, "\r%s  %s\033[K", drawBar(done, p.bytes), words)
+	} else if m.Stage != p.stage || now.Sub(p.shown) >= lineEvery {
+		fmt.Fprintf(p.out, "%s: %s\n", p.name, words)
+		p.stage, p.shown = m.Stage, now
+	}
+}
+
+// End clears the line on a terminal.
+func (p *Progress) End() {
+	if p.terminal {
+		fmt.Fprint(p.out, "\r\033[K")
+	}
+}
+
+func drawBar(done, all int64) string {
+	filled := 0
+	if all > 0 {
+		filled = int(float64(done) / float64(all) * barWidth)
+	}
+	return "[" + (strings.Repeat("=", filled) + ">" + strings.Repeat(" ", barWidth))[:barWidth] + "]"
+}

@@ -1,0 +1,140 @@
+package moves
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"ddocker/api/types"
+)
+
+// FormatSize writes bytes as Docker's lists do.
+func FormatSize(bytes int64) string { return units.HumanSizeWithPrecision(float64(bytes), 3) }
+
+// DescribePlan returns the lines that say what travels, and what happens to the container's programs.
+func DescribePlan(p *types.MovePlan, dry bool) []string {
+	if p.Stays {
+		return []string{fmt.Sprintf("%s is on %s already, as you ask: nothing to move", p.Name, p.From)}
+	}
+	goes, stays, is := "goes", "stays", "is"
+	if dry {
+		goes, stays, is = "would go", "would stay", "would be"
+	}
+	size := ""
+	if p.Size != "" {
+		size = " with " + p.Size
+	}
+	line := fmt.Sprintf("%s %s from %s to %s%s: %s", p.Name, goes, p.From, p.To, size, describeLoad(p))
+	if p.From == p.To {
+		line = fmt.Sprintf("%s %s on %s%s: its %s are copied there", p.Name, stays, p.From, size, FormatSize(p.Bytes))
+	}
+	if !p.Running {
+		return []string{line}
+	}
+	return []string{line, "It " + is + " stopped for the last bytes and started again: its programs begin anew, memory does not travel."}
+}
+
+// unnamed matches the names that engines give to anonymous volumes.
+var unnamed = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+func describeLoad(p *types.MovePlan) string {
+	words := FormatSize(p.Bytes) + " of its own"
+	var names []string
+	for _, name := range p.Volumes {
+		if unnamed.MatchString(name) {
+			name = name[:12]
+		}
+		names = append(names, name)
+	}
+	if len(names) > 0 {
+		words += " (with " + pluralize("volume", len(names)) + " " + strings.Join(names, ", ") + ")"
+	}
+	if p.ImageBytes > 0 {
+		words += ", and " + FormatSize(p.ImageBytes) + " of its image"
+	}
+	return words
+}
+
+func pluralize(noun string, n int) string {
+	if n == 1 {
+		return noun
+	}
+	return noun + "s"
+}
+
+// DescribeUnderWay introduces a move that another command has begun.
+func DescribeUnderWay(name string, m *types.Move) string {
+	by := ""
+	if m.By != "" {
+		by = ", as " + m.By + " has asked"
+	}
+	if m.From == m.To {
+		return fmt.Sprintf("%s is getting another size on %s%s. Ctrl-C cancels that.", name, m.To, by)
+	}
+	return fmt.Sprintf("%s is moving from %s to %s%s. Ctrl-C cancels that.", name, m.From, m.To, by)
+}
+
+// DescribePlace says where a container is, whether it runs, and on which GPUs.
+func DescribePlace(name string, m *types.Move) string {
+	switch {
+	case m.Waits:
+		return name + " waits for room on " + m.Host
+	case !m.Runs:
+		return name + " is on " + m.Host
+	case len(m.GPUs) == 0:
+		return name + " runs on " + m.Host
+	}
+	var cards []string
+	for i, card := range m.GPUs {
+		if cards = append(cards, card.Index); i+1 == len(m.GPUs) || m.GPUs[i+1].Model != card.Model {
+			cards[i] += " (" + card.Model + ")"
+		}
+	}
+	return fmt.Sprintf("%s runs on %s with %s %s", name, m.Host, pluralize("GPU", len(cards)), strings.Join(cards, ", "))
+}
+
+// DescribeArrival is the last line of a move that is done. Pause is 0 if it is not known.
+func DescribeArrival(name string, m *types.Move, pause time.Duration) string {
+	switch place := DescribePlace(name, m); {
+	case m.Runs && pause > 0:
+		return fmt.Sprintf("%s, after a pause of %v", place, max(pause.Round(time.Second/10), time.Second/10))
+	case !m.Runs && !m.Waits:
+		return fmt.Sprintf(`%s, and does not run: "ddocker start %s" starts it`, place, name)
+	default:
+		return place
+	}
+}
+
+// DescribeFailure says why a move that has ended is no success. It is empty for one that is.
+func DescribeFailure(name string, m *types.Move) string {
+	switch {
+	case m.Stage == types.MoveFailed:
+		return fmt.Sprintf("%s was not moved: %s. %s%s", name, m.Why, DescribePlace(name, m), describeUnstarted(name, m))
+	case m.Unstarted != "":
+		return fmt.Sprintf("%s has arrived on %s with its files%s", name, m.Host, describeUnstarted(name, m))
+	}
+	return ""
+}
+
+func describeUnstarted(name string, m *types.Move) string {
+	switch {
+	case m.Unstarted == "":
+		return ""
+	case m.Waits:
+		return ", but has not started yet: " + m.Unstarted
+	case m.Stage == types.MoveDone && m.From != m.To:
+		return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again, "ddocker move --start %[2]s %s" takes it back`, m.Unstarted, name, m.From)
+	}
+	return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again`, m.Unstarted, name)
+}
+
+// DescribeCancelled says what has become of a move that was to be cancelled.
+func DescribeCancelled(name string, m *types.Move) string {
+	if m.Stage == types.MoveFailed {
+		return "The move is cancelled: " + DescribePlace(name, m) + describeUnstarted(name, m)
+	}
+	return "Too late to cancel, it has arrived: " + DescribePlace(name, m) + describeUnstarted(name, m)
+}
