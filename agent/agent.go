@@ -232,7 +232,8 @@ func (a *agent) buildNode() {
 		Event:    func(e engine.Event) { a.checkup.Notice(e); meter.Notice(e) },
 		About:    func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
 		Leads:    a.Log.IsLeader,
-		Carry:    func(ctx context.Context, placement string) error { return a.api.Containers.Carry(ctx, placement) },
+		Formers:  formerHosts{a},
+		Admit:    a.admit,
 		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
 		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
 			return a.api.Activities(ctx, node)

@@ -19,16 +19,32 @@ import (
 // The container ends with its first process. So if the engine's signal may end that, it comes after the others have
 // ended: at the latest after half of the grace for a program that handles it, and else at the end.
 func (e *Engine) Terminate(ctx context.Context, id string, grace time.Duration) error {
+	return e.stopAll(ctx, id, grace, false)
+}
+
+// Interrupt is [Engine.Terminate] for a container that is to run again at once. Its grace ends when all programs that
+// handle the stop signal have ended: a shell or a sleep at the top would let all of it pass.
+func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) error {
+	return e.stopAll(ctx, id, grace, true)
+}
+
+func (e *Engine) stopAll(ctx context.Context, id string, grace time.Duration, soon bool) error {
 	if others, run := e.findUnreached(ctx, id); others != nil {
 		defer others.Close()
 		if before, _ := e.signalled.Swap(id, run); before != run {
 			others.Signal()
 		}
-		began := time.Now()
-		waiting, cancel := context.WithTimeout(ctx, map[inside.Hearing]time.Duration{inside.Handled: grace / 2, inside.Fatal: grace}[others.First])
+		began, before := time.Now(), map[inside.Hearing]time.Duration{inside.Handled: grace / 2, inside.Fatal: grace}[others.First]
+		if soon && others.First == inside.Dropped {
+			before = grace
+		}
+		waiting, cancel := context.WithTimeout(ctx, before)
 		defer cancel()
 		others.Wait(waiting)
 		grace = max(0, grace-time.Since(began))
+		if soon { // a shell may have a trap for its end
+			grace = map[inside.Hearing]time.Duration{inside.Handled: grace, inside.Fatal: time.Second}[others.First]
+		}
 	}
 	err := e.Stop(ctx, id, new(int((grace+time.Second-1)/time.Second)))
 	if err == nil || IsNotFound(err) {
@@ -37,7 +53,7 @@ func (e *Engine) Terminate(ctx context.Context, id string, grace time.Duration) 
 	return err
 }
 
-// findUnreached returns the programs that the engine's stop signal would miss, or nil, and when the container was started.
+// findUnreached returns the programs that the engine's stop signal would miss, or nil if they are hidden, and when the container was started.
 // It lets a paused container go on, as the engine's stop would.
 func (e *Engine) findUnreached(ctx context.Context, id string) (others *inside.Unreached, started string) {
 	if !e.local {

@@ -94,12 +94,16 @@ func TestATrainingHearsTheStopSignalOnceWhereverItRuns(t *testing.T) {
 		const shell = `"Cmd":["sh","-c","sh /out/train TERM; true"]`
 		for _, c := range []struct {
 			name, config, host, exec string
-			paused                   bool
+			paused, soon             bool
 		}{
 			{name: "first, with --init", config: `"Cmd":["sh","/out/train","TERM"]`, host: `"Init":true,`},
 			{name: "below a shell, with --stop-signal", config: `"Cmd":["sh","-c","sh /out/train USR1; true"],"StopSignal":"usr1"`},
 			{name: "below a shell, with --init, paused", config: shell, host: `"Init":true,`, paused: true},
 			{name: "in exec, with --init", config: `"Cmd":["sleep","9999"]`, host: `"Init":true,`, exec: `["sh","/out/train","TERM"]`},
+			// With Terminate, the first process of these two would let the hour pass.
+			{name: "interrupted in exec", config: `"Cmd":["sleep","9999"]`, exec: `["sh","/out/train","TERM"]`, soon: true},
+			{name: "interrupted below a shell", config: `"Cmd":["sh","-c","sh /out/train TERM; sleep 9999"]`, soon: true},
+			{name: "interrupted, first", config: `"Cmd":["sh","/out/train","TERM"]`, soon: true},
 		} {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
@@ -118,7 +122,11 @@ func TestATrainingHearsTheStopSignalOnceWhereverItRuns(t *testing.T) {
 				if c.paused {
 					mustPost(t, ctx, e, "/containers/"+id+"/pause", "")
 				}
-				if err := e.Terminate(ctx, id, time.Hour); err != nil {
+				stop := e.Terminate
+				if c.soon {
+					stop = e.Interrupt
+				}
+				if err := stop(ctx, id, time.Hour); err != nil {
 					t.Fatal(err)
 				}
 				if log, err := os.ReadFile(filepath.Join(out, "log")); string(log) != "heard\nsaved\n" {

@@ -52,6 +52,9 @@ func (n *Node) ExamineForMove(ctx context.Context, container string) (what strin
 // are about to be copied into it. The log decides whether this or a move came first. KeepHere returns a refusal if
 // the container has moved.
 func (n *Node) KeepHere(ctx context.Context, container string) error {
+	if err := n.CheckUnfrozen(container); err != nil {
+		return err
+	}
 	p := n.placementOf(container)
 	if p == nil {
 		return n.movedOn(container)

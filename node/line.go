@@ -94,7 +94,7 @@ func (n *Node) called() (list []*ledger.Placement) {
 	n.Mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.CalledOn(n.Cfg.ID) {
-			if p.Presence() != ledger.PresenceReserved && !p.IsMigrating() && !l.HasRemnant(p.ID, n.Cfg.ID) { // otherwise it is still being made
+			if p.Presence() != ledger.PresenceReserved && !p.IsMigrating() && !n.awaitsSweep(l, p) { // otherwise it is still being made
 				list = append(list, p)
 				delete(over, p.ID)
 			}
@@ -141,8 +141,8 @@ func (n *Node) startCalled(id string) error {
 			n.Kick()
 			return errors.New("the container is not confirmed yet")
 		}
-		if err := n.Cfg.Carry(n.Life, p.ID); err != nil {
-			return n.sendBack(p, err, ledger.RefusalIn(err) == nil || n.tryStarts(n.Life))
+		if err := n.carry(p); err != nil {
+			return n.sendBack(p, err, !isHopeless(err) || n.tryStarts(n.Life))
 		}
 		if p = n.placement(id); !p.IsMade() {
 			return errors.New("the container was removed meanwhile")

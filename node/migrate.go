@@ -31,14 +31,15 @@ type migrations struct {
 type migration struct {
 	id uint64
 	// ctx ends with the migration, or with the agent. Done is closed when this node's work has ended, too.
-	ctx      context.Context
-	cancel   context.CancelFunc
-	done     chan struct{}
-	heard    time.Time    // when the other host was last believed to answer; belongs to watchMigrations
-	received atomic.Int64 // bytes of files
-	expected atomic.Int64 // likewise, as the source has measured them
-	switched bool         // this life of the agent has proposed the switch; belongs to runMigration
-	tried    bool         // it has begun to revive a copy; likewise
+	ctx       context.Context
+	cancel    context.CancelFunc
+	done      chan struct{}
+	heard     time.Time    // when the other host was last believed to answer; belongs to watchMigrations
+	received  atomic.Int64 // bytes of files
+	expected  atomic.Int64 // likewise, as the source has measured them
+	switched  bool         // this life of the agent has proposed the switch; belongs to runMigration
+	installed string       // the new container, once it has its files; likewise
+	tried     bool         // it has begun to revive a copy; likewise
 }
 
 func (all *migrations) find(placement string) *migration {

@@ -27,7 +27,7 @@ func arrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	var was struct {
 		Config     struct{ Hostname string }
 		HostConfig struct {
-			Runtime, UTSMode                      string
+			Runtime, UTSMode, NetworkMode         string
 			Memory, MemorySwap, MemoryReservation int64
 		}
 	}
@@ -37,7 +37,11 @@ func arrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	if err := errors.Join(top.Get("HostConfig", &h), top.Get("Labels", &labels), top.Get("Env", &env)); err != nil {
 		return nil, err
 	}
-	if p.Source() != p.Node && was.HostConfig.UTSMode != "host" {
+	switch {
+	case p.Source() == p.Node, was.HostConfig.UTSMode == "host":
+	case was.HostConfig.NetworkMode == "host": // it has got the name of its old host
+		top.Remove("Hostname")
+	default:
 		top.Set("Hostname", was.Config.Hostname) // programs write it into their files
 	}
 	before, had := &p.Migration.Other, &was.HostConfig

@@ -101,6 +101,20 @@ func (n *Node) setAside(p *ledger.Placement) error {
 	return n.Cfg.Engine.Rename(n.Life, p.Container, asideName(p, p.Container))
 }
 
+// takeNameBack gives a locked container its name if an aborted migration has left it aside. After a failure, a reconciliation
+// does that.
+func (n *Node) takeNameBack(p *ledger.Placement) {
+	if !wasAborted(p) || !n.isAside(p.Container) {
+		return
+	}
+	if err := n.Cfg.Engine.Rename(n.Life, p.Container, p.Name); err != nil {
+		n.Log.Warn("container has not got its name back yet", "container", p.Name, "err", err)
+	}
+}
+
+// wasAborted reports whether a placement's latest migration has ended on its source.
+func wasAborted(p *ledger.Placement) bool { return p.Migrated != nil && p.Migrated.Why != "" }
+
 // CheckUnfrozen returns an error if a container of this engine must not be started or changed, because its files are
 // travelling or may have travelled.
 func (n *Node) CheckUnfrozen(container string) error {

@@ -45,6 +45,9 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 	if err != nil {
 		return err
 	}
+	if err := n.checkMounts(p, described.Inspection); err != nil {
+		return err
+	}
 	if _, err := n.Images.ProvideFrom(m.ctx, p, described.Image, from.Node); err != nil {
 		return err
 	}
@@ -97,6 +100,18 @@ func (n *Node) checkVolumesAbsent(p *ledger.Placement) error {
 	return nil
 }
 
+// checkMounts returns an error if the inspected container could not have its mounts here. That is asked before anything is copied.
+func (n *Node) checkMounts(p *ledger.Placement, inspection []byte) error {
+	body, err := engine.Rebuild(inspection, "", false)
+	if err == nil {
+		_, err = n.admit(p, body)
+	}
+	if isHopeless(err) {
+		return finalError{err}
+	}
+	return err
+}
+
 // checkOpen returns an error if this host could not start the container now. That is asked before the container is stopped.
 func (n *Node) checkOpen(p *ledger.Placement) error {
 	to := &p.Migration.Other
@@ -129,55 +144,83 @@ func (n *Node) copyRest(p *ledger.Placement, m *migration) error {
 // makeArrival makes the new container with the files of the stage, and confirms it. It tries once: after a failure the
 // container is better off on its source.
 func (n *Node) makeArrival(p *ledger.Placement, m *migration) error {
+	old := &stagedContainer{n, p, m}
+	if m.installed != "" {
+		return old.confirm(m.installed)
+	}
 	if !m.switched {
 		return finalError{fmt.Errorf("host %s was interrupted while it made the new container", n.Cfg.Name)}
 	}
 	m.switched = false
 	n.Cfg.Crash.At(crash.MigrateSwitched)
-	id, err := n.createArrival(p, m)
-	if err == nil {
-		err = n.Cfg.Files.Install(n.Life, stageOf(p), id)
-	}
-	if err != nil {
+	_, err := n.makeAnew(p, old, crash.MigrateMade)
+	if err != nil && m.installed == "" {
 		return finalError{fmt.Errorf("host %s: %w", n.Cfg.Name, err)}
 	}
-	n.Cfg.Crash.At(crash.MigrateInstalled)
-	return n.proceed(p, ledger.Proceed{To: ledger.MigrationArrived, Container: id})
+	return err // only the leader's answer is missing
 }
 
-// createArrival creates the new container of a migration, with its networks and its empty volumes.
-func (n *Node) createArrival(p *ledger.Placement, m *migration) (id string, err error) {
+// stagedContainer is a predecessor whose files are in a stage on this host. What is left of it, or of the new container after
+// a failure, becomes a remnant when the migration ends.
+type stagedContainer struct {
+	n *Node
+	p *ledger.Placement
+	m *migration
+}
+
+func (old *stagedContainer) giveFiles(id string) error {
+	if err := old.n.Cfg.Files.Install(old.n.Life, stageOf(old.p), id); err != nil {
+		return err
+	}
+	old.m.installed = id
+	old.n.Cfg.Crash.At(crash.MigrateInstalled)
+	return nil
+}
+
+func (old *stagedContainer) confirm(id string) error {
+	return old.n.proceed(old.p, ledger.Proceed{To: ledger.MigrationArrived, Container: id})
+}
+
+func (*stagedContainer) stay(_ string, failure error) error { return failure }
+
+func (*stagedContainer) leave(string) error { return nil }
+
+func (old *stagedContainer) prepare() ([]byte, error) {
+	n, p, m := old.n, old.p, old.m
 	described, err := n.Cfg.Files.Staged(stageOf(p))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	image, err := n.Images.ProvideFrom(m.ctx, p, described.Image, p.Source())
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if err := n.furnish(p); err != nil {
-		return "", err
+		return nil, err
 	}
 	if err := n.Networks.Join(n.Life, p.ID); err != nil && !p.Apart {
-		return "", err
+		return nil, err
 	}
 	if taken := n.busyPorts(p); taken != "" && p.Source() != n.Cfg.ID {
-		return "", fmt.Errorf("port %s is in use by a process of the host", taken)
+		return nil, fmt.Errorf("port %s is in use by a process of the host", taken)
 	}
 	body, err := arrivalBody(described.Inspection, p)
 	if err == nil && p.IsReviving() {
 		body, err = engine.UnnameVolumes(body, p.Volumes)
 	}
+	if err == nil {
+		body, err = n.admit(p, body)
+	}
+	if err == nil && p.Source() != n.Cfg.ID { // after a failure it releases the placement, which then goes back
+		body, err = n.provideMounted(p, body)
+	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	_, shared, cards := n.granted(p.ID)
 	as := *p // a container that rests is made with what it may get
 	as.Grant = *p.Place()
-	if body, err = n.completeBody(body, &as, shared, n.gpuMeans(&as, image, body, cards), image); err != nil {
-		return "", err
-	}
-	return n.createAnew(p, body, crash.MigrateMade)
+	return n.completeBody(body, &as, shared, n.gpuMeans(&as, image, body, cards), image)
 }
 
 // finishMigration lets the old container go, if the new one is still there now that the ledger protects it.
@@ -190,7 +233,6 @@ func (n *Node) finishMigration(p *ledger.Placement, m *migration) error {
 	if err != nil {
 		return err
 	}
-	n.noteVolumes(p)
 	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationDone}); err != nil {
 		return err
 	}

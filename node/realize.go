@@ -56,12 +56,49 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 		reply, err := json.Marshal(map[string]any{"Id": p.Container, "Warnings": []string{}})
 		return host.StatusCreated, reply, err
 	}
-	image := ""
-	var unreached error // of a container that runs although its networks do not reach their other hosts
-	if p != nil && p.Node == n.Cfg.ID {
-		if given {
-			return 0, nil, n.ReleaseBusy(id, "the reservation was given up before the container was created")
+	if given && p != nil && p.Node == n.Cfg.ID {
+		return 0, nil, n.ReleaseBusy(id, "the reservation was given up before the container was created")
+	}
+	c, err := n.prepareCreate(id, body, listed)
+	if err != nil {
+		return 0, nil, err
+	}
+	status, reply, err = n.create(c.p, version, c.body, c.listed, platform...)
+	if status == host.StatusCreated {
+		n.followPins(c)
+	}
+	if status == host.StatusCreated && c.unreached != nil {
+		reply = addWarning(reply, c.unreached.Error())
+	}
+	return status, reply, err
+}
+
+// readyCreate is a create for which this engine has everything.
+type readyCreate struct {
+	p         *ledger.Placement
+	body      []byte       // with the grant
+	shared    sched.CPUSet // as from granted, when the body was written
+	listed    bool         // it relies on the engine's last list of images
+	unreached error        // of a container that runs although its networks do not reach their other hosts
+}
+
+// followPins moves a new container if cores were pinned or freed during its create, by a call that could not move it yet.
+func (n *Node) followPins(c *readyCreate) {
+	if _, now, _ := n.granted(c.p.ID); c.p.Grant.Shares() && !now.Equal(c.shared) {
+		if err := n.movePinned(n.Life); err != nil {
+			n.Log.Warn("container still runs on cores that are pinned to others", "container", c.p.Name, "err", err)
+			n.Kick()
 		}
+	}
+}
+
+// prepareCreate brings the images, networks and volumes of a placement to this engine, and checks its grant. After most
+// errors the placement is released.
+func (n *Node) prepareCreate(id string, body []byte, listed bool) (*readyCreate, error) {
+	p, _, _ := n.granted(id)
+	image := ""
+	var unreached, err error
+	if p != nil && p.Node == n.Cfg.ID {
 		if listed = listed && n.Images.SeemsProvided(p); !listed {
 			image, err = n.Images.Provide(p)
 		}
@@ -72,49 +109,37 @@ func (n *Node) realize(id string, index uint64, version string, body []byte, lis
 			err = n.checkVolumes(p)
 		}
 		if err != nil {
-			return 0, nil, err
+			return nil, err
 		}
 		if err := n.furnish(p); err != nil {
 			if refusal := ledger.RefusalIn(err); engine.LacksRoom(err.Error()) || refusal != nil && refusal.Code == ledger.Busy {
-				return 0, nil, n.ReleaseBusy(id, "%v", err)
+				return nil, n.ReleaseBusy(id, "%v", err)
 			}
 			n.Release(id)
-			return 0, nil, err
+			return nil, err
 		}
 		if p.Gang() == nil { // a gang learns it before its start, and fails with the remedy
 			unreached = n.Networks.Join(n.Life, id)
 		}
 		if unreached != nil && !p.Apart {
-			return 0, nil, n.ReleaseBusy(id, "%v", unreached)
+			return nil, n.ReleaseBusy(id, "%v", unreached)
 		}
 	}
 	p, shared, cards := n.granted(id) // again: fetching the image may have taken long
 	if p == nil || p.Node != n.Cfg.ID {
-		return 0, nil, host.Busy("the reservation was released before the container was created")
+		return nil, host.Busy("the reservation was released before the container was created")
 	}
 	if err := n.prepare(p); err != nil {
-		return 0, nil, err
+		return nil, err
 	}
 	as := *p // a container that waits is made with what it may get
 	as.Grant = *p.Place()
 	full, err := n.completeBody(body, &as, shared, n.gpuMeans(&as, cmp.Or(image, p.Image), body, cards), image)
 	if err != nil {
 		n.Release(id)
-		return 0, nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
+		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
 	}
-	status, reply, err = n.create(p, version, full, listed, platform...)
-	if _, now, _ := n.granted(id); status == host.StatusCreated && p.Grant.Shares() && !now.Equal(shared) {
-		// Cores were pinned or freed in the meantime, by a call that could not move this
-		// container yet.
-		if err := n.movePinned(n.Life); err != nil {
-			n.Log.Warn("container still runs on cores that are pinned to others", "container", p.Name, "err", err)
-			n.Kick()
-		}
-	}
-	if status == host.StatusCreated && unreached != nil {
-		reply = addWarning(reply, unreached.Error())
-	}
-	return status, reply, err
+	return &readyCreate{p, full, shared, listed, unreached}, nil
 }
 
 // await returns when this replica has the reservation. Given reports whether this node is about to

@@ -378,7 +378,8 @@ func (n *Node) leaveRenamed(open map[string]bool, placed []*ledger.Placement, li
 			this = ledgerName{p.Name, now}
 		}
 		names[p.ID] = this
-		if name, there := called[p.Container]; there && name != p.Name && now.Sub(this.since) < RenameGrace {
+		name, there := called[p.Container]
+		if there && name != p.Name && now.Sub(this.since) < RenameGrace && !(wasAborted(p) && name == asideName(p, p.Container)) {
 			open[p.ID] = true
 		}
 	}

@@ -26,46 +26,73 @@ func asideName(p *ledger.Placement, container string) string {
 // remake makes the container of a placement anew with the cards that it is granted now. If that
 // fails, the old container is as before.
 func (n *Node) remake(p *ledger.Placement) (id string, err error) {
+	return n.makeAnew(p, besideContainer{n, p}, crash.RemakeMade)
+}
+
+// besideContainer is a predecessor on this engine. Its files go into the new container's image.
+type besideContainer struct {
+	n *Node
+	p *ledger.Placement
+}
+
+func (b besideContainer) prepare() ([]byte, error) {
+	n, p := b.n, b.p
 	old, err := n.container(p.Container)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if old.Name == asideName(p, old.ID) { // the agent died while it did this before
 		if err := n.dropUnfinished(p); err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 	n.Log.Info("making a container anew for its place", "container", p.Name)
 	body, err := n.bodyAnew(p, old)
 	if err != nil {
-		return "", fmt.Errorf("make container %s anew with other cards: %w", p.Name, err)
+		return nil, fmt.Errorf("make container %s anew with other cards: %w", p.Name, err)
 	}
 	if old.Name != asideName(p, old.ID) {
 		if err := n.Cfg.Engine.Rename(n.Life, old.ID, asideName(p, old.ID)); err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 	n.Cfg.Crash.At(crash.RemakeAside)
-	if id, err = n.createAnew(p, body, crash.RemakeMade); err == nil {
-		err = n.confirmAnew(p, id)
+	return body, nil
+}
+
+func (besideContainer) giveFiles(string) error { return nil }
+
+func (b besideContainer) confirm(id string) error {
+	n := b.n
+	confirm := &ledger.Confirm{Placement: b.p.ID, Node: n.Cfg.ID, Container: id}
+	_, index, err := n.Cfg.Log.Propose(n.Life, ledger.Command{Confirm: confirm})
+	if err == nil {
+		err = n.Cfg.Log.Wait(n.Life, index)
 	}
-	if err != nil && id != "" && ledger.RefusalIn(err) == nil {
+	return err
+}
+
+func (b besideContainer) stay(id string, failure error) error {
+	n := b.n
+	if id != "" && ledger.RefusalIn(failure) == nil {
 		n.current.Store(false)
 		n.Kick() // the ledger may still take the new container: see Settle
-		return "", err
+		return failure
 	}
-	if err != nil {
-		if id != "" {
-			err = errors.Join(err, n.Cfg.Engine.Remove(n.Life, id, false, false))
-		}
-		return "", errors.Join(err, n.Cfg.Engine.Rename(n.Life, old.ID, p.Name))
+	if id != "" {
+		failure = errors.Join(failure, n.Cfg.Engine.Remove(n.Life, id, false, false))
 	}
+	return errors.Join(failure, n.Cfg.Engine.Rename(n.Life, b.p.Container, b.p.Name))
+}
+
+func (b besideContainer) leave(string) error {
+	n := b.n
 	n.Cfg.Crash.At(crash.RemakeConfirmed)
-	if err := n.Cfg.Engine.Remove(n.Life, old.ID, false, false); err != nil && !engine.IsNotFound(err) {
-		n.Log.Warn("old container not removed yet", "container", p.Name, "err", err)
+	if err := n.Cfg.Engine.Remove(n.Life, b.p.Container, false, false); err != nil && !engine.IsNotFound(err) {
+		n.Log.Warn("old container not removed yet", "container", b.p.Name, "err", err)
 		n.Kick()
 	}
-	return id, nil
+	return nil
 }
 
 // dropUnfinished removes the new container of an earlier attempt.
@@ -80,16 +107,6 @@ func (n *Node) dropUnfinished(p *ledger.Placement) error {
 		}
 	}
 	return nil
-}
-
-// confirmAnew tells the ledger of the new container.
-func (n *Node) confirmAnew(p *ledger.Placement, id string) error {
-	confirm := &ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: id}
-	_, index, err := n.Cfg.Log.Propose(n.Life, ledger.Command{Confirm: confirm})
-	if err == nil {
-		err = n.Cfg.Log.Wait(n.Life, index)
-	}
-	return err
 }
 
 // bodyAnew returns the body that makes the container anew, with the present grant. The files of a

@@ -42,6 +42,14 @@ func (n *Node) sweepRemnant(r ledger.Remnant) error {
 	return err
 }
 
+// awaitsSweep reports whether a remnant on this host is in the way of a called container: an unfinished one may have its name.
+// The start does not wait for the removal of an old container's files.
+func (n *Node) awaitsSweep(l *ledger.Ledger, p *ledger.Placement) bool {
+	return slices.ContainsFunc(l.Remnants(n.Cfg.ID), func(r ledger.Remnant) bool {
+		return r.Placement == p.ID && (r.Container == "" || !p.IsMade())
+	})
+}
+
 // removeOld removes the container that has moved away, unless it has run since.
 func (n *Node) removeOld(r ledger.Remnant) (kept bool, err error) {
 	has, err := n.Cfg.Engine.Fixed(n.Life, r.Container)

@@ -395,6 +395,7 @@ func (n *Node) catchUp() error {
 }
 
 func (n *Node) ready(p *ledger.Placement) (id string, err error) {
+	n.takeNameBack(p)
 	if !p.Rests() {
 		if p.IsMigrating() && p.Migration.Halted { // it shall run on its target again
 			if _, err := n.regain(p, false); err != nil {

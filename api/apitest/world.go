@@ -144,6 +144,9 @@ func (w *World) Add(name string) {
 		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
 			return h.API.Activities(ctx, node)
 		},
+		Admit: func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
+			return h.API.Local.AdmitCreate(ctx, p, body)
+		},
 		Preempted: func(*ledger.Placement) {},
 		Peers:     gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})

@@ -181,26 +181,41 @@ func (a *Containers) roomFor(group []*mate, others []ledger.Hold, next *sched.Re
 	return nodes
 }
 
-// unstarted returns a body that makes the placement's container anew. It returns an error if the
-// container has ever run or files were copied into it, because the move would lose them.
+// unstarted returns a body that makes the placement's container anew, or the error of InspectUnused.
 func (a *Containers) unstarted(ctx context.Context, p *ledger.Placement) ([]byte, error) {
+	inspection, err := a.InspectUnused(ctx, p.Name, ledger.Instance{Node: p.Node, ID: p.Container})
+	if err != nil {
+		return nil, err
+	}
+	return engine.Rebuild(inspection, p.Restart, false)
+}
+
+// InspectUnused returns the engine's inspection of the container with this name. It returns an error if the
+// container has ever run or files were copied into it, because a move without files would lose them.
+func (a *Containers) InspectUnused(ctx context.Context, name string, c ledger.Instance) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
-	answer, err := a.Request(ctx, wire.Get, p.Node, "/containers/"+p.Container+"/json", nil, nil)
+	answer, err := a.Request(ctx, wire.Get, c.Node, "/containers/"+c.ID+"/json", nil, nil)
 	if err != nil {
 		return nil, err
 	}
 	if answer.Status != http.StatusOK {
-		return nil, &wire.StatusError{Status: answer.Status, Message: fmt.Sprintf("inspect container %s: status %d", p.Name, answer.Status)}
+		return nil, &wire.StatusError{Status: answer.Status, Message: fmt.Sprintf("inspect container %s: status %d", name, answer.Status)}
 	}
-	if err := a.objects.CheckEmpty(ctx, p.Node, local.PathWritten, url.Values{"container": {p.Container}}); err != nil {
-		return nil, fmt.Errorf("container %s: %w", p.Name, err)
+	if err := a.objects.CheckEmpty(ctx, c.Node, local.PathWritten, url.Values{"container": {c.ID}}); err != nil {
+		return nil, fmt.Errorf("container %s: %w", name, err)
 	}
-	return engine.Rebuild(answer.Body.Bytes(), p.Restart, false)
+	return answer.Body.Bytes(), nil
 }
 
-// carry makes the container of a placement that has moved, and then removes the old one. If it
-// does not get that far, the old host removes it.
+// RemoveUnused removes a container that has moved. If it was used meanwhile, it stays: see [objects.ErrNotEmpty].
+func (a *Containers) RemoveUnused(ctx context.Context, c ledger.Instance) error {
+	return a.objects.CheckEmpty(ctx, c.Node, local.PathDepart, url.Values{"container": {c.ID}})
+}
+
+// carry makes the container of a placement that a [ledger.Move] has moved, and then removes the old one. If it
+// does not get that far, the old host removes it. The new holder may be of a release that does nothing after a Move,
+// so the asked node drives this.
 func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uint64, body []byte) error {
 	now := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(old.ID) })
 	if now == nil {
@@ -219,11 +234,7 @@ func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uin
 		return err
 	}
 	if answer.Status != http.StatusCreated {
-		refused := wire.ReadError(answer.Response(nil))
-		if answer.Headers.Get(wire.HeaderBusy) != "" {
-			return errors.New(refused.Error()) // another try may succeed
-		}
-		return refused
+		return wire.ReadError(answer.Response(nil))
 	}
 	var made struct{ ID string }
 	if err := json.Unmarshal(answer.Body.Bytes(), &made); err != nil {
@@ -238,46 +249,13 @@ func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uin
 	if !a.confirmed(ctx, now.ID, made.ID) {
 		return errors.New("the new container is not confirmed yet: the old one stays until it is")
 	}
-	if old.IsPortable() && !a.Hosts.Answers(old.Node) {
-		return nil // it removes the old one when it is back
-	}
-	err = a.objects.CheckEmpty(ctx, old.Node, local.PathDepart, url.Values{"container": {old.Container}})
+	err = a.RemoveUnused(ctx, ledger.Instance{Node: old.Node, ID: old.Container})
 	if errors.Is(err, objects.ErrNotEmpty) {
 		// The old one was used in the meantime. It stays, as a container made outside the cluster,
 		// and the new one is removed.
-		return errors.Join(err, a.objects.CheckEmpty(ctx, now.Node, local.PathDepart, url.Values{"container": {made.ID}}))
+		return errors.Join(err, a.RemoveUnused(ctx, ledger.Instance{Node: now.Node, ID: made.ID}))
 	}
 	return err // a host that does not answer removes it when it is back
-}
-
-// Carry makes the container of a placement on this node that was called here from the line, and removes
-// the one on its former host. A *ledger.Refusal means that another try would fail as well.
-func (a *Containers) Carry(ctx context.Context, placement string) error {
-	var p *ledger.Placement
-	var index uint64
-	a.Cfg.Log.View(func(l *ledger.Ledger) { p, index = l.Placement(placement), l.Index() })
-	if p == nil || p.Node != a.Cfg.Self || p.Container != "" || len(p.Was) == 0 {
-		return errors.New("the container was removed or called elsewhere in the meantime")
-	}
-	old, was := *p, p.Was[len(p.Was)-1]
-	old.Node, old.Container = was.Node, was.ID
-	var body []byte
-	var err error
-	if p.IsPortable() && !a.Hosts.Answers(old.Node) {
-		body = []byte(p.Job.Body)
-	} else {
-		body, err = a.unstarted(ctx, &old)
-	}
-	if missing, ok := errors.AsType[*wire.StatusError](err); ok && missing.Status == http.StatusNotFound {
-		return err // its engine may have started without its data: that host finds out whether it is gone
-	}
-	if err == nil {
-		err = a.carry(ctx, &old, index, body)
-	}
-	if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status < http.StatusBadGateway { // others come from a host or an engine that does not answer
-		return &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}
-	}
-	return err
 }
 
 // StartHere starts a container of this host with all checks that belong to a start. A *ledger.Refusal

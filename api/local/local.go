@@ -387,10 +387,7 @@ func (l *Local) create(w http.ResponseWriter, r *http.Request, version string) {
 		wire.Fail(w, http.StatusBadRequest, "read the request: %s", err)
 		return
 	}
-	if body, err = l.OwnSocket(body); err == nil {
-		err = l.admitPlaced(r.Context(), query.Get(QueryPlacement), index, body)
-	}
-	if err != nil {
+	if body, err = l.admitPlaced(r.Context(), query.Get(QueryPlacement), index, body); err != nil {
 		wire.FailWith(w, err)
 		return
 	}

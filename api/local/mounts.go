@@ -64,27 +64,37 @@ func (m *mounts) paths() (list []wish.MountWish) {
 	return list
 }
 
-// admitPlaced returns an error if the mounts of a new container are not allowed, or cannot be used. It
-// then also releases the placement.
-func (l *Local) admitPlaced(ctx context.Context, placement string, index uint64, body []byte) error {
+// admitPlaced is [Local.AdmitCreate] for a reservation, which it releases after a refusal.
+func (l *Local) admitPlaced(ctx context.Context, placement string, index uint64, body []byte) ([]byte, error) {
 	waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), reservationTimeout)
 	defer cancel()
 	if err := l.Cfg.Log.Wait(waiting, index); err != nil {
-		return fmt.Errorf("wait for the reservation: %w", err)
+		return nil, fmt.Errorf("wait for the reservation: %w", err)
+	}
+	p := ledger.See(l.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(placement) })
+	body, err := l.AdmitCreate(ctx, p, body)
+	if err != nil {
+		err = errors.Join(err, l.Cfg.Node.Abandon(context.WithoutCancel(ctx), placement))
+	}
+	return body, err
+}
+
+// AdmitCreate returns the body of a placement's create with this node's socket. It returns an error if the mounts are not
+// allowed here, or cannot be used.
+func (l *Local) AdmitCreate(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
+	body, err := l.OwnSocket(body)
+	if err != nil {
+		return nil, err
 	}
 	var create struct{ HostConfig mounts }
 	if err := json.Unmarshal(body, &create); err != nil {
-		return wire.Invalid("read the request: %s", err)
+		return nil, wire.Invalid("read the request: %s", err)
 	}
-	p := ledger.See(l.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(placement) })
 	found, err := l.admitMounts(ctx, p, create.HostConfig.paths())
 	if err == nil {
 		err = l.checkServers(ctx, found)
 	}
-	if err != nil {
-		err = errors.Join(err, l.Cfg.Node.Abandon(context.WithoutCancel(ctx), placement))
-	}
-	return err
+	return body, err
 }
 
 // AdmitStart returns an error if the mounts of a container that is about to start are not allowed, or cannot be used.

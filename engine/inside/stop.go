@@ -22,31 +22,21 @@ type Unreached struct {
 	programs []*Container
 }
 
-// FindUnreached returns them for the container with this ID and first process, or nil if there are none or they are
-// hidden. The caller closes them.
+// FindUnreached returns them for the container with this ID and first process, or nil if its processes are hidden. There
+// may be none. The caller closes them.
 func FindUnreached(id string, first int, signal unix.Signal) *Unreached {
-	found, hearing := planStop(listProcesses(id), first, signal)
+	all := listProcesses(id)
+	if !slices.ContainsFunc(all, func(p *process) bool { return p.pid == first }) {
+		return nil
+	}
+	found, hearing := planStop(all, first, signal)
 	u := &Unreached{First: hearing, signal: signal}
 	for _, p := range found {
 		if program, err := Open(Config{ID: id, PID: p.pid}); err == nil {
 			u.programs = append(u.programs, program)
 		}
 	}
-	if u.programs == nil {
-		return nil
-	}
 	return u
-}
-
-// FindHearing returns what the stop signal does to the container with this ID and first process. It returns Handled if its
-// processes are hidden.
-func FindHearing(id string, first int, signal unix.Signal) Hearing {
-	all := listProcesses(id)
-	if !slices.ContainsFunc(all, func(p *process) bool { return p.pid == first }) {
-		return Handled
-	}
-	_, hearing := planStop(all, first, signal)
-	return hearing
 }
 
 // Signal sends each of them the signal, and lets those go on that were stopped, as by Ctrl-Z.

@@ -47,6 +47,17 @@ type Peers interface {
 	Bring(ctx context.Context, node, id, name string) error
 }
 
+// Formers asks the former host of a container that has never run, in ways that every supported release answers.
+type Formers interface {
+	// Answers reports whether the node and its engine are expected to answer.
+	Answers(node string) bool
+	// InspectUnused returns the engine's inspection of the container with this name, or an error if it has been used. A
+	// *ledger.Refusal means that another try would fail as well.
+	InspectUnused(ctx context.Context, name string, was ledger.Instance) ([]byte, error)
+	// RemoveUnused removes the container with its empty volumes. If it was used meanwhile, it stays, and the error says how.
+	RemoveUnused(ctx context.Context, was ledger.Instance) (used bool, err error)
+}
+
 // Machine reads the state of the machine itself.
 type Machine interface {
 	// GPUs returns what is known of the GPUs and of the processes that use them.
@@ -95,7 +106,7 @@ type Spreading struct {
 }
 
 // Config identifies a node, and connects it to the rest of the agent. All fields are needed, except
-// Started, Watching, Event, Leads, Carry, Start and Crash.
+// Started, Watching, Event, Leads, Formers, Admit, Start and Crash.
 type Config struct {
 	ID, Name string
 	// Address is host:port of the node's one port, as others reach it.
@@ -134,10 +145,12 @@ type Config struct {
 	About func(context.Context) string
 	// Leads reports whether this node leads the cluster.
 	Leads func() bool
-	// Carry makes a container here that was called from the line to this host, and removes it from its
-	// former one. Start starts a container of this host as a client's request does. From both, a
-	// *ledger.Refusal means that another try would fail as well.
-	Carry func(ctx context.Context, placement string) error
+	// Formers reaches the hosts from which containers are called here.
+	Formers Formers
+	// Admit checks the mounts of a container that comes from another host, as a create does, and returns its body with this
+	// host's socket. Start starts a container of this host as a client's request does. From both, a *ledger.Refusal means
+	// that another try would fail as well.
+	Admit func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error)
 	Start func(ctx context.Context, container string) error
 	// TellHalt tells another holder that the round of a gang ends. Knock reports whether the machine of a node
 	// answers, with or without its agent.

@@ -87,9 +87,11 @@ func StartFaultIn(closed string) string {
 // HTTP statuses of Docker's create that the node distinguishes. StatusFailed is the lowest one of a
 // failure of the engine.
 const (
-	StatusCreated  = 201
-	StatusNotFound = 404
-	StatusFailed   = 500
+	StatusCreated    = 201
+	StatusInvalid    = 400
+	StatusNotFound   = 404
+	StatusFailed     = 500
+	StatusUnanswered = 502
 )
 
 // Kick asks for a reconciliation soon. It never blocks.
