@@ -1,0 +1,98 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/nodetest"
+)
+
+// withFrozen runs play when a host has stopped the running container "nb" for a move. The test acts for the target.
+func withFrozen(t *testing.T, job *ledger.Job, body string, play func(h *nodetest.Host, p *ledger.Placement)) {
+	resting(t, func(h *nodetest.Host) {
+		w, target := h.W, h.W.Add("n2")
+		index := w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "nb", Name: "nb", Image: "busybox:latest", Candidates: []string{h.ID}, Job: job}})
+		_, reply, err := h.Realize(w.Context(), "nb", index, "", []byte(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := nodetest.IDIn(t, reply)
+		if job == nil {
+			begun(h, id)
+		}
+		w.Within(time.Minute, "it runs", func() bool { return runs(h, id) && !w.Placement("nb").HasTurn() })
+		index = w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: "nb", Container: id, Candidates: []string{target.ID}}})
+		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: "nb", Migration: index, Node: target.ID, To: ledger.MigrationCopied}})
+		w.Within(time.Minute, "it is stopped", func() bool { return w.Placement("nb").HasReached(ledger.MigrationStopped) })
+		play(h, w.Placement("nb"))
+	})
+}
+
+func abort(h *nodetest.Host, p *ledger.Placement) {
+	h.W.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID}})
+	h.W.Within(time.Minute, "it runs again", func() bool { return runs(h, p.Container) })
+}
+
+func TestAnAbortedMoveStartsTheContainerWithItsNameAndItsRestartPolicy(t *testing.T) {
+	withFrozen(t, nil, `{"Image":"busybox","HostConfig":{"RestartPolicy":{"Name":"always"}}}`, func(h *nodetest.Host, p *ledger.Placement) {
+		h.Twin.Restart()
+		time.Sleep(time.Minute)
+		if _, err := begin(h, p.Container); ledger.RefusalIn(err) == nil || runs(h, p.Container) {
+			t.Fatalf("it is frozen, and its start says: %v", err)
+		}
+		nodetest.WantRefusal(t, h.KeepHere(h.W.Context(), p.Container), ledger.Conflict, "is moving")
+		nodetest.WantList(t, "while it is frozen", h.Has(), ledger.Short(p.Container)+".nb")
+		abort(h, p)
+		nodetest.WantList(t, "at its start", h.Has(), "nb")
+		if has, err := h.Docker.Fixed(h.W.Context(), p.Container); err != nil || has.Restart != "always" {
+			t.Errorf("its policy is %q: %v", has.Restart, err)
+		}
+	})
+}
+
+func TestTheStopOfAJobForAMoveIsNoEnd(t *testing.T) {
+	withFrozen(t, &ledger.Job{Name: "nb", Retries: 1}, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+		time.Sleep(2 * time.Minute)
+		abort(h, p)
+		time.Sleep(time.Minute)
+		if now := h.W.Placement(p.ID); now.State() != ledger.StateHolding || now.End != nil || now.Job.Retried != 0 {
+			t.Errorf("it is %v with %+v and %+v", now.State(), now.End, now.Job)
+		}
+	})
+}
+
+func TestAnAgentThatHearsNoLeaderStartsNoContainerThatMayHaveMoved(t *testing.T) {
+	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+		h.End()
+		h.Replica = nodetest.NewLog().Replica()
+		h.Replica.Cut(true)
+		h.Live()
+		if _, err := begin(h, p.Container); err == nil {
+			t.Error("it was started")
+		}
+	})
+}
+
+func TestASourceKeepsAnOldContainerOnlyIfItHasRunSince(t *testing.T) {
+	for _, started := range []bool{false, true} {
+		withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+			want := []string(nil)
+			if started {
+				h.TwinStart(p.Container)
+				stop(h, p.Container)
+				want = h.Has()
+			}
+			for _, to := range []ledger.MigrationStage{ledger.MigrationSwitched, ledger.MigrationArrived, ledger.MigrationDone} {
+				time.Sleep(2 * time.Minute)
+				if len(h.Has()) != 1 {
+					t.Fatalf("it is gone before %s", to)
+				}
+				h.W.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: p.ID, Migration: p.Migration.ID, Node: p.Target(), To: to, Container: "new"}})
+			}
+			time.Sleep(2 * time.Minute)
+			nodetest.WantList(t, "the source", h.Has(), want...)
+			nodetest.WantList(t, "made outside", h.Outsiders(), want...)
+		})
+	}
+}
