@@ -3,12 +3,12 @@ package node_test
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )
@@ -39,7 +39,9 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 		}
 	}
 	engineSays := func(message string) func(*nodetest.Host, *former) {
-		return func(h *nodetest.Host, _ *former) { h.Twin.Break(enginetest.Create, message) }
+		return func(h *nodetest.Host, _ *former) {
+			h.Twin.RefuseIf(func(r *http.Request) string { return map[string]string{"waiter": message}[r.URL.Query().Get("name")] })
+		}
 	}
 	for name, c := range map[string]struct {
 		trouble func(*nodetest.Host, *former)

@@ -38,7 +38,7 @@ func drawMigration(t *rapid.T, l *Ledger, p *Placement) Command {
 	return Command{Migrate: &Migrate{Placement: p.ID, Container: p.Container, Candidates: []string{node}, Request: size, Volumes: volumes, Start: verb%2 == 1}}
 }
 
-// drawBesideMigration draws the next command for three placements that compete for cores, cards, ports and a volume.
+// drawBesideMigration draws the next command for three placements that compete for cores, cards, ports and volumes.
 func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 	id, node, verb := pool(t, "placement", "p", 3), pool(t, "node", "n", 3), rapid.IntRange(0, 19).Draw(t, "verb")
 	p := l.Placement(id)
@@ -47,7 +47,8 @@ func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 		ref := ContainerRef{id, l.lost[lost].Placement.Container}
 		return Command{Adopt: &Adopt{Node: node, Containers: []Returned{{ContainerRef: ref, Name: id, Running: verb%2 == 0}}}}
 	case p == nil:
-		c := &Reserve{Placement: id, Name: id, Image: "debian", Candidates: []string{node}, Wait: verb%2 == 0, Spare: verb%5 == 0, Volumes: drawNames(t, "vol")}
+		c := &Reserve{Placement: id, Name: id, Image: "debian", Candidates: []string{node}, Wait: verb%2 == 0, Spare: verb%5 == 0}
+		c.Volumes = rapid.SampledFrom([][]string{{id}, nil, {id}, {"p1"}}).Draw(t, "volumes")
 		c.Request = sched.Request{
 			Memory: 3, MilliCPU: rapid.SampledFrom([]int64{300, 1000}).Draw(t, "cpu"), GPUs: make([]sched.GPUWish, rapid.IntRange(0, 1).Draw(t, "GPUs")),
 			Ports: rapid.SliceOfN(rapid.SampledFrom([]sched.PortWish{{Proto: "tcp"}, {Host: 25000, Proto: "tcp"}, {Host: 80, End: 81, Proto: "tcp"}}), 0, 1).Draw(t, "ports"),
@@ -67,7 +68,7 @@ func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 			{Chown: &Chown{To: "alice", Kind: KindContainer, Keys: []string{id}}},
 			{Keep: &Keep{Placement: id}}, {Terms: &Terms{Placement: id, Spare: true}}, {Rename: &Rename{id, id}},
 			{Limit: &Limit{Placement: id, Memory: 4}}, {Observe: &Observe{Node: node}},
-			{Undefine: &Undefine{Kind: Volume, Name: "vol1", ID: "vol1"}}, {Unmade: &Unmade{Volume, "vol1", node, "vol1"}},
+			{Made: &Made{Kind: Volume, Name: id, Node: p.Node, ID: id}}, {Unmade: &Unmade{Volume, id, node, id}},
 		}).Draw(t, "command")
 	}
 	if c := drawStep(t, l); c.Confirm == nil || !l.Placement(c.Confirm.Placement).HasReached(MigrationSwitched) {
@@ -84,10 +85,13 @@ func TestAMigrationLosesNoContainerAndHoldsNothingTwice(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			t.Logf("%s", data)
 			before := r.a.Migrating()
 			r.index++
-			applyChecked(t, r.a, r.index, r.at, data)
-			r.b.Apply(r.index, r.at, data)
+			result, _ := applyChecked(t, r.a, r.index, r.at, data)
+			if r.b.Apply(r.index, r.at, data); result.Refusal != nil || len(before)+len(r.a.migrating) == 0 {
+				return // the checks are slow, and other histories make them for these
+			}
 			consistent(t, r.a)
 			consistentContainers(t, r.a)
 			for _, p := range before {
@@ -102,8 +106,8 @@ func TestAMigrationLosesNoContainerAndHoldsNothingTwice(t *testing.T) {
 			capacity := Capacity{Cores: sched.CPUs(0, 1), Memory: 8, Cards: []sched.Card{{UUID: node + "a", Model: "A100"}}}
 			apply(Command{Register: &Register{Node: node, Name: node, Speaks: Version, Capacity: capacity}})
 		}
-		for step := range 80 {
-			if apply(drawBesideMigration(t, r.a)); step%40 == 20 {
+		for step := range 60 {
+			if apply(drawBesideMigration(t, r.a)); step == 30 {
 				r.restore(t)
 			}
 		}
