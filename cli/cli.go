@@ -117,7 +117,7 @@ func newRoot(a *app) *cobra.Command {
 		newRm(a), newRmi(a), newSMI(a), newCreate(a), newCommit(a),
 		newVersion(a), newCompletion(), newMan(a), newTunnel(a),
 	)
-	addGroup(root, containerTitle, newStats(a), newMove(a), newForward(a), newSSH(a))
+	addGroup(root, containerTitle, newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
 	addGroup(root, "Job commands:", newSubmit(a), newJobs(a))
 	addGroup(root, imageTitle, newTag(a))
 	addGroup(root, "Cluster commands:", newQueue(a), newWhy(a), newKeep(a), newDoctor(a), newNodes(a), newNode(a), newLeave(a), newToken(a), newCA(a), newUser(a), newChown(a), newAudit(a), newUsage(a), newConfig(a), newRaft(a), newContext(a))

@@ -161,6 +161,7 @@ func (c *containerSummary) note(now time.Time) string {
 	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != types.ReasonShare) {
 		words = append(words, turns.DescribeReason(types.ReasonShare))
 	}
+	words = append(words, noteBackup(&c.Ddocker, now)...)
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}

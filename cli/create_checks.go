@@ -22,6 +22,9 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 	if err = c.a.refuseLaptopPaths(request.HostConfig); err == nil && request.Config.Labels[types.LabelSecrets] != "" {
 		err = requireFeature(ctx, c, types.FeatureSecrets, "--secret")
 	}
+	if err == nil && request.Config.Labels[types.LabelBackup] != "" {
+		err = requireFeature(ctx, c, types.FeatureBackup, "--backup")
+	}
 	if err != nil {
 		return none, err
 	}

@@ -21,9 +21,9 @@ import (
 
 // diskRow is a row of the table by owner and host.
 type diskRow struct {
-	Host, Owner                                                                        string
-	Containers, Logs, Volumes, Images, BuildCache, Total                               string
-	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, TotalBytes int64
+	Host, Owner                                                                                      string
+	Containers, Logs, Volumes, Images, BuildCache, Backups, Total                                    string
+	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, BackupsBytes, TotalBytes int64
 }
 
 // extendDiskUsage adds the bytes of each owner and host to docker's "system df".
@@ -32,7 +32,7 @@ func (a *app) extendDiskUsage(c *cobra.Command) {
 	c.Short = "Show disk usage, also by owner and host"
 	c.Long = "Show docker's sums of the whole cluster, and then who keeps how much on which host, logs included.\n" +
 		"With --format there are only docker's sums, with --by only the others.\n\n" +
-		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Total,\n" +
+		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total,\n" +
 		"and each size as a number, such as .LogsBytes."
 	c.Example = "  ddocker system df\n  ddocker system df --by owner --format '{{.Owner}} {{.TotalBytes}}'"
 	c.Flags().StringSliceVar(&by, "by", nil, "Show only one row for each owner, each host, or both with a comma")
@@ -144,6 +144,7 @@ func sumDisks(rows []types.DiskRow, by []string) (sums []types.DiskRow) {
 		}
 		s := &sums[at[key]]
 		s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache = s.Containers+r.Containers, s.Logs+r.Logs, s.Volumes+r.Volumes, s.Images+r.Images, s.BuildCache+r.BuildCache
+		s.Backups += r.Backups
 	}
 	slices.SortFunc(sums, func(x, y types.DiskRow) int {
 		return cmp.Or(cmp.Compare(x.Host, y.Host), cmp.Compare(y.Total(), x.Total()), cmp.Compare(x.Owner, y.Owner))
@@ -159,16 +160,19 @@ func (a *app) writeDisks(all []types.DiskRow, by []string, format string) error 
 	for _, s := range sumDisks(all, by) {
 		rows = append(rows, diskRow{
 			plain(s.Host), plain(s.Owner),
-			diskSize(s.Containers), diskSize(s.Logs), diskSize(s.Volumes), diskSize(s.Images), diskSize(s.BuildCache), diskSize(s.Total()),
-			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Total(),
+			diskSize(s.Containers), diskSize(s.Logs), diskSize(s.Volumes), diskSize(s.Images), diskSize(s.BuildCache), diskSize(s.Backups), diskSize(s.Total()),
+			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(),
 		})
 	}
 	t := table{
 		columns: "{{.Containers}}\t{{.Logs}}\t{{.Volumes}}\t{{.Images}}\t{{.BuildCache}}\t{{.Total}}",
 		titles:  titles{"Host": "HOST", "Owner": "OWNER"},
 	}
-	for field, title := range (titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Total": "TOTAL"}) {
+	for field, title := range (titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Total": "TOTAL"}) {
 		t.titles[field], t.titles[field+"Bytes"] = title, title
+	}
+	if slices.ContainsFunc(all, func(r types.DiskRow) bool { return r.Backups > 0 }) {
+		t.columns = strings.Replace(t.columns, "{{.Total}}", "{{.Backups}}\t{{.Total}}", 1)
 	}
 	if slices.Contains(by, "owner") {
 		t.columns = `{{or .Owner "-"}}` + "\t" + t.columns

@@ -36,6 +36,7 @@ func (a *app) extendRun(c *cobra.Command) {
 // clusterFlags are the flags that all commands which make containers have beside docker's.
 type clusterFlags struct {
 	serviceType string
+	backup      string
 	secrets     []string // arguments of --secret
 	patience
 }
@@ -45,6 +46,7 @@ func (a *app) addClusterFlags(c *cobra.Command, o *clusterFlags) {
 	c.Flags().StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	c.Flags().BoolVar(&o.wait, "wait", false, "If there is no room, stand in line until there is")
 	o.patienceFlags(c)
+	c.Flags().StringVar(&o.backup, "backup", "", backupUsage)
 	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
 }
 
@@ -53,6 +55,9 @@ func (o *clusterFlags) allLabels() map[string]string {
 	labels := map[string]string{}
 	if o.serviceType != "" {
 		labels[types.LabelType] = o.serviceType
+	}
+	if o.backup != "" {
+		labels[types.LabelBackup] = o.backup
 	}
 	o.labels(labels)
 	return labels

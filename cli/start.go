@@ -11,6 +11,7 @@ import (
 
 type startOptions struct {
 	attach, interactive bool
+	fromBackup          bool
 	detachKeys          string
 	patience
 }
@@ -26,7 +27,7 @@ func newStart(a *app) *cobra.Command {
 		ValidArgsFunction: a.completeNames(0, stoppedNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.attach || o.interactive {
-				err := a.startAttached(c.Context(), o, args)
+				err := a.orFromBackup(c.Context(), o, func(string) error { return a.startAttached(c.Context(), o, args) })(args[0])
 				if !o.wait && isFull(err) {
 					if err = a.offerToWait(c.Context(), err, a.Stderr); err == nil {
 						o.wait = true
@@ -42,6 +43,7 @@ func newStart(a *app) *cobra.Command {
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
 	c.Flags().BoolVar(&o.wait, "wait", false, "If there is no room, stand in line until there is")
 	o.patienceFlags(c)
+	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	return c
 }
@@ -51,7 +53,7 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 	if err != nil {
 		return err
 	}
-	return a.each(ctx, names, func(name string) error {
+	return a.each(ctx, names, a.orFromBackup(ctx, o, func(name string) error {
 		defer a.tellIfWaiting(ctx, cluster, name)()
 		err := error(nil)
 		if !o.wait {
@@ -69,7 +71,7 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 		}
 		fmt.Fprintln(a.Stdout, name)
 		return nil
-	})
+	}))
 }
 
 func (c *connection) start(ctx context.Context, name string, head *answerHead) error {

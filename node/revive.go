@@ -62,8 +62,11 @@ func (n *Node) shelve(d ledger.Displaced) error {
 // renameDisplaced gives a container the name, or a longer one if that is taken, and returns it.
 func (n *Node) renameDisplaced(container, name string) (string, error) {
 	made, err := n.Cfg.Engine.Origin(n.Life, container)
-	if err != nil || made.Name == name || made.Name == spareName(name, container) {
-		return made.Name, err
+	if err != nil {
+		return "", err
+	}
+	if made.Name == name || made.Name == spareName(name, container) {
+		return made.Name, nil
 	}
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
 		name = spareName(name, container)

@@ -224,6 +224,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Wait, o.Reserve.Time, o.Reserve.Spare, err = w.Patience(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	if o.Reserve.Backup, err = w.Backup(); err != nil {
+		return nil, wire.Invalid("%s", err)
+	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -29,6 +30,9 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 	a.Send(answer, c, t.Node, t.Container)
 	if text := answer.Body.Bytes(); answer.Status == http.StatusOK && json.Valid(text) {
 		text = editInspection(text, t.Placement, ids, names)
+		if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(types.LabelBackup))) {
+			text = showBackup(text, p)
+		}
 		if t.GivenTo != "" {
 			text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
 		}

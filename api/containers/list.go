@@ -110,17 +110,18 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	outsiders []ledger.Outsider
-	given     map[string]string // owners of outsiders, by container
-	index     map[string]string // indexes of the host's cards, by UUID
-	line      map[string]int    // positions of those that wait, by placement
-	busy      map[string]int    // utilization of the cards in percent, by UUID
-	figures   *turnFigures      // nil for clients that do not read them
-	nameless  bool              // visibility is "own"
+	given     map[string]string        // owners of outsiders, by container
+	index     map[string]string        // indexes of the host's cards, by UUID
+	line      map[string]int           // positions of those that wait, by placement
+	busy      map[string]int           // utilization of the cards in percent, by UUID
+	figures   *turnFigures             // nil for clients that do not read them
+	backups   map[string]*types.Backup // by placement
+	nameless  bool                     // visibility is "own"
 }
 
 // holdings returns what the ledger knows about a node's containers.
 func (a *Containers) holdings(node string) *Holdings {
-	held := &Holdings{Placed: map[string]*ledger.Placement{}}
+	held := &Holdings{Placed: map[string]*ledger.Placement{}, backups: map[string]*types.Backup{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		held.nameless, held.given = l.Settings().Visibility == "own", l.OutsiderOwners()
 		for i, p := range l.Line(time.Now()) {
@@ -134,6 +135,9 @@ func (a *Containers) holdings(node string) *Holdings {
 		}
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
+			if p.Backup != nil {
+				held.backups[p.ID] = describeBackup(l, p)
+			}
 		}
 		if n := l.Node(node); n != nil {
 			held.outsiders, held.index = n.Observed.Containers, cards.Indexes(l.Host(node).Cards)
@@ -151,7 +155,7 @@ func (a *Containers) holdings(node string) *Holdings {
 func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
 	x := types.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
-		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare,
+		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
 	}
 	if h.figures != nil {
 		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]

@@ -21,12 +21,8 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		a.removeLink(w, c, parent, alias)
 		return
 	}
-	if a.Who(c).Admin() {
-		if _, refusal := a.Resolve(c.Context(), c.Ref); refusal != nil && refusal.Code == ledger.Unknown {
-			if lost := a.LostNamed(c.Ref); lost != nil {
-				c.Lost = lost.Placement.ID
-			}
-		}
+	if lost := a.FindLost(c); lost != nil {
+		c.Lost = lost.Placement.ID
 	}
 	if c.Lost == "" {
 		a.Cfg.Crash.At(crash.RemoveAsked)
@@ -40,6 +36,8 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 			a.Cfg.Crash.At(crash.RemoveTold)
 			if was.Placement != nil {
 				a.images.PullHints.Put(formerKey(was.Placement.ID), was.Node, images.PullHintLife)
+			} else if wire.ParseBool(c.URL.Query().Get("v")) {
+				a.removeOldVolumes(c, was)
 			}
 			return nil
 		}}, c)

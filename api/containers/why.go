@@ -61,7 +61,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says += explainRuledOut(l, p)
 			explainNetworks(&x, l, p, sees)
 		})
-		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t)
+		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
@@ -98,7 +98,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	explainUnsuited(&x, &r.Request)
-	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t)
+	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 	a.explainTurns(c, &x, p)
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)

@@ -3,11 +3,13 @@ package fleet
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
@@ -126,7 +128,7 @@ func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.T
 			a.unreachable(w, t.Name, t.Node)
 			return t, false
 		}
-		wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"", t.Name, a.Hosts.Name(t.Node))
+		wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, a.Hosts.Name(t.Node), a.adviseCopy(t.Name))
 		return t, false
 	case t.Container == "":
 		a.RefuseUnmade(w, t)
@@ -170,6 +172,37 @@ func (a *Fleet) LostNamed(ref string) *ledger.Lost {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Lost { return l.LostNamed(ref) })
 }
 
+// FindLost returns the lost container that a call is about, or nil. The rights of administrators are not checked, so
+// [Fleet.FindContainer] has not looked for it.
+func (a *Fleet) FindLost(c *Call) *ledger.Lost {
+	if c.Lost != "" {
+		all := ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements)
+		if at := slices.IndexFunc(all, func(one ledger.Lost) bool { return one.Placement.ID == c.Lost }); at >= 0 {
+			return &all[at]
+		}
+	} else if a.Who(c).Admin() {
+		if _, refusal := a.Resolve(c.Context(), c.Ref); refusal != nil && refusal.Code == ledger.Unknown {
+			return a.LostNamed(c.Ref)
+		}
+	}
+	return nil
+}
+
+// adviseCopy returns the words that name the start of a container's copy, or "" if it has none.
+func (a *Fleet) adviseCopy(name string) (words string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		t, _ := l.Resolve(name)
+		p := t.Placement
+		if lost := l.LostNamed(name); p == nil && lost != nil {
+			p = &lost.Placement
+		}
+		if c := l.CopyOf(p); c != nil && c.Node != t.Node {
+			words = fmt.Sprintf(`; "ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, p.Name, c.At.Format("2006-01-02 15:04"), l.Node(c.Node).Name)
+		}
+	})
+	return words
+}
+
 // explain adds to the refusal for a missing container what became of it, if that is known.
 func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 	lost := a.LostNamed(ref)
@@ -184,7 +217,7 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 		fate = "started its Docker Engine without it"
 	}
 	return &ledger.Refusal{Code: refusal.Code, Message: refusal.Message + ": it was on host " + lost.Host + ", which " + fate +
-		" at " + lost.At.UTC().Format("2006-01-02 15:04") + ` UTC ("ddocker rm ` + ref + `" forgets it)`}
+		" at " + lost.At.UTC().Format("2006-01-02 15:04") + ` UTC ("ddocker rm ` + ref + `" forgets it)` + a.adviseCopy(ref)}
 }
 
 // FindContainer finds a container and its owner, to check the caller's rights. It keeps the result
@@ -194,8 +227,8 @@ func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	t, refusal := a.Resolve(c.Context(), ref)
 	lost := a.LostNamed(ref)
 	switch {
-	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && c.Row.Method == wire.Del:
-		c.Lost = lost.Placement.ID // the verb forgets this one, even if another container has the name by then
+	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Method == wire.Del || c.Row.Path == types.PathBackup || c.Row.Path == types.PathRevive):
+		c.Lost = lost.Placement.ID // the verb works on this one, even if another container has the name by then
 		return Thing{Name: "container " + lost.Placement.Name, Owners: []string{lost.Placement.Owner}, Unknown: unknown}, nil
 	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && a.SeesOf(c, lost.Placement.Owner):
 		return Thing{}, cannotKill(c, ref, a.explain(refusal, ref))

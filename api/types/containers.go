@@ -16,7 +16,8 @@ type ContainerExtra struct {
 	// Failure says why its last run has failed, if the exit code does not.
 	Failure     string `json:",omitempty"`
 	Unreachable bool
-	Lost        bool `json:",omitempty"` // its host was removed from the cluster
+	Lost        bool    `json:",omitempty"` // its host was removed from the cluster
+	Backup      *Backup `json:",omitempty"`
 	// Standing and Prospect are only in the lists that ddocker's own command line asks for.
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`

@@ -16,6 +16,8 @@ type Disks struct {
 type DiskRow struct {
 	Host, Owner                                   string
 	Containers, Logs, Volumes, Images, BuildCache int64
+	// Backups are the copies of containers that are on other hosts.
+	Backups int64 `json:",omitempty"`
 }
 
 // LogRow has the bytes of one container's log.
@@ -25,4 +27,6 @@ type LogRow struct {
 }
 
 // Total returns the sum of the row.
-func (r DiskRow) Total() int64 { return r.Containers + r.Logs + r.Volumes + r.Images + r.BuildCache }
+func (r DiskRow) Total() int64 {
+	return r.Containers + r.Logs + r.Volumes + r.Images + r.BuildCache + r.Backups
+}

@@ -12,7 +12,8 @@ const (
 	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
 	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
+	FeatureBackup      Feature = "backup"       // LabelBackup
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup)

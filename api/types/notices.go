@@ -28,6 +28,8 @@ const (
 	NoticeDone     NoticeEvent = "done" // a job has ended, and no member has failed
 	NoticeFailed   NoticeEvent = "failed"
 	NoticeMemory   NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
+	NoticeBackup   NoticeEvent = "backup-fails"
+	NoticeBoth     NoticeEvent = "old-and-copy" // a container is back whose copy was started
 	NoticeHostDown NoticeEvent = "host-down"
 	NoticeDoctor   NoticeEvent = "doctor"
 )

@@ -152,7 +152,7 @@ func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
 		return false
 	case b.Asked != 0:
 		return true
-	case b.Failure != nil && !slices.Contains(b.Unfit, b.Keeper.Node) && (len(b.Unfit) == 0 || b.Keeper.Node == ""):
+	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
 	case c == nil:
 		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere

@@ -121,6 +121,7 @@ func state(l *Ledger) string {
 		fmt.Fprintf(&b, "expired: %s\n", id)
 	}
 	migrationState(&b, l)
+	backupState(&b, l)
 	imageState(&b, l)
 	objectState(&b, l)
 	goneState(&b, l)

@@ -39,6 +39,9 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 		if was.IsMigrating() && is != nil && !is.IsMigrating() && is.Migrated.Why != "" {
 			verbs = append([]string{"Abort"}, verbs...)
 		}
+		if was.IsReviving() && was.Migration.Revival.Lost && is == nil {
+			verbs = append([]string{"Abort"}, verbs...)
+		}
 		if changes, err = addTransition(changes, stateTransitions(), verbs, was.State(), is.State()); err != nil {
 			return nil, fmt.Errorf("placement %s: %w", id, err)
 		}

@@ -109,7 +109,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofEvacuation(), c.ofMigration():
+	case c.ofEvacuation(), c.ofMigration(), c.ofBackups():
 		return level15
 	case c.ofPreemption(), c.Configure != nil && c.Configure.SetsTurns():
 		return level14

@@ -200,6 +200,9 @@ func (l *Ledger) revive(c *Revive) Result {
 		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Revival: &plan.Revival,
 		Other: Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !plan.Lost && !old.Rests()},
 	}
+	if !plan.Lost && old.Rests() {
+		p.Migration.Other.Kept = old.Grant.Ports
+	}
 	l.settleDown(p, old.Node)
 	return Result{Placement: p}
 }
@@ -258,7 +261,9 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	p := &before.Placement
 	p.Owner, p.Given, p.Preemption = now.Owner, now.Given, nil
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
-	if p.HasTurn() {
+	if m.Halted {
+		p.Turn, p.Stopped = nil, now.Stopped
+	} else if p.HasTurn() {
 		p.Turn = &Turn{Since: p.Turn.Since, Rank: p.Turn.Rank, Stays: true}
 	}
 	if !m.Revival.Lost {

@@ -64,6 +64,11 @@ import (
 //	advanceto PLACEMENT STAGE [ran] [restart=POLICY] [new=CONTAINER]   proceeds through all stages up to this one
 //	abort PLACEMENT [why=WORD] [migration=ID]
 //	sweep NODE [kept]    the node's oldest remnant
+//	backup PLACEMENT [MINUTES] [now] [off]
+//	entrust PLACEMENT [to=NODE] [why=WORD]
+//	deposit PLACEMENT [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit]   from its keeper
+//	revive PLACEMENT
+//	shelve CONTAINER on=NODE
 //	chown USER [from=USER] [kind=KIND] [key=KEY]… [found=NODE:ID] [rename]
 //	adduser NAME ROLE
 //	owns USER            lists the user's things, with its own names of volumes
@@ -114,6 +119,8 @@ func (s *script) run(words []string) string {
 		return s.apply(data)
 	case "migrate", "proceed", "advanceto", "abort", "sweep":
 		return s.runMigration(words[0], a)
+	case "backup", "entrust", "deposit", "revive", "shelve":
+		return s.runBackup(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()
 		return "ok"

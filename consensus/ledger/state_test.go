@@ -26,6 +26,8 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		runs     = holding + "release filler; migrate p to=n1;"
 		starts   = resting + "release filler; migrate p to=n1 start;"
 		roams    = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
+		keeper   = "register n3 gpu3 cores=0-3 memory=8;"
+		copied   = "backup p 60; entrust p to=n3; deposit p; revive p;"
 		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
@@ -84,6 +86,11 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{roams + "advanceto p done", "called made"},
 		{roams + "advanceto p switched; abort p", "waiting made"},
 		{roams + "advanceto p switched; rest p - quit stop; abort p", "resting made"},
+		{holding + keeper + copied + "advanceto p done", "resting made"},
+		{holding + keeper + copied + "abort p", "holding made"},
+		{waiting + keeper + copied + "abort p", "waiting made"},
+		{called + keeper + copied + "abort p", "called made"},
+		{holding + keeper + "backup p 60; entrust p to=n3; deposit p; remove n2; revive p; abort p", "none none"},
 		{gang + "halt q again", "waiting made"},
 		{gang + "halt q stopped", "resting made"},
 		{mate + member + "halt q stopped", "resting reserved"},
@@ -190,6 +197,9 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 	}
 	if l.KeepsMigrations() && flag("migration") {
 		return drawMigration(t, l, p)
+	}
+	if l.KeepsMigrations() && flag("backup") && flag("indeed") {
+		return drawBackup(t, l, p, node)
 	}
 	switch rapid.IntRange(0, 13).Draw(t, "step") {
 	case 0, 1:

@@ -1,0 +1,157 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+)
+
+// findBackedUp returns the placement that a call means, which may be lost.
+func (a *Containers) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledger.Placement, ok bool) {
+	a.ReadSoon(c.Context())
+	if lost := a.FindLost(c); lost != nil {
+		c.Audit.On(lost.Placement.Name)
+		return &lost.Placement, true
+	}
+	if p = a.placement(c.Lost); p != nil { // it is back since its owner was checked
+		return p, true
+	} else if c.Lost != "" {
+		wire.Fail(w, http.StatusNotFound, "No such container: %s", c.Ref)
+		return nil, false
+	}
+	t, ok := a.Lookup(w, c, c.Ref)
+	if ok && t.Placement == nil {
+		wire.Fail(w, http.StatusConflict, "container %s was made outside the cluster, and can have no backup", t.Name)
+		return nil, false
+	}
+	if ok {
+		p = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
+	}
+	return cmp.Or(p, t.Placement), ok
+}
+
+// describeBackup returns the state of a placement's backup without the reason of a failure, or nil.
+func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
+	if p.Backup == nil {
+		return nil
+	}
+	is := &types.Backup{Every: wish.FormatBackup(p.Backup.Every)}
+	if c := l.CopyOf(p); c != nil {
+		is.Host, is.At, is.Bytes, is.Lacks = l.Node(c.Node).Name, c.At, c.Bytes, slices.Clone(c.Binds)
+		for _, v := range c.Shared {
+			is.Lacks = append(is.Lacks, v.At)
+		}
+	}
+	if f := p.Backup.Failure; f != nil {
+		is.Failing = f.Since
+	}
+	return is
+}
+
+func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
+	if p, ok := a.findBackedUp(w, c); ok {
+		a.replyBackup(w, p)
+	}
+}
+
+func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
+	is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *types.Backup { return describeBackup(l, p) })
+	if is == nil {
+		wire.Fail(w, http.StatusConflict, `container %s has no backup: begin one with "ddocker backup %[1]s 24h"`, p.Name)
+		return
+	}
+	if f := p.Backup.Failure; f != nil {
+		is.Why = f.Why
+	}
+	wire.Reply(w, http.StatusOK, is)
+}
+
+// setBackup begins, changes or ends a backup, or asks for a copy and waits for it.
+func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
+	p, ok := a.findBackedUp(w, c)
+	if !ok {
+		return
+	}
+	query := c.URL.Query()
+	set := ledger.SetBackup{Placement: p.ID, Off: c.Method == wire.Del, Now: wire.ParseBool(query.Get("now"))}
+	var err error
+	if query.Has("every") {
+		set.Every, err = wish.ParseBackup(query.Get("every"))
+	}
+	switch {
+	case err != nil:
+		wire.FailWith(w, wire.Invalid("%s", err))
+		return
+	case a.placement(p.ID) == nil:
+		wire.Fail(w, http.StatusConflict, `container %s is lost: see "ddocker backup %[1]s" and "ddocker start %[1]s"`, p.Name)
+		return
+	}
+	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})
+	if err == nil && set.Now && !set.Off {
+		err = a.awaitCopy(c.Context(), p)
+	}
+	if now := a.placement(p.ID); err != nil {
+		wire.FailWith(w, err)
+	} else if set.Off {
+		w.WriteHeader(http.StatusNoContent)
+	} else {
+		a.replyBackup(w, cmp.Or(now, p))
+	}
+}
+
+func (a *Containers) placement(id string) *ledger.Placement {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(id) })
+}
+
+// awaitCopy returns when the copy that was asked for is made, or has failed.
+func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
+	var failure error
+	_, err := a.AwaitPlacement(ctx, p.ID, func(now *ledger.Placement) bool {
+		switch {
+		case now == nil || now.Backup == nil:
+			failure = conflict("container %s or its backup was removed meanwhile", p.Name)
+		case now.Backup.Asked == 0:
+			return true
+		case now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node):
+			failure = conflict("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)
+		}
+		return failure != nil
+	})
+	return cmp.Or(err, failure)
+}
+
+// explainBackup returns a sentence about a placement's backup, or "".
+func (a *Containers) explainBackup(p *ledger.Placement) string {
+	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *types.Backup { return describeBackup(l, p) }); {
+	case is == nil:
+		return ""
+	case !is.Failing.IsZero():
+		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
+	case is.Host != "":
+		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
+	}
+	return " Its backup has no copy yet."
+}
+
+// showBackup makes the label say how often the container is copied now.
+func showBackup(inspection []byte, p *ledger.Placement) []byte {
+	return wire.Edit(inspection, "Config/Labels", func(text []byte) []byte {
+		labels := wire.Row{}
+		if string(text) != "null" && json.Unmarshal(text, &labels) != nil || p.Backup == nil && labels[types.LabelBackup] == nil {
+			return text
+		}
+		if delete(labels, types.LabelBackup); p.Backup != nil {
+			labels[types.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
+		}
+		return wire.Raw(labels)
+	})
+}

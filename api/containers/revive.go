@@ -1,0 +1,147 @@
+package containers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// revive offers to replace a container by its copy, and with a POST does so.
+func (a *Containers) revive(w http.ResponseWriter, c *fleet.Call) {
+	p, ok := a.findBackedUp(w, c)
+	if !ok {
+		return
+	}
+	offer, err := a.offerRevival(c, p)
+	if err == nil && c.Method == wire.Post {
+		err = a.carryOutRevival(c, p)
+	}
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	wire.Reply(w, http.StatusOK, offer)
+}
+
+// offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
+func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Revival, error) {
+	if p.IsReviving() {
+		has := p.Backup.Copy
+		return &types.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
+	}
+	var plan *ledger.RevivalPlan
+	var refusal *ledger.Refusal
+	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID) }); refusal != nil {
+		return nil, refusal
+	}
+	if err := a.checkRevival(c.Context(), plan); err != nil {
+		return nil, err
+	}
+	called := a.CallVolumes(c)
+	names := func(volumes []ledger.MountedVolume) (list []string) {
+		for _, v := range volumes {
+			list = append(list, called.Of(v.Name))
+		}
+		return list
+	}
+	offer := &types.Revival{
+		Name: p.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
+		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds,
+	}
+	if !plan.Lost && a.Cfg.SilentSince != nil {
+		offer.Since = a.Cfg.SilentSince(p.Node)
+	}
+	return offer, nil
+}
+
+// checkRevival asks the hosts what the ledger cannot know.
+func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) error {
+	p, keeper := &plan.Before.Placement, plan.Copy.Node
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil }) {
+		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
+			return conflict(`host %s answers and has container %s, so its copy is not needed: use "ddocker start %[2]s"`, plan.Before.Host, p.Name)
+		}
+	}
+	if _, err := a.Hosts.Get(ctx, keeper, "/_ping", nil); err != nil {
+		return a.refuseSilentKeeper(p, keeper)
+	}
+	for _, v := range plan.Moved {
+		_, err := a.Hosts.Get(ctx, keeper, "/volumes/"+v.Name, nil)
+		if err == nil {
+			return conflict(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, v.Name)
+		}
+		if refused, ok := errors.AsType[*wire.StatusError](err); !ok || refused.Status != http.StatusNotFound {
+			return a.refuseSilentKeeper(p, keeper)
+		}
+	}
+	return nil
+}
+
+func conflict(format string, args ...any) error {
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(format, args...)}
+}
+
+func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
+	return &wire.StatusError{
+		Status:  http.StatusServiceUnavailable,
+		Message: fmt.Sprintf(`the copy of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(keeper)),
+	}
+}
+
+// carryOutRevival begins a revival unless it is under way, and waits for its end.
+func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
+	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
+	if err != nil {
+		return wire.Invalid(`the query "copy" must have the number of the copy, as a GET of this path tells it`)
+	}
+	if !p.IsReviving() {
+		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}}); err != nil {
+			return err
+		}
+	}
+	now, err := a.AwaitPlacement(c.Context(), p.ID, func(now *ledger.Placement) bool {
+		return !now.IsReviving() || now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node)
+	})
+	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements)
+	if at := slices.IndexFunc(lost, func(one ledger.Lost) bool { return one.Placement.ID == p.ID }); at >= 0 {
+		now = &lost[at].Placement
+	}
+	switch {
+	case err != nil:
+		return err
+	case now == nil:
+		return conflict("container %s was removed meanwhile", p.Name)
+	case now.IsReviving():
+		return a.refuseSilentKeeper(p, now.Node)
+	case now.Migrated != nil && now.Migrated.Why != "":
+		return conflict("the copy of container %s was not started: %s", p.Name, now.Migrated.Why)
+	}
+	return nil
+}
+
+// removeOldVolumes removes the volumes of a displaced container that has just been removed. Their names mean others by now, so
+// a user could not name them.
+func (a *Containers) removeOldVolumes(c *fleet.Call, was ledger.Target) {
+	var names []string
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if d := l.DisplacedAs(was.Container); d != nil {
+			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
+				o := l.Object(ledger.Volume, name)
+				return o == nil || o.Home == was.Node || o.Owner != a.Who(c).Name && !a.Who(c).Admin()
+			})
+		}
+	})
+	for _, name := range names {
+		if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {
+			a.Log.Warn("the volume of a removed container stays", "volume", name, "host", a.Hosts.Name(was.Node), "err", err)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package wish
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/settings"
+)
+
+// minBackup is the shortest time between two copies of a container. Each looks at all of its files.
+const minBackup = 10 * time.Minute
+
+// Backup returns how often the container's files are to be copied, or 0.
+func (w *Wish) Backup() (time.Duration, error) {
+	switch text, set := w.Labels[types.LabelBackup]; {
+	case !set || text == "off":
+		return 0, nil
+	case w.HostConfig.AutoRemove:
+		return 0, errors.New("a container with --rm can have no backup, because it goes with its files when it ends: leave out one of the two")
+	case w.Labels[types.LabelJobNodes] != "":
+		return 0, errors.New("a job on several hosts can have no backup: leave out --backup or --nodes")
+	default:
+		return ParseBackup(text)
+	}
+}
+
+// ParseBackup reads the time between two copies.
+func ParseBackup(text string) (time.Duration, error) {
+	d, ok := settings.ParseDuration(text)
+	if !ok || d < minBackup || d > maxTime {
+		return 0, fmt.Errorf("%q is not a time between backups from 10m to 366d: write it like 90m, 24h or 7d", text)
+	}
+	return d, nil
+}
+
+// FormatBackup writes what ParseBackup reads.
+func FormatBackup(d time.Duration) string {
+	if day := 24 * time.Hour; d > day && d%day == 0 {
+		return fmt.Sprint(int(d/day), "d")
+	}
+	return strings.Replace(strings.Replace(d.String(), "m0s", "m", 1), "h0m", "h", 1)
+}

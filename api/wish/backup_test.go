@@ -1,0 +1,22 @@
+package wish
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTheLabelOfABackup(t *testing.T) {
+	for body, want := range map[string]string{
+		`"24h"}`: "24h", `"90m"}`: "1h30m", `"7d"}`: "7d", `"10m"}`: "10m", `"off"}`: "0s",
+		`"9m"}`: "from 10m to 366d", `""}`: "from 10m to 366d", `"daily"}`: "from 10m to 366d",
+		`"1d"},"HostConfig":{"AutoRemove":true}`: "with --rm", `"1d","ddocker.job.nodes":"2"}`: "on several hosts",
+	} {
+		w, err := Read([]byte(`{"Labels":{"ddocker.backup":` + body + `}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if every, err := w.Backup(); err == nil && FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %s, %v", body, FormatBackup(every), err)
+		}
+	}
+}

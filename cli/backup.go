@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
+	"ddocker/cli/turns"
+)
+
+const backupUsage = "Keep a copy of its files and own volumes on another host, renewed this often, such as 24h"
+
+func newBackup(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "backup NAME [TIME | now | off]",
+		Short: "Show, begin, renew or end the backup of a container",
+		Long: "With a TIME from 10m to 366d, another host keeps a copy of the container's files and own volumes, and renews it that often. " +
+			"The container is not paused, so the copy is as after a power cut. \"now\" renews it at once and waits for that; \"off\" removes it.\n\n" +
+			"When the container's host is dead, \"ddocker start\" offers the copy. For the cluster's own state, see \"ddocker raft snapshot\".",
+		Example:           "  ddocker backup nb 24h\n  ddocker backup nb now\n  ddocker backup nb",
+		Args:              named(1, 2, 1),
+		ValidArgsFunction: a.completeNames(1, containerNames),
+		RunE: func(c *cobra.Command, args []string) error {
+			cluster, err := a.connect()
+			if err != nil {
+				return err
+			}
+			err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""))
+			if refusalKind(err) == types.KindNoRoute {
+				return errors.New("the agent is too old for backups: " + adviseUpgrade)
+			}
+			return err
+		},
+	}
+}
+
+func (a *app) backUp(ctx context.Context, cluster *connection, name, what string) (err error) {
+	path, is := types.FillPath(types.PathBackup, name), types.Backup{}
+	switch what {
+	case "":
+		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
+	case "off":
+		if _, err = cluster.read(ctx, http.MethodDelete, path, nil, nil); err == nil {
+			fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
+		}
+		return err
+	case "now":
+		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, &is); err == nil && is.Why != "" {
+			err = errors.New("no new copy of " + name + ": " + plain(is.Why))
+		}
+	default:
+		err = cluster.decode(ctx, http.MethodPost, path, url.Values{"every": {what}}, &is)
+	}
+	if err == nil {
+		writeBackup(a.Stdout, name, &is, time.Now())
+	}
+	return err
+}
+
+// awaitAnswer posts a request that may take long, and decodes the answer.
+func (c *connection) awaitAnswer(ctx context.Context, path string, query url.Values, value any) error {
+	answer, err := c.send(ctx, http.MethodPost, path, query, nil)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	if err != nil {
+		return err
+	}
+	return understand(path, text, value)
+}
+
+func writeBackup(w io.Writer, name string, is *types.Backup, now time.Time) {
+	state := "There is no copy yet."
+	if is.Host != "" {
+		state = fmt.Sprintf("%s has %s, %s.", is.Host, describeCopy(is.At, now), diskSize(is.Bytes))
+	}
+	fmt.Fprintln(w, plain(fmt.Sprintf("%s is copied every %s. %s", name, is.Every, state)))
+	if len(is.Lacks) > 0 {
+		fmt.Fprintln(w, plain("Not in the copy, because they are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
+	}
+	if !is.Failing.IsZero() {
+		fmt.Fprintln(w, plain("It fails since "+turns.FormatClock(is.Failing, now)+": "+is.Why))
+	}
+}
+
+// describeCopy returns "the copy of 03:10 (6 hours old)".
+func describeCopy(at, now time.Time) string {
+	return fmt.Sprintf("the copy of %s (%s old)", turns.FormatClock(at, now), strings.ToLower(units.HumanDuration(now.Sub(at))))
+}
+
+// noteBackup returns what a list says about a container's backup: that it fails, or that its copy may be needed.
+func noteBackup(x *types.ContainerExtra, now time.Time) []string {
+	switch b := x.Backup; {
+	case b == nil:
+	case b.Host != "" && (x.Unreachable || x.Lost):
+		return []string{"copy of " + turns.FormatClock(b.At, now) + " on " + b.Host}
+	case !b.Failing.IsZero():
+		return []string{"backup fails"}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"ddocker/api/types"
+)
+
+func TestBackupShowsChangesAndEnds(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Host: "gpu3", At: longAgo, Bytes: 12e8, Lacks: []string{"/sets"}}))
+	g.answers("/ddocker/containers/full/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Failing: longAgo, Why: "no room"}))
+	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
+		wantWords(t, g.runs(t, "", args...).stdout, "nb is copied every 24h. gpu3 has the copy of 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
+	}
+	g.runs(t, "", "backup", "nb", "off").wants(t, 0, "nb has no backup now.\n")
+	for _, request := range []string{"POST /ddocker/containers/nb/backup?every=24h", "POST /ddocker/containers/nb/backup?now=1", "DELETE /ddocker/containers/nb/backup"} {
+		if !g.received(request) {
+			t.Errorf("%s is not among %q", request, g.changes())
+		}
+	}
+	g.runs(t, "", "backup", "full").wants(t, 0, "full is copied every 24h. There is no copy yet.\nIt fails since 4 Mar 12:00: no room\n")
+	g.runs(t, "", "backup", "full", "now").wants(t, 1, "", "no new copy of full: no room")
+
+	g.features = ""
+	if got := g.runs(t, "", "run", "-d", "--backup", "24h", "busybox"); got.code == 0 {
+		t.Error("an older agent got --backup")
+	} else {
+		wantWords(t, got.stderr, "the agent is too old for --backup")
+	}
+}
+
+// withDeadHost returns an agent that starts nb only after its copy has been revived.
+func withDeadHost(t *testing.T) (g *agent, revived *atomic.Bool) {
+	g, revived = newAgent(t), &atomic.Bool{}
+	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
+		if revived.Load() {
+			w.WriteHeader(http.StatusNoContent)
+		} else {
+			http.Error(w, "its host does not answer", http.StatusServiceUnavailable)
+		}
+	})
+	g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
+		revived.Store(r.Method == http.MethodPost && r.FormValue("copy") == "7")
+		io.WriteString(w, asJSON(types.Revival{Name: "nb", From: "gpu2", Since: longAgo, Copy: 7, To: "gpu3", At: longAgo, Empty: []string{"sets"}}))
+	})
+	return g, revived
+}
+
+func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
+	for answer, code := range map[string]int{"\n": 1, "y\n": 0} {
+		g, revived := withDeadHost(t)
+		u := g.sitsDown(t, "start", "nb")
+		u.waitsFor("Volume sets is shared with others and not in the copy")
+		u.waitsFor("gpu2 does not answer since 4 Mar 12:00. Start the copy of 4 Mar 12:00 (")
+		u.waitsFor(" old) on gpu3? (default: no): ")
+		u.types(answer)
+		if u.leavesWith(code); revived.Load() != (code == 0) {
+			t.Errorf("after %q the agent got %q", answer, g.changes())
+		}
+	}
+	g, revived := withDeadHost(t)
+	if g.runs(t, "y\n", "start", "nb").wants(t, 1, "", `"ddocker start --from-backup nb" starts the copy of 4 Mar 12:00`); revived.Load() {
+		t.Error("the copy was taken without a terminal")
+	}
+	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
+}

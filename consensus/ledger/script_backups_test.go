@@ -1,0 +1,94 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// runBackup carries out a command of a script about backups.
+func (s *script) runBackup(verb string, a args) string {
+	c, p := Command{}, s.ledger.Placement(a.word(0))
+	for i := range s.ledger.lost {
+		if lost := &s.ledger.lost[i].Placement; lost.ID == a.word(0) {
+			p = lost
+		}
+	}
+	mounted := func(key string) (list []MountedVolume) {
+		for _, name := range a.keys[key] {
+			list = append(list, MountedVolume{name, "/" + name})
+		}
+		return list
+	}
+	switch verb {
+	case "backup":
+		c.SetBackup = &SetBackup{Placement: p.ID, Now: a.has("now"), Off: a.has("off")}
+		if !a.has("now") && !a.has("off") {
+			c.SetBackup.Every = time.Duration(a.number(a.word(1))) * time.Minute
+		}
+	case "entrust":
+		c.Entrust = &Entrust{Placement: p.ID, Node: p.Node, Keeper: a.key("to"), Why: a.key("why")}
+	case "deposit":
+		c.Deposit = &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Asked: p.Backup.Asked, Why: a.key("why"), Unfit: a.has("unfit")}
+		if c.Deposit.Why == "" {
+			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared")}
+		}
+	case "revive":
+		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
+	case "shelve":
+		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on")}
+	}
+	data, err := Encode(c)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return s.apply(data)
+}
+
+func backupState(b *strings.Builder, l *Ledger) {
+	all := l.BackedUp()
+	for i := range l.lost {
+		all = append(all, &l.lost[i].Placement)
+	}
+	for _, p := range all {
+		is := p.Backup
+		if is == nil {
+			continue
+		}
+		fmt.Fprintf(b, "%s is copied every %v to %s", p.Name, is.Every, cmp.Or(l.nodeName(is.Keeper.Node), "no host"))
+		if c := l.CopyOf(p); c != nil {
+			fmt.Fprintf(b, "; %s has the copy of %s", l.nodeName(c.Node), c.At.Format(time.TimeOnly))
+		}
+		if f := is.Failure; f != nil {
+			fmt.Fprintf(b, "; it fails since %s: %s; unfit are %v", f.Since.Format(time.TimeOnly), f.Why, is.Unfit)
+		}
+		if is.Asked != 0 {
+			b.WriteString("; a user waits")
+		}
+		b.WriteString("\n")
+	}
+	for _, d := range l.displaced {
+		fmt.Fprintf(b, "container %s of %s on %s is displaced with %v, shelved: %t\n", d.Container, cmp.Or(l.given[d.Container], "no user"), d.Host, d.Volumes, !d.Shelved.IsZero())
+	}
+}
+
+// drawBackup returns the command that takes a placement one step towards the start of its copy, or another about its backup.
+func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
+	if at := rapid.IntRange(0, 2*len(l.lost)).Draw(t, "lost"); at < len(l.lost) && l.CopyOf(&l.lost[at].Placement) != nil {
+		return Command{Revive: &Revive{Placement: l.lost[at].Placement.ID, Copy: l.lost[at].Placement.Backup.Copy.Index}}
+	}
+	switch {
+	case len(l.displaced) > 0 && rapid.Bool().Draw(t, "shelve"):
+		return Command{Shelve: &Shelve{Node: node, Container: l.displaced[len(l.displaced)-1].Container}}
+	case p.Backup == nil:
+		return Command{SetBackup: &SetBackup{Placement: p.ID, Every: time.Hour}}
+	case l.nodes[p.Backup.Keeper.Node] == nil || p.Backup.Keeper.Node == p.Node:
+		return Command{Entrust: &Entrust{Placement: p.ID, Node: p.Node, Keeper: node}}
+	case l.CopyOf(p) == nil || p.Backup.Copy.Node == p.Node:
+		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Copy: &Copy{}}}
+	}
+	return Command{Revive: &Revive{Placement: p.ID, Copy: p.Backup.Copy.Index}}
+}
