@@ -115,6 +115,9 @@ func namesOf(p *ledger.Placement, network string) []string {
 	if p.IsMade() {
 		list = append(list, ledger.Short(p.Container))
 	}
+	for _, was := range p.Was { // one of them is its host name, unless that was given
+		list = append(list, ledger.Short(was.ID))
+	}
 	return list
 }
 
