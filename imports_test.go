@@ -118,6 +118,7 @@ var floors = map[string]int{
 	"agent/link":       14,
 	"api":              14,
 	"api/cluster":      13,
+	"api/drain":        13,
 	"api/notices":      13,
 	"api/containers":   12,
 	"api/backup":       11,

@@ -10,6 +10,7 @@ import (
 	"ddocker/api/cards"
 	"ddocker/api/cluster"
 	"ddocker/api/containers"
+	"ddocker/api/drain"
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
@@ -30,6 +31,7 @@ type API struct {
 	Images     *images.Images
 	Containers *containers.Containers
 	Cluster    *cluster.Cluster
+	Drains     *drain.Drains
 	Notices    *notices.Board
 	Table      []fleet.Route // all routes; the first one that matches a request serves it
 }
@@ -42,6 +44,7 @@ func New(cfg fleet.Config) *API {
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams)
+	a.Drains = &drain.Drains{Fleet: f, Containers: a.Containers}
 	a.Notices = notices.New(f, a.Containers)
 	a.Table = a.routes()
 	return a
@@ -64,7 +67,7 @@ func (a *API) ForNodes() http.Handler {
 }
 
 // Run works in the background until ctx ends: it closes streams of dead nodes and of users who
-// lost their rights, checks the containers that were running before, and probes hosts that did not
+// lost their rights, checks the containers that were running before, moves those of this host if it is drained, and probes hosts that did not
 // answer.
 func (a *API) Run(ctx context.Context) error {
 	var running sync.WaitGroup
@@ -73,13 +76,14 @@ func (a *API) Run(ctx context.Context) error {
 	running.Go(func() { a.Cfg.Usage.Watch(ctx) })
 	running.Go(func() { a.Containers.GuardRunning(ctx) })
 	running.Go(func() { a.Local.HangUpOrphans(ctx) })
+	running.Go(func() { a.Drains.Run(ctx) })
 	a.Hosts.Run(ctx, &running)
 	return nil
 }
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Cluster.Routes(), a.Notices.Routes(), backup.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), backup.Routes(a.Fleet), figures.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

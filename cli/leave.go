@@ -21,9 +21,10 @@ func newLeave(a *app) *cobra.Command {
 			"The host hands over its vote and everything else that other hosts need from it. Then\n" +
 			"its agent ends, and its identity, keys and log are removed. Its Docker Engine is not\n" +
 			"touched.\n\n" +
-			"The command fails while the host holds containers. With --force they keep running\n" +
-			"outside the cluster, which lists them as lost. If the host joins again, its containers,\n" +
-			"volumes, networks and images return to their owners.",
+			"The command fails while the host holds containers: \"ddocker node drain HOST --move\"\n" +
+			"takes them to other hosts. With --force they keep running outside the cluster, which\n" +
+			"lists them as lost. If the host joins again, its containers, volumes, networks and\n" +
+			"images return to their owners.",
 		Example:           "  ddocker leave\n  ddocker leave --force",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,

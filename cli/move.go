@@ -92,21 +92,28 @@ func (o *moveOptions) read(c *cobra.Command, args []string) error {
 		o.Memory = new(o.memory.Value())
 	}
 	for _, text := range o.gpus {
-		if strings.EqualFold(text, "none") {
-			text = "0"
-		}
-		requests, err := parseGPUs(text)
+		requests, err := parseNewGPUs(text)
 		if err != nil {
 			return flagError(c, fmt.Errorf(`invalid argument %q for "--gpus" flag: %w`, text, err))
 		}
-		for _, r := range requests {
-			o.GPUs = append(o.GPUs, types.GPURequest{Count: r.count, Devices: r.devices, Options: r.options})
-		}
+		o.GPUs = append(o.GPUs, requests...)
 	}
 	if o.cancel && (o.Host != "" || o.Resizes() || o.Start || o.DryRun) {
 		return usageError{c, 125, "--cancel takes only the name of the container"}
 	}
 	return nil
+}
+
+// parseNewGPUs reads the GPUs that a container gets with a move.
+func parseNewGPUs(text string) (list []types.GPURequest, err error) {
+	if strings.EqualFold(text, "none") {
+		text = "0"
+	}
+	requests, err := parseGPUs(text)
+	for _, r := range requests {
+		list = append(list, types.GPURequest{Count: r.count, Devices: r.devices, Options: r.options})
+	}
+	return list, err
 }
 
 // mover moves one container. Its sentences go to out, its progress to standard error.

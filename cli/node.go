@@ -17,21 +17,18 @@ func newNode(a *app) *cobra.Command {
 	ls := newNodes(a)
 	ls.Use = "ls [OPTIONS]"
 	return newGroup("node", "Manage the hosts of the cluster", ls, newNodeInspect(a),
-		a.nodeVerb("drain", types.PathNodeDrain, "Place no new containers on hosts; those that they have keep running"),
-		a.nodeVerb("activate", types.PathNodeActivate, "Place containers on drained hosts again"),
-		newNodeLabel(a), newNodeRm(a))
+		newNodeDrain(a), newNodeActivate(a), newNodeLabel(a), newNodeRm(a))
 }
 
-// nodeVerb returns a command that does the same to each of the named hosts.
-func (a *app) nodeVerb(verb, path, short string) *cobra.Command {
+func newNodeActivate(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:               verb + " NAME [NAME...]",
-		Short:             short,
-		Example:           "  ddocker node " + verb + " gpu2",
+		Use:               "activate NAME [NAME...]",
+		Short:             "Place containers on drained hosts again, and move no more of theirs",
+		Example:           "  ddocker node activate gpu2",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.eachDone(c.Context(), args, http.MethodPost, path)
+			return a.eachDone(c.Context(), args, http.MethodPost, types.PathNodeActivate)
 		},
 	}
 }

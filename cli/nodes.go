@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/turns"
 )
 
 // nodeRow is one node, as templates and --format json see it.
@@ -152,6 +154,9 @@ func explainClosed(n types.Node) string {
 	var reasons []string
 	if n.Reason != "" {
 		reasons = append(reasons, n.Reason)
+	}
+	if n.Order != nil {
+		reasons = append(reasons, turns.DescribeOrder(n.Order, time.Now()))
 	}
 	for _, card := range n.GPUs {
 		if card.Closed != "" {

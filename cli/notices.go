@@ -66,7 +66,7 @@ func (a *app) showNotices(ctx context.Context, c *cobra.Command) {
 func formatNotices(list []types.Notice, now time.Time) (lines string, told []string) {
 	var warnings, others []types.Notice
 	for _, n := range list {
-		if told = append(told, n.ID); n.Event == types.NoticeMakeWay {
+		if told = append(told, n.ID); n.Event.WarnsOfStop() {
 			warnings = append(warnings, n)
 		} else {
 			others = append(others, n)

@@ -123,6 +123,13 @@ func (a *app) webConfig() (web.Config, error) {
 		},
 		Kind: refusalKind,
 		Why:  func(ctx context.Context, f web.Form) (any, error) { return a.whyByForm(ctx, *cluster, f) },
+		Move: func(ctx context.Context, name string, f web.MoveForm) (types.MovePlan, error) {
+			r, err := readMoveForm(f)
+			if err != nil {
+				return types.MovePlan{}, err
+			}
+			return (&mover{cluster: cluster, name: name}).ask(ctx, r, nil)
+		},
 		Create: func(ctx context.Context, f web.Form, news, warnings io.Writer) error {
 			return a.createByForm(ctx, cluster, f, news, warnings)
 		},
@@ -194,6 +201,33 @@ func formOptions(f web.Form) (*createOptions, error) {
 		}
 	}
 	return o, nil
+}
+
+// readMoveForm returns the request that a form stands for. What it leaves empty stays as it is.
+func readMoveForm(f web.MoveForm) (types.MoveRequest, error) {
+	r := types.MoveRequest{Host: f.Host, Type: f.Type, Start: f.Start, DryRun: f.DryRun}
+	unlessZero := func(text string) string { // create takes no 0, which here means no limit
+		if text == "0" {
+			return ""
+		}
+		return text
+	}
+	o, err := formOptions(web.Form{CPUs: unlessZero(f.CPUs), Memory: unlessZero(f.Memory)})
+	if err != nil {
+		return r, err
+	}
+	if f.CPUs != "" {
+		r.NanoCPUs = &o.request.HostConfig.NanoCPUs
+	}
+	if f.Memory != "" {
+		r.Memory = &o.request.HostConfig.Memory
+	}
+	if f.GPUs != "" {
+		if r.GPUs, err = parseNewGPUs(f.GPUs); err != nil {
+			return r, fmt.Errorf("invalid GPUs: %w", err)
+		}
+	}
+	return r, nil
 }
 
 // whyByForm takes a copy of the connection, because whyNew changes it.

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	endsContainers = "this ends the containers of the host"
+	endsContainers = `this ends the containers of the host, unless "ddocker node drain --move" has taken them away`
 	setAside       = "a card that is not for containers can be bound to pci-stub"
 )
 

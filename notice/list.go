@@ -23,6 +23,7 @@ type Reader struct {
 // List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended, with
 // their members.
 func List(l *ledger.Ledger, ended []types.Job, r Reader, now time.Time) (list []Notice) {
+	list = listDrained(l, r, now)
 	hasEnded := make(map[string]bool, len(ended))
 	for i := range ended {
 		hasEnded[ended[i].Name] = true

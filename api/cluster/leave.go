@@ -77,7 +77,7 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) {
 
 // removeNode removes another node, one that will not come back.
 func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.findNode(w, c)
+	n := a.FindNode(w, c)
 	switch {
 	case n == nil:
 		return

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -82,7 +83,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
 		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []types.NodeCard{}, Containers: h.Held.Containers, Reason: h.Closed,
-		Store: n.Observed.Store, Labels: map[string]string{},
+		Store: n.Observed.Store, Labels: map[string]string{}, Order: standing.DescribeOrder(n.Evacuation),
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {
@@ -144,7 +145,7 @@ func withheld(n *ledger.Node) (reasons []closedGPUs) {
 }
 
 func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.findNode(w, c)
+	n := a.FindNode(w, c)
 	if n == nil {
 		return
 	}
@@ -185,16 +186,6 @@ func outsiderRows(l *ledger.Ledger, n *ledger.Node) []types.PlacedContainer {
 	return rows
 }
 
-// findNode returns the node whose name or ID is in the path. If there is none, findNode answers
-// the request with an error and returns nil.
-func (a *Cluster) findNode(w http.ResponseWriter, c *fleet.Call) (n *ledger.Node) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) { n = l.NodeNamed(c.Ref) })
-	if n == nil {
-		wire.Fail(w, http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", c.Ref)
-	}
-	return n
-}
-
 // drainNode keeps new containers away from a node. Its present ones keep running.
 func (a *Cluster) drainNode(w http.ResponseWriter, c *fleet.Call) { a.setDrained(w, c, false) }
 
@@ -202,7 +193,7 @@ func (a *Cluster) drainNode(w http.ResponseWriter, c *fleet.Call) { a.setDrained
 func (a *Cluster) activateNode(w http.ResponseWriter, c *fleet.Call) { a.setDrained(w, c, true) }
 
 func (a *Cluster) setDrained(w http.ResponseWriter, c *fleet.Call, open bool) {
-	n := a.findNode(w, c)
+	n := a.FindNode(w, c)
 	if n == nil {
 		return
 	}
@@ -216,7 +207,7 @@ const maxLabels = 64 << 10
 
 // labelNode sets labels of a node. An empty value removes the label.
 func (a *Cluster) labelNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.findNode(w, c)
+	n := a.FindNode(w, c)
 	if n == nil {
 		return
 	}

@@ -88,7 +88,7 @@ func (f hostFacts) show() types.NowHost {
 	r := &f.row
 	h := types.NowHost{
 		Name: r.Name, Address: r.Address, Version: r.Version, State: r.State, Reason: r.Reason, NamelessReason: r.nameless, Note: f.said.note,
-		Drained: f.node.Drained != "", Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
+		Drained: f.node.Drained != "", Order: r.Order, Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
 	}
 	var holders map[string]int
 	h.Containers, holders = f.containers()

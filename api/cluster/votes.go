@@ -63,7 +63,7 @@ func (a *Cluster) outlook(w http.ResponseWriter, c *fleet.Call, want ledger.Suff
 // findElector returns the node that the path names. If there is none, or its vote may not change
 // in this way, findElector answers the request with an error and returns nil.
 func (a *Cluster) findElector(w http.ResponseWriter, c *fleet.Call, want ledger.Suffrage) *ledger.Node {
-	n := a.findNode(w, c)
+	n := a.FindNode(w, c)
 	if n == nil || want == ledger.Always && a.refusesPromotion(w, n) || want == ledger.Never && a.refusesDemotion(w, n) {
 		return nil
 	}

@@ -137,7 +137,7 @@ func (a *Containers) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 }
 
 func (a *Containers) abortMove(ctx context.Context, placement string, migration uint64) error {
-	_, err := a.Decide(ctx, ledger.Command{Abort: &ledger.Abort{Placement: placement, Migration: migration}})
+	_, err := a.Decide(ctx, ledger.Command{Abort: &ledger.Abort{Placement: placement, Migration: migration, Cancel: true}})
 	return err
 }
 

@@ -121,10 +121,13 @@ func isMissing(err error) bool {
 func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary, err error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
-	body, err := m.Hosts.Do(ctx, wire.Get, m.p.Node, wire.PathContainers, url.Values{"all": {"1"}})
-	if err == nil {
-		err = json.Unmarshal(body, &list)
-	}
+	list, err = neighboursIn(ctx).list(func() (all []container.Summary, err error) {
+		body, err := m.Hosts.Do(ctx, wire.Get, m.p.Node, wire.PathContainers, url.Values{"all": {"1"}})
+		if err == nil {
+			err = json.Unmarshal(body, &all)
+		}
+		return all, err
+	})
 	return slices.DeleteFunc(list, func(c container.Summary) bool {
 		return c.ID == m.p.Container || m.p.Had(c.ID) && c.Labels[engine.LabelPlacement] == m.p.ID
 	}), m.explainSource(err)
@@ -159,15 +162,8 @@ func (m *planner) findFollowers(ctx context.Context, neighbours []container.Summ
 			continue // a follower is restricted to its host
 		}
 		asking.Go(func() error {
-			var w wish.Wish
-			body, err := m.askSource(ctx, "/containers/"+c.ID+"/json")
-			if isMissing(err) {
-				return nil
-			}
-			if err == nil {
-				err = json.Unmarshal(body, &w)
-			}
-			if slices.ContainsFunc(w.Companions(), m.isMeant) {
+			companions, err := neighboursIn(ctx).listCompanions(c.ID, func() ([]string, error) { return m.readCompanions(ctx, c.ID) })
+			if slices.ContainsFunc(companions, m.isMeant) {
 				names[i] = m.nameListed(c)
 			}
 			return err
@@ -175,6 +171,19 @@ func (m *planner) findFollowers(ctx context.Context, neighbours []container.Summ
 	}
 	err := asking.Wait()
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" }), err
+}
+
+// readCompanions returns those of a neighbour, which may be gone.
+func (m *planner) readCompanions(ctx context.Context, id string) ([]string, error) {
+	var w wish.Wish
+	body, err := m.askSource(ctx, "/containers/"+id+"/json")
+	if isMissing(err) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &w)
+	}
+	return w.Companions(), err
 }
 
 // isMeant reports whether a reference means the container on its host.

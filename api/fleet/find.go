@@ -259,3 +259,13 @@ func (a *Fleet) CheckUse(c *Call, container string) error {
 	}
 	return err
 }
+
+// FindNode returns the node whose name or ID is in the path. If there is none, FindNode answers
+// the request with an error and returns nil.
+func (a *Fleet) FindNode(w http.ResponseWriter, c *Call) (n *ledger.Node) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) { n = l.NodeNamed(c.Ref) })
+	if n == nil {
+		wire.Fail(w, http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", c.Ref)
+	}
+	return n
+}

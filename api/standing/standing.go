@@ -60,10 +60,11 @@ func (v *View) All() map[string]*types.Standing {
 
 // Of returns the standing of a placement, or nil if there is nothing to say.
 func (v *View) Of(p *ledger.Placement) *types.Standing {
-	if v.shares == nil && p.Preemption == nil || p.Rests() && p.Preemption == nil {
+	eviction := v.evictionOf(p)
+	if (v.shares == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
 		return nil
 	}
-	s := &types.Standing{Stop: v.stopOf(p)}
+	s := &types.Standing{Stop: v.stopOf(p), Eviction: eviction}
 	if p.Kept != nil && v.shares != nil {
 		if s.Kept = p.Kept.Count; p.Kept.Until.After(v.now) {
 			s.KeptUntil = p.Kept.Until
@@ -72,7 +73,7 @@ func (v *View) Of(p *ledger.Placement) *types.Standing {
 	if v.shares != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
 		v.addClocks(s, p)
 	}
-	if s.Stop == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.AsleepSince.IsZero() && s.OverAt.IsZero() {
+	if s.Stop == nil && eviction == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.AsleepSince.IsZero() && s.OverAt.IsZero() {
 		return nil
 	}
 	return s

@@ -15,6 +15,7 @@ type Node struct {
 	Reason             string // why it takes no new containers, or does not offer its GPUs
 	Store              string // how images are read from its engine
 	Labels             map[string]string
+	Order              *DrainOrder `json:",omitempty"` // to move its containers
 }
 
 // NodeCard is one GPU of a node.

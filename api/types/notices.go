@@ -12,7 +12,7 @@ type Notice struct {
 	User, Container string `json:",omitempty"`
 	// Text is one line of plain text for that user. A time in it is counted from the answer.
 	Text string
-	// Due is when the container of a [NoticeMakeWay] is stopped, and Keep says that [PathKeep] answers it.
+	// Due is when the container of a [NoticeMakeWay] or a [NoticeDrain] is stopped, and Keep says that [PathKeep] answers it.
 	Due  time.Time `json:",omitzero"`
 	Keep bool      `json:",omitempty"`
 }
@@ -30,6 +30,12 @@ const (
 	NoticeMemory   NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
 	NoticeBackup   NoticeEvent = "backup-fails"
 	NoticeBoth     NoticeEvent = "old-and-copy" // a container is back whose copy was started
+	NoticeDrain    NoticeEvent = "drain"        // it runs on a drained host, and will be moved
+	NoticeMoved    NoticeEvent = "moved"
+	NoticeNotMoved NoticeEvent = "not-moved"
 	NoticeHostDown NoticeEvent = "host-down"
 	NoticeDoctor   NoticeEvent = "doctor"
 )
+
+// WarnsOfStop reports whether the event comes before the cluster stops a container.
+func (e NoticeEvent) WarnsOfStop() bool { return e == NoticeMakeWay || e == NoticeDrain }

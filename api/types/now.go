@@ -44,12 +44,13 @@ type Waiting struct {
 // NowHost is a host with its cards and containers.
 type NowHost struct {
 	Name, Address, Version string
-	State                  string // alive, drained, unready or down
-	Reason                 string // why it takes no new containers, or does not offer its GPUs
-	NamelessReason         string `json:"-"` // Reason without who has closed cards
-	Note                   string // why readings are missing: it does not answer, or is too old
-	Drained                bool   // also while it is unready or down
-	Role                   string // leader, voter, nonvoter or reader
+	State                  string      // alive, drained, unready or down
+	Reason                 string      // why it takes no new containers, or does not offer its GPUs
+	NamelessReason         string      `json:"-"` // Reason without who has closed cards
+	Note                   string      // why readings are missing: it does not answer, or is too old
+	Drained                bool        // also while it is unready or down
+	Order                  *DrainOrder `json:",omitempty"`
+	Role                   string      // leader, voter, nonvoter or reader
 	Cores                  int
 	FreeMilliCPU           int64
 	Memory, FreeMemory     int64 // bytes

@@ -39,6 +39,8 @@ type Standing struct {
 	Stop *Stop `json:",omitempty"`
 	// Exempt says why it never makes way.
 	Exempt Exemption `json:",omitempty"`
+	// Eviction is set while a drain waits for it, or cannot move it.
+	Eviction *Eviction `json:",omitempty"`
 }
 
 // Exemption is why a container never makes way.

@@ -57,7 +57,7 @@ func DescribeStop(s *types.Stop, now time.Time) string {
 
 // DescribeRecord returns the words of the audit log for the stop of a user's container.
 func DescribeRecord(name, user string, s *types.Stop) string {
-	return fmt.Sprintf("stop %s for %s: %s", nameContainer(name, user), nameWaiter(s), DescribeReason(s.Reason))
+	return fmt.Sprintf("stop %s for %s: %s", NameContainer(name, user), nameWaiter(s), DescribeReason(s.Reason))
 }
 
 // DescribeJob returns words such as "lr-3 stops at 14:20 for train (alice): asleep", or "" if no member makes way.
@@ -75,10 +75,11 @@ func nameWaiter(s *types.Stop) string {
 	if s.For == "" {
 		return "another user"
 	}
-	return nameContainer(s.For, s.User)
+	return NameContainer(s.For, s.User)
 }
 
-func nameContainer(name, user string) string {
+// NameContainer returns words such as "nb (bob)". Name or user may be empty.
+func NameContainer(name, user string) string {
 	switch {
 	case name == "":
 		return "a container of " + user
@@ -94,12 +95,15 @@ func ListNotes(s *types.Standing, now time.Time) (notes []string) {
 	if s == nil {
 		return nil
 	}
+	if s.Eviction != nil {
+		notes = append(notes, DescribeEviction(s.Eviction, now))
+	}
 	since := " since " + FormatClock(s.AsleepSince, now)
 	switch stop := s.Stop; {
 	case stop != nil && stop.Reason == types.ReasonAsleep && !s.AsleepSince.IsZero():
-		return []string{DescribeStop(stop, now) + since}
+		return append(notes, DescribeStop(stop, now)+since)
 	case stop != nil:
-		return []string{DescribeStop(stop, now)}
+		return append(notes, DescribeStop(stop, now))
 	}
 	for _, r := range s.Reasons {
 		if r != types.ReasonAsleep {
@@ -151,6 +155,9 @@ func Explain(s *types.Standing, name string, now time.Time) string {
 		return ""
 	}
 	var says []string
+	if e := s.Eviction; e != nil && !e.Stays { // the agent says why it stays
+		says = append(says, explainEviction(e, name, now))
+	}
 	if !s.AsleepSince.IsZero() {
 		says = append(says, "It has been asleep since "+FormatClock(s.AsleepSince, now)+".")
 	}
@@ -259,7 +266,7 @@ func DescribeProspect(is *types.Prospect, now time.Time) string {
 func nameLeavers(leaving []types.Leaver) string {
 	var names []string
 	for _, one := range leaving[:min(len(leaving), shownLeavers)] {
-		names = append(names, nameContainer(one.Name, one.User))
+		names = append(names, NameContainer(one.Name, one.User))
 	}
 	if len(leaving) == 1 {
 		return names[0] + " makes way"

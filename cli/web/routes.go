@@ -26,28 +26,41 @@ type Form struct {
 	Wait                        bool
 }
 
+// MoveForm has the arguments of "ddocker move", as the user typed them.
+type MoveForm struct {
+	Host, Type, CPUs, Memory, GPUs string
+	Start, DryRun                  bool
+}
+
 // api returns all that the page can ask for.
 func (s *Server) api() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"GET /api/ddocker/now":                    s.pass,
-		"GET /api/ddocker/usage":                  s.pass,
-		"GET /api/ddocker/checks":                 s.pass,
-		"GET /api/ddocker/raft":                   s.pass,
-		"GET /api/ddocker/settings":               s.pass,
-		"GET /api/ddocker/why/{name}":             s.pass,
-		"GET /api/ddocker/jobs/{name}":            s.pass,
-		"GET /api/ddocker/notices":                s.pass,
-		"POST /api/ddocker/keep/{name}":           s.pass,
-		"POST /api/ddocker/queue/{name}/join":     s.pass,
-		"GET /api/images/json":                    s.pass,
-		"POST /api/ddocker/nodes/{name}/drain":    s.pass,
-		"POST /api/ddocker/nodes/{name}/activate": s.pass,
-		"POST /api/containers/{name}/start":       s.pass,
-		"POST /api/containers/{name}/stop":        s.pass,
-		"DELETE /api/containers/{name}":           s.pass,
+		"GET /api/ddocker/now":                        s.pass,
+		"GET /api/ddocker/usage":                      s.pass,
+		"GET /api/ddocker/checks":                     s.pass,
+		"GET /api/ddocker/raft":                       s.pass,
+		"GET /api/ddocker/settings":                   s.pass,
+		"GET /api/ddocker/why/{name}":                 s.pass,
+		"GET /api/ddocker/jobs/{name}":                s.pass,
+		"GET /api/ddocker/notices":                    s.pass,
+		"POST /api/ddocker/keep/{name}":               s.pass,
+		"POST /api/ddocker/queue/{name}/join":         s.pass,
+		"GET /api/images/json":                        s.pass,
+		"POST /api/ddocker/nodes/{name}/drain":        s.pass,
+		"POST /api/ddocker/nodes/{name}/activate":     s.pass,
+		"GET /api/ddocker/nodes/{name}/evacuation":    s.pass,
+		"POST /api/ddocker/nodes/{name}/evacuation":   s.pass,
+		"DELETE /api/ddocker/nodes/{name}/evacuation": s.pass,
+		"GET /api/ddocker/containers/{name}/move":     s.pass,
+		"DELETE /api/ddocker/containers/{name}/move":  s.pass,
+		"GET /api/ddocker/containers/{name}/backup":   s.pass,
+		"POST /api/containers/{name}/start":           s.pass,
+		"POST /api/containers/{name}/stop":            s.pass,
+		"DELETE /api/containers/{name}":               s.pass,
 
 		"POST /api/why":                   s.why,
 		"POST /api/create":                s.create,
+		"POST /api/move/{name}":           s.move,
 		"POST /api/forward/{name}/{port}": s.forward,
 		"GET /api/services/{name}":        s.socket(s.watchServices),
 		"GET /api/logs/{name}":            s.socket(s.logs),
@@ -82,7 +95,7 @@ func (s *Server) answer(w http.ResponseWriter, value any, err error) {
 	reply(w, http.StatusOK, value)
 }
 
-func readForm(w http.ResponseWriter, r *http.Request) (f Form, ok bool) {
+func readForm[F any](w http.ResponseWriter, r *http.Request) (f F, ok bool) {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxForm)).Decode(&f); err != nil {
 		refuse(w, http.StatusBadRequest, "read the form: "+err.Error())
 		return f, false
@@ -91,9 +104,18 @@ func readForm(w http.ResponseWriter, r *http.Request) (f Form, ok bool) {
 }
 
 func (s *Server) why(w http.ResponseWriter, r *http.Request) {
-	if f, ok := readForm(w, r); ok {
+	if f, ok := readForm[Form](w, r); ok {
 		x, err := s.Why(r.Context(), f)
 		s.answer(w, x, err)
+	}
+}
+
+func (s *Server) move(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	if f, ok := readForm[MoveForm](w, r); ok {
+		plan, err := s.Move(ctx, r.PathValue("name"), f)
+		s.answer(w, plan, err)
 	}
 }
 
@@ -116,7 +138,7 @@ func (s steps) Write(p []byte) (int, error) {
 }
 
 func (s *Server) create(w http.ResponseWriter, r *http.Request) {
-	f, ok := readForm(w, r)
+	f, ok := readForm[Form](w, r)
 	if !ok {
 		return
 	}

@@ -43,6 +43,8 @@ type Config struct {
 	// and each warning to warnings.
 	Why    func(ctx context.Context, f Form) (any, error)
 	Create func(ctx context.Context, f Form, news, warnings io.Writer) error
+	// Move begins a move, or only plans it. The cluster goes on with it.
+	Move func(ctx context.Context, name string, f MoveForm) (types.MovePlan, error)
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }

@@ -51,7 +51,7 @@ type Migration struct {
 	Start  bool `json:"start,omitempty"`
 	Ran    bool `json:"ran,omitempty"`
 	Halted bool `json:"halted,omitempty"`
-	// Drain says that an [Evacuation] has begun it. Early says that the container ran then, and runs on until that is due.
+	// Drain says that an [Evacuation] has begun it. Early says that the container ran then. It runs on until that is due.
 	Drain bool `json:"drain,omitempty"`
 	Early bool `json:"early,omitempty"`
 	// Started is when the old container was last started, as its engine writes it; empty if never.

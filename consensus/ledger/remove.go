@@ -99,7 +99,7 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		for _, p := range n.held {
 			names = append(names, p.Name)
 		}
-		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: remove them, or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
+		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: remove them, move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
 	}
 	return nil
 }

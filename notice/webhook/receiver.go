@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/clock"
 	"ddocker/notice"
 )
@@ -81,7 +80,7 @@ func (r *Receiver) findDue(sent notice.Marks, now time.Time) (due, omitted []not
 	for _, n := range r.List() {
 		switch {
 		case n.At.Before(r.Since), sent.Has(&n):
-		case n.Event == types.NoticeMakeWay:
+		case n.Event.WarnsOfStop():
 			due = append(due, n)
 		case now.Sub(n.At) > maxDelay:
 		case n.User == "":

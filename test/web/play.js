@@ -253,6 +253,36 @@ const plays = {
     await see(alice, '[data-name=nb]', /running.*Beyond share/);
   },
 
+  async 'move a container, and empty a host'(alice, open) {
+    member('run', '-d', '--init', '--name', 'notes', '-l', 'ddocker.node=h3', 'busybox', 'sh', '-c', 'echo start >>/starts; exec sleep 999');
+    await click(alice, 'Move notes');
+    await alice.getByLabel('Size').selectOption('own');
+    await alice.fill('[name=Memory]', '<i>lots');
+    await see(alice, '#plan', 'Invalid memory "<i>lots"');
+    await alice.fill('[name=Memory]', '64m');
+    await alice.selectOption('[name=Host]', 'h2');
+    await see(alice, '#plan', /B in \d+ files? would go to h2/);
+    await look(alice, 'move');
+    await click(alice, 'Move it');
+    await see(alice, '.solved', 'It has moved from h3 to h2');
+    await see(alice, '[data-name=notes]', /running.*h2/);
+    assert.equal(ddocker('exec', 'notes', 'busybox', 'cat', '/starts'), 'start\nstart\n');
+    await click(alice, 'Overview');
+
+    const carol = await open(adminAddress);
+    await click(carol, 'Hosts');
+    await click(carol, 'Moves from h3');
+    await carol.getByLabel('At a time').check();
+    await carol.fill('[name=Time]', new Date(Date.now() + 2 * 86400_000).toISOString().slice(0, 16));
+    await click(carol, 'Drain and move');
+    await see(carol, '#evacuees li', /evaluate.*stays.*bob.*A100/);
+    await look(carol, 'drain');
+    await click(carol, 'Move no more');
+    await see(carol, '#evacuees', 'stay where they are');
+    ddocker('node', 'activate', 'h3');
+    await carol.close();
+  },
+
   async 'hosts, raft and checks'(alice, open) {
     const carol = await open(adminAddress);
     await click(carol, 'Hosts');

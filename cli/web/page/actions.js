@@ -3,7 +3,7 @@ import { ask } from './api.js';
 import { h } from './dom.js';
 import { findMember } from './jobs.js';
 import { standingLine } from './keep.js';
-import { badge, count, facts, problem } from './parts.js';
+import { badge, count, facts, problem, size } from './parts.js';
 import { services } from './services.js';
 import { describeTime } from './standing.js';
 import { redraw, state, tell, watch } from './state.js';
@@ -33,7 +33,18 @@ async function act(c, word, question, request) {
   forget();
 }
 
-const start = c => act(c, 'Starting…', '', signal => ask('POST', `/containers/${c.ID}/start`, { signal }).catch(error => {
+// offerMove reports whether a container that cannot start on its host moves to another one, and starts there.
+async function offerMove(c, refusal, signal) {
+  const plan = await ask('POST', '/move/' + c.ID, { body: { Start: true, DryRun: true }, signal }).catch(() => null); // the refusal of the start says more
+  if (!plan || !confirm(`${refusal}\n\n${plan.to} has room: move it there (${size(plan.bytes + (plan.imageBytes ?? 0))})?`)) return false;
+  await ask('POST', '/move/' + c.ID, { body: { Host: plan.to, Start: true } });
+  location.hash = '#/move/' + c.Name;
+  return true;
+}
+
+const start = c => act(c, 'Starting…', '', signal => ask('POST', `/containers/${c.ID}/start`, { signal }).catch(async error => {
+  if (!['full', 'unfit'].includes(error.kind)) throw error;
+  if (await offerMove(c, error.message, signal)) return;
   if (error.kind !== 'full') throw error;
   return confirm(`${error.message}\n\nStand in line?`) && ask('POST', `/containers/${c.ID}/start?ddocker.wait=`, { signal });
 }));
@@ -62,13 +73,14 @@ function buttons(c) {
 export function containerRow(c, { ports = true } = {}) {
   const href = c.member ? `#/job/${c.Job}/${c.Name}` : '#/container/' + c.Name;
   const own = c.Owner === state.now.User;
-  const link = (text, to) => h('a.button', { href: to, 'aria-label': `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
-  const size = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'));
+  const link = (text, to) => h('a.button', { href: to, 'aria-label': text === 'Move' ? 'Move ' + c.Name : `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
+  const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'));
   const waits = c.State === 'waiting';
   return h('li', { key: c.Name, 'data-name': c.Name },
     h('div.grow', h('b', c.Name), ' ', badge(c.State), c.member?.Values && h('p', c.member.Values),
-      h('p.soft', facts(!waits && c.host.Name, size, c.Image, c.member ? c.Status : !waits && (c.Status || c.host.Note), describeTime(c.Standing, c.Until))), problem(c.Why)),
-    own && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), c.State === 'running' && link('Terminal', href + '/terminal'), buttons(c)),
+      h('p.soft', facts(!waits && c.host.Name, type, c.Image, c.member ? c.Status : !waits && (c.Status || c.host.Note), describeTime(c.Standing, c.Until))), problem(c.Why)),
+    own && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), c.State === 'running' && link('Terminal', href + '/terminal'),
+      c.ID && link('Move', '#/move/' + c.Name), buttons(c)),
     standingLine(c.Standing, c.Name, c.Owner),
     own && ports && c.State === 'running' && services(c));
 }

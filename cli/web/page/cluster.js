@@ -1,7 +1,8 @@
 // For administrators: the checks, drained hosts, and the raft cluster.
 import { h } from './dom.js';
-import { drainButton } from './hosts.js';
+import { drainButtons } from './hosts.js';
 import { badge, clock, count, empty, facts, problem, section, table } from './parts.js';
+import { describeOrder } from './standing.js';
 import { recent, state } from './state.js';
 
 function checks() {
@@ -17,8 +18,8 @@ function checks() {
 
 function drained() {
   const rows = state.now.Hosts.filter(host => host.Drained).map(host => h('li', { key: host.Name },
-    h('div.grow', h('b', host.Name), h('p.soft', facts(host.Reason, host.Note || count(host.Containers.filter(c => c.State === 'running').length, 'running container')))),
-    drainButton(host)));
+    h('div.grow', h('b', host.Name), h('p.soft', facts(host.Reason, describeOrder(host.Order), host.Note || count(host.Containers.filter(c => c.State === 'running').length, 'running container')))),
+    drainButtons(host)));
   return section('drained', 'Drained hosts', null, rows.length ? h('ul.rows.panel', rows) : empty('No host is drained.'));
 }
 

@@ -2,7 +2,7 @@
 import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
-import { empty, problem, section, sentence } from './parts.js';
+import { clock, empty, problem, section, sentence, since } from './parts.js';
 import { recent, redraw, state, watch } from './state.js';
 import { showTerminal } from './terminal.js';
 import { explanation } from './why.js';
@@ -47,11 +47,19 @@ export function showContainer(name, tab, find) {
     return networks && h('p.soft', Object.entries(networks).map(([network, hosts]) => `Its network ${network} spans ${hosts.join(', ')}.`).join(' '));
   }
 
+  function backup(c) {
+    const b = c.ID && recent(`/ddocker/containers/${c.ID}/backup`, 60).value; // an older agent has none
+    return b?.Every && [
+      h('p.soft', `It is backed up every ${b.Every}. ` + (b.Host ? `The copy on ${b.Host} is ${since(b.At)} old.` : 'There is no copy yet.')),
+      b.Failing && problem(`its backup has failed since ${clock(b.Failing)}: ${b.Why}`),
+    ];
+  }
+
   function view() {
     const c = find();
     if (!c) return empty(`You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    return [h('ul.rows.panel', containerRow(c)), spans(c), c.ID && body(c)];
+    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), c.ID && body(c)];
   }
 
   return { title: name, view, leave: () => screen?.close() };

@@ -2,14 +2,16 @@
 import { ask } from './api.js';
 import { h } from './dom.js';
 import { badge, bar, count, facts, gib, rounded, section, table } from './parts.js';
+import { describeOrder } from './standing.js';
 import { state, tell } from './state.js';
 import { available } from './tile.js';
 
-export function drainButton(host) {
+export function drainButtons(host) {
   const verb = host.Drained ? 'Activate' : 'Drain';
   const onclick = () => (host.Drained || confirm(`Keep new containers away from ${host.Name}? Those that run there go on.`))
     && ask('POST', `/ddocker/nodes/${encodeURIComponent(host.Name)}/${verb.toLowerCase()}`).then(() => tell(''), error => tell(error.message));
-  return h('button', { onclick, 'aria-label': `${verb} ${host.Name}` }, verb);
+  return h('div.buttons', h('button', { onclick, 'aria-label': `${verb} ${host.Name}` }, verb),
+    h('a.button', { href: '#/drain/' + host.Name, 'aria-label': 'Moves from ' + host.Name }, host.Order ? 'Moves' : 'Move all…'));
 }
 
 function row(host) {
@@ -17,11 +19,11 @@ function row(host) {
   return [
     host.Name,
     [h('b', host.Name), h('p.soft', facts(host.Address, host.Version))],
-    [badge(host.State), h('p.soft', facts(host.Reason, host.Note))],
+    [badge(host.State), h('p.soft', facts(host.Reason, describeOrder(host.Order), host.Note))],
     share(host.Cards.filter(card => available(card, host)).length, host.Cards.length),
     share(rounded(host.FreeMilliCPU / 1000), host.Cores),
     share(gib(host.FreeMemory), gib(host.Memory), ' GiB'),
-    state.now.Admin && drainButton(host),
+    state.now.Admin && drainButtons(host),
   ];
 }
 

@@ -4,15 +4,18 @@ import { clusterPage } from './cluster.js';
 import { containerPage } from './container.js';
 import { createPage } from './create.js';
 import { h, patch } from './dom.js';
+import { drainPage } from './drain.js';
 import { hostsPage } from './hosts.js';
 import { jobPage } from './members.js';
+import { movePage } from './move.js';
 import { notices } from './notices.js';
 import { overviewPage } from './overview.js';
 import { clock, empty, sentence } from './parts.js';
 import { dropUnseenServices } from './services.js';
 import { follow, state, tell } from './state.js';
 
-const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage]]);
+const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage],
+  ['move', movePage], ['drain', drainPage]]);
 const main = document.querySelector('main');
 const news = document.getElementById('news');
 let page;

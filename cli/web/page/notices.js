@@ -35,13 +35,14 @@ function row(n) {
   return h('li', { key: n.ID, class: n.Keep && 'pressing' },
     h('p.grow', h('span.soft.when', clock(n.At)), ' ', n.Text),
     h('div.buttons', n.Keep && keepButtons(n.Container, { urgent: true }), rests && startButton(rests),
+      n.Event === 'drain' && state.mine.some(c => c.Name === n.Container) && h('a.button', { href: '#/move/' + n.Container, 'aria-label': 'Move now: ' + n.Container }, 'Move now'),
       h('button', { onclick: () => dismiss([n]), 'aria-label': n.Container ? 'Dismiss the notice about ' + n.Container : 'Dismiss the notice' }, 'Dismiss')));
 }
 
 // notices shows those first that Keep answers, and then the newest. An error shows nothing: an older agent has no
 // notices, and the page says elsewhere that an agent does not answer.
 export function notices() {
-  const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? '').join(''); // a stop brings its notice at once
+  const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? c.Standing?.Eviction?.Due ?? '').join(''); // a stop brings its notice at once
   const hidden = readDismissed();
   const list = (recent('/ddocker/notices', 5, version).value || []).filter(n => !hidden.has(n.ID)).reverse().sort((a, b) => !!b.Keep - !!a.Keep);
   const toggle = () => {

@@ -5,6 +5,10 @@ import { redraw, state } from './state.js';
 export const count = (n, thing) => `${n} ${thing}${n === 1 ? '' : 's'}`;
 export const rounded = n => +n.toFixed(n < 10 ? 1 : 0);
 export const gib = bytes => rounded(bytes / 2 ** 30);
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  return `${rounded(bytes / 1000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
+}
 export const sum = (list, of) => list.reduce((total, one) => total + of(one), 0);
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? '' : '.');
 export const model = card => card.Model.replace(/^NVIDIA /, '') + (card.Profile && !card.Model.includes(card.Profile) ? ' ' + card.Profile : '');
@@ -37,7 +41,8 @@ export function hue(user = '') {
 
 export const person = user => h('span.person', { vars: { hue: hue(user) } }, user === state.now.User ? 'you' : user);
 
-const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', waiting: 'wait', starting: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad' };
+const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', waiting: 'wait', starting: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad',
+  moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad' };
 export const badge = word => h('span.badge', { class: moods[word] }, word);
 
 export const section = (id, title, aside, ...body) =>

@@ -18,12 +18,18 @@ function describeStop(stop) {
   return `${verb} for ${stop.For ? nameContainer(stop.For, stop.User) : 'another user'}: ${describeReason(stop.Reason)}`;
 }
 
+// describeOrder says what happens to the containers of a drained host, if they move.
+export const describeOrder = order => order && 'its containers move' +
+  (!order.Due ? ' when they have stopped' : minutesSince(order.Due) >= 0 ? ', also those that run' : ', those that run ' + describeDue(order.Due));
+
+export const describeEviction = e => e && (e.Stays ? 'cannot move' : e.Due ? 'moves ' + describeDue(e.Due) : 'moves when stopped');
+
 // note returns words such as "asleep since 12:00 · kept once", the most urgent first, or ''.
 export function note(s) {
   if (!s) return '';
   const since = s.AsleepSince && ' since ' + clock(s.AsleepSince);
   if (s.Stop) return describeStop(s.Stop) + (s.Stop.Reason === 'asleep' && since || '');
-  return facts(...(s.Reasons ?? []).filter(reason => reason !== 'asleep').map(describeReason), since && 'asleep' + since,
+  return facts(describeEviction(s.Eviction), ...(s.Reasons ?? []).filter(reason => reason !== 'asleep').map(describeReason), since && 'asleep' + since,
     s.Kept && (s.Kept > 1 ? `kept ${s.Kept} times` : 'kept once') + (s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ''));
 }
 
@@ -33,6 +39,7 @@ export const describeTime = (s, said) => !s?.Stop && !s?.Kept && !s?.Reasons?.in
 // explainOutlook returns a sentence about what follows from a standing, or ''.
 export function explainOutlook(s) {
   if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are as it left them.' : 'Its files stay; what is only in memory is lost.';
+  if (s.Eviction) return 'Its host is drained.' + (s.Eviction.Stays ? '' : ' Its files go with it; what is only in memory is lost.');
   if (s.Exempt) return 'It is never stopped for others.';
   if (s.Reasons) return `It ${needsNotice(s.Reasons[0]) ? 'gets a notice' : 'makes way without notice'} when somebody waits for its place.`;
   if (s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt))) return `If it sleeps on, it can be asked to make way from ${clock(s.SleepsAt)}.`;

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"ddocker/api/types"
+)
+
+// parseDeadline returns the moment that a user means, in the time zone of now. It is zero for "never", and may have
+// passed if it has a date.
+func parseDeadline(text string, now time.Time) (time.Time, error) {
+	word := strings.ToUpper(strings.TrimSpace(text))
+	switch strings.ToLower(word) {
+	case types.Never:
+		return time.Time{}, nil
+	case "now":
+		return now, nil
+	}
+	if lengthOfTime.MatchString(word) {
+		days, rest, found := strings.Cut(strings.ToLower(word), "d")
+		if !found {
+			days, rest = "0", days
+		}
+		n, badDays := strconv.ParseFloat(days, 64)
+		if d, err := time.ParseDuration(firstOf(rest, "0")); badDays == nil && err == nil {
+			return now.Add(d).Add(time.Duration(math.Round(min(n, 1e4) * float64(24*time.Hour)))), nil
+		}
+	}
+	for _, layout := range []string{"15:04", "3PM", "3:04PM"} {
+		if t, err := time.Parse(layout, strings.ReplaceAll(word, " ", "")); err == nil {
+			at := time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), 0, 0, now.Location())
+			if !at.After(now) {
+				at = time.Date(now.Year(), now.Month(), now.Day()+1, t.Hour(), t.Minute(), 0, 0, now.Location())
+			}
+			return at, nil
+		}
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		if t, err := time.ParseInLocation(layout, strings.Replace(word, " ", "T", 1), now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf(`invalid --by %q: write it like 18:00, 6pm, 2h, 1d, "2026-03-01 18:00", now or never`, text)
+}

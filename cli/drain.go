@@ -1,0 +1,234 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
+	"ddocker/cli/turns"
+)
+
+const (
+	// drainPoll is how often a drain is asked how far it has come.
+	drainPoll = time.Second
+	// drainPatience is how long the agent, or a drained host, may be silent while the command waits.
+	drainPatience = time.Minute
+)
+
+type drainOptions struct {
+	move, detach, cancel, timed bool
+	by                          string
+}
+
+func newNodeDrain(a *app) *cobra.Command {
+	var o drainOptions
+	c := &cobra.Command{
+		Use:   "drain [OPTIONS] NAME [NAME...]",
+		Short: "Place no new containers on hosts; with --move, move those that they have",
+		Long: "Place no new containers on hosts. Those that they have keep running.\n\n" +
+			"With --move, containers that are stopped or wait move to other hosts with their files. The\n" +
+			"owners of those that run are told. These move when they have stopped, or are stopped, moved\n" +
+			"and started again at the time of --by. The command waits until the hosts are empty, and\n" +
+			"fails with a list of what cannot go.\n\n" +
+			"The cluster goes on without the command, until \"ddocker node activate\" or --cancel. Typed\n" +
+			"again, the command keeps the time, and what has failed or was cancelled is tried anew.",
+		Example:           "  ddocker node drain gpu2\n  ddocker node drain gpu2 --move --by 18:00",
+		Args:              arguments(1, -1),
+		ValidArgsFunction: a.completeNames(0, nodeNames),
+		RunE: func(c *cobra.Command, hosts []string) error {
+			switch o.timed = c.Flags().Changed("by"); {
+			case o.move && o.cancel:
+				return exitError{125, errors.New("give either --move or --cancel")}
+			case !o.move && (o.timed || o.detach):
+				return exitError{125, errors.New("--by and --detach need --move")}
+			case o.cancel:
+				return a.eachDone(c.Context(), hosts, http.MethodDelete, types.PathEvacuation)
+			case o.move:
+				return a.evacuate(c.Context(), hosts, o)
+			}
+			return a.eachDone(c.Context(), hosts, http.MethodPost, types.PathNodeDrain)
+		},
+	}
+	c.Flags().BoolVar(&o.move, "move", false, "Move the containers to other hosts, with their files")
+	c.Flags().StringVar(&o.by, "by", "", "When running containers are stopped and moved: 18:00, 2h, a date, now or never")
+	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Do not wait for the moves")
+	c.Flags().BoolVar(&o.cancel, "cancel", false, "Move no more containers; the hosts stay drained")
+	return c
+}
+
+func evacuationPath(host string) string {
+	return types.FillPath(types.PathEvacuation, url.PathEscape(host))
+}
+
+func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) error {
+	now, query, hasPassed := time.Now(), url.Values{}, false
+	if o.timed {
+		due, err := parseDeadline(o.by, now)
+		if err != nil {
+			return exitError{125, err}
+		}
+		if query = (url.Values{"by": {types.Never}, "typed": {o.by}}); !due.IsZero() {
+			query.Set("by", due.Format(time.RFC3339))
+			hasPassed = due.Before(now)
+		}
+	}
+	cluster, err := a.connect()
+	if err != nil {
+		return err
+	}
+	if hasPassed {
+		if err := cluster.checkRepeated(ctx, hosts, o.by); err != nil {
+			return err
+		}
+	}
+	for _, host := range hosts[1:] { // so that nothing moves from one of them to the next
+		if _, err := cluster.read(ctx, http.MethodPost, types.FillPath(types.PathNodeDrain, url.PathEscape(host)), nil, nil); err != nil {
+			return err
+		}
+	}
+	all := make([]types.Evacuation, len(hosts))
+	for i, host := range hosts {
+		if err := cluster.decode(ctx, http.MethodPost, evacuationPath(host), query, &all[i]); err != nil {
+			return err
+		}
+		if all[i].Order != nil {
+			fmt.Fprintln(a.Stdout, announceOrder(host, all[i].Order, time.Now()))
+		}
+	}
+	if o.detach {
+		return nil
+	}
+	return a.followDrains(ctx, cluster, all)
+}
+
+// checkRepeated returns an error unless the hosts have this deadline already. A slip in a date must stop nothing.
+func (c *connection) checkRepeated(ctx context.Context, hosts []string, typed string) error {
+	for _, host := range hosts {
+		var e types.Evacuation
+		if err := c.get(ctx, evacuationPath(host), nil, &e); err != nil {
+			return err
+		}
+		if e.Order == nil || e.Order.Typed != typed {
+			return exitError{125, fmt.Errorf("--by %q has passed: name a later time, or now", typed)}
+		}
+	}
+	return nil
+}
+
+func announceOrder(host string, o *types.DrainOrder, now time.Time) string {
+	if !o.Due.After(now) {
+		return host + " is drained, and " + turns.DescribeOrder(o, now) + "."
+	}
+	return fmt.Sprintf("%s is drained, and its containers move. Those that run are stopped and moved on %s, in %s.",
+		host, o.Due.In(now.Location()).Format("Mon 2 Jan at 15:04 MST"), strings.ToLower(units.HumanDuration(o.Due.Sub(now))))
+}
+
+// followDrains prints what happens to each container, until all have moved or cannot.
+func (a *app) followDrains(ctx context.Context, cluster *connection, all []types.Evacuation) error {
+	said, heard := map[string]string{}, time.Now()
+	for {
+		var trouble error
+		waits := false
+		for i := range all {
+			switch e := &all[i]; {
+			case e.Order == nil:
+				return fmt.Errorf("the drain of host %s was called off", e.Host)
+			case slices.ContainsFunc(e.Containers, isUnderWay):
+				if waits = true; e.Silent {
+					trouble = fmt.Errorf("host %s does not answer: its containers move when it is back", e.Host)
+				}
+			}
+		}
+		for i := range all {
+			a.printEvacuees(&all[i], said, waits)
+		}
+		if !waits {
+			return a.concludeDrains(all)
+		}
+		select {
+		case <-time.After(drainPoll):
+		case <-ctx.Done():
+			fmt.Fprintf(a.Stderr, "The drain goes on. Type the command again to follow it, or end it with \"ddocker node drain --cancel %s\".\n", all[0].Host)
+			return ctx.Err()
+		}
+		for i := range all {
+			var next types.Evacuation
+			err := cluster.get(ctx, evacuationPath(all[i].Host), nil, &next)
+			if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status < http.StatusInternalServerError {
+				return err
+			} else if err != nil {
+				trouble = err
+			} else {
+				all[i] = next
+			}
+		}
+		if trouble == nil {
+			heard = time.Now()
+		} else if time.Since(heard) > drainPatience {
+			return trouble
+		}
+	}
+}
+
+func isUnderWay(c types.Evacuee) bool {
+	return c.State != types.EvacueeMoved && c.State != types.EvacueeStays
+}
+
+// printEvacuees prints a line for each container with news. Said has the last words about each.
+func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits bool) {
+	for _, c := range e.Containers {
+		var news string
+		switch c.State {
+		case types.EvacueeRuns:
+			news = "runs, and " + turns.DescribeEviction(&types.Eviction{Due: e.Order.Due}, time.Now())
+		case types.EvacueeMoves:
+			news = "is moving to " + c.To
+		case types.EvacueeMoved:
+			news = "has moved to " + c.To
+		case types.EvacueeRetried:
+			news = "is tried again: " + c.Why
+		case types.EvacueeStays:
+			if waits { // otherwise the list follows at once
+				news = "cannot go: " + c.Why
+			}
+		}
+		if key := e.Host + "/" + c.Name; news != "" && news != said[key] {
+			said[key] = news
+			fmt.Fprintln(a.Stdout, plain(turns.NameContainer(c.Name, c.User)+" "+news))
+		}
+	}
+}
+
+// concludeDrains says that the hosts are empty, or lists what stays and fails.
+func (a *app) concludeDrains(all []types.Evacuation) error {
+	type row struct{ Name, User, Host, Reason string }
+	var rows []row
+	for _, e := range all {
+		before := len(rows)
+		for _, c := range e.Containers {
+			if c.State == types.EvacueeStays {
+				rows = append(rows, row{plain(c.Name), dash(plain(c.User)), e.Host, plain(c.Why)})
+			}
+		}
+		if len(rows) == before {
+			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	t := table{columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}", titles: titles{"Name": "CANNOT GO", "User": "USER", "Host": "HOST", "Reason": "REASON"}}
+	if err := write(a.Stdout, t, listing{}, rows); err != nil {
+		return err
+	}
+	return fmt.Errorf("%s cannot go. The drain goes on: what has no room or is tied moves when that changes, and the same command tries all again", count(len(rows), "container"))
+}

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"net/http"
+	"testing"
+)
+
+func TestADrainIsFollowedUntilAllHaveMovedOrCannot(t *testing.T) {
+	t.Parallel()
+	g := newAgent(t)
+	g.answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[
+		{"Name":"nb","User":"bob","State":"runs"},{"Name":"old","User":"bob","State":"moved","To":"h2"},{"Name":"db","User":"eve","State":"next"}]}`)
+	g.answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[
+		{"Name":"nb","User":"bob","State":"moved","To":"h3"},{"Name":"old","User":"bob","State":"moved","To":"h2"},{"Name":"db","User":"eve","State":"stays","Why":"it is \u001btied"}]}`)
+	g.runs(t, "", "node", "drain", "h1", "--move").wants(t, 1, `h1 is drained, and its containers move when they have stopped.
+nb (bob) runs, and moves when stopped
+old (bob) has moved to h2
+nb (bob) has moved to h3
+CANNOT GO   USER   HOST   REASON
+db          eve    h1     it is ?tied
+`, "1 container cannot go")
+}
+
+func TestTheFlagsOfADrain(t *testing.T) {
+	g := newAgent(t)
+	const empty = `{"Host":"h1","Order":{"By":"ann","Due":"2020-01-01T18:00:00Z","Typed":"2020-01-01 18:00"}}`
+	g.answers("/ddocker/nodes/h1/evacuation", http.StatusOK, empty)
+	for words, flags := range map[string][]string{
+		"need --move": {"--by", "2h"}, "either": {"--move", "--cancel"}, "write it like 18:00": {"--move", "--by", "18"},
+		"has passed": {"--move", "--by", "2020-01-02 18:00"}, "invalid --by": {"--move", "--by", ""},
+	} {
+		g.runs(t, "", append([]string{"node", "drain", "h1"}, flags...)...).wants(t, 125, "", words)
+	}
+	if changes := g.changes(); len(changes) > 0 {
+		t.Fatalf("refused commands have sent %q", changes)
+	}
+	const drained = "h1 is drained, and its containers move, also those that run.\n"
+	g.runs(t, "", "node", "drain", "h1", "--move", "--by", "2020-01-01 18:00").wants(t, 0, drained+"h1 has no containers left.\n")
+	g.runs(t, "", "node", "drain", "h1", "--move", "--by", "never", "-d").wants(t, 0, drained)
+	g.runs(t, "", "node", "drain", "h1", "--cancel").wants(t, 0, "h1\n")
+	if !g.received("POST /ddocker/nodes/h1/evacuation?by=never&typed=never") || !g.received("DELETE /ddocker/nodes/h1/evacuation") {
+		t.Errorf("sent %q", g.changes())
+	}
+}

@@ -1,0 +1,74 @@
+// For administrators: "ddocker node drain --move", and how far it has come.
+import { ask } from './api.js';
+import { h } from './dom.js';
+import { badge, count, empty, facts, folder, problem, section, sentence } from './parts.js';
+import { describeEviction, describeOrder } from './standing.js';
+import { recent, redraw, state } from './state.js';
+
+const shortList = 50; // rows before "Show all"
+const ranks = ['stays', 'retried', 'moves', 'runs', 'next', 'moved'];
+
+export function drainPage(name = 'without a name') {
+  const path = `/ddocker/nodes/${encodeURIComponent(name)}/evacuation`;
+  const fold = folder(shortList), form = {};
+  let failure = '', changes = 0;
+
+  async function change(method, query = {}) {
+    failure = await ask(method, path + '?' + new URLSearchParams(query)).then(() => '', error => error.message);
+    changes++;
+    redraw();
+  }
+
+  function onsubmit(event) {
+    event.preventDefault();
+    const at = new Date(form.Time);
+    if (form.By === 'time' && !(at > new Date(state.now.Time))) {
+      failure = 'that time has passed: choose a later one, or Now';
+      redraw();
+    } else if (form.By === 'time') {
+      change('POST', { by: at.toISOString() });
+    } else if (form.By !== 'now') {
+      change('POST', { by: form.By });
+    } else if (confirm(`Stop and move all that runs on ${name}, now? What is only in memory is lost.`)) {
+      change('POST', { by: state.now.Time, typed: 'now' });
+    }
+  }
+
+  function oninput({ target }) {
+    form[target.name] = target.value;
+    redraw();
+  }
+
+  const choice = (value, text) => h('label.choice', { key: value }, h('input', { type: 'radio', name: 'By', value, checked: form.By === value }), text);
+
+  function progress(e) {
+    if (!e.Order) return empty(`The containers of ${name} stay where they are.`);
+    const having = state => e.Containers.filter(c => c.State === state).length;
+    const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
+      h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && h('p', sentence(c.Why))));
+    return [
+      h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot go` : ''}.`),
+      e.Silent && problem(`${name} does not answer: its containers move when it is back`),
+      e.Containers.length > 0 && fold(e.Containers.toSorted((a, b) => ranks.indexOf(a.State) - ranks.indexOf(b.State)), row),
+    ];
+  }
+
+  function view() {
+    if (!state.now.Admin) return empty('This page is for administrators.');
+    const { value: e, error } = recent(path, 1.5, changes);
+    if (!e) return problem(error) || empty('Asking the cluster…');
+    if (form.By === undefined || form.By === '' && !e.Order?.Due) form.By = e.Order?.Due ? '' : 'never';
+    return h('div.pair',
+      section('order', 'Empty ' + name, null, h('form.panel', { oninput, onsubmit },
+        h('p', e.Order ? `${e.Order.By} has drained it: ${describeOrder(e.Order)}.`
+          : 'It gets no new containers. Those that are stopped or wait move to other hosts with their files, and the owners of the others are told.'),
+        h('fieldset', h('legend', 'Move those that run'), e.Order?.Due && choice('', 'As ordered'), choice('never', 'When they have stopped'), choice('time', 'At a time'), choice('now', 'Now')),
+        form.By === 'time' && h('label.field', h('span', 'Stop and move them at'), h('input', { type: 'datetime-local', name: 'Time', required: true, value: form.Time })),
+        h('div.buttons', h('button.primary', e.Order ? 'Apply and try all again' : 'Drain and move'),
+          e.Order && h('button', { type: 'button', onclick: () => change('DELETE') }, 'Move no more')),
+        h('div', { role: 'alert' }, problem(failure || error)))),
+      section('evacuees', 'Its containers', null, progress(e)));
+  }
+
+  return { title: 'Drain ' + name, view };
+}
