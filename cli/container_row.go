@@ -152,6 +152,9 @@ func running(c containerSummary) string {
 // note says what is special about a container, or "-".
 func (c *containerSummary) note(now time.Time) string {
 	var words []string
+	if to := c.Ddocker.MovesTo; to != "" {
+		words = append(words, "moving to "+to)
+	}
 	if c.Ddocker.Waits > 0 {
 		words = append(words, "waits, "+ordinal(c.Ddocker.Waits))
 	}

@@ -122,6 +122,8 @@ type mover struct {
 	cluster *connection
 	name    string
 	out     io.Writer
+	// startsNext says that the command starts the container itself after the move.
+	startsNext bool
 }
 
 func (m *mover) say(sentence string) { fmt.Fprintln(m.out, plain(sentence)) }
@@ -134,10 +136,15 @@ func (m *mover) look(ctx context.Context, known types.MoveStage) (now types.Move
 	if known != "" {
 		query.Set("stage", string(known))
 	}
-	if err = m.cluster.get(ctx, m.path(), query, &now); refusalKind(err) == types.KindNoRoute {
-		err = errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + adviseUpgrade)
+	err = m.cluster.get(ctx, m.path(), query, &now)
+	return now, explainOldMover(err)
+}
+
+func explainOldMover(err error) error {
+	if refusalKind(err) == types.KindNoRoute {
+		return errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + adviseUpgrade)
 	}
-	return now, err
+	return err
 }
 
 // ask sends a request for a move. Terms are those of a start.
@@ -147,7 +154,7 @@ func (m *mover) ask(ctx context.Context, r types.MoveRequest, terms url.Values) 
 	body, _ := json.Marshal(r) // it always encodes
 	answer, err := m.cluster.send(ctx, http.MethodPost, m.path(), terms, body)
 	if err != nil {
-		return plan, err
+		return plan, explainOldMover(err)
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(answer.Body, answerLimit))
@@ -164,7 +171,7 @@ func (m *mover) moveOrFollow(ctx context.Context, r types.MoveRequest) error {
 		return err
 	}
 	if !now.Stage.IsUnderWay() || r.DryRun || r.Host != "" && r.Host != now.To {
-		return m.move(ctx, r, nil)
+		return m.move(ctx, r)
 	}
 	m.say(moves.DescribeUnderWay(m.name, &now))
 	if err := m.follow(ctx, now, 0, false); err != nil || !r.Resizes() {
@@ -178,22 +185,33 @@ func (m *mover) moveOrFollow(ctx context.Context, r types.MoveRequest) error {
 }
 
 // move asks for a move, and follows it to its end.
-func (m *mover) move(ctx context.Context, r types.MoveRequest, terms url.Values) error {
+func (m *mover) move(ctx context.Context, r types.MoveRequest) error {
+	plan, err := m.begin(ctx, r, nil)
+	if err == nil {
+		err = m.finish(ctx, &plan, r.DryRun)
+	}
+	if err == nil && plan.Stays && r.Start && !r.DryRun {
+		return m.a.startOn(ctx, m.cluster, &patience{}, m.name)
+	}
+	return err
+}
+
+// begin is ask, but leaves no move behind after Ctrl-C.
+func (m *mover) begin(ctx context.Context, r types.MoveRequest, terms url.Values) (types.MovePlan, error) {
 	plan, err := m.ask(ctx, r, terms)
 	if err != nil && ctx.Err() != nil && !r.DryRun {
-		return m.interrupt(ctx, false) // it may have begun
+		err = m.interrupt(ctx, false)
 	}
-	if err != nil {
-		return err
-	}
-	for _, line := range moves.DescribePlan(&plan, r.DryRun) {
+	return plan, err
+}
+
+// finish says what the plan is, and follows its move if it has one.
+func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) error {
+	for _, line := range moves.DescribePlan(plan, dry) {
 		m.say(line)
 	}
 	for _, warning := range plan.Warnings {
 		m.a.warn(plain(warning))
-	}
-	if plan.Stays && r.Start && !r.DryRun {
-		return m.a.startOn(ctx, m.cluster, &patience{}, m.name)
 	}
 	if plan.ID == 0 {
 		return nil
@@ -244,7 +262,9 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 	if ran {
 		pause = time.Since(stopped)
 	}
-	m.say(moves.DescribeArrival(m.name, &now, pause))
+	if !m.startsNext {
+		m.say(moves.DescribeArrival(m.name, &now, pause))
+	}
 	return nil
 }
 

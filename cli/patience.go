@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,15 +56,7 @@ func (a *app) offerToWait(ctx context.Context, refusal error, out io.Writer) err
 	}
 	fmt.Fprintln(out, describe(refusal))
 	p := &prompt{in: bufio.NewReader(a.Stdin), out: out, typed: true}
-	yes, err := ask(ctx, p, question{"Wait for it? (default: yes): ", "--wait"}, func(answer string) (bool, error) {
-		switch strings.ToLower(answer) {
-		case "", "y", "yes":
-			return true, nil
-		case "n", "no":
-			return false, nil
-		}
-		return false, errors.New("answer yes or no")
-	})
+	yes, err := ask(ctx, p, question{"Wait for it? (default: yes): ", "--wait"}, readYes)
 	if err == nil && !yes {
 		err = errors.New("nothing was created")
 	}

@@ -90,10 +90,13 @@ func (h *answerHead) record(ctx context.Context) context.Context {
 
 // withKind returns an error of Docker's client as an *apiError if the cluster has no room.
 func (h *answerHead) withKind(err error) error {
-	if err == nil || kindOf(h.status, h.header, err.Error()) != types.KindFull {
-		return err
+	if err == nil {
+		return nil
 	}
-	return &apiError{h.status, types.KindFull, err.Error()}
+	if kind := kindOf(h.status, h.header, err.Error()); kind == types.KindFull || kind == types.KindUnfit {
+		return &apiError{h.status, kind, err.Error()}
+	}
+	return err
 }
 
 // headRecorder is the transport of Docker's client.

@@ -13,6 +13,7 @@ type startOptions struct {
 	attach, interactive bool
 	fromBackup          bool
 	detachKeys          string
+	move                bool
 	patience
 }
 
@@ -27,14 +28,12 @@ func newStart(a *app) *cobra.Command {
 		ValidArgsFunction: a.completeNames(0, stoppedNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.attach || o.interactive {
-				err := a.orFromBackup(c.Context(), o, func(string) error { return a.startAttached(c.Context(), o, args) })(args[0])
-				if !o.wait && isFull(err) {
-					if err = a.offerToWait(c.Context(), err, a.Stderr); err == nil {
-						o.wait = true
-						err = a.startAttached(c.Context(), o, args)
-					}
+				if len(args) > 1 {
+					return errors.New("cannot attach to several containers at once: start them without -a and -i")
 				}
-				return err
+				return a.orFromBackup(c.Context(), o, func(name string) error {
+					return a.startOrOffer(c.Context(), o, name, func(o *startOptions) error { return a.startAttached(c.Context(), o, args) })
+				})(args[0])
 			}
 			return a.start(c.Context(), o, args)
 		},
@@ -42,6 +41,7 @@ func newStart(a *app) *cobra.Command {
 	c.Flags().BoolVarP(&o.attach, "attach", "a", false, "Attach STDOUT/STDERR")
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
 	c.Flags().BoolVar(&o.wait, "wait", false, "If there is no room, stand in line until there is")
+	c.Flags().BoolVar(&o.move, "move", false, "If its host is full or drained, move it with its files to one that has room. With --wait: to the first that gets room")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
@@ -54,18 +54,10 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 		return err
 	}
 	return a.each(ctx, names, a.orFromBackup(ctx, o, func(name string) error {
-		defer a.tellIfWaiting(ctx, cluster, name)()
-		err := error(nil)
-		if !o.wait {
-			err = a.startOn(ctx, cluster, &o.patience, name)
-		}
-		if isFull(err) {
-			err = a.offerToWait(ctx, err, a.Stderr)
-			o.wait = err == nil
-		}
-		if err == nil && o.wait {
-			err = a.startOn(ctx, cluster, &o.patience, name)
-		}
+		err := a.startOrOffer(ctx, o, name, func(o *startOptions) error {
+			defer a.tellIfWaiting(ctx, cluster, name)()
+			return a.startOn(ctx, cluster, &o.patience, name)
+		})
 		if err != nil {
 			return err
 		}
@@ -83,9 +75,6 @@ func (c *connection) start(ctx context.Context, name string, head *answerHead) e
 // startAttached starts one container and stays attached until the container exits or the user
 // detaches. It returns the container's exit code as an exitError.
 func (a *app) startAttached(ctx context.Context, o *startOptions, names []string) error {
-	if len(names) > 1 {
-		return errors.New("cannot attach to several containers at once: start them without -a and -i")
-	}
 	keys, err := detachKeys(o.detachKeys)
 	if err != nil {
 		return err

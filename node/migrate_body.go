@@ -29,6 +29,7 @@ func arrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 		HostConfig struct {
 			Runtime, UTSMode, NetworkMode         string
 			Memory, MemorySwap, MemoryReservation int64
+			ShmSize                               int64
 		}
 	}
 	if err := errors.Join(json.Unmarshal(inspection, &was), json.Unmarshal(body, &top)); err != nil {
@@ -58,6 +59,9 @@ func arrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	}
 	if memory := p.Request.Memory; memory != before.Request.Memory {
 		h.Set("Memory", memory)
+		if had.ShmSize == engine.SizeSharedMemory(had.Memory) { // otherwise the user or the engine has chosen it
+			h.Set("ShmSize", engine.SizeSharedMemory(memory))
+		}
 		h.Set("MemorySwap", resizeSwap(had.Memory, had.MemorySwap, memory))
 		if memory > 0 {
 			h.Set("MemoryReservation", min(had.MemoryReservation, memory))

@@ -3,10 +3,12 @@ package apitest
 import (
 	"net"
 	"net/http"
+	"sync"
 	"syscall"
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/crash"
 )
 
 // Fail makes the host unreachable, and gossip believe that it is dead.
@@ -20,6 +22,21 @@ func (h *Host) Fail() {
 func (h *Host) KillEngine() {
 	h.engineDead.Store(true)
 	h.Twin.Restart()
+}
+
+// PauseAt makes the host's node wait at a step until resume is called, or the test ends.
+func (h *Host) PauseAt(step crash.Step) (resume func()) {
+	goOn := make(chan struct{})
+	h.pauses.Store(step, goOn)
+	resume = sync.OnceFunc(func() { close(goOn) })
+	h.w.Cleanup(resume)
+	return resume
+}
+
+func (h *Host) pause(step crash.Step) {
+	if goOn, ok := h.pauses.Load(step); ok {
+		<-goOn.(chan struct{})
+	}
 }
 
 // FailAndSettle is Fail, and waits until the cluster has settled.

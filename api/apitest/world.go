@@ -27,6 +27,8 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
 	"ddocker/engine/enginetest"
+	"ddocker/files"
+	"ddocker/files/filestest"
 	"ddocker/gossip"
 	"ddocker/node"
 	"ddocker/node/host"
@@ -68,8 +70,10 @@ type Host struct {
 	Client  *http.Transport // to its API
 	Peers   *http.Transport // to its API.ForNodes
 	Audit   *audit.Log
+	Disks   *filestest.Disks
 
 	engineDead atomic.Bool // see KillEngine
+	pauses     sync.Map    // by crash.Step: see PauseAt
 }
 
 // InWorld runs play in a cluster of n hosts, named n1, n2 and so on, with four cores and 16 GiB
@@ -130,7 +134,10 @@ func (w *World) Add(name string) {
 	}
 	mover, library := w.images(h)
 	meter := usage.NewMeter(w.TempDir(), h.ID, h.Replica.View, h.Machine.GPUs, h.Docker, slog.New(slog.DiscardHandler)) // counts hours only if a test runs it
+	h.Disks = filestest.NewDisks(h.Twin, w.TempDir())
+	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Peer: w.Peer})
 	h.Node = node.New(host.Config{
+		Files: store, Crash: h.pause,
 		ID: h.ID, Name: name, Address: h.ID + ":7000", Version: "test", Log: h.Replica, Engine: h.Docker,
 		Images: mover, Library: library, Disk: func() (free, total int64, err error) { return 1 << 40, 2 << 40, nil },
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{
@@ -159,7 +166,7 @@ func (w *World) Add(name string) {
 			Usage:       meter,
 			AdmittedDir: w.TempDir(),
 		},
-		Version: "test", Raft: w.Raft, Members: fakeMembers{h},
+		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,
 		Peer: w.Peer, Alive: gossiped{w}.Alive, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
 		Checks: func(context.Context, bool) types.Checks { return types.Checks{Complaints: []types.Complaint{}} },
 	})
@@ -169,6 +176,7 @@ func (w *World) Add(name string) {
 	h.Client = serve(ctx, &running, h.API)
 	local := http.NewServeMux()
 	local.Handle("/rpc/image/", mover.Handler())
+	local.Handle("/rpc/files/", store.Handler())
 	local.Handle("/", h.API.ForNodes())
 	h.Peers = serve(ctx, &running, local)
 	w.Cleanup(func() {

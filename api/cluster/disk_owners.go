@@ -107,11 +107,14 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []types.DiskRo
 		owners[p.Container] = p.Owner
 	}
 	for _, box := range d.Containers {
-		owner := cmp.Or(owners[box.ID], l.OutsiderOwners()[box.ID])
+		owner, name := cmp.Or(owners[box.ID], l.OutsiderOwners()[box.ID]), cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID))
+		if p := l.PlacementOf(box.ID); p != nil && (p.IsMigrating() || l.HasRemnant(p.ID, on.ID)) {
+			owner, name = p.Owner, p.Name
+		}
 		of(owner).Containers += max(0, box.SizeRw)
 		if size := d.logs[box.ID]; size > 0 {
 			of(owner).Logs += size
-			logs = append(logs, types.LogRow{Host: on.Name, Owner: owner, Container: cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID)), Size: size})
+			logs = append(logs, types.LogRow{Host: on.Name, Owner: owner, Container: name, Size: size})
 		}
 		for _, m := range box.Mounts {
 			mounters[m.Name] = cmp.Or(mounters[m.Name], owner)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/api/cards"
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/standing"
@@ -146,6 +147,12 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 			c.Job = p.Job.Name
 		}
 		switch is := states[c.ID]; {
+		case fleet.IsPausedByMove(p) && p.IsFrozen():
+			c.State, c.Status = "starting", "Moving"
+		case p.IsFrozen():
+			c.State, c.Status = "exited", "Moving"
+		case !p.Waits() && fleet.EndBeforeMove(p) != nil && is != nil && is.State == "created":
+			c.State, c.Status, c.Why = "exited", containers.DescribeExit(p.End), p.Why
 		case p.Waits():
 			c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
 		case (p.Called() || hadTurn[p.ID] && !p.Rests()) && (is == nil || is.State != "running"):

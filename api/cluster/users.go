@@ -62,6 +62,11 @@ func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) {
 	if wire.IsUnknown(err) && c.Ref != rootName && a.Cfg.Log.Read(ctx) == nil && a.hasUsed(c.Ref) {
 		err = nil
 	}
+	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating) {
+		if err == nil && p.Owner == c.Ref && (p.HasTurn() || p.Migration.Start) { // it arrives, and is not started
+			_, err = a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: !p.HasTurn() && p.Rests()}})
+		}
+	}
 	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return append(l.LostInLine(), l.Line(time.Now())...) }) {
 		if err == nil && p.Owner == c.Ref {
 			_, err = a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true}})

@@ -128,7 +128,7 @@ const renameTimeout = 30 * time.Second
 // rename changes the name in the ledger first, where names are unique. If the engine then refuses,
 // it restores the old name.
 func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
+	t, ok := a.LocateSettled(w, c, c.Ref)
 	if !ok {
 		return
 	}

@@ -23,6 +23,9 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
+	if t.Placement.IsMigrating() && a.haltMoving(w, c, t) {
+		return
+	}
 	if t.Placement.Presence() == ledger.PresenceReserved { // its create may go on elsewhere, and would know of no stop
 		a.RefuseUnmade(w, t)
 		return

@@ -36,6 +36,7 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 		if t.GivenTo != "" {
 			text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
 		}
+		text = showMoveInInspection(text, t.Placement, a.Hosts.Name(t.Node))
 		text = showAddressInInspection(text, a.onlyAddress(t.Node))
 		text = addOrigin(text, a.Hosts.Name(t.Node))
 		if private {

@@ -197,6 +197,8 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	}
 	switch {
 	case m.Why != "":
+	case p.IsMigrating() && (m.State == types.JobWaits || m.State == types.JobRuns):
+		m.Why = "moving to host " + nameTarget(v.ledger, p)
 	case m.State == types.JobWaits:
 		m.Why = v.explainBar(p)
 	case m.State == types.JobRuns && !v.answers(p.Node):

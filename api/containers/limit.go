@@ -23,7 +23,7 @@ func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	if t, ok := a.Locate(w, c, c.Ref); ok {
+	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
 		a.Send(w, c.WithBody(fields), t.Node, t.Container)
 	}
 }

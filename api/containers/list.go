@@ -23,11 +23,12 @@ import (
 
 // containerRow is one container of the list, as JSON.
 type containerRow struct {
-	Data    []byte
-	id      string
-	Owner   string
-	created int64 // in seconds since 1970
-	stamp   int64 // when it was placed, in nanoseconds: orders containers of the same second
+	Data      []byte
+	id        string
+	placement string // if it is moving, or has moved
+	Owner     string
+	created   int64 // in seconds since 1970
+	stamp     int64 // when it was placed, in nanoseconds: orders containers of the same second
 }
 
 // newestFirst orders rows as an engine does. Rows of the same second without placements keep the
@@ -61,6 +62,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		query.Del("limit")
 		query.Set("all", strconv.FormatBool(limit > 0 || wire.ParseBool(query.Get("all"))))
 	}
+	states, moving := a.widenForMoves(f, limit > 0), ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating)
 	query.Set("filters", f.String())
 	var rows []containerRow
 	sight := a.Sight(c)
@@ -80,6 +82,10 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		list = slices.DeleteFunc(list, func(r containerRow) bool { return !sees(r.Owner) })
 		rows = append(rows, a.ofAges(c.Context(), one.ID, list, ages)...)
 	}
+	if len(ages) > 0 {
+		moving = nil
+	}
+	rows = a.completeMoves(rows, moving, movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, states, sees})
 	if len(ages) == 0 && (limit > 0 || wire.ParseBool(query.Get("all"))) {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
@@ -109,6 +115,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 // what its engine reports.
 type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
+	targets   map[string]string            // names of the hosts to which they are moving, by placement
 	outsiders []ledger.Outsider
 	given     map[string]string        // owners of outsiders, by container
 	index     map[string]string        // indexes of the host's cards, by UUID
@@ -123,6 +130,7 @@ type Holdings struct {
 func (a *Containers) holdings(node string) *Holdings {
 	held := &Holdings{Placed: map[string]*ledger.Placement{}, backups: map[string]*types.Backup{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		held.targets = map[string]string{}
 		held.nameless, held.given = l.Settings().Visibility == "own", l.OutsiderOwners()
 		for i, p := range l.Line(time.Now()) {
 			if held.line == nil {
@@ -142,6 +150,11 @@ func (a *Containers) holdings(node string) *Holdings {
 		if n := l.Node(node); n != nil {
 			held.outsiders, held.index = n.Observed.Containers, cards.Indexes(l.Host(node).Cards)
 		}
+		for _, p := range l.Migrating() {
+			if held.targets[p.ID] = nameTarget(l, p); p.Source() == node && !p.IsMade() && !p.IsReviving() {
+				held.Placed[p.Migration.Other.Container] = p
+			}
+		}
 		for _, o := range held.outsiders { // it may be on its way to another host, or have arrived there
 			if p := l.PlacementOf(o.ID); p.Called() && p.Presence() == ledger.PresenceMoving {
 				held.Placed[o.ID] = p
@@ -157,7 +170,7 @@ func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
 	}
-	if h.figures != nil {
+	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
 		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]
 	}
 	if p.Rests() {
@@ -214,7 +227,7 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFig
 		row.Data = showAddressInRow(row.Data, ip)
 		rows = append(rows, row)
 	}
-	return rows, nil
+	return a.showMoves(one.ID, rows), nil
 }
 
 // CompleteRow adds what the cluster knows to one row of a host that answered. held has the grants of
@@ -310,7 +323,9 @@ func absentRows(on fleet.Host, known *Holdings, f wire.Filters) []containerRow {
 	}
 	for _, id := range slices.Sorted(maps.Keys(known.Placed)) {
 		p := known.Placed[id]
-		add(factsOf(p, id), p.Image, p.Created.Unix(), known.placement(p))
+		if !p.IsFrozen() || p.IsReviving() { // see completeMoves
+			add(factsOf(p, id), p.Image, p.Created.Unix(), known.placement(p))
+		}
 	}
 	for i := range known.outsiders {
 		o := &known.outsiders[i]

@@ -116,7 +116,7 @@ func (a *Containers) joinLineForAny(ctx context.Context, p *ledger.Placement, m 
 	return err
 }
 
-// cancelMove ends a move that has not arrived. For a container that may move when its turn comes, that is a stop's work.
+// cancelMove ends a move that has not arrived.
 func (a *Containers) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {

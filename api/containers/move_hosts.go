@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -82,8 +83,10 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, only string) error {
 		return &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: cannot + joinReasons(m.passed)}
 	case refusal.Code != ledger.Full:
 		return refusal
-	case only != "":
-		cannot = "container " + m.Name + " does not fit on host " + m.Hosts.Name(only) + ", and of those asked for, "
+	case m.asked.Host != "":
+		m.Migrate.Request.Host, m.Migrate.Request.HostReason = m.Hosts.Name(only), "it was named"
+		_, named := m.tryHosts([]string{only}, m.Migrate.Start)
+		refusal = cmp.Or(named, refusal)
 	}
 	if len(m.passed) > 0 {
 		refusal = refusal.Between("", "; "+joinReasons(m.passed))
@@ -121,9 +124,6 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 				m.RequireFor(ctx, r, kind, o.Spec)
 			}
 		}
-	}
-	if len(m.p.Mounted) > 0 {
-		r.Only = append(r.Only, sched.Rule{Words: "the mount of an image, which needs Docker Engine 28 or later", Hosts: m.Hosts.Speaking(ctx, mountsImages)})
 	}
 	return m.requireProcessor(ctx)
 }

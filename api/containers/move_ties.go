@@ -74,6 +74,9 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		}
 		m.addTie("it shares a namespace, volumes or a link with %s (make both anew on the other host)", name)
 	}
+	for _, ref := range m.wish.MountedImages() {
+		m.addTie("it mounts image %s, which does not travel (make it anew on the other host)", ref)
+	}
 	m.examineDevices()
 	m.examineNetworks()
 	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/engine"
 )
 
 // ownPrune returns how to prune the caller's own stopped containers.
@@ -32,6 +33,9 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				known := a.holdings(one.ID)
 				for _, r := range list {
 					owner := known.ownerOf(r.ID)
+					if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(r.Labels[engine.LabelPlacement]).IsMigrating() }) {
+						continue // also its new container, which the ledger may not know yet
+					}
 					if stopped := slices.Contains([]string{"created", "exited", "dead"}, r.State); stopped && (owner == a.Who(c).Name || a.Who(c).Admin()) {
 						own = append(own, fleet.OwnThing{Host: one.Host, Ref: r.ID, Labels: wire.WithOwner(r.Labels, owner), Created: time.Unix(r.Created, 0)})
 					}
@@ -45,9 +49,9 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
 			if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 				p := l.PlacementOf(one.Ref) // it may have joined the line since the list was made
-				return p.HasTurn() || p != nil && spared[p.ID]
+				return p.HasTurn() || p.IsMigrating() || p != nil && spared[p.ID]
 			}) {
-				return 0, errors.New("it stands in line, or its job is under way")
+				return 0, errors.New("it moves or stands in line, or its job is under way")
 			}
 			query := url.Values{"all": {"1"}, "size": {"1"}, "filters": {wire.Filters{"id": {one.Ref}}.String()}}
 			var now []struct{ SizeRw int64 }
@@ -64,7 +68,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 }
 
 // pruneContainers removes the stopped containers of all hosts that answer. For a user who is not
-// an administrator, it removes only that user's own. Those in line stay.
+// an administrator, it removes only that user's own. Those that move or stand in line stay.
 func (a *Containers) pruneContainers(w http.ResponseWriter, c *fleet.Call) {
 	// An engine takes a container that waits for a stopped one.
 	if a.ReadSoon(c.Context()); a.PrunesByOwner(c) || len(ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished)) > 0 {

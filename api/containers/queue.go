@@ -77,17 +77,20 @@ func (a *Containers) Line() []Waiter {
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
-			if p.IsEarmarked() {
+			if p.IsEarmarked() || p.Turn.Roam != nil {
 				key += p.ID
 			}
 			all, ok := known[key]
 			if !ok {
-				all = a.outlookOf(l, p, hosts, now)
+				all = a.outlookOf(l, asRoaming(p), hosts, now)
 				known[key] = all
 			}
 			why := all.why
 			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
 				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
+			}
+			if roams := "; " + roamWords; p.Turn.Roam != nil {
+				row.Why, why = row.Why+roams, waitReasons{why.owner + roams, why.others + roams}
 			}
 			rows = append(rows, Waiter{row, why})
 		}

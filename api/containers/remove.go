@@ -52,7 +52,7 @@ const leaveTimeout = 3 * time.Second
 // leaveLine takes a container out of the line before it is removed. Otherwise it could be called to another
 // host at that moment, and live on there.
 func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
-	if t.Placement == nil || t.Placement.Turn == nil {
+	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)

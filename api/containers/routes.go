@@ -24,7 +24,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/containers/{}/stop", May: fleet.OwnContainer, Verb: a.halt},
 		{Method: wire.Post, Path: "/containers/{}/restart", May: fleet.OwnContainer, Verb: a.start},
 		{Method: wire.Post, Path: fleet.PathKill, May: fleet.OwnContainer, Verb: a.halt},
-		{Method: wire.Post, Path: "/containers/{}/pause", May: fleet.OwnContainer, Verb: a.holder},
+		{Method: wire.Post, Path: "/containers/{}/pause", May: fleet.OwnContainer, Verb: a.pause},
 		{Method: wire.Post, Path: "/containers/{}/unpause", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Post, Path: "/containers/{}/resize", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Post, Path: "/containers/{}/rename", May: fleet.OwnContainer, Verb: a.rename},

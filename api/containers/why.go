@@ -45,6 +45,11 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
+	if p.IsMigrating() {
+		x.Says = a.explainMove(p)
+		wire.Reply(w, http.StatusOK, x)
+		return
+	}
 	now, sees := time.Now(), a.Sight(c)
 	if !p.Waits() {
 		x.Standing = a.readStandings(c, p)[0]
@@ -65,7 +70,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
-	r := reservationOf(p)
+	r := reservationOf(asRoaming(p))
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Mates(p) {
@@ -91,6 +96,9 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says = "It stands in line, but cannot run until the hosts or the settings change: no host could take it now, even if the host were empty."
 		} else {
 			x.Says = a.standing(l, p, now, sees)
+		}
+		if p.Waits() && p.Turn.Roam != nil {
+			x.Says += " It waits for any host: " + roamWords + "."
 		}
 		explainNetworks(&x, l, p, sees)
 		if p.Gang() == nil {
@@ -140,7 +148,7 @@ func (a *Containers) explainHost(c *fleet.Call, t ledger.Target) string {
 		return fmt.Sprintf(" Its host is drained, but it stays there: %s.", a.CallVolumes(c).InText(h.Why.For(a.Sight(c))))
 	}
 	r := &t.Placement.Request
-	if r.HostReason == "" || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
+	if r.HostReason == "" || t.Placement.Waits() && t.Placement.Turn.Roam != nil || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
 		return ""
 	}
 	return fmt.Sprintf(" It is tied to host %s: %s.", r.Host, a.CallVolumes(c).InText(r.HostReason))
@@ -184,7 +192,7 @@ func (a *Containers) standing(l *ledger.Ledger, p *ledger.Placement, now time.Ti
 		case !a.Hosts.Answers(p.Node):
 			return where + ", which does not answer."
 		case h.Closed != "":
-			return fmt.Sprintf("%s, which is %s. It cannot stand in line there: start it with \"ddocker start %s\" when the host has room.", where, h.Closed, p.Name)
+			return fmt.Sprintf("%s, which is %s. It cannot stand in line there: start it with \"ddocker start %s\" when the host has room, or elsewhere with --move.", where, h.Closed, p.Name)
 		}
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}
@@ -485,8 +493,8 @@ func (a *Containers) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Place
 	if roomFor(r) != "" {
 		return "" // as it is
 	}
-	// A container that exists can be started on other terms, and updated; for other GPUs it must be made
-	// anew.
+	// A container that exists can be started on other terms, and updated; for other GPUs it must be moved,
+	// or made anew.
 	try := func(words, verb, flag string, with func(c *ledger.Reserve)) string {
 		c := *r
 		c.Request.GPUs = slices.Clone(r.Request.GPUs)
@@ -500,6 +508,8 @@ func (a *Containers) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Place
 		next := "add " + flag
 		if p != nil && verb != "" {
 			next = fmt.Sprintf("ddocker %s %s %s", verb, flag, p.Name)
+		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
+			next = fmt.Sprintf("ddocker move --start %s %s %s", flag, p.Name, l.Node(on).Name)
 		} else if p != nil {
 			next = "make it anew with " + flag
 		}

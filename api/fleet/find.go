@@ -45,7 +45,7 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 	}
 	look := func(l *ledger.Ledger) { t, refusal = l.Resolve(ref) }
 	a.Cfg.Log.View(look)
-	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.Rests() && len(p.Last.GPUs) > 0) {
+	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.IsMigrating() || p.Rests() && len(p.Last.GPUs) > 0) {
 		// It may be another container by now, also on another host.
 		a.ReadSoon(ctx)
 		a.Cfg.Log.View(look)
@@ -114,9 +114,16 @@ func (a *Fleet) Lookup(w http.ResponseWriter, c *Call, ref string) (ledger.Targe
 	return t, refusal == nil
 }
 
-// Reach is the second half of Locate. It waits for a container that is being carried from the line.
+// Reach is the second half of Locate. It waits for a container that is being carried from the line, and refuses to change
+// one that a move has frozen.
 func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.Target, bool) {
-	if t.Placement.Called() && t.Placement.Presence() == ledger.PresenceMoving {
+	if t.Placement.IsFrozen() {
+		var err error
+		if t, err = a.reachFrozen(c, t); err != nil {
+			wire.FailWith(w, err)
+			return t, false
+		}
+	} else if t.Placement.Called() && t.Placement.Presence() == ledger.PresenceMoving {
 		t = a.awaitArrival(c, t)
 	}
 	switch {

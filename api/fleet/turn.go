@@ -195,7 +195,7 @@ func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, 
 			t = targetOf(p)
 		case p == nil || p.State() == ledger.StateResting:
 			err = leftLine(t.Name, p)
-		case p.Called() && p.IsMade():
+		case p.Called() && p.IsMade() && !p.IsMigrating():
 			t, err = a.Readied(ctx, p)
 		default:
 			return false, nil

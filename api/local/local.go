@@ -199,6 +199,10 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, http.StatusBadGateway, "the Docker Engine does not answer: %s", err)
 		return
 	}
+	if err := l.checkUnfrozen(r.Method, path); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
 	switch {
 	case r.Method == http.MethodPost && path == "/containers/create":
 		l.create(w, r, version)

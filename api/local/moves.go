@@ -2,6 +2,7 @@ package local
 
 import (
 	"net/http"
+	"regexp"
 
 	"ddocker/api/wire"
 )
@@ -16,4 +17,15 @@ func (l *Local) progress(w http.ResponseWriter, r *http.Request) {
 	var p Progress
 	p.Received, p.Bytes = l.Cfg.Node.MigrationProgress(r.URL.Query().Get(QueryPlacement))
 	wire.Reply(w, http.StatusOK, p)
+}
+
+// changePath matches the method and path of the requests that change a container or its files, without starts and stops.
+var changePath = regexp.MustCompile(`^(?:PUT /containers/([^/]+)/archive|POST /containers/([^/]+)/(?:update|rename|pause|exec)|DELETE /containers/([^/]+))$`)
+
+// checkUnfrozen refuses a change to a container whose files are travelling. The node that was asked may not know that yet.
+func (l *Local) checkUnfrozen(method, path string) error {
+	if names := changePath.FindStringSubmatch(method + " " + path); names != nil {
+		return l.Cfg.Node.CheckUnfrozen(names[1] + names[2] + names[3])
+	}
+	return nil
 }

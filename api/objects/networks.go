@@ -262,7 +262,7 @@ func (a *Objects) readAttachment(w http.ResponseWriter, c *fleet.Call, as wire.S
 		wire.FailWith(w, err)
 		return t, false
 	}
-	if t.container, ok = a.Locate(w, c, ref); !ok {
+	if t.container, ok = a.LocateSettled(w, c, ref); !ok {
 		return t, false
 	}
 	if t.network, err = a.FindObject(c.Context(), ledger.Network, c.Ref); err != nil {

@@ -141,6 +141,10 @@ func noSuch(kind ledger.Kind, ref string) string {
 func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.Object(kind, name)
+		if shown, travels := showTravelling(l, o, name, node); kind == ledger.Volume && travels {
+			hidden = !shown
+			return
+		}
 		hidden = o != nil && o.Home != node || o == nil && (l.LeftOn(kind, name, node) || kind == ledger.Volume && l.LostVolume(name) != nil)
 	})
 	return hidden

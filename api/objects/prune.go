@@ -43,11 +43,11 @@ func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) {
 
 // pruneVolumes does the same for volumes. An engine that lacks containers cannot tell which are unused.
 func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
-	if a.PrunesByOwner(c) {
+	if a.ReadSoon(c.Context()); a.PrunesByOwner(c) {
 		a.PruneOwn(w, c, a.prunesVolumes(c))
 		return
 	}
-	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, a.lacksContainers)
+	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) })
 }
 
 // pruneObjects lets every engine prune and deletes what is gone from the ledger. Deleted is

@@ -113,7 +113,7 @@ func (f *Feed) take(ctx context.Context, line local.EventLine, live bool) error 
 		}
 		return nil
 	}
-	if f.trials.Hide(line.Event) || !f.stream.to.MaySee(ctx, line.Event) {
+	if line.Event = f.stream.api.hideMove(line.Event); line.Event == nil || f.trials.Hide(line.Event) || !f.stream.to.MaySee(ctx, line.Event) {
 		return nil
 	}
 	event, owner := f.stream.to.withOwner(line.Event)

@@ -31,6 +31,9 @@ type Stream struct {
 // the container. If the connection breaks off before the end, the client is told why.
 func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
+	if ok && outlastsMoves(c) {
+		t = a.AwaitResumed(c.Context(), t)
+	}
 	if ok && !t.Placement.HasTurn() { // otherwise its present host does not matter yet
 		t, ok = a.Reach(w, c, t)
 	}
@@ -50,7 +53,9 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
 	if !reached {
 		t, ok = a.Reach(w, c, t)
 	}
-	if ok {
+	if ok && t.Placement != nil && outlastsMoves(c) {
+		a.followMoves(w, c, t)
+	} else if ok {
 		a.sendStream(w, c, t.Node, t.Container)
 	}
 }

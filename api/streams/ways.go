@@ -18,9 +18,15 @@ import (
 // openTimeout is how long the holder may take to open a way.
 const openTimeout = 20 * time.Second
 
-// containerWay serves a raw stream into a container. The last word of the route names the way.
+// containerWay serves a raw stream into a container. The last word of the route names the way. It waits for the end of a
+// move's pause.
 func (a *Streams) containerWay(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
+	t, ok := a.Lookup(w, c, c.Ref)
+	if ok {
+		ctx, cancel := context.WithTimeout(c.Context(), openTimeout)
+		defer cancel()
+		t, ok = a.Reach(w, c, a.AwaitResumed(ctx, t))
+	}
 	switch owner := c.URL.Query().Get("owner"); {
 	case !ok:
 	case owner != "" && t.Placement != nil && t.Placement.Owner != owner:

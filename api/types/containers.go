@@ -13,6 +13,8 @@ type ContainerExtra struct {
 	Until *time.Time `json:",omitempty"`
 	Spare bool       `json:",omitempty"`
 	Why   string     `json:",omitempty"`
+	// MovesTo is the host to which it is moving with its files, which may be its own.
+	MovesTo string `json:",omitempty"`
 	// Failure says why its last run has failed, if the exit code does not.
 	Failure     string `json:",omitempty"`
 	Unreachable bool

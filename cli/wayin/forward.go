@@ -228,6 +228,9 @@ func (f *forwarder) reopen(ctx context.Context) (Stream, error) {
 	if err != nil {
 		return nil, err
 	}
+	if is.State != nil && is.State.Restarting {
+		return nil, errors.New("it is being moved or started again")
+	}
 	if is.State == nil || is.State.Status != "running" {
 		return nil, errors.New(`it is not running: see "ddocker ps -a"`)
 	}

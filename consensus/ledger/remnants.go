@@ -1,6 +1,9 @@
 package ledger
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Remnant is what a migration has left on a node, which must remove it: the old container, or an unfinished new one.
 type Remnant struct {
@@ -49,6 +52,11 @@ func (l *Ledger) InTransit(node, placement, container string, fresh bool) bool {
 	return slices.ContainsFunc(l.remnants, func(r Remnant) bool {
 		return r.Node == node && r.Placement == placement && (r.Container == container || r.Container == "" && fresh)
 	})
+}
+
+// CutAside returns a container's own name, and whether the name is the one that it has while it is being replaced.
+func CutAside(name, container string) (own string, aside bool) {
+	return strings.CutPrefix(name, Short(container)+".")
 }
 
 // isVolumeInTransit reports whether a migration or a remnant has the volume.

@@ -1,0 +1,46 @@
+package containers
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// haltMoving records the stop of a container that is moving, so that the move does not start it again. It reports whether it
+// has answered; otherwise the container is stopped like any other.
+func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
+	ctx, p := c.Context(), t.Placement
+	signal := strings.TrimPrefix(strings.ToUpper(c.URL.Query().Get("signal")), "SIG")
+	if c.Row.Path == fleet.PathKill && !p.IsFrozen() && !p.HasTurn() && !slices.Contains([]string{"", "KILL", "9", "TERM", "15"}, signal) {
+		return false // programs outlive the others
+	}
+	soon, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	_, err := a.Decide(soon, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
+	now := a.Refresh(t).Placement
+	switch {
+	case err != nil && (now.IsFrozen() || p.HasTurn()):
+		wire.FailWith(w, err)
+		return true
+	case !now.IsFrozen() && !p.Waits():
+		return false // without a leader the move does not go on either
+	case c.Row.Path == fleet.PathKill && now.IsFrozen() && now.Migration.Stage == ledger.MigrationStopping:
+		a.Send(&wire.Recorder{Headers: http.Header{}}, c, now.Node, now.Container) // cuts its grace short; it may have ended
+	}
+	if _, err := a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() }); err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return true
+}
+
+// pause pauses a container, unless a move is about to stop it.
+func (a *Containers) pause(w http.ResponseWriter, c *fleet.Call) {
+	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
+		a.Send(w, c, t.Node, t.Container)
+	}
+}

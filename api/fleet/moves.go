@@ -1,0 +1,67 @@
+package fleet
+
+import (
+	"context"
+	"net/http"
+
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// A move stops a container, and starts another one in its place. To clients that is a pause of one container.
+
+// IsPausedByMove reports whether a placement, which may be nil, has been stopped by a move, or is about to be, and will
+// be started without a client.
+func IsPausedByMove(p *ledger.Placement) bool {
+	if p.IsFrozen() {
+		return p.Migration.Ran && !p.Migration.Halted
+	}
+	return p.Called() && p.WasResumed() && p.Start != ledger.StartDue
+}
+
+// EndBeforeMove returns how the last run of a placement has ended, if its engine may not know because the container
+// is a new one. Otherwise, or if p is nil, it returns nil.
+func EndBeforeMove(p *ledger.Placement) *ledger.End {
+	if p.Rests() && (p.Migrated != nil || p.IsFrozen()) {
+		return p.End
+	}
+	return nil
+}
+
+// AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.
+func (a *Fleet) AwaitResumed(ctx context.Context, t ledger.Target) ledger.Target {
+	over := func(p *ledger.Placement) bool { return !p.IsFrozen() && !IsPausedByMove(p) }
+	if over(t.Placement) {
+		return t
+	}
+	if p, _ := a.AwaitPlacement(ctx, t.Placement.ID, over); p != nil { // after an error it is as it was last seen
+		return targetOf(p)
+	}
+	return t
+}
+
+// reachFrozen returns the container that serves a call while a move has it frozen. Only calls that read get one.
+func (a *Fleet) reachFrozen(c *Call, t ledger.Target) (ledger.Target, error) {
+	switch p, reads := t.Placement, c.Method == wire.Get || c.Method == wire.Head || c.Row.Path == PathWait; {
+	case reads && p.IsMade():
+	case reads && !p.IsReviving():
+		t.Node, t.Container = p.Source(), p.Migration.Other.Container
+	default:
+		return t, a.refuseMoving(p)
+	}
+	return t, nil
+}
+
+func (a *Fleet) refuseMoving(p *ledger.Placement) error {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseMigrating(p) })
+}
+
+// LocateSettled is [Fleet.Locate] for a change that a move would lose or stumble over at any of its stages.
+func (a *Fleet) LocateSettled(w http.ResponseWriter, c *Call, ref string) (ledger.Target, bool) {
+	t, ok := a.Locate(w, c, ref)
+	if ok && t.Placement.IsMigrating() {
+		wire.FailWith(w, a.refuseMoving(t.Placement))
+		return t, false
+	}
+	return t, ok
+}

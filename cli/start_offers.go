@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"ddocker/api/types"
+	"ddocker/cli/moves"
+)
+
+// starter starts one container. Where its host is full or drained, it offers another host or the line.
+type starter struct {
+	mover
+	o     *startOptions
+	start func(*startOptions) error // on the container's own host
+}
+
+func (a *app) startOrOffer(ctx context.Context, o *startOptions, name string, start func(*startOptions) error) error {
+	cluster, err := a.connect()
+	if err != nil {
+		return err
+	}
+	s := &starter{mover{a: a, cluster: cluster, name: name, out: a.Stderr, startsNext: o.attach || o.interactive}, o, start}
+	var refusal error
+	if !s.shouldLeave(ctx) {
+		if refusal = s.startHere(o.wait && !o.move); !isFull(refusal) && refusalKind(refusal) != types.KindUnfit {
+			return refusal
+		}
+	}
+	if o.move && o.wait {
+		return s.awaitAnyHost(ctx)
+	}
+	return s.offerMove(ctx, refusal)
+}
+
+func (s *starter) startHere(wait bool) error {
+	terms := *s.o
+	terms.wait = wait
+	return s.start(&terms)
+}
+
+// shouldLeave reports whether another host is worth a look before the container's own has refused: that is drained, or
+// the container stands in line for it. Scripts start it there as always.
+func (s *starter) shouldLeave(ctx context.Context) bool {
+	if !s.o.move && (!isTerminal(s.a.Stdin) || !isTerminal(s.a.Stderr)) {
+		return false
+	}
+	now, err := s.look(ctx, "")
+	return err == nil && !now.Runs && !now.Stage.IsUnderWay() && (now.Drained && !now.Waits || now.Waits && s.o.move)
+}
+
+// awaitAnyHost returns when the container runs, wherever there was room first.
+func (s *starter) awaitAnyHost(ctx context.Context) error {
+	plan, err := s.ask(ctx, types.MoveRequest{Wait: true, Start: !s.startsNext}, s.o.query())
+	if err != nil && ctx.Err() == nil {
+		s.a.warn(s.name + " waits only for its own host: " + describe(err))
+	}
+	if err != nil || plan.Stays {
+		return s.startHere(true)
+	}
+	s.say(fmt.Sprintf("%s waits for any host, and takes %s of its own along.", s.name, moves.FormatSize(plan.Bytes)))
+	if s.startsNext {
+		return s.startHere(true)
+	}
+	defer s.a.tellIfWaiting(ctx, s.cluster, s.name)()
+	if err := s.cluster.awaitStart(ctx, s.name); err != nil {
+		return err
+	}
+	if now, err := s.look(ctx, ""); err == nil {
+		s.say(moves.DescribePlace(s.name, &now))
+	}
+	return nil
+}
+
+// offerMove moves the container to a host with room and starts it, if the user agrees. Refusal is that of its own host, or
+// nil if that was not asked.
+func (s *starter) offerMove(ctx context.Context, refusal error) error {
+	r := types.MoveRequest{Start: true, DryRun: s.startsNext || !s.o.move}
+	plan, err := s.begin(ctx, r, s.o.query())
+	switch {
+	case ctx.Err() != nil && err != nil:
+		return err
+	case err != nil && s.o.move && refusal == nil:
+		s.a.warn(s.name + " stays on its host: " + describe(err))
+		return s.startHere(false)
+	case err != nil && s.o.move && (isFull(refusal) || isFull(err)):
+		return adviseWait{fmt.Errorf("%s; %s", describe(refusal), describe(err))}
+	case err != nil && s.o.move:
+		return fmt.Errorf("%s; %s", describe(refusal), describe(err))
+	case err != nil:
+		return s.stay(ctx, refusal, false)
+	case !s.o.move && !isTerminal(s.a.Stdin):
+		err := fmt.Errorf(`%w. %s has room: "ddocker start --move %s" moves it there (%s)`, refusal, plain(plan.To), s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+		if isFull(refusal) {
+			return adviseWait{err}
+		}
+		return err
+	case !s.o.move:
+		if yes, err := s.askToMove(ctx, refusal, &plan); err != nil {
+			return err
+		} else if !yes {
+			return s.stay(ctx, refusal, true)
+		}
+	}
+	if r.DryRun {
+		if plan, err = s.begin(ctx, types.MoveRequest{Host: plan.To, Start: !s.startsNext}, s.o.query()); err != nil {
+			return err
+		}
+	}
+	if err := s.finish(ctx, &plan, false); err != nil || !s.startsNext {
+		return err
+	}
+	return s.startHere(s.o.wait)
+}
+
+func (s *starter) askToMove(ctx context.Context, refusal error, plan *types.MovePlan) (bool, error) {
+	if refusal != nil {
+		s.say(describe(refusal))
+	} else {
+		s.say(s.name + " is on " + plan.From + ", which is drained.")
+	}
+	text := fmt.Sprintf("%s has room: move it there (%s)? (default: yes): ", plain(plan.To), moves.FormatSize(plan.Bytes+plan.ImageBytes))
+	return ask(ctx, &prompt{in: bufio.NewReader(s.a.Stdin), out: s.out, typed: true}, question{text, "--move"}, readYes)
+}
+
+// stay goes on without a move: it starts the container, or offers the line. Told says that the user has read the refusal.
+func (s *starter) stay(ctx context.Context, refusal error, told bool) error {
+	if refusal == nil {
+		refusal = s.startHere(s.o.wait)
+	} else if told && isFull(refusal) {
+		refusal = &apiError{kind: types.KindFull, message: s.name + " can stand in line for its own host."}
+	}
+	if !isFull(refusal) || s.o.wait {
+		return refusal
+	}
+	if err := s.a.offerToWait(ctx, refusal, s.out); err != nil {
+		return err
+	}
+	s.o.wait = true // also for the next containers of the command
+	return s.startHere(true)
+}
+
+// readYes reads the answer to a question whose default is yes.
+func readYes(answer string) (bool, error) {
+	switch strings.ToLower(answer) {
+	case "", "y", "yes":
+		return true, nil
+	case "n", "no":
+		return false, nil
+	}
+	return false, errors.New("answer yes or no")
+}
