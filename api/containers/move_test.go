@@ -1,0 +1,447 @@
+package containers_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"ddocker/api/apitest"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/crash"
+	"ddocker/engine/enginetest"
+	"ddocker/settings"
+)
+
+const movePath = "/ddocker/containers/nb/move"
+
+// withMoves plays in a cluster of three hosts that all know moves. H is the third.
+func withMoves(t *testing.T, play func(w *apitest.World, h *apitest.Host)) {
+	t.Helper()
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.Raise()
+		play(w, w.Hosts[2])
+	})
+}
+
+// onN1 returns the body of a create on n1 with these members of a HostConfig.
+func onN1(host string) string {
+	return `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{` + host + `}}`
+}
+
+func runNotebook(h *apitest.Host, host string) (id string) {
+	id = h.Create("nb", onN1(host))
+	h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+	return id
+}
+
+func askMove(w *apitest.World, body string) types.MovePlan {
+	w.Helper()
+	return apitest.Read[types.MovePlan](w, w.Hosts[2].Want(http.StatusOK, "", wire.Post, movePath, body))
+}
+
+// finishMove returns the move when everything has settled.
+func finishMove(w *apitest.World) types.Move {
+	w.Helper()
+	w.Settle()
+	return apitest.Read[types.Move](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, movePath, ""))
+}
+
+func wantRefusal(w *apitest.World, kind types.Kind, body string, words ...string) {
+	w.Helper()
+	got := w.Hosts[2].Ask(wire.Post, movePath, body)
+	if is := types.Kind(got.Header.Get(types.HeaderRefusal)); is != kind {
+		w.Errorf("a refusal of the kind %q, want %q: %s", is, kind, got.Body)
+	}
+	w.WantWords(got.Body, words...)
+}
+
+func TestAContainerMovesWithItsFilesAndItsOwnVolumes(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		old := h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"Volumes":{"/tmp":{}},"HostConfig":{"Binds":["work:/data","/etc/localtime:/etc/localtime:ro"]}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		w.CopyFile("nb", "/data")
+		plan := askMove(w, `{"host":"n2","dryRun":true}`)
+		if plan.ID != 0 || plan.To != "n2" || !plan.Running || plan.Bytes == 0 || len(plan.Volumes) != 2 || plan.Volumes[0] != "work" || w.Placement("nb").IsMigrating() {
+			t.Errorf("the dry run: %+v", plan)
+		}
+		plan = askMove(w, `{"host":"n2"}`)
+		if m := finishMove(w); m.ID != plan.ID || m.Stage != types.MoveDone || m.Host != "n2" || !m.Runs || m.By != "alice" {
+			t.Fatalf("%+v", m)
+		}
+		h.Want(http.StatusOK, "mine", wire.Get, "/containers/"+old+"/archive?path=/data/mine", "")
+		apitest.WantList(t, "by the old ID", apitest.FormatContainers(h.Ps(`filters={"id":["`+old[:12]+`"]}`)), "nb on n2")
+		if p, label := w.Placement("nb"), h.Inspect("nb").Config.Labels[types.LabelNode]; p.Request.Host != "" || label != "n2" {
+			t.Errorf("it still asks for host %q, and its label says %q", p.Request.Host, label)
+		}
+		if !slices.ContainsFunc(h.AuditEntries(""), func(e types.AuditEntry) bool {
+			return e.Route == types.PathMove && e.User == "alice" && e.Object == "nb" && e.Args == "from=n1&to=n2"
+		}) {
+			t.Errorf("the audit log lacks the move: %+v", h.AuditEntries(""))
+		}
+		if plan := askMove(w, `{"host":"n2"}`); !plan.Stays || plan.ID != 0 {
+			t.Errorf("to its own host: %+v", plan)
+		}
+		h.Want(http.StatusConflict, "is not moving", wire.Del, movePath, "")
+	})
+}
+
+func TestWhatTiesAContainerIsNamed(t *testing.T) {
+	outside := func(body string) func(*apitest.World) {
+		return func(w *apitest.World) {
+			if status, reply, err := w.Hosts[0].Docker.Create(w.Context(), "side", "", []byte(body)); status != http.StatusCreated {
+				w.Fatal(string(reply), err)
+			}
+		}
+	}
+	for _, c := range []struct {
+		host, words string
+		then        func(*apitest.World)
+		resizes     bool // on its own host
+	}{
+		{`"Binds":["/scratch:/s"]`, "it mounts /scratch, whose files only that host has", nil, true},
+		{`"Devices":[{"PathOnHost":"/dev/ttyUSB0","PathInContainer":"/dev/ttyUSB0","CgroupPermissions":"rwm"}]`, "device /dev/ttyUSB0", nil, true},
+		{`"Binds":["work:/data"]`, "container side uses volume work, too", outside(apitest.BodyWithVolume("work")), true},
+		{`"PortBindings":{"53/udp":[{"HostIp":"127.0.0.1","HostPort":"5353"}]}`, "", nil, false},
+		{`"AutoRemove":true`, "it runs with --rm", nil, false},
+		{``, "container side shares a namespace", outside(`{"Image":"busybox","HostConfig":{"PidMode":"container:nb"}}`), false},
+		{``, "container side shares a namespace", func(w *apitest.World) {
+			w.Hosts[0].Create("side", `{"Image":"busybox","HostConfig":{"VolumesFrom":["nb"]}}`)
+		}, false},
+		{`"IpcMode":"container:first"`, "a link with container first", nil, true},
+	} {
+		withMoves(t, func(w *apitest.World, h *apitest.Host) {
+			w.Hosts[0].Start("first", "n1")
+			if runNotebook(w.Hosts[0], c.host); c.then != nil {
+				c.then(w)
+			}
+			wantRefusal(w, types.KindTied, `{}`, c.words)
+			if c.words == "" {
+				wantRefusal(w, types.KindTied, `{"host":"n2","memory":1073741824}`, "a port at address 127.0.0.1")
+			} else if !c.resizes {
+				wantRefusal(w, types.KindTied, `{"memory":1073741824}`, c.words)
+			} else if plan := askMove(w, `{"memory":1073741824,"dryRun":true}`); plan.To != "n1" {
+				t.Errorf("%s: another size: %+v", c.host, plan)
+			}
+		})
+	}
+	withMoves(t, func(w *apitest.World, _ *apitest.Host) {
+		w.Hosts[0].CreateOutside("nb")
+		wantRefusal(w, types.KindTied, `{}`, "made there with plain docker")
+	})
+}
+
+func TestAMoveKeepsToTheHostsWithItsNetworkFileSystem(t *testing.T) {
+	withHomes(t, func(w *apitest.World, root string) {
+		w.As("alice", ledger.Admin)
+		w.Hosts[0].Create("nb", onN1(`"Binds":["`+root+`/sets:/sets"]`))
+		wantRefusal(w, types.KindUnfit, `{"host":"n2"}`, "n2 does not meet the mount of nas:/sets")
+		if plan := askMove(w, `{"dryRun":true}`); plan.To != "n3" {
+			t.Errorf("%+v", plan)
+		}
+	})
+}
+
+func TestVolumesThatEveryHostHasDoNotTravel(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		s := settings.Default()
+		s.Caches = []string{"pip"}
+		w.Configure(s)
+		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"sets","DriverOpts":{"type":"nfs","device":":/sets","o":"addr=nas"}}`)
+		h.Create("nb", onN1(`"Binds":["pip:/pip","sets:/sets"]`))
+		if plan := askMove(w, `{}`); len(plan.Volumes) > 0 || finishMove(w).Stage != types.MoveDone {
+			t.Errorf("%+v, %+v", plan, finishMove(w))
+		}
+	})
+}
+
+func TestHostsThatCannotTakeAContainerSayWhy(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		h.Create("nb", `{"Image":"busybox","Env":["constraint:node==n1","constraint:node!=n3"],"HostConfig":{"NanoCpus":2000000000}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		w.Hosts[1].Disks.SetFull(true)
+		wantRefusal(w, types.KindUnfit, `{}`, "n3 does not meet constraint:node!=n3", "n2: not enough room on the disk")
+		w.Hosts[1].Disks.SetFull(false)
+		w.CreatePinned("busy", "n2", 3)
+		wantRefusal(w, types.KindFull, `{"host":"n2"}`, "n2 has 1 core free", "only n2 will do")
+		wantRefusal(w, types.KindUnknown, `{"host":"n9"}`, "No such node: n9")
+		for _, wrong := range []string{`{"memory":5}`, `{"nanoCpus":-1}`, `{"type":"none"}`, `{"cores":2}`, `{"wait":true,"host":"n2"}`, `{"gpus":[{"devices":["x y"]}]}`} {
+			wantRefusal(w, types.KindInvalid, wrong)
+		}
+		w.Hosts[0].FailAndSettle()
+		h.Want(http.StatusServiceUnavailable, "host n1, which has its files: does not answer", wire.Post, movePath, `{}`)
+	})
+}
+
+func TestAMoveNeedsTheSameReleaseOnAllHosts(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Hosts[0].Create("nb", apitest.Busybox)
+		w.Hosts[0].Want(http.StatusConflict, "moves need this version of ddocker on all hosts", wire.Post, movePath, `{}`)
+	})
+}
+
+func TestANotebookGetsACardAndGivesItBack(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		w.PlugGPUs()
+		w.InstallRuntimes()
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1","ddocker.ports":"0"},"HostConfig":{"Memory":1073741824}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		for _, step := range []struct {
+			body, want string
+		}{
+			{`{"gpus":[{"count":1}]}`, "n1 [{0 TITAN Xp}] 1024 512"},
+			{`{"gpus":[{"count":1,"options":{"model":"A100"}}],"memory":4294967296}`, "n2 [{0 NVIDIA A100-SXM4-80GB}] 4096 2048"},
+			{`{"gpus":[{}]}`, "n2 [] 4096 2048"},
+		} {
+			askMove(w, step.body)
+			m, has := finishMove(w), h.Inspect("nb").HostConfig
+			if got := fmt.Sprint(m.Host, " ", m.GPUs, " ", has.Memory>>20, has.ShmSize>>20); got != step.want || !m.Runs {
+				t.Errorf("%s: %s, want %s: %+v", step.body, got, step.want, m)
+			}
+			if plan := askMove(w, step.body); !plan.Stays {
+				t.Errorf("%s again: %+v", step.body, plan)
+			}
+		}
+	})
+}
+
+func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		w.Allow(settings.AllowPrivileged)
+		w.As("bob", ledger.Member)
+		runNotebook(h, `"Binds":["work:/data"],"Privileged":true`)
+		w.As("alice", ledger.Admin)
+		h.Create("diary", apitest.BodyWithVolume(w.Placement("nb").Volumes[0]))
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, movePath, `{}`)
+		h.Want(http.StatusForbidden, "belongs to bob", wire.Del, movePath, "")
+		w.Allow()
+		w.SetVisibility("own")
+		h.Want(http.StatusNotFound, "No such container", wire.Get, movePath, "")
+		w.As("bob", ledger.Member)
+		wantRefusal(w, types.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not for users")
+		w.As("alice", ledger.Admin)
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary", "")
+		askMove(w, `{}`)
+		w.As("bob", ledger.Member)
+		if m := finishMove(w); m.Stage != types.MoveDone || m.By != "" {
+			t.Errorf("%+v", m)
+		}
+	})
+}
+
+// moveSteps are the steps of a move from n1 to n2, with the index of the host that takes them.
+var moveSteps = []struct {
+	step   crash.Step
+	host   int
+	frozen bool
+}{
+	{crash.MigrateCopied, 1, false}, {crash.MigrateAside, 0, true}, {crash.MigrateSwitched, 1, true}, {crash.MigrateMade, 1, true}, {crash.MigrateArrived, 1, true},
+}
+
+// atEachStep plays with a running container whose move is held at a step.
+func atEachStep(t *testing.T, play func(w *apitest.World, h *apitest.Host, frozen bool, resume func())) {
+	for _, at := range moveSteps {
+		t.Run(string(at.step), func(t *testing.T) {
+			withMoves(t, func(w *apitest.World, h *apitest.Host) {
+				runNotebook(h, `"Binds":["work:/data"],"NanoCpus":1000000000`)
+				resume := w.Hosts[at.host].PauseAt(at.step)
+				askMove(w, `{"host":"n2"}`)
+				w.Settle()
+				play(w, h, at.frozen, resume)
+			})
+		})
+	}
+}
+
+func TestAMovingContainerIsOneAndCannotBeChanged(t *testing.T) {
+	atEachStep(t, func(w *apitest.World, h *apitest.Host, frozen bool, resume func()) {
+		for _, query := range []string{"", "all=1", `all=1&filters={"name":["^nb$"]}`} {
+			rows := h.Ps(query)
+			if len(rows) != 1 || rows[0].Names[0] != "/nb" || rows[0].Ddocker.MovesTo != "n2" || rows[0].Ddocker.Owner != "alice" || !strings.Contains(rows[0].Status, "oving to n2") {
+				w.Errorf("ps %s: %+v", query, rows)
+			}
+		}
+		apitest.WantList(w.T, "exited", apitest.FormatContainers(h.Ps(`filters={"status":["exited","created"]}`)))
+		apitest.WantList(w.T, "volumes", h.Volumes(), "work")
+		w.WantWords(h.Want(http.StatusOK, `"Name":"/nb"`, wire.Get, "/containers/nb/json", "").Body, `"Running":true`)
+		h.Want(http.StatusOK, "It is moving from host n1 to host n2", wire.Get, "/ddocker/why/nb", "")
+		refused := [][3]string{
+			{wire.Post, "/containers/nb/rename?name=other"}, {wire.Post, "/containers/nb/pause"}, {wire.Post, "/containers/nb/update", `{"PidsLimit":9}`},
+			{wire.Post, "/networks/bridge/disconnect", `{"Container":"nb"}`}, {wire.Post, movePath, `{}`},
+		}
+		if frozen {
+			refused = append(refused, [][3]string{
+				{wire.Del, "/containers/nb?force=1"}, {wire.Put, "/containers/nb/archive?path=/", string(apitest.TarOf(w.T, "late", "x"))},
+				{wire.Post, "/containers/nb/exec", `{"Cmd":["true"]}`}, {wire.Post, "/containers/nb/start"},
+			}...)
+		}
+		for _, r := range refused {
+			h.Want(http.StatusConflict, "container nb is moving to host n2", r[0], r[1], r[2])
+		}
+		for _, kind := range []string{"containers", "volumes", "networks"} {
+			if got := h.Want(http.StatusOK, "", wire.Post, "/v1.41/"+kind+"/prune", ""); strings.Contains(got.Body, `["`) {
+				w.Errorf("pruned: %s", got.Body)
+			}
+		}
+		resume()
+		if m := finishMove(w); m.Stage != types.MoveDone || !m.Runs {
+			w.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestTheSourceRefusesChangesThatAnotherNodeLetsThrough(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		id := runNotebook(h, "")
+		w.Hosts[1].PauseAt(crash.MigrateComplete)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		for _, r := range [][2]string{{wire.Del, ""}, {wire.Put, "/archive"}, {wire.Post, "/rename"}, {wire.Post, "/update"}, {wire.Post, "/start"}} {
+			if got, err := h.API.Request(w.Context(), r[0], "id-n1", "/containers/"+id+r[1], nil, nil); err != nil || got.Status != http.StatusConflict {
+				t.Errorf("%s: %+v, %v", r, got, err)
+			}
+		}
+	})
+}
+
+// askLater sends a request, and returns a function that returns its answer, or false if that has not ended.
+func askLater(h *apitest.Host, method, path string) func() (apitest.Answer, bool) {
+	answers := make(chan apitest.Answer, 1)
+	go func() { answers <- h.Ask(method, path, "") }()
+	synctest.Wait()
+	return func() (got apitest.Answer, ended bool) {
+		synctest.Wait()
+		select {
+		case got, ended = <-answers:
+		default:
+		}
+		return got, ended
+	}
+}
+
+func TestAContainerThatIsStoppedWhileItMovesStaysStopped(t *testing.T) {
+	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
+		stop := askLater(h, wire.Post, "/containers/nb/stop?t=0")
+		resume()
+		m := finishMove(w)
+		if got, _ := stop(); got.Status != http.StatusNoContent || m.Stage != types.MoveDone || m.Runs || m.Unstarted != "" {
+			w.Errorf("%+v, %+v", got, m)
+		}
+	})
+}
+
+func TestAMoveIsCancelledUntilItHasArrived(t *testing.T) {
+	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
+		status, stage, host := http.StatusNoContent, types.MoveFailed, "n1"
+		if w.Placement("nb").HasReached(ledger.MigrationArrived) {
+			status, stage, host = http.StatusConflict, types.MoveDone, "n2"
+		}
+		h.Want(status, "", wire.Del, movePath, "")
+		if rows := h.Ps("all=1"); len(rows) != 1 || rows[0].Names[0] != "/nb" {
+			w.Errorf("%+v", rows)
+		}
+		resume()
+		if m := finishMove(w); m.Stage != stage || m.Host != host || !m.Runs {
+			w.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestARemovalEndsAMoveThatOnlyCopies(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		resume := w.Hosts[1].PauseAt(crash.MigrateCopied)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
+		resume()
+		w.Settle()
+		apitest.WantList(t, "containers", slices.Concat(w.Hosts[0].ContainerNames(), w.Hosts[1].ContainerNames()))
+	})
+}
+
+func TestWaitsLogsAndEventsOutlastAMove(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, `"NanoCpus":1000000000`)
+		events := h.Watch("")
+		paths := []string{"wait", "wait?condition=next-exit", "logs?stdout=1&follow=1", "wait?condition=removed"}
+		var answers []func() (apitest.Answer, bool)
+		for _, path := range paths {
+			method := map[bool]string{true: wire.Get, false: wire.Post}[strings.HasPrefix(path, "logs")]
+			answers = append(answers, askLater(h, method, "/containers/nb/"+path))
+		}
+		for _, host := range []string{"n2", "n3"} {
+			askMove(w, `{"host":"`+host+`"}`)
+			finishMove(w)
+		}
+		for i, answer := range answers {
+			if got, ended := answer(); ended {
+				t.Fatalf("%s has ended with a move: %+v", paths[i], got)
+			}
+		}
+		for _, e := range events.NewEvents() {
+			if words := strings.Fields(e); words[1] != "nb" || words[0] == "destroy" || words[0] == "rename" {
+				t.Errorf("event %q", e)
+			}
+		}
+		h.Twin.Exit("nb", 7)
+		for i, answer := range answers[:3] {
+			if got, ended := answer(); !ended || i < 2 && !strings.Contains(got.Body, `"StatusCode":7`) {
+				t.Errorf("%s: %+v", paths[i], got)
+			}
+		}
+		askMove(w, `{"host":"n1"}`)
+		finishMove(w)
+		if rows := h.Ps(`filters={"status":["exited"]}`); len(rows) != 1 || !strings.HasPrefix(rows[0].Status, "Exited (7)") || rows[0].Ddocker.Node != "n1" {
+			t.Errorf("after it has moved without running: %+v", rows)
+		}
+		h.Want(http.StatusOK, `"ExitCode":7`, wire.Get, "/containers/nb/json", "")
+		h.Want(http.StatusOK, `"StatusCode":7`, wire.Post, "/containers/nb/wait", "")
+		if got, ended := answers[3](); ended {
+			t.Fatalf("it counts as removed: %+v", got)
+		}
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb", "")
+		if _, ended := answers[3](); !ended {
+			t.Error("it does not count as removed")
+		}
+	})
+}
+
+func TestAFailedStartOnTheTargetIsTold(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		w.Hosts[1].Twin.Break(enginetest.Start, "no such device")
+		askMove(w, `{"host":"n2"}`)
+		if m := finishMove(w); m.Stage != types.MoveDone || m.Runs || !strings.Contains(m.Unstarted, "no such device") {
+			t.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, `"NanoCpus":2000000000`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop?t=0", "")
+		for _, host := range []string{"n1", "n2", "n3"} {
+			w.CreatePinned("busy-"+host, host, 3)
+		}
+		wantRefusal(w, types.KindFull, `{"start":true}`)
+		askMove(w, `{"wait":true,"start":true}`)
+		start := askLater(h, wire.Post, "/containers/nb/start?ddocker.wait=&joined=1")
+		h.Want(http.StatusOK, "n2 has 1 core free", wire.Get, types.PathQueue, "")
+		h.Want(http.StatusOK, "moves with its files to the host that has room first", wire.Get, types.PathQueue, "")
+		if why := h.Want(http.StatusOK, "It waits for any host", wire.Get, "/ddocker/why/nb", ""); strings.Contains(why.Body, `"Never"`) {
+			t.Error(why.Body)
+		}
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/busy-n2", "")
+		m := finishMove(w)
+		if got, _ := start(); got.Status != http.StatusNoContent || m.Host != "n2" || !m.Runs {
+			t.Errorf("%+v, %+v", got, m)
+		}
+	})
+}

@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/cli/moves"
+)
+
+const nbMove = "/ddocker/containers/nb/move"
+
+var (
+	nbPlan    = types.MovePlan{ID: 7, Name: "nb", From: "gpu2", To: "gpu3", Running: true, Bytes: 1200e6, Volumes: []string{"work"}}
+	nbCopying = types.Move{ID: 7, Stage: types.MoveCopying, From: "gpu2", To: "gpu3", Host: "gpu2", Received: 812e6}
+	nbArrived = types.Move{ID: 7, Stage: types.MoveDone, From: "gpu2", To: "gpu3", Host: "gpu3", Runs: true, GPUs: []types.NamedCard{{Index: "1", Model: "A100"}}}
+	nbBack    = types.Move{ID: 7, Stage: types.MoveFailed, From: "gpu2", To: "gpu3", Host: "gpu2", Runs: true, Why: "it was cancelled"}
+)
+
+// showsMoves answers the looks at nb's move with these, one after the other, and then with the last again.
+func (g *agent) showsMoves(all ...types.Move) {
+	var mu sync.Mutex
+	g.HandleFunc("GET "+nbMove, func(w http.ResponseWriter, _ *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if io.WriteString(w, asJSON(all[0])); len(all) > 1 {
+			all = all[1:]
+		}
+	})
+}
+
+func (g *agent) plansMoves() {
+	g.HandleFunc("POST "+nbMove, func(w http.ResponseWriter, r *http.Request) {
+		var asked types.MoveRequest
+		plan := nbPlan
+		if json.NewDecoder(r.Body).Decode(&asked); asked.DryRun || asked.Wait {
+			plan.ID = 0
+		}
+		plan.Running = !asked.Start
+		io.WriteString(w, asJSON(plan))
+	})
+}
+
+func TestMoveSaysWhatTravelsAndWhereItRuns(t *testing.T) {
+	g := newAgent(t)
+	g.plansMoves()
+	g.showsMoves(types.Move{}, nbCopying, types.Move{ID: 7, Stage: types.MoveSwitching}, nbArrived)
+	got := g.runs(t, "", "move", "--gpus", "1:A100", "--cpus", "1.5", "-m", "0", "nb", "gpu3")
+	wantWords(t, got.stdout, "nb goes from gpu2 to gpu3: 1.2GB of its own (with volume work)\n", "memory does not travel", "nb runs on gpu3 with GPU 1 (A100), after a pause of ")
+	if got.code != 0 || !strings.HasSuffix(got.stderr, "nb: stopping for the last bytes\n") {
+		t.Errorf("%+v", got)
+	}
+	for line, want := range map[string]string{
+		"--gpus 1:A100 --cpus 1.5 -m 0 nb gpu3": `{"host":"gpu3","nanoCpus":1500000000,"memory":0,"gpus":[{"count":1,"options":{"model":"A100"}}],"dryRun":true}`,
+		"--gpus none nb":                        `{"gpus":[{}],"dryRun":true}`,
+		"--type 2 nb":                           `{"type":"2","dryRun":true}`,
+	} {
+		wantWords(t, g.runs(t, "", strings.Fields("move --dry-run "+line)...).stdout, "nb would go from")
+		var body json.RawMessage
+		if g.body(t, "POST "+nbMove, &body); string(body) != want {
+			t.Errorf("%s: %s", line, body)
+		}
+	}
+}
+
+func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
+	unstarted := nbArrived
+	unstarted.Runs, unstarted.Unstarted = false, "no such device"
+	for want, end := range map[string]types.Move{
+		"nb was not moved: it was cancelled. nb runs on gpu2":                        nbBack,
+		"nb has arrived on gpu3 with its files, but did not start: no such device. ": unstarted,
+	} {
+		g := newAgent(t)
+		g.showsMoves(nbCopying, end)
+		g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", want)
+		if len(g.changes()) > 0 {
+			t.Errorf("typed again, it asks for %q", g.changes())
+		}
+	}
+}
+
+func TestAnInterruptCancelsAMove(t *testing.T) {
+	for want, end := range map[string]types.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, it has arrived: nb runs on gpu3": nbArrived} {
+		g := newAgent(t)
+		ctx, interrupt := context.WithCancel(t.Context())
+		g.HandleFunc("GET "+nbMove, func(w http.ResponseWriter, r *http.Request) {
+			now := nbCopying
+			if g.received("DELETE " + nbMove) {
+				now = end
+			} else if r.URL.Query().Has("stage") {
+				interrupt()
+			}
+			io.WriteString(w, asJSON(now))
+		})
+		g.answers("DELETE "+nbMove, http.StatusNoContent, "")
+		var out bytes.Buffer
+		code := Execute(ctx, Env{Args: []string{"-H", g.socket, "move", "nb"}, Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }})
+		if wantWords(t, out.String(), want); code != 130 {
+			t.Errorf("exit code %d", code)
+		}
+		interrupt()
+	}
+}
+
+func TestMoveTellsAnOlderAgent(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/", http.StatusNotFound, `{"message":"page not found"}`)
+	g.runs(t, "", "move", "nb").wants(t, 1, "", "too old to move containers", "setup --upgrade")
+}
+
+func TestTheProgressOfAMove(t *testing.T) {
+	var screen, lines bytes.Buffer
+	bar, plain := moves.NewProgress(&screen, true, "nb", 1200e6, true), moves.NewProgress(&lines, false, "nb", 1200e6, true)
+	for seconds := range 12 {
+		plain.Show(&nbCopying, longAgo.Add(time.Duration(seconds)*time.Second))
+	}
+	bar.Show(&nbCopying, longAgo)
+	if screen.String() != "\r[====================>         ]  812MB/1.2GB\033[K" || lines.String() != "nb: 812MB/1.2GB\n" {
+		t.Errorf("%q, %q", &screen, &lines)
+	}
+}
+
+func TestStartOffersAHostWithRoom(t *testing.T) {
+	const full = "container nb cannot start on host gpu2"
+	g := newAgent(t)
+	g.refuses("POST /containers/nb/start", types.KindFull, full)
+	g.plansMoves()
+	g.showsMoves(nbArrived)
+	g.runs(t, "", "start", "nb").wants(t, 1, "", full+`. gpu3 has room: "ddocker start --move nb" moves it there (1.2GB). Add --wait to stand in line`)
+	g.runs(t, "", "start", "--move", "nb").wants(t, 0, "nb\n", "nb goes from gpu2 to gpu3", "nb runs on gpu3")
+	u := g.sitsDown(t, "start", "nb")
+	u.waitsFor("gpu3 has room: move it there (1.2GB)? (default: yes): ")
+	u.types("\n")
+	u.waitsFor("nb runs on gpu3")
+	u.leavesWith(0)
+	var asked types.MoveRequest
+	if g.body(t, "POST "+nbMove, &asked); asked.Host != "gpu3" || !asked.Start || asked.DryRun {
+		t.Errorf("%+v", asked)
+	}
+}
+
+func TestStartOnADrainedHostAsksOnlyAPerson(t *testing.T) {
+	g := newAgent(t)
+	g.answers("POST /containers/nb/start", http.StatusNoContent, "")
+	g.plansMoves()
+	g.showsMoves(types.Move{Host: "gpu2", Drained: true})
+	if g.runs(t, "", "start", "nb").wants(t, 0, "nb\n"); !slices.Equal(g.changes(), []string{"POST /containers/nb/start"}) {
+		t.Errorf("a script has asked for %q", g.changes())
+	}
+	u := g.sitsDown(t, "start", "nb")
+	u.waitsFor("nb is on gpu2, which is drained.")
+	u.waitsFor("(default: yes): ")
+	u.types("no\n")
+	u.leavesWith(0)
+	g.runs(t, "", "start", "--wait", "--move", "nb").wants(t, 0, "nb\n", "nb waits for any host")
+	if got := g.changes()[1:]; !slices.Equal(got, []string{"POST " + nbMove, "POST /containers/nb/start", "POST " + nbMove + "?ddocker.wait=", "POST /containers/nb/start?ddocker.wait=&joined=1"}) {
+		t.Errorf("%q", got)
+	}
+}
