@@ -60,7 +60,11 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 	if has.Running {
 		return fmt.Errorf("the container still runs on host %s", n.Cfg.Name)
 	}
-	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started})
+	var end *ledger.End
+	if has.Started != "" {
+		end = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
+	}
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started, End: end})
 }
 
 // awaitDeadline waits a while if a drain has copied the files of a container that may still run, and reports whether it has.

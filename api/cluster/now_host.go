@@ -151,8 +151,8 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 			c.State, c.Status = "starting", "Moving"
 		case p.IsFrozen():
 			c.State, c.Status = "exited", "Moving"
-		case !p.Waits() && fleet.EndBeforeMove(p) != nil && is != nil && is.State == "created":
-			c.State, c.Status, c.Why = "exited", containers.DescribeExit(p.End), p.Why
+		case !p.Waits() && p.EndBeforeMove() != nil && is != nil && is.State == "created":
+			c.State, c.Status, c.Why = "exited", containers.DescribeExit(p.EndBeforeMove()), p.Why
 		case p.Waits():
 			c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
 		case (p.Called() || hadTurn[p.ID] && !p.Rests()) && (is == nil || is.State != "running"):

@@ -3,6 +3,8 @@ package containers_test
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -73,7 +75,10 @@ func TestAContainerMovesWithItsFilesAndItsOwnVolumes(t *testing.T) {
 		if m := finishMove(w); m.ID != plan.ID || m.Stage != types.MoveDone || m.Host != "n2" || !m.Runs || m.By != "alice" {
 			t.Fatalf("%+v", m)
 		}
-		h.Want(http.StatusOK, "mine", wire.Get, "/containers/"+old+"/archive?path=/data/mine", "")
+		dirs, err := w.Hosts[1].Disks.Directories(w.Context(), h.Inspect(old).ID, []string{"/data"})
+		if _, missing := os.Stat(filepath.Join(dirs.Volumes["/data"], "mine")); err != nil || missing != nil {
+			t.Error(err, missing)
+		}
 		apitest.WantList(t, "by the old ID", apitest.FormatContainers(h.Ps(`filters={"id":["`+old[:12]+`"]}`)), "nb on n2")
 		if p, label := w.Placement("nb"), h.Inspect("nb").Config.Labels[types.LabelNode]; p.Request.Host != "" || label != "n2" {
 			t.Errorf("it still asks for host %q, and its label says %q", p.Request.Host, label)
@@ -106,7 +111,7 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 		{`"Binds":["/scratch:/s"]`, "it mounts /scratch, whose files only that host has", nil, true},
 		{`"Devices":[{"PathOnHost":"/dev/ttyUSB0","PathInContainer":"/dev/ttyUSB0","CgroupPermissions":"rwm"}]`, "device /dev/ttyUSB0", nil, true},
 		{`"Binds":["work:/data"]`, "container side uses volume work, too", outside(apitest.BodyWithVolume("work")), true},
-		{`"PortBindings":{"53/udp":[{"HostIp":"127.0.0.1","HostPort":"5353"}]}`, "", nil, false},
+		{`"PortBindings":{"53/udp":[{"HostIp":"127.0.0.1","HostPort":"5353"}]}`, "a port at address 127.0.0.1", nil, true},
 		{`"AutoRemove":true`, "it runs with --rm", nil, false},
 		{``, "container side shares a namespace", outside(`{"Image":"busybox","HostConfig":{"PidMode":"container:nb"}}`), false},
 		{``, "container side shares a namespace", func(w *apitest.World) {
@@ -120,9 +125,8 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 				c.then(w)
 			}
 			wantRefusal(w, types.KindTied, `{}`, c.words)
-			if c.words == "" {
-				wantRefusal(w, types.KindTied, `{"host":"n2","memory":1073741824}`, "a port at address 127.0.0.1")
-			} else if !c.resizes {
+			wantRefusal(w, types.KindTied, `{"host":"n2","memory":1073741824}`, c.words)
+			if !c.resizes {
 				wantRefusal(w, types.KindTied, `{"memory":1073741824}`, c.words)
 			} else if plan := askMove(w, `{"memory":1073741824,"dryRun":true}`); plan.To != "n1" {
 				t.Errorf("%s: another size: %+v", c.host, plan)
@@ -260,7 +264,7 @@ func atEachStep(t *testing.T, play func(w *apitest.World, h *apitest.Host, froze
 
 func TestAMovingContainerIsOneAndCannotBeChanged(t *testing.T) {
 	atEachStep(t, func(w *apitest.World, h *apitest.Host, frozen bool, resume func()) {
-		for _, query := range []string{"", "all=1", `all=1&filters={"name":["^nb$"]}`} {
+		for _, query := range []string{"", "all=1", `all=1&filters={"name":["/nb"]}`} {
 			rows := h.Ps(query)
 			if len(rows) != 1 || rows[0].Names[0] != "/nb" || rows[0].Ddocker.MovesTo != "n2" || rows[0].Ddocker.Owner != "alice" || !strings.Contains(rows[0].Status, "oving to n2") {
 				w.Errorf("ps %s: %+v", query, rows)
@@ -425,6 +429,9 @@ func TestAFailedStartOnTheTargetIsTold(t *testing.T) {
 
 func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
 	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		s := settings.Default()
+		s.Stopped = settings.StoppedRests
+		w.Configure(s)
 		runNotebook(h, `"NanoCpus":2000000000`)
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop?t=0", "")
 		for _, host := range []string{"n1", "n2", "n3"} {

@@ -59,7 +59,7 @@ func showMoveInRow(l *ledger.Ledger, p *ledger.Placement, node string, row conta
 		return "/" + own
 	})
 	standsIn := p.HasReached(ledger.MigrationSwitched) && !p.IsMade() && row.id == p.Migration.Other.Container
-	switch end := fleet.EndBeforeMove(p); {
+	switch end := p.EndBeforeMove(); {
 	case row.id != p.Container && !standsIn && state != container.StateRunning && (aside || l.InTransit(node, p.ID, row.id, false)):
 		return nil
 	case state == container.StateRunning:
@@ -176,7 +176,7 @@ func showMoveInInspection(text []byte, p *ledger.Placement, host string) []byte 
 			text = wire.Set(text, "State/"+key, value)
 		}
 	}
-	switch end := fleet.EndBeforeMove(p); {
+	switch end := p.EndBeforeMove(); {
 	case state == container.StateRunning:
 	case fleet.IsPausedByMove(p):
 		set(map[string]any{"Status": container.StateRestarting, "Running": true, "Restarting": true, "ExitCode": 0})

@@ -122,10 +122,12 @@ func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string
 	if end == nil && !p.HasTurn() { // it may not rest yet, or never
 		var in struct{ State container.State }
 		body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
-		if err != nil || json.Unmarshal(body, &in) != nil || in.State.Status != container.StateExited {
+		if err != nil || json.Unmarshal(body, &in) != nil || in.State.Status != container.StateExited && in.State.Status != container.StateCreated {
 			return ""
 		}
-		if end = (&ledger.End{Code: in.State.ExitCode}); in.State.OOMKilled {
+		if end = (&ledger.End{Code: in.State.ExitCode}); in.State.Status == container.StateCreated {
+			end = p.EndBeforeMove()
+		} else if in.State.OOMKilled {
 			end.Cause = ledger.CauseMemory
 		}
 	}

@@ -19,15 +19,6 @@ func IsPausedByMove(p *ledger.Placement) bool {
 	return p.Called() && p.WasResumed() && p.Start != ledger.StartDue
 }
 
-// EndBeforeMove returns how the last run of a placement has ended, if its engine may not know because the container
-// is a new one. Otherwise, or if p is nil, it returns nil.
-func EndBeforeMove(p *ledger.Placement) *ledger.End {
-	if p.Rests() && (p.Migrated != nil || p.IsFrozen()) {
-		return p.End
-	}
-	return nil
-}
-
 // AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.
 func (a *Fleet) AwaitResumed(ctx context.Context, t ledger.Target) ledger.Target {
 	over := func(p *ledger.Placement) bool { return !p.IsFrozen() && !IsPausedByMove(p) }

@@ -38,8 +38,8 @@ func (a *Streams) followMoves(w http.ResponseWriter, c *fleet.Call, t ledger.Tar
 		out.later, out.status, out.held = http.Header{}, 0, nil
 		c, t = c.WithQuery(query), next
 	}
-	end, until := fleet.EndBeforeMove(t.Placement), c.URL.Query().Get("condition")
-	if end != nil && (until == "" || until == "not-running") && json.Valid(out.held) {
+	end, until := t.Placement.EndBeforeMove(), c.URL.Query().Get("condition")
+	if end != nil && (until == "" || until == "not-running") && json.Valid(out.held) && a.StateOf(c.Context(), t.Placement) == "created" {
 		out.held = wire.Set(out.held, "StatusCode", end.Code)
 	}
 	if len(out.held) > 0 {

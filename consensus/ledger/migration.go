@@ -56,6 +56,8 @@ type Migration struct {
 	Early bool `json:"early,omitempty"`
 	// Started is when the old container was last started, as its engine writes it; empty if never.
 	Started string `json:"started,omitempty"`
+	// End is how that run has ended.
+	End *End `json:"end,omitempty"`
 	// Revival is set if the files come from a backup.
 	Revival *Revival `json:"revival,omitempty"`
 }
@@ -88,6 +90,8 @@ type Migrated struct {
 	At   time.Time `json:"at"`
 	// Drain is as in Migration.
 	Drain bool `json:"drain,omitempty"`
+	// End is how the container had last ended when it moved. Its new engine does not know that.
+	End *End `json:"end,omitempty"`
 	// Why says why it was aborted. It is empty if the container has arrived.
 	Why string `json:"why,omitempty"`
 }
@@ -137,6 +141,24 @@ func (p *Placement) IsFrozen() bool { return p.HasReached(MigrationStopping) }
 // WasResumed reports whether the placement, which may be nil, was last called by the end of its migration, to be started.
 func (p *Placement) WasResumed() bool {
 	return p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
+}
+
+// EndBeforeMove returns how a container has last ended that its engine has never started, because it has moved since. It returns
+// nil if that is not known. P may be nil.
+func (p *Placement) EndBeforeMove() *End {
+	var before *End
+	switch {
+	case p == nil:
+		return nil
+	case p.Migrated != nil:
+		before = p.Migrated.End
+	case !p.IsMigrating():
+		return nil
+	}
+	if p.IsMigrating() {
+		before = cmp.Or(p.Migration.End, before)
+	}
+	return cmp.Or(p.End, before)
 }
 
 // Source returns the node from which a migrating placement comes.

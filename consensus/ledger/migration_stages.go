@@ -14,10 +14,11 @@ type Proceed struct {
 	Migration uint64         `json:"migration"`
 	Node      string         `json:"node"`
 	To        MigrationStage `json:"to"`
-	// Ran and Restart come with MigrationStopping, Started with MigrationStopped: see Migration and Placement.
+	// Ran and Restart come with MigrationStopping, Started and End with MigrationStopped: see Migration and Placement.
 	Ran     bool   `json:"ran,omitempty"`
 	Restart string `json:"restart,omitempty"`
 	Started string `json:"started,omitempty"`
+	End     *End   `json:"end,omitempty"`
 	// Container is the new one, with MigrationArrived.
 	Container string `json:"container,omitempty"`
 }
@@ -70,7 +71,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	case MigrationStopping:
 		m.Ran, p.Restart = c.Ran, cmp.Or(c.Restart, p.Restart)
 	case MigrationStopped:
-		m.Started = c.Started
+		m.Started, m.End = c.Started, c.End
 	case MigrationSwitched:
 		p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 		l.swapSides(p)
@@ -205,7 +206,7 @@ func (l *Ledger) abort(old *Placement, why string) {
 // is called if it should run, and rests otherwise.
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
-	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, Why: why}
+	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
 	p.Migration = nil
 	l.noteEvacuated(p, m, why)
 	switch {
