@@ -66,7 +66,7 @@ func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
 func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 	is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *types.Backup { return describeBackup(l, p) })
 	if is == nil {
-		wire.Fail(w, http.StatusConflict, `container %s has no backup: begin one with "ddocker backup %[1]s 24h"`, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, p.Name, p.Name)
 		return
 	}
 	if f := p.Backup.Failure; f != nil {
@@ -92,7 +92,7 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, wire.Invalid("%s", err))
 		return
 	case a.placement(p.ID) == nil:
-		wire.Fail(w, http.StatusConflict, `container %s is lost: see "ddocker backup %[1]s" and "ddocker start %[1]s"`, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s is lost: "ddocker start %s" offers its copy, if it has one`, p.Name, p.Name)
 		return
 	}
 	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})
@@ -118,11 +118,11 @@ func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 	_, err := a.AwaitPlacement(ctx, p.ID, func(now *ledger.Placement) bool {
 		switch {
 		case now == nil || now.Backup == nil:
-			failure = conflict("container %s or its backup was removed meanwhile", p.Name)
+			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s or its backup was removed meanwhile", p.Name)}
 		case now.Backup.Asked == 0:
 			return true
 		case now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node):
-			failure = conflict("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)
+			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)}
 		}
 		return failure != nil
 	})

@@ -67,7 +67,7 @@ func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan)
 	p, keeper := &plan.Before.Placement, plan.Copy.Node
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
-			return conflict(`host %s answers and has container %s, so its copy is not needed: use "ddocker start %[2]s"`, plan.Before.Host, p.Name)
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s answers and has container %s, so its copy is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
 		}
 	}
 	if _, err := a.Hosts.Get(ctx, keeper, "/_ping", nil); err != nil {
@@ -76,17 +76,13 @@ func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan)
 	for _, v := range plan.Moved {
 		_, err := a.Hosts.Get(ctx, keeper, "/volumes/"+v.Name, nil)
 		if err == nil {
-			return conflict(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, v.Name)
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, v.Name)}
 		}
 		if refused, ok := errors.AsType[*wire.StatusError](err); !ok || refused.Status != http.StatusNotFound {
 			return a.refuseSilentKeeper(p, keeper)
 		}
 	}
 	return nil
-}
-
-func conflict(format string, args ...any) error {
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(format, args...)}
 }
 
 func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
@@ -118,11 +114,11 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	case err != nil:
 		return err
 	case now == nil:
-		return conflict("container %s was removed meanwhile", p.Name)
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s was removed meanwhile", p.Name)}
 	case now.IsReviving():
 		return a.refuseSilentKeeper(p, now.Node)
 	case now.Migrated != nil && now.Migrated.Why != "":
-		return conflict("the copy of container %s was not started: %s", p.Name, now.Migrated.Why)
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the copy of container %s was not started: %s", p.Name, now.Migrated.Why)}
 	}
 	return nil
 }

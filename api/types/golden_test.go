@@ -95,6 +95,8 @@ var all = []any{
 	types.Stop{},
 	types.Touched{},
 	types.Trial{},
+	types.Backup{},
+	types.Revival{},
 	types.GPURequest{},
 	types.MovePlan{},
 	types.MoveRequest{},

@@ -11,7 +11,7 @@ func TestTheLabelOfABackup(t *testing.T) {
 		`"9m"}`: "from 10m to 366d", `""}`: "from 10m to 366d", `"daily"}`: "from 10m to 366d",
 		`"1d"},"HostConfig":{"AutoRemove":true}`: "with --rm", `"1d","ddocker.job.nodes":"2"}`: "on several hosts",
 	} {
-		w, err := Read([]byte(`{"Labels":{"ddocker.backup":` + body + `}`))
+		w, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -201,7 +201,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	case old.Gang() != nil:
 		return refuse(Invalid, "container %s can have no backup: it is a member of job %s, which runs on several hosts at once", old.Name, old.Job.Name)
 	case !c.Off && c.Every <= 0 && old.Backup == nil:
-		return refuse(Conflict, `container %s has no backup: begin one with "ddocker backup %[1]s 24h"`, old.Name)
+		return refuse(Conflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, old.Name, old.Name)
 	}
 	p, b := old.withBackup()
 	if c.Every > 0 {
