@@ -255,7 +255,7 @@ const plays = {
 
   async 'move a container, and empty a host'(alice, open) {
     member('run', '-d', '--init', '--name', 'notes', '-l', 'ddocker.node=h3', 'busybox', 'sh', '-c', 'echo start >>/starts; exec sleep 999');
-    await click(alice, 'Move notes');
+    await alice.getByRole('link', { name: 'Move notes' }).click();
     await alice.getByLabel('Size').selectOption('own');
     await alice.fill('[name=Memory]', '<i>lots');
     await see(alice, '#plan', 'Invalid memory "<i>lots"');
