@@ -234,8 +234,9 @@ func (a *agent) buildNode() {
 		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
 			return a.api.Activities(ctx, node)
 		},
-		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption,
-		Relay: a.buildRelay(), Spreading: spreading,
+		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
+		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
+		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
 		Crash: a.Cfg.Crash,
 	})

@@ -185,7 +185,7 @@ func (r *rivalry) wasPreempted(t *tenant, i int) bool {
 func (r *rivalry) isDueAfter(t *tenant, n int) bool {
 	last := t.stays[n-1]
 	if r.wasPreempted(t, n-1) || t.job == "" {
-		return r.wasPreempted(t, n-1) && (t.job != "" || t.spare)
+		return r.wasPreempted(t, n-1) && (t.job != "" || t.spare || slices.ContainsFunc(r.placeOf(t).verdicts, func(v *verdict) bool { return v.inVain && v.to >= last.from }))
 	}
 	failures := 0
 	for i, run := range t.stays[:n] {

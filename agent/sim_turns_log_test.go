@@ -41,6 +41,7 @@ type verdict struct {
 	version        int // of the rules
 	due, grace     time.Duration
 	calledOff, met bool // met: an engine has sent a signal for it
+	inVain         bool // the waiter could not start
 }
 
 // promise is room that has been made for a waiter.
@@ -173,6 +174,12 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 			delete(r.log.promises, v.waiter)
 		}
 	}
+	if now != nil && now.Preemption != nil && now.Preemption.InVain && !p.verdicts[len(p.verdicts)-1].inVain {
+		p.verdicts[len(p.verdicts)-1].inVain = true
+		if w := r.log.book.Placement(now.Preemption.For); w != nil && w.Gang() == nil && w.Why == "" {
+			r.wrong("%s returns although the start of %s has not failed", t.name, w.Name)
+		}
+	}
 }
 
 // countRoom returns how many open cards of a node are free, or held by containers that leave.
@@ -217,29 +224,40 @@ func (r *rivalry) findSpell(is func(*spell) bool) *spell {
 // countsForShare reports whether a container counts for its owner's share. The victims are just being decided on.
 func (r *rivalry) countsForShare(t *tenant, victims []*tenant) bool {
 	p := r.placeOf(t)
-	return holds(p.Placement) && !t.spare && (!p.IsStopping() || slices.Contains(victims, t))
+	return holds(p.Placement) && (!t.spare || t.exempt != "") && (!p.IsStopping() || slices.Contains(victims, t))
+}
+
+// countAdded returns how many GPUs a waiter wants, less those of its owner's containers that go for it.
+func (r *rivalry) countAdded(w *tenant, victims []*tenant) int {
+	added := w.gpus * len(w.gang)
+	for _, t := range r.tenants {
+		if p := r.placeOf(t); t.owner == w.owner && r.countsForShare(t, victims) && p.Preemption != nil && p.Preemption.For == r.placeOf(w).ID {
+			added -= t.gpus
+		}
+	}
+	return added
 }
 
 // isWithinShare reports whether a waiter fits into its owner's share, beside those for which room is being made.
 func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
-	taken := w.gpus * len(w.gang)
+	taken := r.countAdded(w, victims)
 	for _, t := range r.tenants {
 		if t.owner == w.owner && r.countsForShare(t, victims) {
 			taken += t.gpus
 		} else if t.owner == w.owner && t != w && r.placeOf(t).IsEarmarked() {
-			taken += t.gpus * len(t.gang)
+			taken += max(0, r.countAdded(t, victims))
 		}
 	}
 	return !w.spare && taken <= r.plan.Rules[r.version()].shareOf(w.owner)
 }
 
 // isBeyondShare reports whether a container or its gang does not fit into its owner's share beside the older ones and
-// those of compose.
+// those that never make way.
 func (r *rivalry) isBeyondShare(v *tenant, victims []*tenant) bool {
 	taken := 0
 	for _, t := range r.tenants {
 		older := slices.ContainsFunc(v.gang, func(m *tenant) bool { return r.placeOf(t).since <= r.placeOf(m).since })
-		if t.owner == v.owner && r.countsForShare(t, victims) && (older || t.exempt != "" && t.exempt != removable) {
+		if t.owner == v.owner && r.countsForShare(t, victims) && (older || t.exempt != "") {
 			taken += t.gpus
 		}
 	}

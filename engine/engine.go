@@ -56,7 +56,6 @@ type Engine struct {
 	doubted   atomic.Bool   // see Doubted
 	failed    []string      // see TakeFailedStarts; guarded by mu
 	started   atomic.Int64  // how many containers were started, without those of trials
-	signalled sync.Map      // by container: the start of the run whose programs [Engine.Terminate] has signalled
 	lastStart startedTrial  // belongs to TryStart
 
 	mu           sync.Mutex      // guards the fields below

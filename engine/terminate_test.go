@@ -118,7 +118,7 @@ func TestATrainingHearsTheStopSignalOnceWhereverItRuns(t *testing.T) {
 				if c.paused {
 					mustPost(t, ctx, e, "/containers/"+id+"/pause", "")
 				}
-				if err := e.Terminate(ctx, id, time.Hour); err != nil {
+				if err := e.Terminate(ctx, id, time.Hour, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
 					t.Fatal(err)
 				}
 				if log, err := os.ReadFile(filepath.Join(out, "log")); string(log) != "heard\nsaved\n" {
@@ -146,7 +146,7 @@ func TestARunTellsItsCPUTimeUntilItEnds(t *testing.T) {
 			}
 			return used > 200*time.Millisecond
 		})
-		if err := e.Terminate(ctx, id, 0); err != nil {
+		if err := e.Terminate(ctx, id, 0, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
 			t.Fatal(err)
 		}
 		if again, err := e.FindRun(ctx, id); again != nil || err != nil {

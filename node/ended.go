@@ -33,7 +33,7 @@ type lastRun struct {
 	killed     bool      // it has got a signal
 	terminated bool      // that was SIGTERM
 	starved    bool      // it has run out of memory
-	preempted  bool      // the audit log says that it makes way
+	preempted  bool      // this life of the agent has begun to stop it for another one
 	examined   bool      // it has not run, and a move may be under way: see ExamineForMove
 }
 

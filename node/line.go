@@ -344,7 +344,7 @@ func (n *Node) sendBack(p *ledger.Placement, why error, again bool) error {
 		if p.Gang() != nil {
 			rest.Woke = p.Woke
 		}
-	} else if now == nil || again {
+	} else if again || now == nil && (p.Turn == nil || p.Turn.Freed.IsZero()) { // those that made way return also if --rm has removed it
 		return why
 	}
 	if _, err := n.record(ledger.Command{Rest: rest}); err != nil {

@@ -54,6 +54,7 @@ type Node struct {
 	starts starts
 	rounds rounds
 	stages stages
+	stops  stops
 
 	relaying  sync.Mutex // guards [Node.Forwarded]
 	Forwarded ForwardedPorts

@@ -194,8 +194,12 @@ func graceOf(p *ledger.Placement, has *engine.Fixed) time.Duration {
 // terminate stops a preempted container, which must be locked.
 func (n *Node) terminate(p *ledger.Placement, has *engine.Fixed) error {
 	n.Cfg.Crash.At(crash.PreemptDecided)
+	done, _ := n.findStop(p)
+	if done == engine.SignalledAll && !n.stages.hasLasted(p, graceOf(p, has)+yieldEvery) {
+		return nil // the engine is at it, unless the request has not reached it
+	}
 	n.auditPreemption(p)
-	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, has)); err != nil {
+	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, has), done, func(now engine.Signalled) { n.noteStop(p, now) }); err != nil {
 		return err
 	}
 	n.changeRun(p.Container, func(run *lastRun) { run.stopped = time.Now() })
@@ -203,11 +207,12 @@ func (n *Node) terminate(p *ledger.Placement, has *engine.Fixed) error {
 	return nil
 }
 
-// auditPreemption records the stop of a container, once for each run that this life of the agent sees.
+// auditPreemption records the stop of a container, once.
 func (n *Node) auditPreemption(p *ledger.Placement) {
-	var again bool
-	if n.changeRun(p.Container, func(run *lastRun) { again, run.preempted = run.preempted, true }); !again {
+	n.changeRun(p.Container, func(run *lastRun) { run.preempted = true })
+	if _, begun := n.findStop(p); !begun {
 		n.Log.Info("container makes way", "container", p.Name, "reason", p.Preemption.Reason, "for", p.Preemption.Name)
 		n.Cfg.Preempted(p)
+		n.noteStop(p, engine.SignalledNone)
 	}
 }

@@ -23,6 +23,8 @@ const (
 	// askTimeout limits one question, and maxAsking how many are open at a time.
 	askTimeout = 3 * time.Second
 	maxAsking  = 32
+	// examineTimeout limits the look at a waiter's files. The answers of a round are not used for longer, either.
+	examineTimeout = 5 * time.Second
 	// maxPreemptions is how many commands are proposed with the answers of one round.
 	maxPreemptions = 64
 )
@@ -39,17 +41,39 @@ func (n *Node) leadPreemptions() {
 func (n *Node) planPreemptions() error {
 	facts, seen := n.facts(), n.askActivities()
 	defer clock.Sleep(n.Life, preemptEvery+time.Duration(len(seen))*askPause)
-	for range maxPreemptions {
+	for asked, count := time.Now(), 0; count < maxPreemptions && time.Since(asked) < examineTimeout; count++ {
 		var next ledger.Command
 		var due bool
 		if n.Cfg.Log.View(func(l *ledger.Ledger) { next, due = queue.PlanPreemption(l, time.Now(), facts, seen) }); !due {
 			break
+		}
+		if quit := n.examineWaiter(next.Preempt); quit != nil {
+			next = ledger.Command{Rest: quit}
 		}
 		if _, err := n.record(next); err != nil {
 			n.Log.Debug("containers in the way of the line have changed meanwhile", "err", err)
 			break
 		}
 		n.Cfg.Crash.At(crash.PreemptNoticed)
+	}
+	return nil
+}
+
+// examineWaiter returns how an entry leaves the line if c, which may be nil, begins to make room for it and it could
+// not start. Otherwise it returns nil.
+func (n *Node) examineWaiter(c *ledger.Preempt) *ledger.Rest {
+	if c == nil || len(c.Nodes) == 0 {
+		return nil
+	}
+	w := n.placement(c.For)
+	if !w.Waits() || w.IsEarmarked() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(n.Life, examineTimeout)
+	defer cancel()
+	if why := n.Cfg.WhyUnstartable(ctx, w); why != "" {
+		n.Log.Warn("no container makes way for one that cannot start", "container", w.Name, "why", why)
+		return &ledger.Rest{Placement: w.ID, Quit: true, Why: why}
 	}
 	return nil
 }

@@ -391,6 +391,11 @@ func (n *Node) catchUp() error {
 }
 
 func (n *Node) ready(p *ledger.Placement) (id string, err error) {
+	if p.IsStoppedInPlace() {
+		if _, err := n.regain(p, false); err != nil { // it needs no leader to start
+			n.Log.Warn("container starts, but will not return by itself if it makes way", "container", p.Name, "err", err)
+		}
+	}
 	if !p.Rests() {
 		return n.equip(p)
 	}

@@ -25,6 +25,8 @@ const (
 	DirNoRules = "no-rules"
 	// FileMeshKey has the node's WireGuard key, and FileNetworks its plan for the networks that spread.
 	FileMeshKey, FileNetworks = "wireguard.key", "networks.json"
+	// FileStops has how far the stops of preempted containers have come.
+	FileStops = "stops.json"
 	// FileNotices remembers which notices have been told.
 	FileNotices = "notices.json"
 	// FileParted exists if the machine left the cluster or was removed. It has a Parting in JSON. The

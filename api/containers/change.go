@@ -45,7 +45,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 		now, started, err = a.prepareStart(c, t)
 	}
 	if err == nil && t.Placement != nil {
-		a.warnOfShare(w.Header(), t.Placement, false)
+		a.warnOfShare(w.Header(), t.Placement)
 	}
 	switch {
 	case err != nil:

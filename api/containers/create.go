@@ -135,12 +135,11 @@ func (a *Containers) goneOutside(ctx context.Context, name string) bool {
 
 // Order is a create that was read and checked, ready to be placed.
 type Order struct {
-	Reserve    ledger.Reserve
-	body       []byte
-	Platform   string
-	named      bool // by the client, not at random
-	binds      bool // it mounts paths of the host
-	autoRemove bool
+	Reserve  ledger.Reserve
+	body     []byte
+	Platform string
+	named    bool // by the client, not at random
+	binds    bool // it mounts paths of the host
 	// hostNetwork says that the client asks for the network of the host, and means the one that it has asked.
 	hostNetwork bool
 	freed       bool // see freePlaces
@@ -215,7 +214,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := w.CheckSecrets(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	o.binds, o.autoRemove = len(w.HostPaths()) > 0, w.HostConfig.AutoRemove
+	o.binds, o.Reserve.AutoRemove = len(w.HostPaths()) > 0, w.HostConfig.AutoRemove
 	if w.HostConfig.PublishAllPorts {
 		w.Expose(a.images.ImageConfig(c.Context(), w.Image).ExposedPorts)
 	}
@@ -223,6 +222,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.Reserve.Image, o.Reserve.Owner, o.Reserve.Labels = w.Image, a.Who(c).Name, w.KeptLabels()
 	if o.Reserve.Wait, o.Reserve.Time, o.Reserve.Spare, err = w.Patience(); err != nil {
 		return nil, wire.Invalid("%s", err)
+	}
+	if o.Reserve.Spare && o.Reserve.AutoRemove && s.Limits != nil {
+		return nil, wire.Invalid("a container with --rm never makes way, because its files would be lost: leave out --rm or --spare")
 	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
@@ -299,7 +301,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(types.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, o, p, index)))
+		a.addWarnings(answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

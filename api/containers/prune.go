@@ -47,7 +47,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				p := l.PlacementOf(one.Ref) // it may have joined the line since the list was made
 				return p.HasTurn() || p != nil && spared[p.ID]
 			}) {
-				return 0, errors.New("it stands in line, or its job is under way")
+				return 0, errors.New("it stands in line or has made way, or its job is under way")
 			}
 			query := url.Values{"all": {"1"}, "size": {"1"}, "filters": {wire.Filters{"id": {one.Ref}}.String()}}
 			var now []struct{ SizeRw int64 }
@@ -64,7 +64,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 }
 
 // pruneContainers removes the stopped containers of all hosts that answer. For a user who is not
-// an administrator, it removes only that user's own. Those in line stay.
+// an administrator, it removes only that user's own. Those in line stay, and those that have made way.
 func (a *Containers) pruneContainers(w http.ResponseWriter, c *fleet.Call) {
 	// An engine takes a container that waits for a stopped one.
 	if a.ReadSoon(c.Context()); a.PrunesByOwner(c) || len(ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished)) > 0 {

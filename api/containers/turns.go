@@ -14,6 +14,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 // What lists, explanations, creates and starts say about making way.
@@ -175,10 +176,10 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 
 // warnOfShare returns what the owner should know about a container that has just got its place, or joined the line, and
 // also sets it as a header. It is empty if there is nothing to say.
-func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement, autoRemove bool) (warning string) {
+func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if l.Settings().Limits != nil && l.Placement(p.ID) != nil {
-			warning = describeShare(l, l.Placement(p.ID), autoRemove)
+			warning = describeShare(l, l.Placement(p.ID))
 		}
 	})
 	if warning != "" {
@@ -187,26 +188,25 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement, autoRemove 
 	return warning
 }
 
-func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) string {
+func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	shares := l.Shares()
+	has, share := shares.HeldBeside(p), shares.Of(p.Owner).GPUs
+	beyond := shares.IsBeyond(p) || p.NeverMakesWay() && len(p.Grant.GPUs) > 0 && share != settings.Unlimited && shares.Held(p.Owner) > share
 	switch {
-	case p.Spare && autoRemove:
+	case p.Spare && p.AutoRemove:
 		return "this container will not make way although it is spare: with --rm its files would be lost"
 	case p.Spare && p.IsComposed():
 		return "this container will not make way although it is spare: it is a part of a compose project"
-	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !shares.IsBeyond(p):
+	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
 	}
-	has, share := shares.Held(p.Owner), shares.Of(p.Owner).GPUs
-	for _, m := range l.Together(p) {
-		if own := len(m.Grant.Of); own > 0 { // MIG devices of one GPU count as one
-			has -= own
-		} else {
-			has -= len(m.Grant.GPUs)
-		}
-	}
-	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, max(has, 0), share)
-	if has < share {
+	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, has, share)
+	switch {
+	case share == 0:
+		head = p.Owner + " has no share of GPUs"
+	case has > share:
+		head = fmt.Sprintf("%s has %d GPUs and a share of %d", p.Owner, has, share)
+	case has < share:
 		head += " and asks for more than the rest"
 	}
 	subject := "this one"
@@ -214,25 +214,25 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) strin
 		subject = "each further member of job " + p.Job.Name
 	}
 	switch {
-	case p.Waits() && (autoRemove || p.IsComposed()):
-		return head + ": none makes way for " + subject
+	case p.Waits() && p.NeverMakesWay():
+		return head + ": no other user makes way for " + subject
 	case p.Waits(): // a gang waits also if there is room
-		return head + ": none makes way for " + subject + ", and once it runs it makes way when somebody waits"
-	case autoRemove, p.IsComposed():
-		return head + ": this one is never stopped, but counts for that share"
+		return head + ": no other user makes way for " + subject + ", and once it runs it makes way when somebody waits"
+	case p.NeverMakesWay():
+		return head + ": this one is never stopped and fills that share first, so older ones may have to make way when somebody waits"
 	}
 	return head + ": " + subject + " makes way when somebody waits"
 }
 
 // warnOfCreated is warnOfShare for a create, whose reservation is at this index of the log.
-func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, o *Order, p *ledger.Placement, index uint64) []string {
+func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p *ledger.Placement, index uint64) []string {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)
 	defer cancel()
 	a.Cfg.Log.Wait(ctx, index) // the container is made: it does without the warning
-	if warning := a.warnOfShare(answer.Headers, p, o.autoRemove); warning != "" {
+	if warning := a.warnOfShare(answer.Headers, p); warning != "" {
 		return []string{warning}
 	}
 	return nil

@@ -217,8 +217,8 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(types.HeaderWarning); got != url.PathEscape(beyond) {
 			t.Errorf("its start says %q", got)
 		}
-		w.WantWords(warnings("third", oneWaiting), "bob has 2 of 1 GPUs: none makes way for this one, and once it runs it makes way when somebody waits")
-		w.WantWords(warnings("brief", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`), "will not make way although it is spare")
+		w.WantWords(warnings("third", oneWaiting), "bob has 2 GPUs and a share of 1: no other user makes way for this one, and once it runs it makes way when somebody waits")
+		h.Want(http.StatusBadRequest, "leave out --rm or --spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
 		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "make way") {
 			t.Errorf("a refusal beyond the share says %s", got)
 		}

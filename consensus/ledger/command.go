@@ -238,6 +238,8 @@ type Reserve struct {
 	Wait  bool          `json:"wait,omitempty"`
 	Time  time.Duration `json:"time,omitempty"`
 	Spare bool          `json:"spare,omitempty"`
+	// AutoRemove is as in Placement.
+	AutoRemove bool `json:"autoRemove,omitempty"`
 	// Job makes it a member of a job. Start is as in Placement, and counts only if it gets a Turn.
 	Job   *Job        `json:"job,omitempty"`
 	Start ClientStart `json:"start,omitempty"`

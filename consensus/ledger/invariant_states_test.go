@@ -34,7 +34,7 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 	for id := range all {
 		was, is, verbs := before[id], after[id], verbsOf(c)
 		if is.Gang() != nil {
-			verbs = append(verbs, "Gang")
+			verbs = append([]string{"Gang"}, verbs...)
 		}
 		if changes, err = addTransition(changes, stateTransitions(), verbs, was.State(), is.State()); err != nil {
 			return nil, fmt.Errorf("placement %s: %w", id, err)

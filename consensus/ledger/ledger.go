@@ -150,6 +150,8 @@ type Placement struct {
 	// be stopped when others need its place.
 	Time  time.Duration `json:"time,omitempty"`
 	Spare bool          `json:"spare,omitempty"`
+	// AutoRemove says that its engine removes the container at its end. It is not recorded below level 14.
+	AutoRemove bool `json:"autoRemove,omitempty"`
 	// Patient says that the container stands in line whenever it is to start and finds no room.
 	Patient bool `json:"patient,omitempty"`
 	// Woke is the leader's time when it last got its place again.
@@ -162,8 +164,8 @@ type Placement struct {
 	Job *Job `json:"job,omitempty"`
 	// End says how its last run has ended, until it is started again.
 	End *End `json:"end,omitempty"`
-	// Stopped says that a user has stopped it while it had a Turn, as a member of a job, or as a spare container
-	// under limits. The cluster does not start it then.
+	// Stopped says that a user has stopped it while it had a Turn, as a member of a job, as a spare container
+	// under limits, or since it had to make way. The cluster does not start it then.
 	Stopped bool `json:"stopped,omitempty"`
 	// Start says whether the start of the client that has put it in line is still to come.
 	Start ClientStart `json:"start,omitempty"`

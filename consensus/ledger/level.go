@@ -176,6 +176,11 @@ func (c Command) At(level int) Command {
 		r.Start = ""
 		c.Reserve = &r
 	}
+	if c.Reserve != nil && level < level14 {
+		r := *c.Reserve
+		r.AutoRemove = false
+		c.Reserve = &r
+	}
 	if c.Define != nil && level < level13 {
 		d := *c.Define
 		d.Subnets, d.Confined = nil, ""

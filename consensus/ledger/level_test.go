@@ -99,6 +99,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                              // see Command.At
 	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)           // see since
+	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                          // see Command.At; not stored
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}

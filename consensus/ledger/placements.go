@@ -89,7 +89,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
-		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, Patient: c.Wait, Job: job,
+		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job,
 	}
 	if job != nil && turn == nil {
 		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()

@@ -11,6 +11,9 @@ import (
 // agreedFor is how long a holder's look counts.
 const agreedFor = 10 * time.Second
 
+// calmAfterFailure is how long no container is stopped for an entry of the line after a try has failed.
+const calmAfterFailure = time.Hour
+
 // Preemption says that a container must make way, or has done so. It stays until the container is started again.
 // Like a Placement, it is never modified.
 type Preemption struct {
@@ -27,6 +30,8 @@ type Preemption struct {
 	Grace  time.Duration `json:"grace"`
 	// Agreed is the leader's time of its holder's last [Yield].
 	Agreed time.Time `json:"agreed,omitzero"`
+	// InVain says that the entry could not start. The container then stands in line again.
+	InVain bool `json:"inVain,omitempty"`
 }
 
 // StopStage is how far a preemption has come.
@@ -106,6 +111,16 @@ func (p *Placement) WasPreempted() bool { return p.isAt(StageStopped) }
 
 // Leaving returns the placements that are noticed or stopping, sorted by ID.
 func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
+
+// HasPreemptions reports whether any container must make way, or has done so and was not started since.
+func (l *Ledger) HasPreemptions() bool {
+	for _, p := range l.placements {
+		if p.Preemption != nil {
+			return true
+		}
+	}
+	return false
+}
 
 // LeavingFor returns those of Leaving that make way for an entry of the line.
 func (l *Ledger) LeavingFor(entry string) []*Placement { return l.listUnder(&l.leavingFor, entry) }
@@ -190,6 +205,17 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	return true
 }
 
+// HasFailedAfterStop reports whether containers have made way for an entry of the line a while ago, and it did not
+// start all the same. No others go for it then.
+func (p *Placement) HasFailedAfterStop(now time.Time) bool {
+	return p.Why != "" && now.Sub(p.Turn.Freed).Abs() < calmAfterFailure
+}
+
+// HasFailedOn reports whether a node could not make the container a while ago. None makes way for it there then.
+func (p *Placement) HasFailedOn(node string, now time.Time) bool {
+	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < calmAfterFailure })
+}
+
 // NameInLine returns the name of the placement, or of its gang.
 func (p *Placement) NameInLine() string {
 	if p.Gang() != nil {
@@ -205,9 +231,9 @@ func (l *Ledger) isDue(shares *Shares, w *Placement, v Victim) bool {
 		MayPreempt(w, p, v.Reason) && shares.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
-// mayGetRoom reports whether others make way for an entry of the line.
-func (l *Ledger) mayGetRoom(shares *Shares, w *Placement) bool {
-	return shares != nil && w.standsInLine() && shares.Covers(w) && l.Gate().Bar(w) == BarNone
+// mayGetRoom reports whether the victims may make way for an entry of the line.
+func (l *Ledger) mayGetRoom(shares *Shares, w *Placement, victims []*Placement) bool {
+	return shares != nil && w.standsInLine() && shares.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
 }
 
 // areWhole reports whether the placements have all members of their gangs.
@@ -224,7 +250,7 @@ func refuseOutdated(entry string) Result {
 
 func (l *Ledger) preempt(c *Preempt) Result {
 	w, shares := l.placements[c.For], l.Shares()
-	if len(c.Nodes)+len(c.Victims) > 0 && !l.mayGetRoom(shares, w) {
+	if len(c.Nodes)+len(c.Victims) > 0 && !w.standsInLine() {
 		return refuseOutdated(c.For)
 	}
 	var victims []*Placement
@@ -235,7 +261,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 		}
 		victims = append(victims, p)
 	}
-	if len(c.Nodes)+len(c.Victims) > 0 && (!l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
+	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetRoom(shares, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
 		return refuseOutdated(c.For)
 	}
 	l.earmark(c.For, c.Nodes)
@@ -285,7 +311,7 @@ func (l *Ledger) yield(c *Yield) Result {
 		return Result{}
 	}
 	noticed := l.NoticedFor(w.ID)
-	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w) || !l.HasJustRoom(w) {
+	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w, noticed) || !l.HasJustRoom(w) {
 		return refuseOutdated(c.For)
 	}
 	all := true
@@ -349,7 +375,50 @@ func (l *Ledger) endPreempted(p *Placement) {
 	if p.Start = ""; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
 		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
 	}
+	l.returnIfInVain(p)
 	l.noteFreed(p.Preemption)
+}
+
+// returnIfInVain puts a container that rests in line again if it has made way in vain. P is about to replace its placement.
+func (l *Ledger) returnIfInVain(p *Placement) {
+	if p.WasPreempted() && p.Preemption.InVain && p.Turn == nil && !p.Stopped {
+		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
+	}
+}
+
+// failsWithin is how soon after its call a container must rest for its exit code to say that it could not start.
+const failsWithin = time.Minute
+
+// hasFoundNoCommand reports whether a container from the line has ended at once, as a shell or an init does that
+// cannot run its command.
+func (l *Ledger) hasFoundNoCommand(p *Placement, end *End) bool {
+	return end != nil && (end.Code == 126 || end.Code == 127) && p.Waited > 0 && l.at.Sub(p.Woke) < failsWithin
+}
+
+// returnVictims brings back those that have made way for a placement during its latest wait, because it could not start. It
+// may have been released since. Jobs and spare containers return in any case.
+func (l *Ledger) returnVictims(id string) {
+	var since time.Time
+	if w := l.placements[id]; w != nil {
+		if since = w.Woke.Add(-w.Waited); w.Turn != nil {
+			since = w.Turn.Since
+		}
+		if mates := l.Mates(w); len(mates) > 0 {
+			id = mates[0].ID
+		}
+	}
+	victims := map[string]bool{}
+	for _, p := range l.placements {
+		if by := p.Preemption; by != nil && by.For == id && !p.IsNoticed() && !by.InVain && !by.At.Before(since) && p.Job == nil && !p.Spare {
+			victims[p.ID] = true
+		}
+	}
+	for _, old := range l.listIndexed(victims) {
+		p, by := *old, *old.Preemption
+		by.InVain, p.Preemption = true, &by
+		l.returnIfInVain(&p)
+		l.replace(&p)
+	}
 }
 
 func (l *Ledger) reprieve(c *Reprieve) Result {

@@ -20,7 +20,7 @@ type Rest struct {
 	Restart string `json:"restart,omitempty"`
 	// Why says why the container could not be started after it was called from the line. It then
 	// leaves the line, or stays in it with Again. If it was called to another host and was not made
-	// there, it belongs to its former host again.
+	// there, it belongs to its former host again. With Quit, Why may also say why it could not be started if it were called.
 	Why   string `json:"why,omitempty"`
 	Again bool   `json:"again,omitempty"`
 	// Quit takes a container out of the line that still waits. Any node may propose that.
@@ -34,7 +34,8 @@ type Rest struct {
 }
 
 // Wake grants a resting placement its place on its host again, because its container is about to
-// start: the same cores and cards if they are free, otherwise others. Only the holder sends it.
+// start: the same cores and cards if they are free, otherwise others. If the placement has kept its place, it only
+// ends Placement.Stopped. Only the holder sends it.
 type Wake struct {
 	Placement string `json:"placement"`
 	Node      string `json:"node"` // the holder
@@ -65,7 +66,12 @@ func (l *Ledger) MayRest(p *Placement) bool {
 // MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
 // stop must then be recorded. P may be nil.
 func (l *Ledger) MayRequeue(p *Placement) bool {
-	return p != nil && (p.Job != nil || p.Spare && p.State() != StateResting && (l.settings.Limits != nil || p.IsStopping()))
+	return p != nil && (p.Job != nil || p.IsStopping() || p.WasPreempted() || p.Spare && p.State() != StateResting && l.settings.Limits != nil)
+}
+
+// IsStoppedInPlace reports whether a user has stopped a container that is no job, and it still has its place.
+func (p *Placement) IsStoppedInPlace() bool {
+	return p.State() == StateHolding && p.Stopped && p.Job == nil
 }
 
 // Occupies reports whether the placement holds something that another container may need.
@@ -102,12 +108,19 @@ func (l *Ledger) rest(c *Rest) Result {
 	if c.Quit && c.Stop && old.Gang() != nil {
 		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped})
 	}
+	failed := l.KeepsTurns() && c.Why != "" && !c.Again
+	if failed && (old == nil || c.Quit && old.Waits()) {
+		l.returnVictims(c.Placement)
+	}
 	if c.Quit && old.Waits() {
 		p := *old
+		if failed { // it has had its turn
+			p.Woke, p.End = l.at.UTC(), nil
+		}
 		p.Turn, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
 		return l.replace(&p)
 	}
-	if c.Stop && (old.Called() || old.State() == StateHolding && l.MayRequeue(old)) {
+	if c.Stop && (old.Called() || old.State() == StateHolding && l.MayRequeue(old) || old.WasPreempted() && old.Job == nil) {
 		p := *old
 		p.Stopped = true
 		l.replace(&p)
@@ -133,6 +146,9 @@ func (l *Ledger) rest(c *Rest) Result {
 	}
 	if c.Container == "" && !old.Called() {
 		return Result{} // a reservation cannot rest
+	}
+	if failed || l.hasFoundNoCommand(old, c.End) {
+		l.returnVictims(old.ID)
 	}
 	if l.mayReturn(old) {
 		return l.sendBack(old, c)
@@ -229,6 +245,11 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	old := l.placements[c.Placement]
 	if old == nil || old.Node != c.Node {
 		return refuse(Unknown, "placement %s has been released or has moved", c.Placement)
+	}
+	if l.KeepsTurns() && old.IsStoppedInPlace() && !c.Wait && !c.Runs {
+		p := *old
+		p.Stopped = false
+		return l.replace(&p)
 	}
 	if !old.Rests() {
 		return Result{Placement: old}

@@ -29,6 +29,10 @@ const labelProject = "com.docker.compose.project"
 // IsComposed reports whether the container is a part of a compose project. Those are never preempted.
 func (p *Placement) IsComposed() bool { return p.Project != "" || p.Labels[labelProject] != "" }
 
+// NeverMakesWay reports whether the container is a part of a compose project, or would be removed at its end. Those
+// fill their owner's share first, also if they are spare.
+func (p *Placement) NeverMakesWay() bool { return p.IsComposed() || p.AutoRemove }
+
 // HeldSince returns the leader's time when the placement got its present place.
 func (p *Placement) HeldSince() time.Time { return later(p.Created, p.Woke) }
 
@@ -44,10 +48,10 @@ func later(a, b time.Time) time.Time {
 type Shares struct {
 	ledger *Ledger
 	limits settings.Limits
-	// All of these leave out spare containers, and those that are being stopped.
+	// All of these leave out spare containers that can make way, and those that are being stopped.
 	held      map[string]int          // GPUs by owner
 	holders   map[string][]*Placement // of those GPUs, by owner
-	earmarked map[string]int          // GPUs that containers in line are about to get, by owner
+	earmarked map[string]int          // GPUs that containers in line are about to add, by owner
 	beyond    map[string]bool         // by placement; nil until it is needed
 }
 
@@ -58,21 +62,36 @@ func (l *Ledger) Shares() *Shares {
 	}
 	s := &Shares{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
 	for _, p := range l.placements {
-		if len(p.Grant.GPUs) > 0 && !p.Spare && !p.IsStopping() {
+		if len(p.Grant.GPUs) > 0 && (!p.Spare || p.NeverMakesWay()) && !p.IsStopping() {
 			s.holders[p.Owner] = append(s.holders[p.Owner], p)
 		}
 	}
-	for owner, holders := range s.holders {
-		gpus := map[string]bool{}
-		for _, p := range holders {
-			l.addGPUs(gpus, p.Node, &p.Grant)
-		}
-		s.held[owner] = len(gpus)
+	for owner := range s.holders {
+		s.held[owner] = s.countHeld(owner, nil)
 	}
 	for id := range l.earmarks {
-		s.earmarked[l.placements[id].Owner] += l.countWanted(l.placements[id])
+		s.earmarked[l.placements[id].Owner] += s.countAdded(l.placements[id])
 	}
 	return s
+}
+
+// countHeld returns how many GPUs count for an owner's share if some containers are gone.
+func (s *Shares) countHeld(owner string, gone []*Placement) int {
+	if held, known := s.held[owner]; known && !slices.ContainsFunc(gone, func(p *Placement) bool { return p.Owner == owner }) {
+		return held
+	}
+	gpus := map[string]bool{}
+	for _, p := range s.holders[owner] {
+		if !slices.Contains(gone, p) {
+			s.ledger.addGPUs(gpus, p.Node, &p.Grant)
+		}
+	}
+	return len(gpus)
+}
+
+// countAdded returns how many more GPUs an owner has when an earmarked entry runs: its own sleepers may go for it.
+func (s *Shares) countAdded(w *Placement) int {
+	return max(0, s.ledger.countWanted(w)+s.countHeld(w.Owner, s.ledger.NoticedFor(w.ID))-s.held[w.Owner])
 }
 
 // addGPUs adds the GPUs of a grant on a node to a set. MIG devices of one GPU count as one.
@@ -118,25 +137,50 @@ func (s *Shares) Held(user string) int {
 	return s.held[user]
 }
 
-// Covers reports whether an entry of the line would be within its owner's share. Only for those do others make
-// way. Without limits all are.
-func (s *Shares) Covers(w *Placement) bool {
-	return s == nil || s.CoversGPUs(w, s.ledger.countWanted(w))
+// HeldBeside is [Shares.Held] for the owner of a placement, without it and its gang.
+func (s *Shares) HeldBeside(p *Placement) int {
+	if s == nil {
+		return 0
+	}
+	return s.countHeld(p.Owner, s.ledger.Together(p))
 }
 
-// CoversGPUs is [Shares.Covers] if the entry gets this many GPUs.
-func (s *Shares) CoversGPUs(w *Placement, wanted int) bool {
+// Holders returns the containers that count for a user's share, in no order. The caller must not change the list.
+func (s *Shares) Holders(user string) []*Placement {
+	if s == nil {
+		return nil
+	}
+	return s.holders[user]
+}
+
+// Covers reports whether an entry of the line would be within its owner's share, when those have gone that have a
+// notice for it. Only for such an entry do others make way. Without limits all are.
+func (s *Shares) Covers(w *Placement) bool {
+	if s != nil && w.IsEarmarked() {
+		return s.CoversAfter(w, s.ledger.NoticedFor(w.ID))
+	}
+	return s.CoversAfter(w, nil)
+}
+
+// CoversAfter is [Shares.Covers] if these containers go for the entry instead.
+func (s *Shares) CoversAfter(w *Placement, gone []*Placement) bool {
+	return s == nil || s.CoversGPUs(w, s.ledger.countWanted(w), gone)
+}
+
+// CoversGPUs is [Shares.CoversAfter] if the entry gets this many GPUs.
+func (s *Shares) CoversGPUs(w *Placement, wanted int, gone []*Placement) bool {
 	if s == nil {
 		return true
 	}
-	taken, share := s.held[w.Owner]+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
+	taken, share := s.countHeld(w.Owner, gone)+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
 	if w.IsEarmarked() {
-		taken -= s.ledger.countWanted(w)
+		taken -= s.countAdded(w)
 	}
 	return !w.Spare && (wanted == 0 || share == settings.Unlimited || taken+wanted <= share)
 }
 
-// IsBeyond reports whether a container runs on more than its owner's share: the oldest ones fill that.
+// IsBeyond reports whether a container runs on more than its owner's share. Those that never make way fill that
+// first, and then the oldest.
 func (s *Shares) IsBeyond(p *Placement) bool {
 	if s == nil {
 		return false
@@ -155,7 +199,7 @@ func (s *Shares) IsBeyond(p *Placement) bool {
 func (s *Shares) markBeyond(holders []*Placement, share int) {
 	yes := map[bool]int{true: 1}
 	slices.SortFunc(holders, func(a, b *Placement) int {
-		return cmp.Or(yes[b.IsComposed()]-yes[a.IsComposed()], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(yes[b.NeverMakesWay()]-yes[a.NeverMakesWay()], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
 	gpus := map[string]bool{}
 	for _, p := range holders {

@@ -54,6 +54,7 @@ func stateTransitions() []transition[State] {
 		{"Rest", StateWaiting, StateResting}, // with Quit
 		{"Rest", StateCalled, StateResting},  // the container did not start
 		{"Rest", StateCalled, StateWaiting},  // the same, with Again
+		{"Rest", StateResting, StateWaiting}, // it has made way for one that could not start
 
 		{"Wake", StateResting, StateHolding},
 		{"Wake", StateResting, StateWaiting}, // with Wait

@@ -39,6 +39,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{resting + "release filler; move p to=n1", "holding moving"},
 		{resting + "release p", "none none"},
 		{resting + "remove n2", "none none"},
+		{holding + "reserve q w on=n1 cpu=1000 wait; confirm q d; stopping p q; rest p c on=n2; rest q - quit why=typo", "waiting made"},
 		{waiting, "waiting made"},
 		{waiting + "rest p - quit", "resting made"},
 		{waiting + "release filler; wake p on=n1 runs", "holding made"},
@@ -79,7 +80,9 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		begin := "register n1 gpu1 cores=0-3 memory=8; register n2 gpu2 cores=0-3 memory=8; configure buffer=0:0; observe n1; observe n2; reserve filler filler on=n1 cpu=4000;"
 		s.ledger.raise(&Raise{Version})
 		for step := range strings.SplitSeq(strings.TrimSuffix(begin+life[0], ";"), ";") {
-			if result := s.run(strings.Fields(step)); !strings.HasPrefix(result, "ok") {
+			if words := strings.Fields(step); words[0] == "stopping" { // the first makes way for the second
+				s.ledger.setPreemption(words[1], &Preemption{Stage: StageStopping, For: words[2], At: s.at})
+			} else if result := s.run(words); !strings.HasPrefix(result, "ok") {
 				t.Fatalf("%s: %s: %s", life[0], step, result)
 			}
 			consistent(t, s.ledger)

@@ -19,6 +19,7 @@ func (l *Ledger) Position(p *Placement, now time.Time) int {
 func (l *Ledger) HasLine() bool { return len(l.waiting) > 0 }
 
 // Unfinished returns the placements that no prune may take: those that the cluster is about to start or may retry,
+// those that have made way and were neither started nor stopped since,
 // and the members that have not succeeded in a job that has such placements. Without those it would seem a success.
 func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	active := map[string]bool{}
@@ -28,7 +29,7 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 		}
 	}
 	for _, p := range l.placements {
-		if p.HasTurn() || p.Job != nil && active[p.Job.Name] && !p.Succeeded() {
+		if p.HasTurn() || p.Job == nil && (p.IsStopping() || p.WasPreempted()) && !p.Stopped || p.Job != nil && active[p.Job.Name] && !p.Succeeded() {
 			unfinished = append(unfinished, p)
 		}
 	}

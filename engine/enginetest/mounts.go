@@ -134,6 +134,9 @@ func (t *Twin) putArchive(c call, b *box) reply {
 // getArchive is GET /containers/{id}/archive, for a directory whose path ends with "/.".
 func (t *Twin) getArchive(c call, b *box) reply {
 	dir := path.Clean("/" + c.FormValue("path"))
+	if command := slices.Concat(b.config.Entrypoint, b.config.Cmd); c.Method == http.MethodHead && len(command) > 0 && path.Base(command[0]) == path.Base(dir) {
+		return refuse(http.StatusNotImplemented, "the twin starts every command, and has no files for them")
+	}
 	files, rest := t.at(b, dir)
 	there := files != nil
 	if !there {

@@ -145,6 +145,10 @@ type Config struct {
 	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
 	Activities func(ctx context.Context, node string) (map[string]types.Activity, error)
 	Preempted  func(*ledger.Placement)
+	// WhyUnstartable returns why the start of a container in line is bound to fail, or "". Only a leader with limits needs it.
+	WhyUnstartable func(context.Context, *ledger.Placement) string
+	// StopsFile keeps how far the stops of preempted containers have come. Tests may leave it empty.
+	StopsFile string
 	// ReportLoad passes on this node's load, about every two seconds.
 	ReportLoad func(gossip.Load)
 	Logger     *slog.Logger

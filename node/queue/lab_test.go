@@ -23,13 +23,14 @@ type lab struct {
 	now          time.Time
 	asleep       map[string]time.Duration // by container
 	removed      map[string]bool          // made with --rm
-	down, silent map[string]bool          // by node
+	failing      map[string]bool
+	down, silent map[string]bool // by node
 }
 
 const usualLimits = `{"*": {"gpus": 2, "time": "72h", "idle": "2h"}, "hog": {"gpus": 1}, "rich": {"gpus": "none"}, "richer": {"gpus": "none"}}`
 
 func newLab(t *testing.T) *lab {
-	w := &lab{t: t, l: ledger.New(), now: noon, asleep: map[string]time.Duration{}, removed: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
+	w := &lab{t: t, l: ledger.New(), now: noon, asleep: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
 	w.must(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	w.limit(usualLimits)
 	for _, node := range []string{"a", "b"} {
@@ -78,7 +79,8 @@ func (w *lab) must(c ledger.Command) {
 //	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB]
 //	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, drain HOST, silent HOST
 //	yield ENTRY HOST [refused]   the holder agrees at the end of the notices
-//	end NAME, stop NAME, start NAME, rm NAME
+//	fail NAME                    its next start fails
+//	end NAME [CODE], stop NAME, start NAME, rm NAME
 //	want NAME=STATE…             see state
 //	none                         no container is leaving, and no room is earmarked
 func (w *lab) play(story string) {
@@ -124,6 +126,8 @@ func (w *lab) step(verb string, args []string) {
 		w.down[args[0]] = true
 	case "drain":
 		w.must(ledger.Command{Drain: &ledger.Drain{Node: args[0], By: "root"}})
+	case "fail":
+		w.failing[args[0]] = true
 	case "silent":
 		w.silent[args[0]] = true
 	case "yield":
@@ -134,7 +138,8 @@ func (w *lab) step(verb string, args []string) {
 		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
 	case "end":
 		delete(w.asleep, p.ID)
-		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Node: p.Node, Container: p.Container, Woke: p.Woke, End: &ledger.End{At: w.now}}})
+		code, _ := strconv.Atoi(args[len(args)-1]) // 0 if there is none
+		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Node: p.Node, Container: p.Container, Woke: p.Woke, End: &ledger.End{At: w.now, Code: code}}})
 	case "start":
 		w.must(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true}})
 	case "rm":
@@ -181,7 +186,7 @@ func (w *lab) add(args []string) {
 		return ""
 	}
 	gpus, _ := strconv.Atoi(args[3])
-	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: true, Spare: has("spare")}
+	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: true, Spare: has("spare"), AutoRemove: has("rm")}
 	r.Request.GPUs = make([]sched.GPUWish, gpus)
 	r.Request.Memory, _ = strconv.ParseInt(value("mem"), 10, 64)
 	r.Time, _ = settings.ParseDuration(value("time"))
@@ -237,6 +242,8 @@ func (w *lab) lead() {
 				case !p.Called(), g != nil && g.Phase == ledger.PhaseReady:
 				case !p.IsMade():
 					commands = append(commands, ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Container: fmt.Sprint("id ", w.l.Index(), p.ID)}})
+				case w.failing[p.ID]:
+					commands = append(commands, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Node: node, Container: p.Container, Why: "it fails"}})
 				case g != nil && !g.IsLaunched():
 					commands = append(commands, ledger.Command{Ready: &ledger.Ready{Placement: p.ID, Node: node, Woke: p.Woke}})
 				default:

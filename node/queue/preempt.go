@@ -12,9 +12,8 @@ import (
 
 const (
 	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a card
-	// needs a moment until it is free. After a start that has failed all the same, it is calmAfterFailure.
-	calmFor          = time.Minute
-	calmAfterFailure = time.Hour
+	// needs a moment until it is free.
+	calmFor = time.Minute
 	// stopWithin is how long a stop may take until room is sought on other hosts.
 	stopWithin = settings.MaxGrace + 5*time.Minute
 	// maxSought is for how many different entries of the line room is sought at a time.
@@ -29,7 +28,7 @@ type Activities map[string]map[string]types.Activity
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
 	shares, gate := l.Shares(), l.Gate()
 	return shares != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
-		return shares.Covers(w) && gate.Bar(w) == ledger.BarNone
+		return (shares.Covers(w) || shares.Of(w.Owner).Idle > 0 && shares.CoversAfter(w, shares.Holders(w.Owner))) && gate.Bar(w) == ledger.BarNone
 	})
 }
 
@@ -45,6 +44,8 @@ type planner struct {
 	calling map[string]bool
 	// stuck has the nodes with a container that does not end although it was killed.
 	stuck map[string]bool
+	// sleepers has the answers of findSleepers.
+	sleepers map[string][]*ledger.Placement
 	// hopeful has the answers of findHopeful.
 	hopeful map[sched.Demand]map[string]bool
 }
@@ -53,7 +54,7 @@ type planner struct {
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
-	p.stuck = map[string]bool{}
+	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
 		if v.IsStopping() && now.Sub(v.Preemption.At) > stopWithin {
 			p.stuck[v.Node] = true
@@ -135,8 +136,18 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 
 // mayGetRoom reports whether others should make way for an entry of the line.
 func (p *planner) mayGetRoom(w *ledger.Placement) bool {
-	return p.shares != nil && p.shares.Covers(w) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
-		(w.Why == "" || p.now.Sub(w.Turn.Freed).Abs() >= calmAfterFailure)
+	return p.shares != nil && (p.shares.Covers(w) || p.shares.CoversAfter(w, p.findSleepers(w.Owner))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
+		!w.HasFailedAfterStop(p.now)
+}
+
+// findSleepers returns the containers that count for a user's share and have slept long enough to make way.
+func (p *planner) findSleepers(user string) []*ledger.Placement {
+	if _, known := p.sleepers[user]; !known {
+		p.sleepers[user] = slices.DeleteFunc(slices.Clone(p.shares.Holders(user)), func(v *ledger.Placement) bool {
+			return !p.shares.Applies(ledger.ReasonAsleep, v, p.seen[v.Node][v.Container].Asleep, p.now)
+		})
+	}
+	return p.sleepers[user]
 }
 
 // isServed reports whether containers are being stopped for an entry of the line, or have just ended for it.
@@ -160,7 +171,7 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return true
 	}
 	noticed := p.l.NoticedFor(w.ID)
-	return p.mayGetRoom(w) && p.l.HasJustRoom(w) &&
+	return p.mayGetRoom(w) && p.shares.Covers(w) && p.l.HasJustRoom(w) &&
 		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
 		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) })
 }

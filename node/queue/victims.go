@@ -94,7 +94,7 @@ func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate)
 		}
 	}
 	victims = p.l.Trim(w, nodes, victims)
-	if !p.l.FitsAfter(w, nodes, victims) || len(victims) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
+	if !p.shares.CoversAfter(w, victims) || !p.l.FitsAfter(w, nodes, victims) || len(victims) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
 		return nil
 	}
 	preempt := &ledger.Preempt{For: w.ID, Nodes: nodes}
@@ -110,7 +110,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
 			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
-				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants)) {
+				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants), p.findSleepers(w.Owner)) {
 				continue
 			}
 			asked[h.ID] = true
@@ -125,9 +125,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 
 // hasFailedOn reports whether a node could not make one of the containers a while ago.
 func (p *planner) hasFailedOn(entrants []*ledger.Placement, node string) bool {
-	return slices.ContainsFunc(entrants, func(m *ledger.Placement) bool {
-		return slices.ContainsFunc(m.Tried, func(t ledger.Try) bool { return t.Node == node && p.now.Sub(t.At) < calmAfterFailure })
-	})
+	return slices.ContainsFunc(entrants, func(m *ledger.Placement) bool { return m.HasFailedOn(node, p.now) })
 }
 
 // findOfferBeside is findOffer if no further container goes.
@@ -139,8 +137,9 @@ func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, b
 func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	vacancy := p.l.Vacancy(node, w)
 	var candidates []*candidate
+	covered := p.shares.CoversAfter(w, nil) // otherwise only its owner's sleepers go for it
 	for _, v := range p.l.Placed(node) {
-		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) {
+		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findSleepers(w.Owner), v)) {
 			if c := p.findCandidate(w, v); c != nil {
 				candidates = append(candidates, c)
 			}

@@ -55,6 +55,16 @@ func (l *lab) countGPUs(owner string, states ...state) (gpus int) {
 	return gpus
 }
 
+// countOwnVictims returns how many GPUs of a waiter's owner still count as running, and go for it.
+func (l *lab) countOwnVictims(w *task) (gpus int) {
+	for _, p := range l.LeavingFor(w.ids[0]) {
+		if t := l.named[p.ID]; t.owner == w.owner && !t.spare && t.state == running {
+			gpus += t.gpus
+		}
+	}
+	return gpus
+}
+
 // countFree returns the free cards by node.
 func (l *lab) countFree() map[string]int {
 	free := map[string]int{}
@@ -100,7 +110,7 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 		l.Stops = map[ledger.Reason]int{}
 	}
 	l.Stops[reason]++
-	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)+w.gpus*w.hosts > share {
+	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)-l.countOwnVictims(w)+w.gpus*w.hosts > share {
 		l.failf("%s is stopped while none waits for it within a share", t.name)
 		return
 	}
