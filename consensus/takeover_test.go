@@ -96,3 +96,25 @@ func TestAStarvedClusterHasALeaderAgainAndLosesNothing(t *testing.T) {
 		})
 	}
 }
+
+// A former leader keeps unused streams to the others, and does not notice when they are closed.
+func TestClosedStreamsDoNotDelayAnElection(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		for round := range uint16(6) {
+			l := c.leader()
+			others := c.others(l)
+			c.net.Reset(others[0].ip, others[1].ip)
+			time.Sleep(time.Second)
+			for _, o := range others {
+				c.cut(l, o)
+			}
+			began := time.Now()
+			others[0].propose(write(round))
+			if took := time.Since(began); took > time.Second {
+				t.Errorf("the next write took %v", took)
+			}
+			c.net.Heal()
+			time.Sleep(15 * time.Second)
+		}
+	})
+}

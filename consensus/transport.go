@@ -57,11 +57,26 @@ func (t *watchedTransport) elect(ctx context.Context, self raft.RPCHeader) {
 	}
 }
 
-// AppendEntries implements raft.Transport. It tries again at once if an unused stream turns out to be
-// closed, as all are after a server's restart. Raft would wait for commitTimeout after each.
+// AppendEntries implements raft.Transport.
 func (t *watchedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return skipClosedStreams(func() error { return t.NetworkTransport.AppendEntries(id, to, req, resp) })
+}
+
+// RequestVote implements raft.Transport.
+func (t *watchedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return skipClosedStreams(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *watchedTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return skipClosedStreams(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+}
+
+// skipClosedStreams sends a request again at once if an unused stream turns out to be closed, as all are after a
+// server's restart. After each of them raft would wait for commitTimeout, or lose a whole election.
+func skipClosedStreams(send func() error) error {
 	for try, began := 0, time.Now(); ; try++ {
-		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+		err := send()
 		if err == nil || try == idleStreams || notSent(err) || time.Since(began) > answerWithin {
 			return err
 		}
