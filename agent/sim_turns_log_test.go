@@ -62,15 +62,23 @@ func (r *rivalry) follow() {
 	if r.log.book == nil {
 		r.log = replay{book: ledger.New(), places: map[*tenant]*place{}, promises: map[*tenant]*promise{}}
 	}
+	var applied uint64
 	for _, h := range r.hosts {
-		end := ledger.See(h.inside().Log, (*ledger.Ledger).Index)
-		if end > r.log.book.Index() && !h.stores.Commands(end, func(index uint64, at time.Time, data []byte) {
+		applied = max(applied, h.inside().Log.Applied())
+	}
+	for _, h := range r.hosts {
+		if r.log.book.Index() >= applied {
+			return
+		}
+		// A ledger that has been fed is ahead of its host's log, which may still end with entries of a former leader.
+		h.stores.Commands(min(applied, h.inside().Log.Status().CommitIndex), func(index uint64, at time.Time, data []byte) {
 			if index > r.log.book.Index() {
 				r.repeat(index, at, data)
 			}
-		}) {
-			r.wrong("%s lacks a part of the log", h.name)
-		}
+		})
+	}
+	if r.log.book.Index() < applied {
+		r.wrong("no machine has the log up to entry %d", applied)
 	}
 }
 
