@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -186,15 +187,20 @@ func (g generation) run(t *testing.T, client string, script func(context.Context
 		list = nil
 	}
 	found := compare(steps[0], steps[1])
-	for _, d := range found {
-		if !list.allows(d) {
-			t.Errorf("%s: %s", client, d)
-		}
+	unlisted := slices.DeleteFunc(slices.Clone(found), list.allows)
+	for _, d := range unlisted {
+		t.Errorf("%s: %s", client, d)
 	}
 	for _, e := range list.idle() {
 		t.Errorf("differences.txt:%d: no difference matches %s: remove the line", e.line, e.pattern)
 	}
 	t.Logf("%s: %d steps, %d differences", client, len(steps[0]), len(found))
+	if len(unlisted) > 0 { // later differences mostly follow from this step, and a summary shows the end
+		at := slices.IndexFunc(steps[1], func(s step) bool { return s.name == unlisted[0].step })
+		if at >= 0 {
+			t.Logf("first, after %.1f s: %.40s: %s", steps[1][at].took.Seconds(), steps[1][at].name, word(steps[1][at].fields))
+		}
+	}
 }
 
 // keep writes the results of all steps to files if -steps is set.

@@ -191,6 +191,9 @@ func (r *runner) play(ctx context.Context, dir string, b batch, out io.Writer) {
 			fmt.Fprintf(out, "seed %d%s: %s\n", o.Seed, b.suffix, wrong)
 			r.found = r.found || r.until != nil && r.until.MatchString(wrong)
 		}
+		if len(o.Wrong) > 0 {
+			r.sum.firsts = append(r.sum.firsts, fmt.Sprintf("seed %d%s: %s", o.Seed, b.suffix, o.Wrong[0]))
+		}
 	}
 	r.sum.spent(b.name, played, cmd.ProcessState)
 	if before := r.sum.schedules - played; before/1000 < r.sum.schedules/1000 {
@@ -201,6 +204,8 @@ func (r *runner) play(ctx context.Context, dir string, b batch, out io.Writer) {
 		r.sum.failed++
 		file := filepath.Join(r.traces, fmt.Sprintf("%s-%d-%d.output", b.name, first, first+count-1))
 		os.WriteFile(file, text, 0o666) // the message below names the file anyway
-		fmt.Fprintf(out, "seeds %d to %d%s: %d of %d were played to their end, then: %v (%s)\n", first, first+count-1, b.suffix, played, count, err, file)
+		said := fmt.Sprintf("seeds %d to %d%s: %d of %d were played to their end, then: %v (%s)", first, first+count-1, b.suffix, played, count, err, file)
+		fmt.Fprintln(out, said)
+		r.sum.firsts = append(r.sum.firsts, said)
 	}
 }

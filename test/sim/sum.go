@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -26,6 +27,7 @@ type sum struct {
 	agree, orphans, createAfter, listed, alone                []float64
 	cpu                                                       map[string]time.Duration // by family
 	played                                                    map[string]int           // likewise
+	firsts                                                    []string                 // the first violation of each failure
 }
 
 func (s *sum) add(o *outcome) {
@@ -118,5 +120,8 @@ func (s *sum) write(w io.Writer, took time.Duration) {
 	fmt.Fprintln(w)
 	for _, event := range slices.Sorted(maps.Keys(s.counts)) {
 		fmt.Fprintf(w, "%8d %s\n", s.counts[event], event)
+	}
+	for _, wrong := range s.firsts { // in the form that test/suites.sh repeats at its end
+		fmt.Fprintf(w, "failed: %.300s\n", strings.ReplaceAll(wrong, "\n", " "))
 	}
 }
