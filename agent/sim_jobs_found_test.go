@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
+
 	"ddocker/consensus"
 	"ddocker/crash"
 	"ddocker/engine/enginetest"
@@ -192,4 +194,30 @@ func TestARetryRunsOnceWhateverTheLeadersClockSays(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With a leader whose clock was behind, the last run of a container that is no job passed for the one after its call.
+func TestAContainerFromTheLineStartsAgainWhileTheLeadersClockIsBehind(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		h, disk := w.add(), &consensus.Disk{}
+		h.stores = consensus.NewStoresOn(disk)
+		h.plug(cards(h, 1)...)
+		h.start()
+		w.whole()
+		runs := func(name string) func() bool {
+			return func() bool {
+				is, err := h.engine().ContainerInspect(w.soon(), name)
+				return err == nil && is.State.Running
+			}
+		}
+		w.must(h.create(w.soon(), wanted{name: "nb", gpus: 1}))
+		w.must(h.create(w.soon(), wanted{name: "other", gpus: 1, wait: true}))
+		w.must(nil, h.docker().ContainerStart(w.soon(), "nb", container.StartOptions{}))
+		w.exit("nb", 0)
+		w.eventually("other runs", runs("other"))
+		h.mustPost("/ddocker/queue/nb/join")
+		disk.SetClock(-time.Hour)
+		w.exit("other", 0)
+		w.eventually("nb runs again", runs("nb"))
+	})
 }

@@ -221,11 +221,15 @@ func (n *Node) noteCall(p *ledger.Placement, has *engine.Fixed) {
 	}
 }
 
-// wasStartedEarlier reports whether an earlier life of the agent has started a called container. For a job it needs
-// no comparison of this host's clock with the leader's, because the ledger has the end of every run.
+// wasStartedEarlier reports whether an earlier life of the agent has started a called container. It compares this
+// host's clock with the leader's only if the ledger may have missed a run: it has the end of every run of a job.
 func (n *Node) wasStartedEarlier(p *ledger.Placement, has *engine.Fixed) bool {
-	if p.Job != nil && p.End != nil {
-		return has.Running || !has.Finished.Equal(p.End.At)
+	switch {
+	case p.End == nil:
+	case !has.Running && has.Finished.Equal(p.End.At):
+		return false
+	case p.Job != nil:
+		return true
 	}
 	at, _ := time.Parse(time.RFC3339Nano, has.Started)
 	return at.After(p.Woke) && p.Woke.Before(n.born)
