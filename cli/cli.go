@@ -67,6 +67,7 @@ type app struct {
 	router   *router                       // for a login through ssh
 	warnings io.Writer                     // takes warnings instead of Stderr, unless it is nil
 	reached  *atomic.Pointer[reachedAgent] // the last one
+	joined   *atomic.Pointer[string]       // see noteJoined
 }
 
 // Execute runs the command that env.Args name and returns the exit code for the process. It blocks
@@ -76,14 +77,14 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 
-	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent])}
+	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
 	defer a.router.close()
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, env.Args...))
 	a.awaitUpgrade(ctx, root)
 	ran, err := root.ExecuteContextC(ctx)
 	exitCode = a.exit(ctx, err)
-	a.showNotices(ctx, ran)
+	a.showNotices(ctx, ran, a.showStop(ctx, exitCode))
 	return exitCode
 }
 

@@ -71,6 +71,7 @@ func (a *app) exec(ctx context.Context, o *execOptions, name string, command []s
 	if o.detach {
 		return refused(cluster.startExec(ctx, id, config.Tty))
 	}
+	a.noteJoined(name)
 	err = a.attachExec(ctx, cluster, id, config, keys)
 	if errors.Is(err, errDetached) {
 		return nil

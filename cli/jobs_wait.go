@@ -26,6 +26,8 @@ const (
 	lastJobPause  = time.Second
 	// jobOutage is how long the cluster may fail to answer before a wait gives up.
 	jobOutage = 5 * time.Minute
+	// maxWatched is how many jobs a wait looks at at once.
+	maxWatched = 16
 	// maxFollowed is how many members are followed at once. The output of the others comes later.
 	maxFollowed = types.MaxNodes
 )
@@ -42,18 +44,50 @@ func newJobsWait(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			code := 0
-			for _, name := range names {
-				job, err := a.awaitJob(c.Context(), cluster, name, (*types.Job).HasEnded)
-				if err != nil {
-					return err
-				}
-				fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(job)))
-				code = cmp.Or(code, cluster.findExitCode(c.Context(), job))
-			}
-			return exitWith(code)
+			return a.awaitJobs(c.Context(), cluster, names)
 		},
 	}
+}
+
+// awaitJobs tells the ends of jobs in the order of their names. It watches the next ones meanwhile, which may make way.
+func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string) error {
+	shared := *a
+	shared.Stderr = lockedWriter{a.Stderr, new(sync.Mutex)}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	ends := make([]func() (*types.Job, error), len(names))
+	for i, name := range names {
+		ends[i] = sync.OnceValues(func() (*types.Job, error) { return shared.awaitJob(ctx, cluster, name, (*types.Job).HasEnded) })
+	}
+	code, watched := 0, 0
+	for i := range names {
+		for ; watched < min(len(names), i+maxWatched); watched++ {
+			end := ends[watched]
+			watching.Go(func() { end() })
+		}
+		job, err := ends[i]()
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(shared.Stderr, plain(jobs.DescribeEnd(job)))
+		code = cmp.Or(code, cluster.findExitCode(ctx, job))
+	}
+	return exitWith(code)
+}
+
+// listStops returns a job once for each of its members that must make way or has done so, with that member's Stop.
+func listStops(job *types.Job) (stops []types.Job) {
+	for _, m := range job.Members {
+		if job.StopOf != "" && m.Standing != nil && m.Standing.Stop != nil && (m.State == types.JobRuns || m.State == types.JobWaits) {
+			stops = append(stops, types.Job{Name: job.Name, Stop: m.Standing.Stop, StopOf: m.Name})
+		}
+	}
+	if stops == nil && job.Stop != nil { // a job over several hosts goes as a whole
+		return []types.Job{*job}
+	}
+	return stops
 }
 
 // findExitCode returns the job's exit code. If the first member that has failed could not start its command, that is
@@ -81,7 +115,7 @@ func exitWith(code int) error {
 // awaitJob looks at a job until enough says so. Once the cluster has answered, it outlasts a restart of the agent.
 func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, enough func(*types.Job) bool) (*types.Job, error) {
 	var answered time.Time
-	told, toldStop := "", types.Stop{}
+	told, toldStops := "", map[string]types.Stop{}
 	for pause := firstJobPause; ; pause = min(pause*3/2, lastJobPause) {
 		job, err := cluster.job(ctx, name)
 		refusal, isRefusal := errors.AsType[*apiError](err)
@@ -93,9 +127,11 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 				told = job.Note // the job before it may have failed
 				fmt.Fprintln(a.Stderr, name+": "+plain(told))
 			}
-			if stop := job.Stop; stop != nil && stop.Stage != types.StopStopping && (stop.Stage != toldStop.Stage || !stop.At.Equal(toldStop.At)) {
-				toldStop = *stop
-				fmt.Fprintln(a.Stderr, name+": "+plain(turns.DescribeJob(&job, answered)))
+			for _, one := range listStops(&job) {
+				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != types.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
+					toldStops[one.StopOf] = *stop
+					fmt.Fprintln(a.Stderr, name+": "+plain(turns.DescribeJob(&one, answered)))
+				}
 			}
 		case isRefusal && refusal.status < http.StatusInternalServerError, time.Since(answered) > jobOutage:
 			return nil, err

@@ -19,6 +19,9 @@ import (
 // lengthOfTime matches an argument such as 90m, 8h or 1d12h.
 var lengthOfTime = regexp.MustCompile(`^(?i)([0-9]+(\.[0-9]+)?[dhms])+$`)
 
+// bareNumber matches such an argument without its unit.
+var bareNumber = regexp.MustCompile(`^[0-9]{1,3}(\.[0-9]+)?$`)
+
 func newKeep(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "keep NAME [NAME...] [TIME]",
@@ -34,6 +37,8 @@ func newKeep(a *app) *cobra.Command {
 			if last := len(names) - 1; last > 0 && lengthOfTime.MatchString(names[last]) {
 				query.Set("for", names[last])
 				names = names[:last]
+			} else if last > 0 && bareNumber.MatchString(names[last]) {
+				return fmt.Errorf("the time %s lacks a unit: write %[1]sm, %[1]sh or %[1]sd", names[last])
 			}
 			cluster, err := a.connect()
 			if err != nil {

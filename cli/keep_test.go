@@ -42,6 +42,7 @@ func TestKeepSaysWhatHoldsNow(t *testing.T) {
 	}
 	wantWords(t, g.runs(t, "", "keep", "nb", "hog", "1d12h").stdout, "Kept nb until 4 Mar 14:20. Its time lasts until", "beyond its owner's share of GPUs. Keeping does not help")
 	wantWords(t, g.runs(t, "", "keep", "8h").stdout, "8h needs no keeping, and is never stopped for others: the cluster has no limits.")
+	wantWords(t, g.runs(t, "", "keep", "nb", "8").stderr, "lacks a unit: write 8m, 8h or 8d")
 	if !g.received("POST /ddocker/keep/hog?for=1d12h") || !g.received("POST /ddocker/keep/8h") {
 		t.Errorf("the agent got %q", g.changes())
 	}
@@ -149,5 +150,25 @@ func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	got := g.runs(t, "", "logs", "-f", "llm")
 	if want := (result{0, "llm-0 (h1) | run 1, goes on: false\nllm-0 (h1) | run 2, goes on: true\n", "llm: " + turns.DescribeStop(away, time.Now()) + "\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestAWaitNamesAllThatMakeWay(t *testing.T) {
+	g := newAgent(t)
+	away := &types.Standing{Stop: &types.Stop{Stage: types.StopStopped, Reason: types.ReasonSpare, At: longAgo}}
+	var looks atomic.Int32 // at the second job, which the first one outlasts
+	g.HandleFunc("/ddocker/jobs/first", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, asJSON(types.Job{Name: "first", Done: 1, Runs: max(0, 3-int(looks.Load()))}))
+	})
+	g.HandleFunc("/ddocker/jobs/lr", func(w http.ResponseWriter, _ *http.Request) {
+		job := types.Job{Name: "lr", Done: 2}
+		if looks.Add(1) < 3 {
+			job = types.Job{Name: "lr", Waits: 2, Stop: away.Stop, StopOf: "lr-1"}
+			job.Members = []types.Member{{Name: "lr-1", State: types.JobWaits, Standing: away}, {Name: "lr-2", State: types.JobWaits, Standing: away}}
+		}
+		fmt.Fprint(w, asJSON(job))
+	})
+	if got := g.runs(t, "", "jobs", "wait", "first", "lr"); strings.Count(got.stderr, "lr-1 made way") != 1 || strings.Count(got.stderr, "lr-2 made way") != 1 {
+		t.Errorf("%+v", got)
 	}
 }

@@ -38,22 +38,34 @@ func (a *app) takesNotices(c *cobra.Command) bool {
 	return true
 }
 
-// showNotices prints the user's new notices after a command. It asks only an agent that the command has reached, and
-// is silent about every failure.
-func (a *app) showNotices(ctx context.Context, c *cobra.Command) {
+// connectAgain returns a connection to the agent that the command has reached, if any. It starts no further ssh.
+func (a *app) connectAgain() (*connection, bool) {
 	reached := a.reached.Load()
-	if reached == nil || ctx.Err() != nil || !a.takesNotices(c) {
-		return
+	if reached == nil {
+		return nil, false
 	}
 	reached.endLogins.Store(true)
-	cluster := &connection{http: &http.Client{Transport: reached.transport}, name: userAgent(a.Version)}
+	return &connection{http: &http.Client{Transport: reached.transport}, name: userAgent(a.Version)}, true
+}
+
+// showNotices prints the user's new notices after a command. It asks only an agent that the command has reached, and
+// is silent about every failure. Stopped is a container of which the user has just read that it has made way, or "".
+func (a *app) showNotices(ctx context.Context, c *cobra.Command, stopped string) {
+	if ctx.Err() != nil || !a.takesNotices(c) {
+		return
+	}
+	cluster, ok := a.connectAgain()
+	if !ok {
+		return
+	}
 	asking, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
 	var list []types.Notice
 	if cluster.get(asking, types.PathUnseen, nil, &list) != nil || len(list) == 0 {
 		return
 	}
-	lines, told := formatNotices(list, time.Now())
+	_, told := formatNotices(list, time.Now())
+	lines, _ := formatNotices(slices.DeleteFunc(list, func(n types.Notice) bool { return n.Event == types.NoticeMadeWay && n.Container == stopped }), time.Now())
 	fmt.Fprint(a.Stderr, lines)
 	body, _ := json.Marshal(told) // strings always encode
 	telling, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))

@@ -76,6 +76,24 @@ func (c *lineClient) ContainerCreate(ctx context.Context, request client.Contain
 	return created, err
 }
 
+// ContainerAttach notes the container, so that the command can say why it has ended.
+func (c *lineClient) ContainerAttach(ctx context.Context, id string, o client.ContainerAttachOptions) (client.ContainerAttachResult, error) {
+	attached, err := c.APIClient.ContainerAttach(ctx, id, o)
+	if err == nil {
+		c.a.noteJoined(id)
+	}
+	return attached, err
+}
+
+// ExecCreate does the same for "container exec".
+func (c *lineClient) ExecCreate(ctx context.Context, id string, o client.ExecCreateOptions) (client.ExecCreateResult, error) {
+	created, err := c.APIClient.ExecCreate(ctx, id, o)
+	if err == nil && o.AttachStdout {
+		c.a.noteJoined(id)
+	}
+	return created, err
+}
+
 // ContainerWait returns no result for a container that was left in line.
 func (c *lineClient) ContainerWait(ctx context.Context, id string, o client.ContainerWaitOptions) client.ContainerWaitResult {
 	if c.left {

@@ -110,6 +110,7 @@ func (a *app) startAttached(ctx context.Context, o *startOptions, names []string
 		s.conn.Close()
 		return err
 	}
+	a.noteJoined(id)
 	if err := a.join(ctx, s); err != nil {
 		if errors.Is(err, errDetached) {
 			return nil

@@ -134,7 +134,11 @@ func (a *app) wayIn() (wayin.Cluster, error) {
 	if err != nil {
 		return wayin.Cluster{}, err
 	}
-	return wayin.Cluster{Docker: c.docker, Open: c.openRaw, Describe: describe, Lasting: func(err error) bool {
+	explainStop := func(ctx context.Context, container string) string {
+		line, _ := c.explainStop(ctx, container)
+		return line
+	}
+	return wayin.Cluster{Docker: c.docker, Open: c.openRaw, Describe: describe, ExplainStop: explainStop, Lasting: func(err error) bool {
 		refusal, ok := errors.AsType[*apiError](err)
 		return errdefs.IsUnauthorized(err) || ok && refusal.status == http.StatusForbidden
 	}}, nil

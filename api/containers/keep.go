@@ -44,6 +44,12 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 	case t.Placement == nil:
 		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptOutside})
 		return
+	case t.Placement.AutoRemove:
+		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptAutoRemove})
+		return
+	case t.Placement.IsComposed():
+		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptCompose})
+		return
 	}
 	kept := a.listKept(c, t.Placement)
 	var keeping errgroup.Group

@@ -70,6 +70,7 @@ func (a *Containers) Line() []Waiter {
 			}
 			if p.Gang() != nil {
 				rows = append(rows, a.describeWaitingGang(l, p, row, now))
+				noteUnaided(l, p, &rows[len(rows)-1], now)
 				continue
 			}
 			hosts := l.MayTake(p)
@@ -89,7 +90,9 @@ func (a *Containers) Line() []Waiter {
 			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
 				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
 			}
-			rows = append(rows, Waiter{row, why})
+			if rows = append(rows, Waiter{row, why}); all.lacks {
+				noteUnaided(l, p, &rows[len(rows)-1], now)
+			}
 		}
 	})
 	for i := range rows {
@@ -101,6 +104,7 @@ func (a *Containers) Line() []Waiter {
 // outlook is what can be said about all that wait for the same.
 type outlook struct {
 	room  *time.Time
+	lacks bool   // none of the hosts has room
 	whole string // why they wait, for readers who see everything
 	why   waitReasons
 }
@@ -124,7 +128,7 @@ func (a *Containers) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*s
 	if all.room != nil && all.room.Before(now) {
 		all.room = &now // it only waits for those before it
 	}
-	if len(misfit.Lacks) > 0 {
+	if all.lacks = len(misfit.Lacks) == len(hosts); len(misfit.Lacks) > 0 {
 		nameless := misfit.Nameless()
 		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	}

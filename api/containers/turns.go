@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -25,10 +26,12 @@ type turnFigures struct {
 	prospects map[string]*types.Prospect
 }
 
-// askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. The returned
-// function waits for the figures of all placements.
+// askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
+// limits there is seldom anything to say. The returned function waits for the figures of all placements.
 func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
-	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
+	if !strings.HasPrefix(c.UserAgent(), "ddocker/") || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.Settings().Limits != nil || l.HasPreemptions()
+	}) {
 		return func() *turnFigures { return nil }
 	}
 	answer, sees := make(chan standing.Running, 1), a.Sight(c)
@@ -120,7 +123,8 @@ func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger
 				}
 			}
 		} else if shares := l.Shares(); shares != nil && shares.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
-			x.Says += explainWay(w, view.HasWay(w, nodes))
+			hasWay := view.HasWay(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
+			x.Says += explainWay(l, w, hasWay && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
 		}
 	})
 }
@@ -134,18 +138,42 @@ func chooseRoom(room *time.Time, is *types.Prospect) *time.Time {
 }
 
 // explainWay returns a sentence about a container within its owner's share for which none is making way.
-func explainWay(w *ledger.Placement, hasWay bool) string {
+func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	switch {
 	case hasWay && w.ID == "":
 		return " Others would make way for it."
 	case hasWay:
 		return " Others can make way for it, unless those before it in line need that room."
-	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
-		return " It has made way itself while it slept, so only containers that are spare or beyond a share make way for it."
-	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
-		return " It has made way itself, so none makes way for it that is only over its time."
 	}
-	return " None makes way for it now: too few of those in its way have slept long enough, are over their time, spare or beyond a share."
+	return " None makes way for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of those in its way have slept long enough, are over their time, spare or beyond a share") + "."
+}
+
+// findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
+func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
+	if w.Waits() && w.HasFailedAfterStop(now) {
+		return "its start has failed after others had made way, and it gets no more for an hour"
+	}
+	for _, try := range w.Tried {
+		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
+			return "host " + n.Name + " could not get its image or make it, and is left alone for an hour"
+		}
+	}
+	switch {
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
+		return "it has slept itself, so only containers that are spare or beyond a share go for it"
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
+		return "it was over its time itself, so none goes for it for that reason"
+	}
+	return ""
+}
+
+// noteUnaided adds to a row of the line why none makes way for an entry within its owner's share that lacks room.
+func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
+	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
+		return
+	}
+	more := "; none makes way for it: " + cmp.Or(findHindrance(l, w, now), "too few in its way have a reason to")
+	row.Why, row.why.owner = row.Why+more, row.why.owner+more
 }
 
 // adviseWaiting adds to the refusal of a create that others would make way for the container, if that is so.

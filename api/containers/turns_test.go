@@ -51,6 +51,7 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		w.As("carol", ledger.Member)
 		h.Create("train", oneWaiting)
 		h.Want(http.StatusOK, "None makes way for it now", wire.Get, "/ddocker/why/train", "")
+		h.Want(http.StatusOK, "none makes way for it: too few", wire.Get, types.PathQueue, "")
 		time.Sleep(time.Hour)
 		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneCard)
 		h.Want(http.StatusOK, "Others would make way for it", wire.Post, types.PathWhyNew, oneCard)
@@ -98,6 +99,43 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		x, why := listExtras(w, "ddocker/1")["nb"], get[types.Explanation](w, "/ddocker/why/nb")
 		if x.Failure != "" || x.Standing.Stop.Stage != types.StopStopped || strings.Contains(why.Says, "exit code") || !strings.Contains(why.Says, "ddocker start --wait nb") {
 			t.Errorf("after its stop, ps has %s, and why says %q", wire.Raw(x), why.Says)
+		}
+		if got := h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "").Body; w.Placement("nb") == nil {
+			t.Fatalf("a prune has taken it: %s", got)
+		}
+		h.Want(http.StatusNotModified, "", wire.Post, "/containers/nb/stop", "")
+		h.Want(http.StatusOK, w.Placement("nb").Container, wire.Post, "/containers/prune", "")
+	})
+}
+
+func TestASpareContainerReturnsAlsoAfterAStopAndAStartInItsPlace(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{})
+		h := w.Hosts[0]
+		s := ledger.See(h.Replica, (*ledger.Ledger).Settings)
+		s.Stopped = settings.StoppedHolds
+		w.Configure(s)
+		w.RunAs("bob", "sp", apitest.BodyWithGPUs(2, `,"ddocker.spare":""`, ""))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/sp/stop", "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/sp/start", "")
+		w.As("carol", ledger.Member)
+		h.Create("train", oneWaiting)
+		time.Sleep(time.Second)
+		w.GiveNotice()
+		if time.Sleep(time.Minute); !w.Placement("sp").Waits() {
+			t.Errorf("it is %s", wire.Raw(w.Placement("sp")))
+		}
+	})
+}
+
+func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{GPUs: new(1)})
+		h := w.Hosts[0]
+		w.RunAs("bob", "nb", oneCard)
+		h.Want(http.StatusCreated, "fills that share first", wire.Post, "/containers/create?name=brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
+		if h.Want(http.StatusOK, `"Exempt":"rm"`, wire.Post, "/ddocker/keep/brief", ""); w.Placement("brief").Kept != nil {
+			t.Error("it counts as kept")
 		}
 	})
 }

@@ -286,7 +286,7 @@ func ExplainProspect(is *types.Prospect, now time.Time) string {
 	case is.Spare:
 		says = append(says, "None makes way for it: it is spare.")
 	case is.Beyond:
-		says = append(says, "None makes way for it: it is beyond its owner's share of GPUs.")
+		says = append(says, "None makes way for it: it is beyond its owner's share of GPUs. That owner's own sleepers do, if it is within the share then.")
 	}
 	return strings.Join(says, " ")
 }

@@ -68,6 +68,13 @@ func (s *server) session(ctx context.Context, wish ssh.NewChannel) {
 		}
 		if err != nil {
 			code = failed
+		}
+		if s.ExplainStop != nil && (code > 128 || one.size != nil) { // a signal may have ended it, or a person reads it
+			if line := s.ExplainStop(ctx, s.name); line != "" {
+				err = errors.New(line)
+			}
+		}
+		if err != nil {
 			s.complain(channel.Stderr(), err)
 		}
 		// In this order: at the end of the output, a client without input closes the channel at once.

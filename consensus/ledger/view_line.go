@@ -19,8 +19,8 @@ func (l *Ledger) Position(p *Placement, now time.Time) int {
 func (l *Ledger) HasLine() bool { return len(l.waiting) > 0 }
 
 // Unfinished returns the placements that no prune may take: those that the cluster is about to start or may retry,
-// those that have made way and were neither started nor stopped since,
-// and the members that have not succeeded in a job that has such placements. Without those it would seem a success.
+// and the members that have not succeeded in a job that has such placements: without those it would seem a success.
+// It also returns the other containers that have made way, and were neither started nor stopped since.
 func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	active := map[string]bool{}
 	for _, p := range l.placements {
