@@ -149,7 +149,7 @@ func (r *rivalry) judgeKept() {
 		var excused, unstarted bool
 		r.change(func() {
 			excused, unstarted = t.made == never || len(t.removals) > 0, t.job == "" && len(t.stays) == 0
-			excused = excused || t.exempt == removable && (len(t.stops)+len(t.kills) > 0 || t.running() == nil && !unstarted)
+			excused = excused || t.exempt == removable && (len(t.stops)+len(t.kills) > 0 || t.running() == nil && (!unstarted || slices.ContainsFunc(t.starts, span.isOpen)))
 		})
 		switch p := r.hosts[0].placement(t.name); {
 		case t.owner == "":

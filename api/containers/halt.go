@@ -81,8 +81,8 @@ func (a *Containers) noteStop(ctx context.Context, t ledger.Target) {
 	}
 }
 
-// autoRemove removes a container that has left the line, if it was made with --rm. Its engine would do that
-// only after it has run.
+// autoRemove removes a container that has left the line or was refused a start, if it was made with --rm. Its engine
+// would do that only after a start of its own.
 func (a *Containers) autoRemove(ctx context.Context, t ledger.Target) {
 	t = a.Refresh(t)
 	if t.Placement == nil || t.Placement.Job != nil || !a.Hosts.Answers(t.Node) {
@@ -94,6 +94,6 @@ func (a *Containers) autoRemove(ctx context.Context, t ledger.Target) {
 		_, err = a.Request(ctx, wire.Del, t.Node, "/containers/"+t.Container, url.Values{"v": {"1"}}, nil)
 	}
 	if err != nil {
-		a.Log.Debug("container has left the line, and stays", "container", t.Name, "err", err)
+		a.Log.Debug("container with --rm has not run, and stays", "container", t.Name, "err", err)
 	}
 }

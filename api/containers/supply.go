@@ -46,25 +46,29 @@ func (a *Containers) claim(ctx context.Context, t ledger.Target, wait bool, star
 }
 
 // sendStart passes on a start or a restart. If that fails for a container with GPUs, and another container takes
-// its place, it starts that one.
+// its place, it starts that one. As on an engine, a start that fails removes a container with --rm, also if it is
+// the holder that refuses: "docker run" waits for that before it shows the error.
 func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
-	if !wantsCards(t.Placement) {
-		a.Send(w, c, t.Node, t.Container)
-		return
+	send := func(to ledger.Target) *wire.Recorder {
+		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
+		a.Send(answer, c, to.Node, to.Container)
+		return answer
 	}
-	first := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-	a.Send(first, c, t.Node, t.Container)
-	if first.Status >= http.StatusBadRequest && first.Status < http.StatusBadGateway {
+	answer := send(t)
+	if wantsCards(t.Placement) && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
 		if other, ok := a.findSupply(c.Context(), t); ok {
-			a.Send(w, c, other.Node, other.Container)
-			return
+			answer = send(other)
 		}
 	}
-	for key, values := range first.Headers {
+	refused := answer.Status >= http.StatusBadRequest && answer.Status != http.StatusBadGateway // that one may have started
+	if refused && c.Row.Path == fleet.PathStart && a.Refresh(t).Placement.State() == ledger.StateHolding {
+		a.autoRemove(context.WithoutCancel(c.Context()), t)
+	}
+	for key, values := range answer.Headers {
 		w.Header()[key] = values
 	}
-	w.WriteHeader(first.Status)
-	w.Write(first.Body.Bytes())
+	w.WriteHeader(answer.Status)
+	w.Write(answer.Body.Bytes())
 }
 
 // findSupply asks the holder whether the container gets its GPUs. It returns the container that has taken its place
