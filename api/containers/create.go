@@ -223,9 +223,6 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Wait, o.Reserve.Time, o.Reserve.Spare, err = w.Patience(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.Spare && o.Reserve.AutoRemove && s.Limits != nil {
-		return nil, wire.Invalid("a container with --rm never makes way, because its files would be lost: leave out --rm or --spare")
-	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))

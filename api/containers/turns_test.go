@@ -256,7 +256,7 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 			t.Errorf("its start says %q", got)
 		}
 		w.WantWords(warnings("third", oneWaiting), "bob has 2 GPUs and a share of 1: no other user makes way for this one, and once it runs it makes way when somebody waits")
-		h.Want(http.StatusBadRequest, "leave out --rm or --spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
+		h.Want(http.StatusCreated, "will not make way although it is spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
 		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "make way") {
 			t.Errorf("a refusal beyond the share says %s", got)
 		}
