@@ -149,7 +149,7 @@ func (r *rivalry) judgeKept() {
 		var excused, unstarted bool
 		r.change(func() {
 			excused, unstarted = t.made == never || len(t.removals) > 0, t.job == "" && len(t.stays) == 0
-			excused = excused || t.exempt == removable && (len(t.stops)+len(t.kills) > 0 || t.running() == nil && !unstarted)
+			excused = excused || t.exempt == removable && (len(t.stops)+len(t.kills) > 0 || t.running() == nil && (!unstarted || slices.ContainsFunc(t.starts, span.isOpen)))
 		})
 		switch p := r.hosts[0].placement(t.name); {
 		case t.owner == "":
@@ -185,7 +185,7 @@ func (r *rivalry) wasPreempted(t *tenant, i int) bool {
 func (r *rivalry) isDueAfter(t *tenant, n int) bool {
 	last := t.stays[n-1]
 	if r.wasPreempted(t, n-1) || t.job == "" {
-		return r.wasPreempted(t, n-1) && (t.job != "" || t.spare)
+		return r.wasPreempted(t, n-1) && (t.job != "" || t.spare || slices.ContainsFunc(r.placeOf(t).verdicts, func(v *verdict) bool { return v.inVain && v.to >= last.from }))
 	}
 	failures := 0
 	for i, run := range t.stays[:n] {

@@ -54,6 +54,7 @@ type Node struct {
 	starts starts
 	rounds rounds
 	stages stages
+	stops  stops
 
 	migrations migrations
 	backups    backups

@@ -396,6 +396,11 @@ func (n *Node) catchUp() error {
 
 func (n *Node) ready(p *ledger.Placement) (id string, err error) {
 	n.takeNameBack(p)
+	if p.IsStoppedInPlace() {
+		if _, err := n.regain(p, false); err != nil { // it needs no leader to start
+			n.Log.Warn("container starts, but will not return by itself if it makes way", "container", p.Name, "err", err)
+		}
+	}
 	if !p.Rests() {
 		if p.IsMigrating() && p.Migration.Halted { // it shall run on its target again
 			if _, err := n.regain(p, false); err != nil {

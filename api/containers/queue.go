@@ -70,6 +70,7 @@ func (a *Containers) Line() []Waiter {
 			}
 			if p.Gang() != nil {
 				rows = append(rows, a.describeWaitingGang(l, p, row, now))
+				noteUnaided(l, p, &rows[len(rows)-1], now)
 				continue
 			}
 			hosts := l.MayTake(p)
@@ -92,7 +93,9 @@ func (a *Containers) Line() []Waiter {
 			if roams := "; " + roamWords; p.Turn.Roam != nil {
 				row.Why, why = row.Why+roams, waitReasons{why.owner + roams, why.others + roams}
 			}
-			rows = append(rows, Waiter{row, why})
+			if rows = append(rows, Waiter{row, why}); all.lacks {
+				noteUnaided(l, p, &rows[len(rows)-1], now)
+			}
 		}
 	})
 	for i := range rows {
@@ -104,6 +107,7 @@ func (a *Containers) Line() []Waiter {
 // outlook is what can be said about all that wait for the same.
 type outlook struct {
 	room  *time.Time
+	lacks bool   // none of the hosts has room
 	whole string // why they wait, for readers who see everything
 	why   waitReasons
 }
@@ -127,7 +131,7 @@ func (a *Containers) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*s
 	if all.room != nil && all.room.Before(now) {
 		all.room = &now // it only waits for those before it
 	}
-	if len(misfit.Lacks) > 0 {
+	if all.lacks = len(misfit.Lacks) == len(hosts); len(misfit.Lacks) > 0 {
 		nameless := misfit.Nameless()
 		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	}

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 // What lists, explanations, creates and starts say about making way.
@@ -24,10 +26,12 @@ type turnFigures struct {
 	prospects map[string]*types.Prospect
 }
 
-// askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. The returned
-// function waits for the figures of all placements.
+// askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
+// limits there is seldom anything to say. The returned function waits for the figures of all placements.
 func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
-	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
+	if !strings.HasPrefix(c.UserAgent(), "ddocker/") || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.Settings().Limits != nil || l.HasPreemptions()
+	}) {
 		return func() *turnFigures { return nil }
 	}
 	answer, sees := make(chan standing.Running, 1), a.Sight(c)
@@ -119,7 +123,8 @@ func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger
 				}
 			}
 		} else if shares := l.Shares(); shares != nil && shares.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
-			x.Says += explainWay(w, view.HasWay(w, nodes))
+			hasWay := view.HasWay(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
+			x.Says += explainWay(l, w, hasWay && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
 		}
 	})
 }
@@ -133,18 +138,42 @@ func chooseRoom(room *time.Time, is *types.Prospect) *time.Time {
 }
 
 // explainWay returns a sentence about a container within its owner's share for which none is making way.
-func explainWay(w *ledger.Placement, hasWay bool) string {
+func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	switch {
 	case hasWay && w.ID == "":
 		return " Others would make way for it."
 	case hasWay:
 		return " Others can make way for it, unless those before it in line need that room."
-	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
-		return " It has made way itself while it slept, so only containers that are spare or beyond a share make way for it."
-	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
-		return " It has made way itself, so none makes way for it that is only over its time."
 	}
-	return " None makes way for it now: too few of those in its way have slept long enough, are over their time, spare or beyond a share."
+	return " None makes way for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of those in its way have slept long enough, are over their time, spare or beyond a share") + "."
+}
+
+// findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
+func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
+	if w.Waits() && w.HasFailedAfterStop(now) {
+		return "its start has failed after others had made way, and it gets no more for an hour"
+	}
+	for _, try := range w.Tried {
+		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
+			return "host " + n.Name + " could not get its image or make it, and is left alone for an hour"
+		}
+	}
+	switch {
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
+		return "it has slept itself, so only containers that are spare or beyond a share go for it"
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
+		return "it was over its time itself, so none goes for it for that reason"
+	}
+	return ""
+}
+
+// noteUnaided adds to a row of the line why none makes way for an entry within its owner's share that lacks room.
+func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
+	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
+		return
+	}
+	more := "; none makes way for it: " + cmp.Or(findHindrance(l, w, now), "too few in its way have a reason to")
+	row.Why, row.why.owner = row.Why+more, row.why.owner+more
 }
 
 // adviseWaiting adds to the refusal of a create that others would make way for the container, if that is so.
@@ -175,10 +204,10 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 
 // warnOfShare returns what the owner should know about a container that has just got its place, or joined the line, and
 // also sets it as a header. It is empty if there is nothing to say.
-func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement, autoRemove bool) (warning string) {
+func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if l.Settings().Limits != nil && l.Placement(p.ID) != nil {
-			warning = describeShare(l, l.Placement(p.ID), autoRemove)
+			warning = describeShare(l, l.Placement(p.ID))
 		}
 	})
 	if warning != "" {
@@ -187,26 +216,25 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement, autoRemove 
 	return warning
 }
 
-func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) string {
+func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	shares := l.Shares()
+	has, share := shares.HeldBeside(p), shares.Of(p.Owner).GPUs
+	beyond := shares.IsBeyond(p) || p.NeverMakesWay() && len(p.Grant.GPUs) > 0 && share != settings.Unlimited && shares.Held(p.Owner) > share
 	switch {
-	case p.Spare && autoRemove:
+	case p.Spare && p.AutoRemove:
 		return "this container will not make way although it is spare: with --rm its files would be lost"
 	case p.Spare && p.IsComposed():
 		return "this container will not make way although it is spare: it is a part of a compose project"
-	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !shares.IsBeyond(p):
+	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
 	}
-	has, share := shares.Held(p.Owner), shares.Of(p.Owner).GPUs
-	for _, m := range l.Together(p) {
-		if own := len(m.Grant.Of); own > 0 { // MIG devices of one GPU count as one
-			has -= own
-		} else {
-			has -= len(m.Grant.GPUs)
-		}
-	}
-	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, max(has, 0), share)
-	if has < share {
+	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, has, share)
+	switch {
+	case share == 0:
+		head = p.Owner + " has no share of GPUs"
+	case has > share:
+		head = fmt.Sprintf("%s has %d GPUs and a share of %d", p.Owner, has, share)
+	case has < share:
 		head += " and asks for more than the rest"
 	}
 	subject := "this one"
@@ -214,25 +242,25 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement, autoRemove bool) strin
 		subject = "each further member of job " + p.Job.Name
 	}
 	switch {
-	case p.Waits() && (autoRemove || p.IsComposed()):
-		return head + ": none makes way for " + subject
+	case p.Waits() && p.NeverMakesWay():
+		return head + ": no other user makes way for " + subject
 	case p.Waits(): // a gang waits also if there is room
-		return head + ": none makes way for " + subject + ", and once it runs it makes way when somebody waits"
-	case autoRemove, p.IsComposed():
-		return head + ": this one is never stopped, but counts for that share"
+		return head + ": no other user makes way for " + subject + ", and once it runs it makes way when somebody waits"
+	case p.NeverMakesWay():
+		return head + ": this one is never stopped and fills that share first, so older ones may have to make way when somebody waits"
 	}
 	return head + ": " + subject + " makes way when somebody waits"
 }
 
 // warnOfCreated is warnOfShare for a create, whose reservation is at this index of the log.
-func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, o *Order, p *ledger.Placement, index uint64) []string {
+func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p *ledger.Placement, index uint64) []string {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)
 	defer cancel()
 	a.Cfg.Log.Wait(ctx, index) // the container is made: it does without the warning
-	if warning := a.warnOfShare(answer.Headers, p, o.autoRemove); warning != "" {
+	if warning := a.warnOfShare(answer.Headers, p); warning != "" {
 		return []string{warning}
 	}
 	return nil

@@ -34,7 +34,7 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 	for id := range all {
 		was, is, verbs := before[id], after[id], verbsOf(c)
 		if is.Gang() != nil {
-			verbs = append(verbs, "Gang")
+			verbs = append([]string{"Gang"}, verbs...)
 		}
 		if was.IsMigrating() && is != nil && !is.IsMigrating() && is.Migrated.Why != "" {
 			verbs = append([]string{"Abort"}, verbs...)
