@@ -180,9 +180,17 @@ func (l *Ledger) HasJustRoom(w *Placement) bool {
 }
 
 // findEarmark returns an entry of the line that would lose its earmarked room if p ran on the node with the
-// request r, or nil.
+// request r, or nil. Room that was made for it already does not count on notices for others: those may be answered.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {
-	seated := l.layOut(n, p.ID, true, nil).seated
+	if w := l.findUnseated(n, p, r, true); w != nil {
+		return w
+	}
+	return l.findUnseated(n, p, r, false)
+}
+
+// findUnseated is findEarmark for one layout: see layOut.
+func (l *Ledger) findUnseated(n *Node, p *Placement, r *sched.Request, noticed bool) *Placement {
+	seated := l.layOut(n, p.ID, noticed, nil).seated
 	if len(seated) == 0 {
 		return nil
 	}
@@ -193,7 +201,7 @@ func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement
 	if !ok {
 		return nil // it has no room in any case
 	}
-	beside := l.layOut(n, p.ID, true, g).seated
+	beside := l.layOut(n, p.ID, noticed, g).seated
 	if at := slices.IndexFunc(seated, func(w *Placement) bool { return !slices.Contains(beside, w) }); at >= 0 {
 		return seated[at]
 	}

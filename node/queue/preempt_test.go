@@ -38,6 +38,7 @@ func TestWhoMakesWay(t *testing.T) {
 		"spare goes at once and returns":                       oneLeft + "add s bob a 1 spare; add w alice any 1; want s=spare/w/0; keep s; yield w a; end s; want s=waits w=runs; none; rm w; want s=runs",
 		"a stop by its owner stays":                            oneLeft + "add s bob a 1 spare; add w alice any 1; yield w a; stop s; end s; want s=rests",
 		"the newest is beyond the share":                       twoLeft + "add h1 hog a 1 job; add h2 hog a 1 job; add w alice any 1; want h1=runs h2=share/w/0; yield w a; end h2; want h2=waits w=runs; add w2 carol any 1; none; rm w; want w2=runs h2=waits",
+		"freed room is kept beside another notice":             fullB + "add a1 rich a 1; add big carol a 2; add j bob a 1 job; sleep j 3h; add w alice any 1; sleep big 3h; add w2 carol any 1; want j=asleep/w/15 big=asleep/w2/15; yield w a; end j; want w=runs j=waits",
 		"not for a waiter beyond its share":                    sleeper + "add w hog any 2; none",
 		"not for a spare waiter":                               sleeper + "add w alice any 1 spare; none",
 		"not for more than a share in all":                     two + "add w hog any 1; add w2 hog any 1; want nb2=asleep/w/15 nb=runs",
