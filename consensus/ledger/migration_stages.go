@@ -166,6 +166,9 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 	if p.HasReached(MigrationArrived) {
 		return refuse(Conflict, "container %s has arrived on host %s already", p.Name, l.nodeName(p.Node))
 	}
+	if now := l.placements[c.Placement]; c.Cancel && now != nil && now.Migrated != nil && now.Migrated.ID == c.Migration && now.Migrated.Why == "" {
+		return refuse(Conflict, "container %s has arrived on host %s already", now.Name, now.Migrated.To)
+	}
 	if p != nil {
 		l.abort(p, cmp.Or(c.Why, "it was cancelled"))
 		if c.Cancel && p.Migration.Drain {

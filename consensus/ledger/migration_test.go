@@ -192,3 +192,14 @@ func TestASnapshotWithHalfAMigrationIsRefused(t *testing.T) {
 		t.Error("it was read")
 	}
 }
+
+func TestACancelThatComesAfterTheEndOfItsMigrationIsRefused(t *testing.T) {
+	l := played(t, "reserve p web on=n1; confirm p c; migrate p to=n2").ledger
+	cancel := &Abort{Placement: "p", Migration: l.Placement("p").Migration.ID, Cancel: true}
+	for l.Placement("p").IsMigrating() {
+		must(t, l, Command{Proceed: nextStep(l.Placement("p"))})
+	}
+	if refusal := l.abortAsked(cancel).Refusal; refusal == nil || !strings.Contains(refusal.Message, "has arrived") {
+		t.Errorf("it gets %v", refusal)
+	}
+}
