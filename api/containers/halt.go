@@ -44,9 +44,30 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		if t, ok = a.Locate(w, c, c.Ref); ok {
-			a.noteStop(c.Context(), t)
-			a.Send(w, c, t.Node, t.Container)
+		a.forwardHalt(w, c)
+	}
+}
+
+// forwardHalt sends a stop to the container's host. A move may overtake it before that, or while the program ends.
+func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	if t.Placement.IsFrozen() {
+		if a.haltMoving(w, c, t) {
+			return
+		}
+		t = a.Refresh(t)
+	}
+	if t, ok = a.Reach(w, c, t); !ok {
+		return
+	}
+	a.noteStop(c.Context(), t)
+	a.Send(w, c, t.Node, t.Container)
+	if p := a.Refresh(t).Placement; p.IsMigrating() && !p.Migration.Halted && !isOutlived(c) {
+		if err := a.recordHalt(context.WithoutCancel(c.Context()), p); err != nil {
+			a.Log.Warn("a move may start a container that was stopped", "container", t.Name, "err", err)
 		}
 	}
 }

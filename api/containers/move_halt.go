@@ -15,13 +15,10 @@ import (
 // has answered; otherwise the container is stopped like any other.
 func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
 	ctx, p := c.Context(), t.Placement
-	signal := strings.TrimPrefix(strings.ToUpper(c.URL.Query().Get("signal")), "SIG")
-	if c.Row.Path == fleet.PathKill && !p.IsFrozen() && !p.HasTurn() && !slices.Contains([]string{"", "KILL", "9", "TERM", "15"}, signal) {
-		return false // programs outlive the others
+	if isOutlived(c) && !p.IsFrozen() && !p.HasTurn() {
+		return false
 	}
-	soon, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
-	_, err := a.Decide(soon, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
+	err := a.recordHalt(ctx, p)
 	now := a.Refresh(t).Placement
 	switch {
 	case err != nil && (now.IsFrozen() || p.HasTurn()):
@@ -36,6 +33,19 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return true
+}
+
+// isOutlived reports whether a call sends a signal that programs often outlive.
+func isOutlived(c *fleet.Call) bool {
+	signal := strings.TrimPrefix(strings.ToUpper(c.URL.Query().Get("signal")), "SIG")
+	return c.Row.Path == fleet.PathKill && !slices.Contains([]string{"", "KILL", "9", "TERM", "15"}, signal)
+}
+
+func (a *Containers) recordHalt(ctx context.Context, p *ledger.Placement) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	_, err := a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
+	return err
 }
 
 // pause pauses a container, unless a move is about to stop it.
