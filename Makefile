@@ -26,6 +26,7 @@ CLIENTS ?= $(CURDIR)/bin/docker-clients
 SYSTEMS ?= darwin-arm64 darwin-amd64 windows-amd64 linux-amd64 linux-arm64
 N       ?= 350
 TURNS   ?= 300
+MOVES   ?= 100
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
@@ -47,7 +48,7 @@ CI_SUITES := $(ALONE) -- test-race -- test-lab
 SUITES    := $(ALONE) test-race test-lab-race test-bench test-vm \
   -- test-metrics test-doctor test-editors test-training test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-wine \
-  -- test-docker mutants
+  -- test-docker test-moves mutants
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
 except = ddocker/agent $$(go list ./... | grep -vxF $(addprefix -e ,ddocker/agent $(1)))
@@ -202,8 +203,13 @@ soak: engines
 	go run ./test/soak -time $(TIME)
 
 sim:
-	@$(call gotest,-count=1 -run '$(STEPS)',./agent)
-	go run ./test/sim -n $(N) -turns $(TURNS)
+	@$(call gotest,-count=1 -short -run '$(STEPS)',./agent)
+	go run ./test/sim -n $(N) -turns $(TURNS) -moves $(MOVES)
+
+# All passages of the tours, of which sim plays a part, and more schedules of moves.
+test-moves:
+	@$(call gotest,-count=1 -run HappensToAMove,./agent)
+	go run ./test/sim -n 0 -moves 1000
 
 mutants:
 	nice go run ./test/mutants

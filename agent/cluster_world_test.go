@@ -52,6 +52,8 @@ type world struct {
 	users   []string              // see admitUsers
 	desks   map[string]*vnet.Host // by user; root's is under ""
 	mixed   bool                  // some containers share cores, which the engines in memory report as a violation
+	// onStep, unless it is nil, is called when a live agent reaches a step. It is set before any agent starts.
+	onStep func(*member, crash.Step)
 
 	mu      sync.Mutex // guards the fields below
 	clients map[string]*client.Client
@@ -359,6 +361,11 @@ func (h *member) arm(f *trap) {
 // atStep is called at each step of the given run of the agent.
 func (h *member) atStep(life *vnet.Host, s crash.Step) {
 	h.mu.Lock()
+	if h.life == life && h.of.onStep != nil {
+		h.mu.Unlock()
+		h.of.onStep(h, s)
+		h.mu.Lock()
+	}
 	defer h.mu.Unlock()
 	if h.life != life || h.trap == nil || !h.trap.triggers(s) {
 		return

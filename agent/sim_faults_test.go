@@ -38,6 +38,7 @@ func (s *simulation) play() {
 			time.Sleep(min(rest, time.Second))
 			s.supervise()
 			s.revive()
+			s.caravan.endOutages()
 			s.glance()
 		}
 		what := "begins"
@@ -46,6 +47,7 @@ func (s *simulation) play() {
 		}
 		s.note(-1, "%s %s: %+v", t.fault.Kind, what, *t.fault)
 		s.rivalry.noteFault(t.fault, t.ends)
+		s.caravan.noteFault(t.fault, t.ends)
 		cuts := t.fault.cuts()
 		if t.ends {
 			s.end(t.fault)
@@ -103,7 +105,7 @@ func (s *simulation) steady() bool {
 // begin begins a fault.
 func (s *simulation) begin(f *fault) {
 	h, other := s.machines[f.Host], s.machines[f.Other]
-	did := true
+	did := !isMishap(f.Kind)
 	switch f.Kind {
 	case crashed:
 		did = h.isUp()
@@ -257,7 +259,7 @@ func (s *simulation) revive() {
 func (s *simulation) died(f *fault) {
 	select {
 	case h := <-s.traps[f]:
-		if s.tookEffect(f); s.rivalry != nil {
+		if s.tookEffect(f); f.Kind == crashedAtStep && (s.rivalry != nil || s.caravan != nil) {
 			s.count("died at " + string(f.Step))
 		}
 		for _, m := range s.everyone() {

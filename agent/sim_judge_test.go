@@ -227,13 +227,13 @@ func (s *simulation) halfLeft() (wrong []string) {
 }
 
 // excused returns the containers on machines that were set up anew, or that left and came back.
-// They now count as made outside the cluster.
+// They now count as made outside the cluster, like those whose backups have taken their places.
 func (s *simulation) excused() map[string]bool {
 	known := map[string]bool{}
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {
 			for _, c := range n.Observed.Containers {
-				known[c.ID] = s.reborn[n.Name]
+				known[c.ID] = s.reborn[n.Name] || l.DisplacedAs(c.ID) != nil
 			}
 		}
 	})

@@ -19,9 +19,11 @@ type schedule struct {
 	Net      weather
 	Engine   time.Duration // how long an engine needs for a change
 	Faults   []fault       // sorted by At
-	// Only schedules of turns have these: the GPUs of each machine, and the versions of the limits.
+	// Cards are the GPUs of each machine, in schedules of turns and of moves. Rules are the versions of the limits, in the former.
 	Cards []int   `json:",omitempty"`
 	Rules []rules `json:",omitempty"`
+	// Rescue befalls the host of a container that has a backup, in a schedule of moves.
+	Rescue *fault `json:",omitempty"`
 }
 
 // weather is the state of the network.
@@ -108,6 +110,12 @@ func ofMembers(s crash.Step) bool {
 	return way == "join" || way == "leave" || way == "vote"
 }
 
+// ofMoves reports whether a step is only reached when the files of a container travel.
+func ofMoves(s crash.Step) bool {
+	way, _, _ := strings.Cut(string(s), ".")
+	return way == "migrate" || way == "backup" || way == "shelve"
+}
+
 // draw returns the schedule for a seed.
 func draw(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 7))
@@ -155,7 +163,7 @@ func (s *schedule) fault(rng *rand.Rand, all []likelihood) fault {
 	case crashedAtStep:
 		f.Nth = 1 + rng.IntN(3)
 		f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
-		for ofMembers(f.Step) && rng.IntN(3) > 0 || strings.HasPrefix(string(f.Step), "preempt.") { // the first take a while, the others need limits
+		for ofMembers(f.Step) && rng.IntN(3) > 0 || strings.HasPrefix(string(f.Step), "preempt.") || ofMoves(f.Step) { // the first take a while, the others have their own families
 			f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
 		}
 		if ofMembers(f.Step) {

@@ -50,6 +50,7 @@ type simulation struct {
 	traps    map[*fault]<-chan *member
 	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
 	rivalry  *rivalry             // nil unless the schedule is one of turns
+	caravan  *caravan             // nil unless it is one of moves
 
 	mu       sync.Mutex // guards the fields below
 	works    []*work
@@ -86,7 +87,7 @@ type outcome struct {
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule of turns
+	Counts      map[string]int // of what has happened in a schedule of turns or moves
 	Wrong       []string
 }
 
@@ -102,9 +103,12 @@ type simHost struct {
 func (s *simulation) more() *simHost {
 	m := &simHost{member: s.add(), disk: &consensus.Disk{}}
 	m.stores = consensus.NewStoresOn(m.disk)
-	if s.rivalry != nil {
+	switch {
+	case s.rivalry != nil:
 		s.rivalry.equip(m, s.plan.Cards[len(s.machines)])
-	} else {
+	case s.caravan != nil:
+		s.caravan.equip(m, s.plan.Cards[len(s.machines)])
+	default:
 		m.twin.Watch(s.program(m))
 	}
 	return m
@@ -370,7 +374,9 @@ func (s *simulation) found() {
 		keys := slices.DeleteFunc(slices.Clone(s.machines), func(m *simHost) bool { return !link.FileExists(m.data, membership.FileCAKey) })
 		return len(keys) == votersOf(len(s.machines))
 	})
-	if s.rivalry == nil {
+	if s.caravan != nil {
+		s.caravan.createNetworks()
+	} else if s.rivalry == nil {
 		s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
 	}
 	s.setSpeeds()
@@ -415,6 +421,8 @@ func (s *simulation) write() string {
 	file := filepath.Join(dir, fmt.Sprintf("%d.trace", s.plan.Seed))
 	if s.rivalry != nil {
 		file = filepath.Join(dir, fmt.Sprintf("turns-%d.trace", s.plan.Seed))
+	} else if s.caravan != nil {
+		file = filepath.Join(dir, fmt.Sprintf("moves-%d.trace", s.plan.Seed))
 	}
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]

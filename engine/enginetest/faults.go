@@ -143,6 +143,24 @@ func (t *Twin) Restart() {
 	t.restart()
 }
 
+// Reboot simulates a power cut after which the machine is back at once: all containers end, and the engine restarts.
+// It starts those with the restart policy "always" that have ever run.
+func (t *Twin) Reboot() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.restart()
+	for _, b := range t.containers {
+		if b.running {
+			t.end(b, 255)
+		}
+	}
+	for _, b := range t.containers {
+		if b.host.RestartPolicy.IsAlways() && !b.started.IsZero() {
+			t.startBox(call{}, b)
+		}
+	}
+}
+
 // restart is called with the lock held.
 func (t *Twin) restart() {
 	for conn := range t.conns {

@@ -86,6 +86,11 @@ func (t *Twin) commit(c call) reply {
 	s.Committed = b.config
 	s.Config, s.Created, s.Author, s.Comment = &config, now, c.FormValue("author"), c.FormValue("comment")
 	tar := tarOf("written-by-"+b.id[:12], []byte(b.id+"\n"))
+	if b.dir != "" { // a test reads its files
+		files := b.content()
+		files["/written-by-"+b.id[:12]] = []byte(b.id + "\n")
+		tar = files.pack()
+	}
 	s.add(tar, step{Created: now, CreatedBy: strings.Join(b.command(), " "), Author: s.Author, Comment: s.Comment})
 	layers := slices.Clone(b.image.layers)
 	img := t.keep(s.encode(), append(layers, t.register(layers, tar)))

@@ -148,15 +148,20 @@ func (t *Twin) getArchive(c call, b *box) reply {
 	if !there && len(files) == 0 {
 		return refuse(http.StatusNotFound, "Could not find the file %s in container %s", c.FormValue("path"), b.id)
 	}
+	return reply{http.StatusOK, tarball(files.pack())}
+}
+
+// pack returns the files as a tar.
+func (c content) pack() []byte {
 	var packed bytes.Buffer
 	out := tar.NewWriter(&packed)
 	out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./", Mode: 0o755})
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		out.WriteHeader(&tar.Header{Name: "." + name, Mode: 0o644, Size: int64(len(files[name]))})
-		out.Write(files[name])
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		out.WriteHeader(&tar.Header{Name: "." + name, Mode: 0o644, Size: int64(len(c[name]))})
+		out.Write(c[name])
 	}
 	out.Close()
-	return reply{http.StatusOK, tarball(packed.Bytes())}
+	return packed.Bytes()
 }
 
 // changes is GET /containers/{id}/changes.

@@ -32,9 +32,12 @@ type catcher struct {
 const (
 	simulator = "sim"
 	turns     = "turns"
+	moves     = "moves"
 )
 
-func (c *catcher) isSimulator() bool { return c.where == simulator || c.where == turns }
+func (c *catcher) isSimulator() bool {
+	return c.where == simulator || c.where == turns || c.where == moves
+}
 
 // edit replaces lines of a file.
 type edit struct{ file, old, new string }

@@ -16,7 +16,7 @@ import (
 )
 
 func main() {
-	only := flag.String("only", "", "run only the mutants with this `text` in their names, or those that this package must find (./node, sim, turns)")
+	only := flag.String("only", "", "run only the mutants with this `text` in their names, or those that this package must find (./node, sim, turns, moves)")
 	jobs := flag.Int("j", 2, "run this `number` of mutants at a time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

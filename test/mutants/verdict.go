@@ -120,12 +120,12 @@ func (c *catcher) look(ctx context.Context, root, overlay string) (verdict, erro
 // simulate runs the simulator. Its complaint must match what the defect is expected to break.
 func (c *catcher) simulate(ctx context.Context, root, overlay string) (verdict, error) {
 	args, wanted := []string{"run", "./test/sim", "-n", c.args[0]}, regexp.MustCompile("(?s).+")
-	if c.where == turns {
-		args = []string{"run", "./test/sim", "-n", "0", "-turns", c.args[0]}
+	if c.where != simulator {
+		args = []string{"run", "./test/sim", "-n", "0", "-" + c.where, c.args[0]}
 	}
 	if overlay != "" {
 		var err error
-		if wanted, err = regexp.Compile("(?m)^seed [0-9]+( of turns)?: .*(" + strings.Join(c.args[1:], " ") + ").*$"); err != nil {
+		if wanted, err = regexp.Compile("(?m)^seed [0-9]+( of [a-z]+)?: .*(" + strings.Join(c.args[1:], " ") + ").*$"); err != nil {
 			return verdict{}, err
 		}
 		args = append(args, "-until", strings.Join(c.args[1:], " "))

@@ -31,6 +31,7 @@ func main() {
 	var r runner
 	flag.IntVar(&r.count, "n", 500, "run this many general schedules, one seed each")
 	flag.IntVar(&r.turns, "turns", 0, "and this many schedules of turns")
+	flag.IntVar(&r.moves, "moves", 0, "and this many schedules of moves")
 	flag.IntVar(&r.first, "seed", 1, "the first seed")
 	flag.StringVar(&r.overlay, "overlay", "", "build the simulator with this go build -overlay `file`")
 	flag.Func("until", "stop after the first violation that matches this `regexp`", func(text string) (err error) {
@@ -68,6 +69,7 @@ func (r *runner) listBatches() (batches []batch) {
 	for _, all := range []batch{
 		{family{"general", "TestSimulation", ""}, r.first, r.count},
 		{family{"turns", "TestSimulationOfTurns", " of turns"}, r.first, r.turns},
+		{family{"moves", "TestSimulationOfMoves", " of moves"}, r.first, r.moves},
 	} {
 		for at := 0; at < all.count; at += chunk {
 			batches = append(batches, batch{all.family, all.first + at, min(chunk, all.count-at)})
@@ -78,15 +80,17 @@ func (r *runner) listBatches() (batches []batch) {
 
 // runner runs schedules.
 type runner struct {
-	count, turns, first, jobs int
-	overlay, traces           string
-	until                     *regexp.Regexp
+	count, turns, moves, first, jobs int
+	overlay, traces                  string
+	until                            *regexp.Regexp
 
 	binary string
 	mu     sync.Mutex // guards the fields below
 	sum    sum
 	found  bool // a violation matched until
 }
+
+func (r *runner) total() int { return r.count + r.turns + r.moves }
 
 // run runs all schedules, prints a summary, and returns how many failed.
 func (r *runner) run(ctx context.Context, out io.Writer) (failed int, err error) {
@@ -131,8 +135,8 @@ func (r *runner) run(ctx context.Context, out io.Writer) (failed int, err error)
 	}
 	all.Wait()
 	r.sum.write(out, time.Since(began))
-	if r.sum.schedules < r.count+r.turns && !r.found {
-		return r.sum.failed, fmt.Errorf("%d of %d schedules were played to their end", r.sum.schedules, r.count+r.turns)
+	if r.sum.schedules < r.total() && !r.found {
+		return r.sum.failed, fmt.Errorf("%d of %d schedules were played to their end", r.sum.schedules, r.total())
 	}
 	return r.sum.failed, r.sum.slow()
 }
@@ -194,7 +198,7 @@ func (r *runner) play(ctx context.Context, dir string, b batch, out io.Writer) {
 	}
 	r.sum.spent(b.name, played, cmd.ProcessState)
 	if before := r.sum.schedules - played; before/1000 < r.sum.schedules/1000 {
-		fmt.Fprintf(out, "%d of %d schedules, %d broke a promise\n", r.sum.schedules, r.count+r.turns, r.sum.failed)
+		fmt.Fprintf(out, "%d of %d schedules, %d broke a promise\n", r.sum.schedules, r.total(), r.sum.failed)
 	}
 	unsaid := err != nil && r.sum.failed == broken // a test failed apart from the violations that the schedules reported
 	if (played < count || unsaid) && (ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded)) {

@@ -1,0 +1,491 @@
+package agent
+
+import (
+	"archive/tar"
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/volume"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+// The judges of moves take starts, signals, containers and files from the engines, and requests from the users. Those that
+// engines or users call need the lock held.
+
+// hasAny reports whether one of the requests may have taken effect at this time or later.
+func hasAny(requests []*span, since time.Duration) bool {
+	return slices.ContainsFunc(requests, func(s *span) bool { return s.to >= since })
+}
+
+// isRevived reports whether the start of its backup may have given it a second container.
+func (t *traveller) isRevived() bool {
+	return slices.ContainsFunc(t.wishes, func(w *wish) bool { return w.revives && !w.failed })
+}
+
+func (t *traveller) isRemoved() bool {
+	return slices.ContainsFunc(t.removals, func(s *span) bool { return !s.isOpen() })
+}
+
+// whyHalted says why it must not run now, or returns "".
+func (t *traveller) whyHalted() string {
+	if len(t.starts) == 0 {
+		return "no user has started it"
+	}
+	for _, stop := range t.halts {
+		if !stop.isOpen() && !hasAny(t.starts, stop.from) {
+			return fmt.Sprintf("its stop was acknowledged at %v", stop.to)
+		}
+	}
+	return ""
+}
+
+// mustRun reports whether it has been started, and nothing since may have ended it for good.
+func (t *traveller) mustRun() bool {
+	if len(t.trips) == 0 || t.isRevived() {
+		return false
+	}
+	last := t.trips[len(t.trips)-1]
+	return !last.own && !hasAny(t.stops, last.from) && len(t.removals) == 0
+}
+
+// judgeStart judges a run that begins.
+func (c *caravan) judgeStart(t *traveller, run *trip) {
+	for _, other := range t.trips {
+		if other.isOpen() && !t.isRevived() {
+			c.wrong("%s runs twice at once, on %s and %s", t.name, other.host.name, run.host.name)
+		}
+	}
+	if t.Always && c.reboots[run.host] == run.from {
+		t.starts = append(t.starts, &span{run.from, run.from})
+	}
+	if why := t.whyHalted(); why != "" {
+		c.wrong("%s starts on %s, although %s", t.name, run.host.name, why)
+	}
+	c.judgePlace(t, run.host)
+}
+
+// judgeSignal judges a SIGTERM.
+func (c *caravan) judgeSignal(t *traveller, run *trip) {
+	asked := slices.ContainsFunc(t.wishes, func(w *wish) bool { return !w.roams && (w.id != 0 || !w.failed) })
+	due := slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == run.host && o.due <= c.now() })
+	if !asked && !due && !hasAny(t.stops, run.from) && len(t.removals) == 0 {
+		c.wrong("%s is stopped unasked on %s", t.name, run.host.name)
+	}
+}
+
+// judgePlace judges that a container is seen on a host.
+func (c *caravan) judgePlace(t *traveller, on *simHost) {
+	from := t.host
+	if t.host = on; from == nil || from == on || t.isRevived() {
+		return
+	}
+	open := slices.DeleteFunc(slices.Clone(t.wishes), func(w *wish) bool { return w.failed || w.seen })
+	if slices.ContainsFunc(c.orders, func(o *order) bool {
+		return o.host == from || slices.ContainsFunc(open, func(w *wish) bool { return w.to == o.host.name })
+	}) {
+		return
+	}
+	switch open = slices.DeleteFunc(open, func(w *wish) bool { return w.to != "" && w.to != on.name }); {
+	case len(open) == 0:
+		c.wrong("%s has moved unasked from %s to %s", t.name, from.name, on.name)
+	case len(open) == 1 && !open[0].roams:
+		open[0].seen = true
+	}
+}
+
+// noteOutcome records what the owner was told about a move.
+func (c *caravan) noteOutcome(t *traveller, m types.Move) {
+	for _, w := range t.wishes {
+		if w.id != 0 && w.id == m.ID {
+			w.done, w.failed = w.done || m.Stage == types.MoveDone, w.failed || m.Stage == types.MoveFailed
+			if w.failed && (w.done || w.seen) {
+				c.wrong("%s has arrived on %s, and its owner was told that the move has failed", t.name, w.to)
+			}
+		}
+	}
+}
+
+// exemplar is a container as an engine has it.
+type exemplar struct {
+	container.InspectResponse
+	host *simHost
+}
+
+func (e exemplar) String() string {
+	return fmt.Sprintf("%s on %s (%.12s, %s)", e.Name[1:], e.host.name, e.ID, e.State.Status)
+}
+
+// volume returns the name of its volume, or "".
+func (e exemplar) volume() string {
+	if len(e.Mounts) == 0 {
+		return ""
+	}
+	return e.Mounts[0].Name
+}
+
+// listCopies returns the containers that the engines have of a traveller, or of all if it is nil.
+func (c *caravan) listCopies(t *traveller) (all []exemplar) {
+	for _, m := range c.machines {
+		rows, err := m.engine().ContainerList(c.soon(), container.ListOptions{All: true})
+		if err != nil {
+			c.wrong("ps of the engine of %s: %v", m.name, err)
+		}
+		for _, r := range rows {
+			if t != nil && travellerName.FindString(r.Names[0]) != t.name {
+				continue
+			}
+			if in, err := m.engine().ContainerInspect(c.soon(), r.ID); err == nil {
+				all = append(all, exemplar{in, m})
+			}
+		}
+	}
+	return all
+}
+
+// copiesOf returns those of the containers that are the traveller's.
+func copiesOf(t *traveller, all []exemplar) []exemplar {
+	return slices.DeleteFunc(slices.Clone(all), func(e exemplar) bool { return travellerName.FindString(e.Name) != t.name })
+}
+
+// await returns what list returns when that is nothing, or when everything unfinished must be gone.
+func (c *caravan) await(list func() []string) []string {
+	pause := 20 * time.Millisecond
+	for end := time.Now().Add(settledWithin); ; pause = min(pause*3/2, 5*time.Second) {
+		if wrong := list(); len(wrong) == 0 || time.Now().After(end) {
+			return wrong
+		}
+		time.Sleep(pause)
+		c.supervise()
+	}
+}
+
+// judge waits until all is quiet, and reports what is wrong.
+func (c *caravan) judge() {
+	c.countLies()
+	began := time.Now()
+	var all []exemplar
+	for _, wrong := range c.await(func() (wrong []string) {
+		if wrong = c.listUnderWay(); len(wrong) == 0 {
+			all = c.listCopies(nil)
+			wrong = slices.Concat(c.listLeftovers(all), c.left(), c.idle(), c.listUnderWay())
+		}
+		return wrong
+	}) {
+		c.wrong("when all is quiet, %s", wrong)
+	}
+	c.outcome.Orphans = time.Since(began).Seconds()
+	c.countMoves()
+	for _, t := range c.travellers {
+		if copies := copiesOf(t, all); len(copies) > 0 {
+			if !t.isRevived() || len(t.removals)+len(t.prunes) == 0 { // otherwise one of the two may be gone
+				c.judgeFiles(t, t.files, t.dirs(), copies)
+				c.judgeRevival(t, copies)
+			}
+			c.judgeArrival(t, copies[0])
+		} else if len(c.outcome.Wrong) == 0 {
+			c.judgeGone(t)
+		}
+	}
+}
+
+// listUnderWay returns what the cluster is still busy with.
+func (c *caravan) listUnderWay() (open []string) {
+	for _, m := range c.machines {
+		a := m.inside()
+		if a == nil {
+			return []string{m.name + " is down"}
+		}
+		a.Log.View(func(l *ledger.Ledger) {
+			for _, p := range l.Migrating() {
+				open = append(open, fmt.Sprintf("the move of %s is at the stage %s", p.Name, p.Migration.Stage))
+			}
+			for _, p := range l.CalledOn(a.ID.NodeID()) {
+				open = append(open, p.Name+" is called, and not started")
+			}
+			for _, d := range l.Displaced() {
+				if d.Shelved.IsZero() && d.Host == m.name && slices.ContainsFunc(c.travellers, func(t *traveller) bool { return t.name == d.Name && len(t.removals)+len(t.prunes) == 0 }) {
+					open = append(open, "the old "+d.Name+" is not put aside")
+				}
+			}
+			for _, r := range l.Remnants(a.ID.NodeID()) {
+				open = append(open, fmt.Sprintf("%s has a remnant of %s", m.name, r.Name))
+			}
+		})
+	}
+	slices.Sort(open)
+	return slices.Compact(open)
+}
+
+// listLeftovers returns the containers, volumes and stages that should be gone, and the containers that should run and do not.
+func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
+	spare, backups := map[string]int{}, 0 // how many removed containers have had a volume; "" stands for anonymous ones
+	c.change(func() {
+		for _, t := range c.travellers {
+			copies := copiesOf(t, all)
+			running := slices.DeleteFunc(slices.Clone(copies), func(e exemplar) bool { return !e.State.Running })
+			gone := max(0, map[bool]int{false: 1, true: 2}[t.isRevived()]-len(copies))
+			if t.Volume == volumeNamed {
+				spare["data-of-"+t.name] += gone
+			} else if t.Volume == volumeAnonymous && (len(t.prunes) > 0 || t.id == "") {
+				spare[""] += gone
+			}
+			switch {
+			case len(copies) == 0:
+			case len(running) > 1 || len(copies) > 1 && !t.isRevived():
+				wrong = append(wrong, fmt.Sprintf("there is more than one %s: %v", t.name, copies))
+			case t.isRemoved() && !t.isRevived():
+				wrong = append(wrong, fmt.Sprintf("%v is there, although it was removed", copies[0]))
+			case len(running) == 0 && t.mustRun():
+				wrong = append(wrong, fmt.Sprintf("%v ran, and was stopped by no user", copies[0]))
+			case len(running) > 0 && t.whyHalted() != "" && !t.isRevived():
+				wrong = append(wrong, fmt.Sprintf("%v runs, although %s", running[0], t.whyHalted()))
+			case t.Backup:
+				backups++
+			}
+		}
+	})
+	for _, m := range c.machines {
+		has, err := m.engine().VolumeList(c.soon(), volume.ListOptions{})
+		if err != nil {
+			wrong = append(wrong, err.Error())
+		}
+		for _, v := range has.Volumes {
+			if slices.ContainsFunc(all, func(e exemplar) bool { return e.host == m && e.volume() == v.Name }) {
+				continue
+			}
+			name := map[bool]string{true: v.Name}[travellerName.MatchString(v.Name)]
+			if spare[name]--; spare[name] < 0 {
+				wrong = append(wrong, fmt.Sprintf("volume %s is left on %s", v.Name, m.name))
+			}
+		}
+		for _, stage := range m.listStages() {
+			if backups == 0 || !strings.HasPrefix(filepath.Base(stage), ledger.BackupStages) {
+				wrong = append(wrong, fmt.Sprintf("stage %s is left on %s", filepath.Base(stage), m.name))
+			}
+		}
+	}
+	return wrong
+}
+
+// listStages returns the directories and records of the machine's stages.
+func (m *simHost) listStages() (paths []string) {
+	storage := must(m.disks.Storage(m.of.on))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, dir := range []string{filepath.Join(storage.Layers, "ddocker-stages"), filepath.Join(storage.Data, "ddocker-stages"), filepath.Join(m.data, dirStages)} {
+		paths = append(paths, must(filepath.Glob(dir+"/*"))...)
+	}
+	return paths
+}
+
+// judgeFiles reports a write that none of the containers has.
+func (c *caravan) judgeFiles(t *traveller, files map[string]string, dirs []string, copies []exemplar) {
+	var missing map[string]string
+	c.change(func() { missing = maps.Clone(files) })
+	maps.DeleteFunc(missing, func(file, _ string) bool { return !slices.Contains(dirs, path.Dir(file)) })
+	for _, e := range copies {
+		has := map[string]string{}
+		for _, dir := range dirs {
+			packed, err := e.host.engine().HTTPClient().Get("http://" + e.host.engineAddr + "/containers/" + e.ID + "/archive?path=" + dir + "/.")
+			c.must(nil, err)
+			for in := tar.NewReader(packed.Body); packed.StatusCode == http.StatusOK; {
+				h, err := in.Next()
+				if err != nil {
+					break
+				}
+				has[path.Join(dir, h.Name)] = string(must(io.ReadAll(in)))
+			}
+			packed.Body.Close()
+		}
+		maps.DeleteFunc(missing, func(file, text string) bool { return has[file] == text })
+	}
+	if len(missing) > 0 {
+		c.wrong("%s has lost %d writes in %v: %.200v", t.name, len(missing), copies, fmt.Sprint(missing))
+	}
+}
+
+// judgeRevival reports if an acknowledged start of a backup has not left two containers, each with what it had.
+func (c *caravan) judgeRevival(t *traveller, copies []exemplar) {
+	if !slices.ContainsFunc(t.wishes, func(w *wish) bool { return w.revives && w.done }) {
+		return
+	}
+	if len(copies) != 2 || !slices.ContainsFunc(copies, func(e exemplar) bool { return e.Name == "/"+t.name }) {
+		c.wrong("the copy of %s was started, and there are %v", t.name, copies)
+	}
+	for _, e := range copies {
+		c.judgeFiles(t, t.saved, t.dirs(), []exemplar{e})
+	}
+}
+
+// judgeArrival reports a container that is not where and as its owner has asked.
+func (c *caravan) judgeArrival(t *traveller, e exemplar) {
+	if t.isRevived() {
+		return
+	}
+	u := c.newMover(slices.Index(simUsers(), t.owner))
+	if len(t.wishes) > 0 {
+		u.look(t)
+	}
+	c.change(func() {
+		c.judgePlace(t, e.host)
+		sizes := []int64{t.memory}
+		for _, w := range t.wishes {
+			if !w.failed && w.memory > 0 {
+				sizes = append(sizes, w.memory)
+			}
+		}
+		if t.memory = e.HostConfig.Memory; !slices.Contains(sizes, e.HostConfig.Memory) {
+			c.wrong("%v has %d bytes of memory unasked", e, e.HostConfig.Memory)
+		}
+		if w := c.findLastWish(t); w != nil && w.done && (w.to != e.host.name || w.memory > 0 && w.memory != e.HostConfig.Memory) {
+			c.wrong("%v has %d bytes of memory, and its owner was told that it is on %s with %d", e, e.HostConfig.Memory, w.to, w.memory)
+		}
+	})
+	if !e.State.Running && t.Always { // it gets its policy back with its place
+		u.start(t)
+		if now := c.listCopies(t); len(now) == 1 {
+			e = now[0]
+		}
+	}
+	if e.State.Running && t.Always != e.HostConfig.RestartPolicy.IsAlways() {
+		c.wrong("%v has the restart policy %q", e, e.HostConfig.RestartPolicy.Name)
+	}
+	if t.Volume == volumeNamed && e.volume() != "data-of-"+t.name || t.Network && e.NetworkSettings.Networks[networkOf(t.owner)] == nil {
+		c.wrong("%v has lost its volume or its network", e)
+	}
+	if in, err := c.machines[0].dockerOf(t.owner).ContainerInspect(c.soon(), cmp.Or(t.id, t.name)); err != nil || in.ID != e.ID {
+		c.wrong("the first ID of %v does not lead its owner to it: %v", e, err)
+	}
+}
+
+// findLastWish returns the latest move of a container, or nil if that is not known.
+func (c *caravan) findLastWish(t *traveller) (last *wish) {
+	for _, w := range t.wishes {
+		switch {
+		case w.failed:
+		case w.id == 0 || len(c.orders) > 0:
+			return nil
+		case last == nil || w.id > last.id:
+			last = w
+		}
+	}
+	return last
+}
+
+// judgeGone reports a container that no engine has, unless its owner has removed it. Its named volume must have stayed.
+func (c *caravan) judgeGone(t *traveller) {
+	if len(t.removals) == 0 && (len(t.prunes) == 0 || t.mustRun()) {
+		c.wrong("no engine has %s, and no user has removed it", t.name)
+	}
+	if t.Volume != volumeNamed || c.pruned || t.id == "" || t.isRevived() {
+		return
+	}
+	body := container.CreateRequest{Config: &container.Config{Image: busybox}, HostConfig: &container.HostConfig{Binds: []string{"data-of-" + t.name + ":" + inVolume}}}
+	u := c.newMover(slices.Index(simUsers(), t.owner))
+	for range 3 { // an engine may still have a lie
+		if u.request(http.MethodPost, "/containers/create?name=reader-of-"+t.name, body, nil) == answerYes {
+			break
+		}
+	}
+	c.judgeFiles(t, t.files, []string{inVolume}, c.listCopies(t))
+}
+
+// countMoves repeats the new part of the log, and counts how moves have ended.
+func (c *caravan) countMoves() {
+	l := c.book
+	for _, m := range c.machines {
+		end := ledger.See(m.inside().Log, (*ledger.Ledger).Index)
+		m.stores.Commands(end, func(index uint64, at time.Time, data []byte) {
+			if index <= l.Index() {
+				return
+			}
+			before := l.Migrating()
+			l.Apply(index, at, data)
+			for _, old := range before {
+				kind, m := "moves", old.Migration
+				switch p := l.Placement(old.ID); {
+				case p.IsMigrating():
+				case p == nil || p.Migrated == nil:
+					c.count("moves ended by a removal at " + string(m.Stage))
+				case p.Migrated.Why != "":
+					c.count("moves aborted at " + string(m.Stage))
+				default:
+					switch {
+					case old.IsReviving():
+						kind = "starts of a backup"
+					case m.Drain:
+						kind = "moves of a drain"
+					case old.Turn != nil && old.Turn.Roam != nil:
+						kind = "moves from the line"
+					case old.Source() == old.Target():
+						kind = "moves on one host"
+					case m.Ran:
+						kind = "moves of a running container"
+					}
+					c.count(kind + " done")
+				}
+			}
+		})
+	}
+}
+
+// clear removes the containers that are not to be kept, those of the probes, and their volumes. Nothing of them may be left. Those
+// that stay begin the next schedule as if they had just been made.
+func (c *caravan) clear(keeps func(*traveller) bool) {
+	docker, before := c.machines[0].docker(), len(c.travellers)
+	c.change(func() {
+		c.travellers = slices.DeleteFunc(c.travellers, func(t *traveller) bool {
+			p := c.machines[0].placement(t.name)
+			return p == nil || p.HasTurn() || t.id == "" || len(t.removals) > 0 || !keeps(t)
+		})
+		for _, t := range c.travellers {
+			t.trips = slices.DeleteFunc(t.trips, func(run *trip) bool { return !run.isOpen() })
+			if t.stops, t.starts, t.prunes, t.halts, t.wishes = nil, nil, nil, nil, nil; len(t.trips) > 0 {
+				t.starts = []*span{{c.now(), c.now()}}
+			}
+		}
+		c.orders, c.pruned, c.drains = nil, false, nil
+	})
+	if len(c.travellers) == before && len(c.machines[0].placements()) == before {
+		return
+	}
+	c.works = nil
+	stays := func(name string) (is bool) {
+		c.change(func() { is = c.find(name) != nil })
+		return is
+	}
+	for _, wrong := range c.await(func() (wrong []string) {
+		rows, _ := docker.ContainerList(c.soon(), container.ListOptions{All: true}) // the engines are asked below
+		for _, r := range rows {
+			if !stays(r.Names[0]) {
+				c.note(-1, "rm %s: %v", r.Names[0], docker.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true}))
+			}
+		}
+		all := c.listCopies(nil)
+		has, _ := docker.VolumeList(c.soon(), volume.ListOptions{})
+		for _, v := range has.Volumes {
+			if !slices.ContainsFunc(all, func(e exemplar) bool { return e.volume() == v.Name }) {
+				c.note(-1, "rm volume %s: %v", v.Name, docker.VolumeRemove(c.soon(), v.Name, false))
+			}
+		}
+		for _, e := range all {
+			if !stays(e.Name) {
+				wrong = append(wrong, fmt.Sprint(e, " is left"))
+			}
+		}
+		return slices.Concat(wrong, c.listLeftovers(all))
+	}) {
+		c.wrong("after the removals, %s", wrong)
+	}
+}
