@@ -70,6 +70,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	}
 	storage, lostErr := n.reconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
+	arriving := ledger.See(n.Cfg.Log, n.findArrivals)
 	registered, _ := n.Cards.Registered()
 	cards := n.Cards.ToRegister(registered)
 	listCtx, cancel := context.WithTimeout(ctx, host.ObserveEvery+time.Duration(len(placed))*listEach)
@@ -121,6 +122,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	maps.Copy(open, changing)
 	n.leaveRenamed(open, placed, list, time.Now())
 	steps, outsiders := Settle(placed, list, open, fresh, expired)
+	// What a failed migration has made must not get the placement's name. It is not Fresh while it is being removed.
+	outsiders = slices.DeleteFunc(outsiders, func(c engine.Container) bool { return !c.Running && arriving[c.Placement] == c.Name })
 	outsiders = append(outsiders, returned...)
 	n.givingUp = released(steps)
 	n.Mu.Unlock()

@@ -50,6 +50,22 @@ func (n *Node) awaitsSweep(l *ledger.Ledger, p *ledger.Placement) bool {
 	})
 }
 
+// findArrivals returns the names of the unfinished containers that this host may have, by placement.
+func (n *Node) findArrivals(l *ledger.Ledger) map[string]string {
+	arriving := map[string]string{}
+	for _, p := range l.Migrating() {
+		if p.Target() == n.Cfg.ID {
+			arriving[p.ID] = p.Name
+		}
+	}
+	for _, r := range l.Remnants(n.Cfg.ID) {
+		if r.Container == "" {
+			arriving[r.Placement] = r.Name
+		}
+	}
+	return arriving
+}
+
 // removeOld removes the container that has moved away, unless it has run since.
 func (n *Node) removeOld(r ledger.Remnant) (kept bool, err error) {
 	has, err := n.Cfg.Engine.Fixed(n.Life, r.Container)
