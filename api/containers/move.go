@@ -23,6 +23,9 @@ import (
 // stagePatience is how long a look at a move waits for its next stage.
 const stagePatience = 500 * time.Millisecond
 
+// startPatience is how long after a move a host that does not answer is expected to start the container.
+const startPatience = 10 * time.Second
+
 // moveContainer plans a move, and begins it.
 func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
 	var r types.MoveRequest
@@ -178,7 +181,12 @@ func stageOf(p *ledger.Placement) types.MoveStage {
 		return ""
 	case p.Called() && p.WasResumed():
 		return types.MoveStarting
-	case p.Migrated.Why != "":
+	}
+	return outcomeOf(p.Migrated)
+}
+
+func outcomeOf(m *ledger.Migrated) types.MoveStage {
+	if m.Why != "" {
 		return types.MoveFailed
 	}
 	return types.MoveDone
@@ -203,6 +211,8 @@ func (a *Containers) describeMove(ctx context.Context, p *ledger.Placement) type
 		m.ID, m.By, m.From, m.To, m.Ended, m.Why = was.ID, was.By, was.From, was.To, was.At, was.Why
 	}
 	switch {
+	case m.Stage == types.MoveStarting && !a.Cfg.Alive(p.Node) && p.Node != a.Cfg.Self && time.Since(m.Ended) > startPatience:
+		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and starts it when it is back"
 	case m.Stage == types.MoveCopying && a.Hosts.Answers(p.Target()):
 		var progress local.Progress
 		if body, err := a.Hosts.Get(ctx, p.Target(), local.PathProgress, url.Values{local.QueryPlacement: {p.ID}}); err == nil && json.Unmarshal(body, &progress) == nil {

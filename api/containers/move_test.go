@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/types"
@@ -351,6 +352,20 @@ func TestAMoveIsCancelledUntilItHasArrived(t *testing.T) {
 		}
 		resume()
 		if m := finishMove(w); m.Stage != stage || m.Host != host || !m.Runs {
+			w.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestAMoveEndsAlthoughItsSourceIsDeadAndCannotStartTheContainer(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		w.Hosts[0].PauseAt(crash.MigrateAside)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		w.Hosts[0].Fail()
+		time.Sleep(2 * time.Minute)
+		if m := finishMove(w); m.Stage != types.MoveFailed || m.Host != "n1" || !strings.Contains(m.Unstarted, "starts it when it is back") {
 			w.Errorf("%+v", m)
 		}
 	})
