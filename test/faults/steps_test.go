@@ -70,6 +70,7 @@ func TestEveryStepOnRealEngines(t *testing.T) {
 		switch way {
 		case "join", "leave", "vote":
 			r.member(way, step)
+		case "migrate", "backup", "shelve": // see TestAMoveSurvivesEveryStep and TestABackupSurvivesEveryStep
 		default:
 			r.container(way, step)
 		}

@@ -1,0 +1,104 @@
+//go:build faults
+
+package faults
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/types"
+	"ddocker/crash"
+	"ddocker/files/filestest/specimen"
+	"ddocker/test/judge"
+	"ddocker/test/lab"
+)
+
+// TestABackupSurvivesEveryStep kills the keeper while it makes and removes a copy, and the old host when it comes back after
+// the copy was started.
+func TestABackupSurvivesEveryStep(t *testing.T) {
+	t.Parallel()
+	v := newTraveller(t)
+	v.addSpecimens()
+	v.Host(asked).DDocker(t, "backup", "nb", "24h")
+	for _, step := range []crash.Step{crash.BackupBegun, crash.BackupCopied} {
+		v.play(string(step), func() {
+			keeper := v.backUp()
+			v.change("echo " + string(step) + " >>/layer/steps")
+			v.crashKeeper(keeper, step, "now")
+		})
+	}
+	for _, step := range []crash.Step{crash.ShelveFound, crash.ShelveStopped, crash.ShelveRenamed} {
+		v.play(string(step), func() { v.replaceByCopy(step) })
+	}
+	v.play(string(crash.BackupDropping), func() {
+		v.crashKeeper(v.backUp(), crash.BackupDropping, "off")
+		v.judged = time.Now() // a host that is cut off goes on running the container
+		v.checkOn(v.at)
+	})
+}
+
+// backUp renews the copy, and returns its keeper.
+func (v *traveller) backUp() int {
+	var is types.Backup
+	lab.Eventually(v.t, settled, func() error {
+		if got := v.Host(asked).Run("ddocker", "backup", "nb", "now"); got.Code != 0 {
+			return errors.New(got.Stderr)
+		}
+		return judge.New(v.Lab).Agent(asked).Ask(v.t.Context(), "GET", types.FillPath(types.PathBackup, "nb"), nil, &is)
+	})
+	return v.number(is.Host)
+}
+
+// crashKeeper types "ddocker backup nb" with a word, after which the keeper dies at the step and starts again.
+func (v *traveller) crashKeeper(keeper int, step crash.Step, word string) {
+	v.arm(keeper, step)
+	os.Remove(v.flag(keeper))
+	client := v.Host(v.at).Command(v.t.Context(), "ddocker", "backup", "nb", word)
+	if err := client.Start(); err != nil {
+		v.t.Fatal(err)
+	}
+	v.awaitDeath(keeper, step)
+	v.Host(keeper).StartAgent(v.t)
+	client.Wait() // it may have failed
+	v.whole(3)
+}
+
+// replaceByCopy cuts the container's host off and starts the copy. That host dies at the step when it is back.
+func (v *traveller) replaceByCopy(step crash.Step) {
+	v.change("echo " + string(step) + " >>/named/steps")
+	old, keeper := v.at, v.backUp()
+	v.docker(asked, "exec", "nb", "sh", "-c", "echo newer >/named/newer")
+	v.arm(old, step)
+	os.Remove(v.flag(old))
+	v.Host(old).Cut(v.t)
+	lab.Eventually(v.t, settled, func() error {
+		if got := v.Host(keeper).Run("ddocker", "start", "--from-backup", "nb"); got.Code != 0 {
+			return errors.New(got.Stderr)
+		}
+		return nil
+	})
+	v.at = keeper
+	v.Host(old).Mend(v.t)
+	v.awaitDeath(old, step)
+	v.Host(old).StartAgent(v.t)
+	v.whole(3)
+	shelved := "nb-on-" + v.Host(old).Name()
+	lab.Eventually(v.t, settled, func() error {
+		if got := v.ask("inspect", "-f", "{{.State.Running}} {{.HostConfig.RestartPolicy.Name}}", shelved); got.Stdout != "false no\n" {
+			return fmt.Errorf("%s: %+v", shelved, got)
+		}
+		return nil
+	})
+	if diff := specimen.Compare(v.want, v.fingerprint()); diff != "" {
+		v.t.Error(diff)
+	}
+	if !strings.Contains(v.Host(old).Docker(v.t, "cp", shelved+":/named/newer", "-"), "newer\n") {
+		v.t.Error("the old container has lost what it wrote after the backup")
+	}
+	v.Host(old).Docker(v.t, "rm", "-v", shelved)
+	v.Host(old).Docker(v.t, "volume", "rm", "named")
+}
