@@ -24,6 +24,7 @@ type bench struct {
 	bin    string // path of the program
 	dir    string // directory for temporary files
 	hosts  int    // agents of the row crowd
+	moveMB int    // size of the container of the row moves
 	want   []string
 	out    io.Writer // for the rows
 	failed []string  // names of the rows that could not be measured
@@ -43,6 +44,7 @@ func main() {
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
 	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ","))
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
+	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves this many `MB`; the disk needs seven times as much")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
 	if b.want = everything; rows != "" {
@@ -100,6 +102,7 @@ const (
 	rowGPUPs  = "gpups"
 	rowLine   = "line"
 	rowJobs   = "jobs"
+	rowMoves  = "moves"
 	rowEnded  = "ended"
 	rowWeek   = "week"
 	rowTurns  = "turns"
@@ -109,7 +112,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowJobs, rowMoves, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -218,6 +221,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		{onLives, members, b.onLives},
 		alone(rowScrape, 1, b.scrape),
 		alone(rowJobs, 3, b.jobs),
+		alone(rowMoves, 5, b.migrations),
 	}, func(u use) bool { return !slices.ContainsFunc(u.rows, b.wants) })
 	if len(uses) == 0 {
 		return nil
