@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ddocker/durable"
 	"ddocker/engine"
@@ -181,8 +182,44 @@ func (s *Store) incomplete(stage string) error {
 	return fmt.Errorf("stage %s on %s: %w", stage, s.cfg.Name, ErrIncomplete)
 }
 
-// Stages lists the stages, also incomplete ones.
+// recordOrphans gives the directories of stages a record if they have none, so that they can be dropped. They outlive the
+// agent's data when a host leaves the cluster, or is set up anew.
+func (s *Store) recordOrphans() error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	storage, err := s.cfg.Disks.Storage(ctx)
+	if _, never := errors.AsType[*engine.OutOfReachError](err); never {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, dir := range []string{storage.Layers, storage.Data} {
+		entries, _ := os.ReadDir(filepath.Join(dir, dirStages)) // most hosts have none
+		for _, e := range entries {
+			stage := strings.TrimSuffix(e.Name(), ".gone")
+			if !stageName.MatchString(stage) || exists(s.recordPath(stage)) {
+				continue
+			}
+			done, err := s.takeTurn(ctx, stage)
+			if err != nil {
+				return err
+			}
+			if !exists(s.recordPath(stage)) {
+				err = s.writeRecord(&record{stage: stage, Storage: storage, Generation: 1})
+			}
+			if done(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Stages lists the stages, also incomplete ones and those whose records were lost.
 func (s *Store) Stages() (stages []string, err error) {
+	if !s.searched.Load() && s.recordOrphans() == nil { // otherwise the next call tries again
+		s.searched.Store(true)
+	}
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -34,6 +35,8 @@ type Config struct {
 // those that change one stage take turns.
 type Store struct {
 	cfg Config
+	// searched says that recordOrphans has succeeded.
+	searched atomic.Bool
 
 	mu   sync.Mutex               // guards busy
 	busy map[string]chan struct{} // by stage; closed when its turn is over

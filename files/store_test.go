@@ -352,6 +352,24 @@ func TestAStageThatHasLostItsDirectoriesIsIncomplete(t *testing.T) {
 	})
 }
 
+func TestAStageThatHasLostItsRecordIsListedAndDropped(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		w.to.pull(w.pass)
+		records := w.to.find("s-1.json")
+		if len(records) != 1 {
+			t.Fatalf("the records are %v", records)
+		}
+		must(t, os.Remove(records[0]))
+		if stages, err := w.to.Stages(); !slices.Equal(stages, []string{"s-1"}) {
+			t.Errorf("stages %v: %v", stages, err)
+		}
+		must(t, w.to.Drop(ctx, "s-1"))
+		if left := w.to.find("s-1"); len(left) > 0 {
+			t.Errorf("left: %v", left)
+		}
+	})
+}
+
 func TestRoomIsCheckedWithAReserve(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		const spare = 1<<40 - 2<<30
