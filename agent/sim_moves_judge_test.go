@@ -237,7 +237,7 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 			gone := max(0, map[bool]int{false: 1, true: 2}[t.isRevived()]-len(copies))
 			if t.Volume == volumeNamed {
 				spare["data-of-"+t.name] += gone
-			} else if t.Volume == volumeAnonymous && (len(t.prunes) > 0 || t.id == "") {
+			} else if t.Volume == volumeAnonymous && (len(t.prunes) > 0 || t.id == "" || t.GPU || t.resized) {
 				spare[""] += gone
 			}
 			switch {

@@ -301,7 +301,7 @@ func (u *mover) askMove(t *traveller, ask types.MoveRequest) *wish {
 	if ask.Start && !ask.DryRun {
 		lists = append(lists, &t.starts)
 	}
-	u.change(func() { t.wishes = append(t.wishes, w) })
+	u.change(func() { t.wishes, t.resized = append(t.wishes, w), t.resized || w.memory > 0 })
 	var plan types.MovePlan
 	got := u.record(func() answer { return u.request(http.MethodPost, movePath(u.ref(t)), ask, &plan) }, lists...)
 	u.change(func() {
