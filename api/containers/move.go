@@ -23,8 +23,12 @@ import (
 // stagePatience is how long a look at a move waits for its next stage.
 const stagePatience = 500 * time.Millisecond
 
-// startPatience is how long after a move a host that does not answer is expected to start the container.
-const startPatience = 10 * time.Second
+const (
+	// startPatience is how long the start of the container counts as a part of its move.
+	startPatience = 2 * time.Minute
+	// doubtPatience is the same if the move has failed, or if the host does not answer.
+	doubtPatience = 10 * time.Second
+)
 
 // moveContainer plans a move, and begins it.
 func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
@@ -211,8 +215,12 @@ func (a *Containers) describeMove(ctx context.Context, p *ledger.Placement) type
 		m.ID, m.By, m.From, m.To, m.Ended, m.Why = was.ID, was.By, was.From, was.To, was.At, was.Why
 	}
 	switch {
-	case m.Stage == types.MoveStarting && !a.Cfg.Alive(p.Node) && p.Node != a.Cfg.Self && time.Since(m.Ended) > startPatience:
+	case m.Stage == types.MoveStarting && !a.Cfg.Alive(p.Node) && p.Node != a.Cfg.Self && time.Since(m.Ended) > doubtPatience:
 		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and starts it when it is back"
+	case m.Stage == types.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
+		if m.Stage, m.Runs = outcomeOf(p.Migrated), a.StateOf(ctx, p) == "running"; !m.Runs {
+			m.Unstarted = "host " + m.Host + ` still tries (see "ddocker doctor")`
+		}
 	case m.Stage == types.MoveCopying && a.Hosts.Answers(p.Target()):
 		var progress local.Progress
 		if body, err := a.Hosts.Get(ctx, p.Target(), local.PathProgress, url.Values{local.QueryPlacement: {p.ID}}); err == nil && json.Unmarshal(body, &progress) == nil {

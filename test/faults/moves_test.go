@@ -202,8 +202,10 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 		v.checkOn(3)
 		fill()
 		_, wait := v.beginMove(2)
-		wait() // the engine may be unable to note a change of the container
+		if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "no space left on device. nb runs on h3") {
+			v.t.Errorf("want an error about the disk of h3, whose engine cannot note a change of the container: %+v", got)
+		}
 		inside("rm " + filler)
-		v.check()
+		v.checkOn(3)
 	})
 }
