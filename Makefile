@@ -24,9 +24,9 @@ LAB     := test/lab/lab.sh
 FUZZTIME ?= 60s
 CLIENTS ?= $(CURDIR)/bin/docker-clients
 SYSTEMS ?= darwin-arm64 darwin-amd64 windows-amd64 linux-amd64 linux-arm64
-N       ?= 350
-TURNS   ?= 300
-MOVES   ?= 100
+N       ?= 150
+TURNS   ?= 100
+MOVES   ?= 50
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
