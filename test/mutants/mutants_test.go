@@ -67,6 +67,7 @@ func TestEveryMutantIsCaughtByATestThatThereIs(t *testing.T) {
 			names[m.caught.where] = testsIn(t, filepath.Join(root, m.caught.where))
 		}
 		for _, pattern := range strings.Split(m.caught.args[0], "|") {
+			pattern, _, _ = strings.Cut(pattern, "/") // the rest names subtests
 			n := 0
 			for _, name := range names[m.caught.where] {
 				if regexp.MustCompile(pattern).MatchString(name) {
