@@ -92,13 +92,17 @@ func (a *Containers) nodesNamed(r *wish.Rule) map[string]bool {
 	return has
 }
 
-// withContainer returns the hosts that have a container whose name or ID matches the rule.
+// withContainer returns the hosts that have a container whose name or ID, also an old one, matches the rule.
 func (a *Containers) withContainer(c *fleet.Call, r *wish.Rule) map[string]bool {
 	has, sees := map[string]bool{}, a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {
 			for _, p := range l.Placed(n.Node) {
-				has[n.Node] = has[n.Node] || sees(p.Owner) && r.Matches(p.Name, p.Container, ledger.Short(p.Container))
+				words := []string{p.Name, p.Container, ledger.Short(p.Container)}
+				for _, was := range p.Was {
+					words = append(words, was.ID, ledger.Short(was.ID))
+				}
+				has[n.Node] = has[n.Node] || sees(p.Owner) && r.Matches(words...)
 			}
 			for _, o := range n.Observed.Containers {
 				has[n.Node] = has[n.Node] || sees("") && r.Matches(o.Name, o.ID, ledger.Short(o.ID))

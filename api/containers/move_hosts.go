@@ -109,7 +109,7 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
-	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() })
+	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.hasLostPartner(&one) })
 	if err := m.applyRules(m.owner, rules, r); err != nil {
 		return err
 	}
@@ -126,6 +126,16 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 		}
 	}
 	return m.requireProcessor(ctx)
+}
+
+// hasLostPartner reports whether a rule asks for the host of a container that is gone. Compose 1 gives each container that it
+// makes anew such a rule for the one that it replaces.
+func (m *planner) hasLostPartner(r *wish.Rule) bool {
+	if r.Kind != wish.Affinity || r.Key != "container" || r.Not {
+		return false
+	}
+	on, err := m.meeting(m.owner, r, nil)
+	return err == nil && len(on) == 0
 }
 
 // requireProcessor rules out the hosts whose processors are neither the source's nor the image's.
