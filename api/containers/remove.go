@@ -2,6 +2,7 @@ package containers
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
+	"ddocker/engine"
 )
 
 // removeContainer asks the holder to remove a container. A container that was lost with its host
@@ -32,18 +34,49 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 			wire.FailWith(w, err)
 			return
 		}
+		withVolumes := wire.ParseBool(c.URL.Query().Get("v"))
+		var inherited []string
+		if withVolumes {
+			inherited = a.findInheritedVolumes(c.Context(), was)
+		}
 		a.holder(&local.AfterSuccess{ResponseWriter: w, Then: func() error {
 			a.Cfg.Crash.At(crash.RemoveTold)
 			if was.Placement != nil {
 				a.images.PullHints.Put(formerKey(was.Placement.ID), was.Node, images.PullHintLife)
-			} else if wire.ParseBool(c.URL.Query().Get("v")) {
-				a.removeOldVolumes(c, was)
+			} else if withVolumes {
+				inherited = append(inherited, a.findOldVolumes(c, was)...)
+			}
+			for _, name := range inherited {
+				if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {
+					a.Log.Warn("the volume of a removed container stays", "volume", name, "host", a.Hosts.Name(was.Node), "err", err)
+				}
 			}
 			return nil
 		}}, c)
 	} else if a.ProposeOrReply(w, c, ledger.Command{Forget: &ledger.Forget{Placement: c.Lost}}) {
 		w.WriteHeader(http.StatusNoContent)
 	}
+}
+
+// findInheritedVolumes returns the anonymous volumes that a container has taken over when it was made anew. It mounts them by
+// their names, so its engine would keep them. A volume that a user has mounted by its name is in the ledger.
+func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Target) (names []string) {
+	isDisplaced := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.DisplacedAs(t.Container) != nil })
+	if !isDisplaced && (!t.Placement.IsMade() || len(t.Placement.Was) == 0) {
+		return nil
+	}
+	var in struct{ HostConfig struct{ Binds []string } }
+	if body, err := a.Hosts.Get(ctx, t.Node, "/containers/"+t.Container+"/json", nil); err != nil || json.Unmarshal(body, &in) != nil {
+		return nil
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, bind := range in.HostConfig.Binds {
+			if name, _, _ := strings.Cut(bind, ":"); engine.AnonymousName.MatchString(name) && l.Object(ledger.Volume, name) == nil {
+				names = append(names, name)
+			}
+		}
+	})
+	return names
 }
 
 // leaveTimeout limits how long a removal waits until its container has left the line.

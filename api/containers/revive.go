@@ -123,10 +123,8 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	return nil
 }
 
-// removeOldVolumes removes the volumes of a displaced container that has just been removed. Their names mean others by now, so
-// a user could not name them.
-func (a *Containers) removeOldVolumes(c *fleet.Call, was ledger.Target) {
-	var names []string
+// findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.
+func (a *Containers) findOldVolumes(c *fleet.Call, was ledger.Target) (names []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if d := l.DisplacedAs(was.Container); d != nil {
 			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
@@ -135,9 +133,5 @@ func (a *Containers) removeOldVolumes(c *fleet.Call, was ledger.Target) {
 			})
 		}
 	})
-	for _, name := range names {
-		if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {
-			a.Log.Warn("the volume of a removed container stays", "volume", name, "host", a.Hosts.Name(was.Node), "err", err)
-		}
-	}
+	return names
 }
