@@ -145,6 +145,7 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 		case only == "" && l.isLeftover(t):
 		case t.Container == ref:
 			return t, nil
+		case t.Name == ref && len(named) > 0 && l.DisplacedAs(t.Container) != nil: // its host has not reported its new name yet
 		case t.Name == ref:
 			named = append(named, t)
 		}
