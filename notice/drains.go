@@ -64,7 +64,9 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 	case h.Stays() && !p.IsMigrating():
 		text := say("stays on %s, which %s has drained: %s", host, e.By, h.Why.For(r.Sees))
 		if !h.IsGivenUp() && !p.Rests() && !e.Due.IsZero() {
-			text = text.then(". If that changes, it is stopped and moved %s or later", when)
+			if text = text.then(". If that changes, it is stopped and moved"); e.Due.Sub(now) >= time.Second {
+				text = text.then(", %s at the earliest", when)
+			}
 		}
 		return tellOfHost(p, host, types.NoticeNotMoved, at, text)
 	case h.Kind == ledger.HoldupFailed, p.Rests():

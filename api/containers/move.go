@@ -59,7 +59,7 @@ func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r types.MoveRe
 	ctx, host := c.Context(), a.Hosts.Name(t.Node)
 	c.Audit.With(describeMoveForAudit(host, r.Host, &r))
 	if t.Placement == nil {
-		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it was made there with plain docker ("ddocker commit" makes an image of it for any host)`})
+		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it counts as made outside the cluster ("ddocker commit" makes an image of it for any host)`})
 	}
 	plan, err := a.PlanMove(ctx, t.Placement.ID, a.Who(c), r)
 	if err != nil {

@@ -160,6 +160,9 @@ func (m *planner) explainSource(err error) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, fleet.ErrSilent) {
+		return fmt.Errorf(`container %s cannot move now: host %s, which has its files, %w: see "ddocker nodes"%s`, m.Name, m.From, fleet.ErrSilent, m.AdviseCopy(m.Name))
+	}
 	return fmt.Errorf(`container %s cannot move now, see "ddocker nodes": host %s, which has its files: %w`, m.Name, m.From, err)
 }
 

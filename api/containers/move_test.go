@@ -136,7 +136,7 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 	}
 	withMoves(t, func(w *apitest.World, _ *apitest.Host) {
 		w.Hosts[0].CreateOutside("nb")
-		wantRefusal(w, types.KindTied, `{}`, "made there with plain docker")
+		wantRefusal(w, types.KindTied, `{}`, "counts as made outside the cluster")
 	})
 }
 
@@ -178,7 +178,56 @@ func TestHostsThatCannotTakeAContainerSayWhy(t *testing.T) {
 			wantRefusal(w, types.KindInvalid, wrong)
 		}
 		w.Hosts[0].FailAndSettle()
-		h.Want(http.StatusServiceUnavailable, "host n1, which has its files: does not answer", wire.Post, movePath, `{}`)
+		h.Want(http.StatusServiceUnavailable, "host n1, which has its files, does not answer", wire.Post, movePath, `{}`)
+	})
+}
+
+func TestAnAffinityFollowsItsContainerAndEndsWithIt(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		first := h.Create("db", onN1(""))
+		h.Create("nb", `{"Image":"busybox","Env":["affinity:container==`+first+`"]}`)
+		h.Want(http.StatusOK, "", wire.Post, "/ddocker/containers/db/move", `{"host":"n2"}`)
+		w.Settle()
+		wantRefusal(w, types.KindUnfit, `{"host":"n3"}`, "n3 does not meet affinity:container==")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/db", "")
+		w.Settle()
+		askMove(w, `{"host":"n3"}`)
+		if m := finishMove(w); m.Host != "n3" {
+			t.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestARemovalTakesTheAnonymousVolumesOfAResizedContainer(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		named := strings.Repeat("a", 64)
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"Volumes":{"/tmp":{},"/data":{}},"HostConfig":{"Binds":["`+named+`:/data"]}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		for _, body := range []string{`{"memory":1073741824}`, `{"host":"n2"}`} {
+			askMove(w, body)
+			finishMove(w)
+		}
+		if has := w.Hosts[1].Volumes(); len(has) != 2 {
+			t.Fatalf("n2 has the volumes %v", has)
+		}
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?v=1&force=1", "")
+		w.Settle()
+		apitest.WantList(t, "the volumes of n2", w.Hosts[1].Volumes(), named)
+	})
+}
+
+func TestACopyStartsAlthoughARuleNamesOnlyTheDeadHost(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		h.Create("db", onN1(""))
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.backup":"24h"},"Env":["affinity:container==db"]}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		time.Sleep(time.Minute)
+		w.Hosts[0].FailAndSettle()
+		h.Want(http.StatusServiceUnavailable, "ddocker start --from-backup nb", wire.Post, movePath, `{}`)
+		path := types.FillPath(types.PathRevive, "nb")
+		offer := apitest.Read[types.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
+		h.Want(http.StatusOK, "", wire.Post, fmt.Sprint(path, "?copy=", offer.Copy), "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 	})
 }
 

@@ -146,11 +146,12 @@ func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string
 
 // explainHost returns one more sentence for the owner and admins if something ties the container to its host, or "".
 func (a *Containers) explainHost(c *fleet.Call, t ledger.Target) string {
-	if h := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Holdup { return l.HoldupOf(t.Placement) }); h.Stays() && !t.Placement.IsMigrating() && a.ReadsEnv(c, t) {
+	h := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Holdup { return l.HoldupOf(t.Placement) })
+	if h.Stays() && !t.Placement.IsMigrating() && a.ReadsEnv(c, t) {
 		return fmt.Sprintf(" Its host is drained, but it stays there: %s.", a.CallVolumes(c).InText(h.Why.For(a.Sight(c))))
 	}
 	r := &t.Placement.Request
-	if r.HostReason == "" || t.Placement.Waits() && t.Placement.Turn.Roam != nil || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
+	if r.HostReason == "" || h != nil || t.Placement.Waits() && t.Placement.Turn.Roam != nil || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
 		return ""
 	}
 	return fmt.Sprintf(" It is tied to host %s: %s.", r.Host, a.CallVolumes(c).InText(r.HostReason))

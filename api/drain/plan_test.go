@@ -106,3 +106,13 @@ func TestJudge(t *testing.T) {
 		}
 	}
 }
+
+func TestAContainerThatIsCopiedBeforeTheDeadlineStillRuns(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	e := &ledger.Evacuation{}
+	e.Due = now.Add(time.Minute)
+	p := &ledger.Placement{Migration: &ledger.Migration{Early: true, Stage: ledger.MigrationCopying}}
+	if !isEarly(p, e, now) || isParked(p, e, now) || isEarly(p, e, e.Due) {
+		t.Errorf("early: %v, parked: %v, early at the deadline: %v", isEarly(p, e, now), isParked(p, e, now), isEarly(p, e, e.Due))
+	}
+}

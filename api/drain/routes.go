@@ -80,7 +80,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) []types.Evacu
 			one := types.Evacuee{Name: p.Name, User: p.Owner}
 			switch m := p.Migrated; {
 			case p.IsMigrating() && (p.Source() == n.Node || p.Target() == n.Node):
-				if one.State = types.EvacueeMoves; isParked(p, n.Evacuation, now) {
+				if one.State = types.EvacueeMoves; isEarly(p, n.Evacuation, now) {
 					one.State = types.EvacueeRuns
 				}
 				if to := l.Node(p.Target()); to != nil {

@@ -135,7 +135,7 @@ func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.T
 			a.unreachable(w, t.Name, t.Node)
 			return t, false
 		}
-		wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, a.Hosts.Name(t.Node), a.adviseCopy(t.Name))
+		wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, a.Hosts.Name(t.Node), a.AdviseCopy(t.Name))
 		return t, false
 	case t.Container == "":
 		a.RefuseUnmade(w, t)
@@ -195,8 +195,8 @@ func (a *Fleet) FindLost(c *Call) *ledger.Lost {
 	return nil
 }
 
-// adviseCopy returns the words that name the start of a container's copy, or "" if it has none.
-func (a *Fleet) adviseCopy(name string) (words string) {
+// AdviseCopy returns the words that name the start of a container's copy, or "" if it has none.
+func (a *Fleet) AdviseCopy(name string) (words string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		t, _ := l.Resolve(name)
 		p := t.Placement
@@ -224,7 +224,7 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 		fate = "started its Docker Engine without it"
 	}
 	return &ledger.Refusal{Code: refusal.Code, Message: refusal.Message + ": it was on host " + lost.Host + ", which " + fate +
-		" at " + lost.At.UTC().Format("2006-01-02 15:04") + ` UTC ("ddocker rm ` + ref + `" forgets it)` + a.adviseCopy(ref)}
+		" at " + lost.At.UTC().Format("2006-01-02 15:04") + ` UTC ("ddocker rm ` + ref + `" forgets it)` + a.AdviseCopy(ref)}
 }
 
 // FindContainer finds a container and its owner, to check the caller's rights. It keeps the result

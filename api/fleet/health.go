@@ -106,5 +106,5 @@ func (a *Fleet) NoEngine(node string) error {
 
 // unreachable answers a request for a container whose host does not answer.
 func (a *Fleet) unreachable(w http.ResponseWriter, name, node string) {
-	wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, which does not answer: see \"ddocker nodes\"%s", name, a.Hosts.Name(node), a.adviseCopy(name))
+	wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, which does not answer: see \"ddocker nodes\"%s", name, a.Hosts.Name(node), a.AdviseCopy(name))
 }

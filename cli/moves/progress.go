@@ -42,7 +42,7 @@ func (p *Progress) Show(m *types.Move, now time.Time) {
 	words, done := "", p.bytes
 	switch {
 	case m.Stage == types.MoveCopying && m.Received == 0:
-		words, done = "waiting for "+m.To+", which gets the image first", 0
+		words, done = "waiting for "+m.To+", which first gets what it lacks of the image", 0
 	case m.Stage == types.MoveCopying && m.Received > p.bytes:
 		words = FormatSize(m.Received) + ", with what has changed meanwhile"
 	case m.Stage == types.MoveCopying:

@@ -29,7 +29,7 @@ func DescribePlan(p *types.MovePlan, dry bool) []string {
 	}
 	line := fmt.Sprintf("%s %s from %s to %s%s: %s", p.Name, goes, p.From, p.To, size, describeLoad(p))
 	if p.From == p.To {
-		line = fmt.Sprintf("%s %s on %s%s: its %s are copied there", p.Name, stays, p.From, size, FormatSize(p.Bytes))
+		line = fmt.Sprintf("%s %s on %s%s: it is made anew, with a copy of its %s", p.Name, stays, p.From, size, FormatSize(p.Bytes))
 	}
 	if !p.Running {
 		return []string{line}
