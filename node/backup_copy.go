@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"time"
 
@@ -98,9 +97,6 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy
 	return made, nil
 }
 
-// anonymousVolume matches the names that engines give to volumes.
-var anonymousVolume = regexp.MustCompile(`^[0-9a-f]{64}$`)
-
 // PlanCopy decides which volumes go into the copy of a container. One that is in the last copy stays there, even if another
 // container has mounted it since.
 func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
@@ -118,7 +114,7 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 		case named && o == nil:
 			return nil, fmt.Errorf(`volume %s is missing on its host: see "ddocker doctor"`, v.Name)
 		case named && (o.Cache || hasDevice(o)): // each host has its own, or mounts the same
-		case named && len(l.UsersOf(o)) == 1, !named && anonymousVolume.MatchString(v.Name), last != nil && slices.Contains(last.Volumes, v):
+		case named && len(l.UsersOf(o)) == 1, !named && engine.AnonymousName.MatchString(v.Name), last != nil && slices.Contains(last.Volumes, v):
 			made.Volumes = append(made.Volumes, v)
 		default:
 			made.Shared = append(made.Shared, v)

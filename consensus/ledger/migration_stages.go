@@ -143,13 +143,18 @@ func (l *Ledger) swapSides(p *Placement) {
 	} else if !p.HasTurn() {
 		p.Preemption = nil
 	}
-	l.publish(old)
-	l.uses.add(old, -1)
-	delete(l.nodes[old.Node].held, old.ID)
-	delete(l.containers, old.Container)
+	l.lift(old)
 	l.addPlacement(l.nodes[p.Node], p)
 	l.recount(old.Node, p.Node)
 	l.moveHomes(p, old.Node)
+}
+
+// lift takes a placement off its node. The caller must put it on another one.
+func (l *Ledger) lift(p *Placement) {
+	l.publish(p)
+	l.uses.add(p, -1)
+	delete(l.nodes[p.Node].held, p.ID)
+	delete(l.containers, p.Container)
 }
 
 // forgetOldest cuts the former containers of a placement's copy to maxWas. The first one stays: its ID is the one that

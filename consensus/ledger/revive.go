@@ -234,14 +234,6 @@ func (l *Ledger) bringBack(key objectKey, p *Placement, plan *RevivalPlan) {
 	plan.Objects = append(plan.Objects, ObjectRef{o.Kind, o.Name, o.ID})
 }
 
-// lift takes a placement off its node. The caller must put it on another one.
-func (l *Ledger) lift(p *Placement) {
-	l.publish(p)
-	l.uses.add(p, -1)
-	delete(l.nodes[p.Node].held, p.ID)
-	delete(l.containers, p.Container)
-}
-
 // settleDown adds a placement that comes from another node, with the objects that it has left unused there.
 func (l *Ledger) settleDown(p *Placement, from string) {
 	p.Endpoints = l.keptEndpoints(p)
