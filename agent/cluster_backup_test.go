@@ -166,10 +166,10 @@ func (s *saved) notices(user string, event types.NoticeEvent) (texts string) {
 	return texts
 }
 
-// wantBoth checks that the old container is stopped, renamed, untouched and kim's, and that kim is told.
+// wantBoth checks that the old container is stopped, renamed, untouched and kim's, and that kim has a notice.
 func (s *saved) wantBoth(files string) {
 	s.t.Helper()
-	s.eventually("kim is told of both", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "ddocker rm -v nb-on-n4") })
+	s.eventually("kim has a notice that names both", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "ddocker rm -v nb-on-n4") })
 	time.Sleep(sweptWithin)
 	in, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), s.old)
 	if s.must(err); in.ID != s.old || in.Name != "/nb-on-n4" || in.State.Running || !in.HostConfig.RestartPolicy.IsNone() {
@@ -178,7 +178,7 @@ func (s *saved) wantBoth(files string) {
 	s.wantFiles(s.far, s.old, files)
 	s.wantError(s.entry.dockerOf("bob").ContainerRemove(s.soon(), s.old, container.RemoveOptions{}), "belongs to kim")
 	if told := s.notices("bob", types.NoticeBoth); told != "" {
-		s.t.Errorf("bob is told: %s", told)
+		s.t.Errorf("bob has these notices: %s", told)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestADrainMovesWhatRunsAtItsTimeThroughARestartOfItsHostAndLeader(t *testin
 		due := time.Now().Add(4 * time.Minute)
 		to.wantEvacuees(10*time.Second, from, "alien stays", "brief stays", "ends runs", "large stays", "nb stays", "old moved", "waits stays")
 		if told := strings.Join(to.readNotices(), "\n"); !strings.Contains(told, "ends runs on "+from.name) || !strings.Contains(told, "old has moved to "+to.name) || !strings.Contains(told, "--rm") {
-			t.Errorf("the owner is told:\n%s", told)
+			t.Errorf("the owner has these notices:\n%s", told)
 		}
 		for h, name := range map[*member]string{from: "waits", to: "other"} {
 			if err := h.docker().ContainerRemove(w.soon(), name, container.RemoveOptions{Force: true}); err != nil {
@@ -167,7 +167,7 @@ func TestADrainMovesFewMembersOfASweepAtATimeAndTellsOnce(t *testing.T) {
 		}
 		by.wantEvacuees(0, from, moved...)
 		if told := by.readNotices(); most > 3 || len(told) != 1 {
-			t.Errorf("%d have moved at a time, and the owner is told %q", most, told)
+			t.Errorf("%d have moved at a time, and the owner has the notices %q", most, told)
 		}
 	})
 }

@@ -20,7 +20,7 @@ import (
 	"ddocker/sched"
 )
 
-// PlannedMove is a move that would begin now: what its user is told, and the command for [Containers.BeginMove].
+// PlannedMove is a move that would begin now: the answer for its user, and the command for [Containers.BeginMove].
 type PlannedMove struct {
 	types.MovePlan
 	Migrate ledger.Migrate

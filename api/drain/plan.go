@@ -89,7 +89,7 @@ func plan(e *ledger.Evacuation, residents []resident, now time.Time) (tasks []ta
 		case r.IsMigrating(), r.phase == phaseChanging, r.holdup.IsGivenUp():
 			continue
 		case !t.runs, e.IsDue(now):
-		case isNear && r.last.runs: // it has been examined, and its owner told
+		case isNear && r.last.runs: // it has been examined, so its owner has a notice
 			t.verb = verbCopy
 		default:
 			t.verb = verbExamine

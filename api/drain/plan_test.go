@@ -33,7 +33,7 @@ func TestPlan(t *testing.T) {
 		"small, an hour before":        {time.Hour, resident{phase: phaseRunning, last: examined(1e9)}, verbNone},
 		"large, an hour before":        {time.Hour, resident{phase: phaseRunning, last: examined(200e9)}, verbCopy},
 		"small, a minute before":       {time.Minute, resident{phase: phaseRunning, last: examined(0)}, verbCopy},
-		"its owner is told first":      {time.Minute, resident{phase: phaseRunning}, verbExamine},
+		"its owner gets a notice":      {time.Minute, resident{phase: phaseRunning}, verbExamine},
 		"due":                          {0, resident{phase: phaseRunning}, verbMove},
 		"due, in a long pause":         {0, resident{phase: phaseRunning, last: attempt{verbCopy, true, now, 9, 0}}, verbMove},
 		"stopped in a long pause":      {0, resident{last: attempt{verbMove, true, now, 9, 0}}, verbMove},

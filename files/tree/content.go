@@ -98,7 +98,7 @@ func sendRequests(ctx context.Context, conn io.Writer, requests <-chan request) 
 	}
 }
 
-// writeBack is the number of a file's bytes after which the kernel is told to write them, so that a sync finds little to do.
+// writeBack is how many bytes of a file go to the disk at a time while it arrives. That keeps the final sync short.
 const writeBack = 4 << 20
 
 // fill writes the content of the first file that is wanted. Its sums may still be computed meanwhile, but only for later
