@@ -144,6 +144,31 @@ func TestAStopLastsAtWhicheverStepAMoveOvertakesIt(t *testing.T) {
 	})
 }
 
+// "docker rm $(docker ps -aq)" counts on the refusal to remove what runs.
+func TestAContainerThatRanCannotBeRemovedWithoutForceAtWhicheverStepOfItsMove(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}, Engine: 20 * time.Millisecond}))
+		c.onStep = func(_ *member, step crash.Step) {
+			if step == crash.TurnCalled {
+				time.Sleep(time.Second)
+			}
+		}
+		c.found()
+		u := c.newMover(0)
+		moved := u.addTraveller(kit{})
+		u.askMove(moved, types.MoveRequest{})
+		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if u.request(http.MethodDelete, "/containers/"+moved.name, nil, nil) != answerNo {
+				t.Fatal(c.trace.String())
+			}
+		}
+		if c.judge(); len(moved.trips) != 2 {
+			c.wrong("it has run %d times", len(moved.trips))
+		}
+		c.report()
+	})
+}
+
 // awaitAmbushes waits until all mishaps have happened, and a machine has died in a trap unless that is nil. It reports whether
 // the cluster is whole again afterwards.
 func (c *caravan) awaitAmbushes(trap <-chan *member) bool {

@@ -30,6 +30,10 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		a.Cfg.Crash.At(crash.RemoveAsked)
 		var was ledger.Target
 		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = l.Resolve(c.Ref) })
+		if p := was.Placement; fleet.IsPausedByMove(p) && !p.IsFrozen() && !wire.ParseBool(c.URL.Query().Get("force")) { // its engine would not refuse
+			wire.Fail(w, http.StatusConflict, "cannot remove container %s: it is restarting on host %s after a move: stop it first", p.Name, a.Hosts.Name(p.Node))
+			return
+		}
 		if err := a.leaveLine(c, was); err != nil {
 			wire.FailWith(w, err)
 			return
