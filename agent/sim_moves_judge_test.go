@@ -18,6 +18,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/engine"
 )
 
 // The judges of moves take starts, signals, containers and files from the engines, and requests from the users. Those that
@@ -177,6 +178,7 @@ func (c *caravan) judge() {
 	var all []exemplar
 	for _, wrong := range c.await(func() (wrong []string) {
 		if wrong = c.listUnderWay(); len(wrong) == 0 {
+			c.removeAbandoned()
 			all = c.listCopies(nil)
 			wrong = slices.Concat(c.listLeftovers(all), c.left(), c.idle(), c.listUnderWay())
 		}
@@ -195,6 +197,26 @@ func (c *caravan) judge() {
 			c.judgeArrival(t, copies[0])
 		} else if len(c.outcome.Wrong) == 0 {
 			c.judgeGone(t)
+		}
+	}
+}
+
+// removeAbandoned removes what moves have left on a machine that was taken out of the cluster during this schedule: stopped
+// containers and unused volumes that another machine has, too. The cluster has forgotten them, so they are its owner's to remove.
+func (c *caravan) removeAbandoned() {
+	for _, m := range c.abandoned {
+		all := c.listCopies(nil)
+		for _, e := range all {
+			name := travellerName.FindString(e.Name)
+			if p := m.placement(name); e.host == m && !e.State.Running && p != nil && p.Container != e.ID && e.Config.Labels[engine.LabelPlacement] == p.ID {
+				c.note(-1, "rm the abandoned %v: %v", e, m.engine().ContainerRemove(c.soon(), e.ID, container.RemoveOptions{}))
+			}
+		}
+		has, _ := m.engine().VolumeList(c.soon(), volume.ListOptions{}) // listLeftovers asks again
+		for _, v := range has.Volumes {
+			if !travellerName.MatchString(v.Name) || slices.ContainsFunc(all, func(e exemplar) bool { return e.host != m && e.volume() == v.Name }) {
+				c.note(-1, "rm the abandoned volume %s on %s: %v", v.Name, m.name, m.engine().VolumeRemove(c.soon(), v.Name, false))
+			}
 		}
 	}
 }
@@ -455,7 +477,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 				t.starts = []*span{{c.now(), c.now()}}
 			}
 		}
-		c.orders, c.pruned, c.drains = nil, false, nil
+		c.orders, c.pruned, c.drains, c.abandoned = nil, false, nil, nil
 	})
 	if len(c.travellers) == before && len(c.machines[0].placements()) == before {
 		return

@@ -59,6 +59,8 @@ func (c *caravan) noteFault(f *fault, ends bool) {
 		c.wake(c.machines[f.Host])
 	case f.Kind == rebooted:
 		c.reboot(c.machines[f.Host])
+	case f.Kind == lostDisk && ends:
+		c.abandoned = append(c.abandoned, c.machines[f.Host])
 	case isMishap(f.Kind) && ends:
 		c.change(func() { c.ambushes = slices.DeleteFunc(c.ambushes, func(a *ambush) bool { return a.fault == f }) })
 	case isMishap(f.Kind):

@@ -19,7 +19,8 @@ import (
 // caravan is what a simulation of moves knows: what users have asked, what programs have written, and what engines have seen.
 type caravan struct {
 	*simulation
-	book *ledger.Ledger // repeats the log, for the summary
+	book      *ledger.Ledger // repeats the log, for the summary
+	abandoned []*simHost     // the machines that have lost their agent's disk in this schedule
 
 	lock       sync.Mutex // guards all below, and what it refers to; engines take it with their own lock held
 	rng        *rand.Rand
