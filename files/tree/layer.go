@@ -23,9 +23,17 @@ func checkOverlay(xattrs []xattr) error {
 // driverLibrary matches the libraries of NVIDIA's driver, whose names end with its version.
 var driverLibrary = regexp.MustCompile(`^lib(cuda|cudadebugger|nvcuvid|nvoptix|nvidia-[\w-]+|\w+_nvidia)\.so\.\d{3,}\.\d+(\.\d+)?$`)
 
-// isDriverStub reports whether a file is the empty mount point of a library of NVIDIA's driver, or a link to one beside
-// it. The toolkit makes them at each start. Those of another version would hide the libraries of the new host.
-func isDriverStub(dir int, e *entry) bool {
+// driverFile matches its programs, firmware and settings, each after the name of its directory.
+var driverFile = regexp.MustCompile(`^(s?bin/(nvidia-(smi|debugdump|persistenced|cuda-mps-(control|server)|imex(-ctl)?)|nv-fabricmanager)` +
+	`|\d{3,}\.[\d.]+/(gsp|ucodes)\w*\.bin|nvidia/nvoptix\.bin|vendors/nvidia\.icd|\w+(\.conf)?\.d/(\d\d[_-])?nvidia[\w.-]*\.(json|conf))$`)
+
+// isDriverStub reports whether a file in the directory with this name is the empty mount point of a file of NVIDIA's driver, or
+// a link to such a library beside it. The toolkit makes them at each start. Libraries of another version would hide those of the
+// new host, and programs take an empty nvidia-smi for a sign of a GPU.
+func isDriverStub(dir int, dirName string, e *entry) bool {
+	if e.is(unix.S_IFREG) && e.size == 0 && driverFile.MatchString(dirName+"/"+e.name) {
+		return true
+	}
 	name := e.name
 	if e.is(unix.S_IFLNK) {
 		name = e.target

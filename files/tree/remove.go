@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Remove removes a file or a directory with all that is in it, like [os.RemoveAll], until ctx ends.
+// Remove removes a file or a directory with all that is in it, like [os.RemoveAll], until ctx ends. It enters no mount, and
+// fails with EBUSY at one.
 func Remove(ctx context.Context, path string) error {
 	if err := removeAt(ctx, unix.AT_FDCWD, path, make([]byte, 8<<10)); err != nil {
 		return &os.PathError{Op: "remove", Path: path, Err: err}
@@ -22,6 +23,9 @@ func removeAt(ctx context.Context, dir int, name string, buf []byte) error {
 	if err := unix.Unlinkat(dir, name, 0); err == unix.ENOENT {
 		return nil
 	} else if err != unix.EISDIR {
+		return err
+	}
+	if err := unix.Unlinkat(dir, name, unix.AT_REMOVEDIR); err != unix.ENOTEMPTY && err != unix.EEXIST { // a mount point is busy
 		return err
 	}
 	fd, err := openDir(dir, name)

@@ -251,6 +251,26 @@ func TestALayerKeepsWhiteoutsAndLosesWhatIsOfItsHost(t *testing.T) {
 	}
 }
 
+func TestTheMountPointsOfTheDriversOtherFilesStayBehind(t *testing.T) {
+	for name, c := range map[string]struct {
+		content string
+		stays   bool
+	}{
+		"usr/bin/nvidia-smi": {"", true}, "usr/bin/nvidia-cuda-mps-server": {"", true}, "lib/firmware/nvidia/535.104.05/gsp_ga10x.bin": {"", true},
+		"glvnd/egl_vendor.d/10_nvidia.json": {"", true}, "vulkan/icd.d/nvidia_icd.x86_64.json": {"", true}, "X11/xorg.conf.d/10-nvidia.conf": {"", true},
+		"opt/bin/nvidia-smi": {"a user's", false}, "work/nvidia-smi": {}, "nvidia-smi": {}, "usr/bin/nvidia-mine": {}, "work/nvidia.json": {},
+	} {
+		for _, layer := range []bool{true, false} {
+			p := newPair(t)
+			p.Layer = layer
+			must(t, os.MkdirAll(filepath.Dir(p.at(name)), 0o755), os.WriteFile(p.at(name), []byte(c.content), 0o644), Copy(t.Context(), p.Source, p.target))
+			if _, err := os.Stat(filepath.Join(p.target.Dir, name)); (err != nil) != (c.stays && layer) {
+				t.Errorf("%s, in a layer %v: %v", name, layer, err)
+			}
+		}
+	}
+}
+
 func TestNoMountIsEntered(t *testing.T) {
 	needRoot(t)
 	p, other := newPair(t), t.TempDir()
@@ -270,9 +290,14 @@ func TestNoMountIsEntered(t *testing.T) {
 		if bytes, files, failed := Measure(t.Context(), p.Source); err == nil && (failed != nil || bytes != 0 || files != 1) {
 			err = fmt.Errorf("%d files with %d bytes: %v", files, bytes, failed)
 		}
+		if failed := Remove(t.Context(), p.at("dir")); err == nil && !errors.Is(failed, unix.EBUSY) {
+			err = fmt.Errorf("the removal of a mount point: %v", failed)
+		}
 		done <- err
 	}()
 	must(t, <-done)
+	_, err := os.Stat(other + "/f")
+	must(t, err)
 }
 
 func TestATableKeepsItsValuesWhenItGrows(t *testing.T) {

@@ -135,7 +135,7 @@ func (w *walker) describe(dir, handle int, name string) (*entry, error) {
 		}
 		e.target = string(w.buf[:n])
 	}
-	if w.Layer && isDriverStub(dir, &e) {
+	if w.Layer && dir != none && isDriverStub(dir, w.stack[len(w.stack)-1].name, &e) {
 		return nil, nil
 	}
 	if !e.is(unix.S_IFREG) {
