@@ -11,9 +11,10 @@ import (
 
 // Disks has the files of this host's containers: [EngineDisks], or directories of a test.
 type Disks interface {
-	// Storage and Directories are those of [engine.Engine].
+	// Storage, Directories and UnusedVolume are those of [engine.Engine].
 	Storage(ctx context.Context) (engine.Storage, error)
 	Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error)
+	UnusedVolume(ctx context.Context, name string) (dir string, err error)
 	// Space describes the file system of a directory. Sync returns when all that was written to it is on the disk.
 	Space(dir string) (Space, error)
 	Sync(ctx context.Context, dir string) error

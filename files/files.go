@@ -60,3 +60,6 @@ var ErrRunning = errors.New("the container was not stopped all the time")
 
 // ErrIncomplete means that a stage does not exist, or has no complete pass.
 var ErrIncomplete = errors.New("there is no complete copy of the files")
+
+// ErrMounted means that a volume is a mount point, or has one.
+var ErrMounted = errors.New("something of the host is mounted in it")

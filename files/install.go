@@ -101,7 +101,8 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 			return err
 		}
 	}
-	return nil
+	// The engine does not sync all that it has written for the container and its image, and the old one is removed next.
+	return errors.Join(s.cfg.Disks.Sync(ctx, r.Storage.Layers), s.cfg.Disks.Sync(ctx, r.Storage.Data))
 }
 
 // plan sets the record's installation. It returns the staged file for each of its logs.
@@ -163,7 +164,27 @@ func (s *Store) copyTree(ctx context.Context, w swap, from, to string) error {
 	return s.cfg.Disks.Sync(ctx, to)
 }
 
-// installLog gives a staged file a name beside the container's log, or copies it there.
+// PassLog gives a container that has never run the log of another one of this host, which has the same log driver. They share
+// the files, so only one of them may run afterwards.
+func (s *Store) PassLog(ctx context.Context, from, to string) error {
+	old, err := s.cfg.Disks.Directories(ctx, from, nil)
+	if err != nil {
+		return s.classify(err)
+	}
+	made, err := s.cfg.Disks.Directories(ctx, to, nil)
+	if err != nil || !exists(old.Log.Dir) {
+		return err
+	}
+	entries, err := os.ReadDir(old.Log.Dir)
+	for _, e := range entries {
+		if rest, ok := strings.CutPrefix(e.Name(), old.Log.Prefix); ok && e.Type().IsRegular() {
+			err = errors.Join(err, installLog(filepath.Join(old.Log.Dir, e.Name()), filepath.Join(made.Log.Dir, made.Log.Prefix+rest)))
+		}
+	}
+	return err
+}
+
+// installLog gives a file a name beside the container's log, or copies it there.
 func installLog(staged, target string) error {
 	if err := makeDir(filepath.Dir(target)); err != nil {
 		return err

@@ -88,7 +88,11 @@ func (h *liveHost) create(t *testing.T, logDriver string) (id string, dirs []str
 		&container.Config{Image: "busybox:latest", Cmd: []string{"sh", "-c", liveScript}, Volumes: map[string]struct{}{"/data": {}}},
 		&container.HostConfig{NetworkMode: "none", LogConfig: container.LogConfig{Type: logDriver}}, nil, nil, "")
 	must(t, err)
-	t.Cleanup(func() { must(t, h.engine.Remove(context.Background(), made.ID, true, true)) })
+	t.Cleanup(func() {
+		if err := h.engine.Remove(context.Background(), made.ID, true, true); !engine.IsNotFound(err) {
+			must(t, err)
+		}
+	})
 	has, err := h.engine.Directories(t.Context(), made.ID, []string{"/data"})
 	must(t, err)
 	return made.ID, []string{has.Layer, has.Volumes["/data"]}
@@ -110,6 +114,21 @@ func (h *liveHost) run(t *testing.T, id string) string {
 	_, err = stdcopy.StdCopy(&out, &out, log)
 	must(t, err)
 	return out.String()
+}
+
+// checkEmptying removes a container, and its volume by way of EmptyVolume.
+func (h *liveHost) checkEmptying(t *testing.T, id string) {
+	ctx := t.Context()
+	in, err := h.docker.ContainerInspect(ctx, id)
+	must(t, err)
+	volume := in.Mounts[0]
+	must(t, os.WriteFile(volume.Source+"/f", nil, 0o644), h.EmptyVolume(ctx, volume.Name), h.EmptyVolume(ctx, "missing"))
+	_, err = os.Stat(volume.Source + "/f")
+	must(t, err, h.engine.Remove(ctx, id, false, false), h.EmptyVolume(ctx, volume.Name))
+	if left, err := os.ReadDir(volume.Source); err != nil || len(left) > 0 {
+		t.Errorf("left: %v: %v", left, err)
+	}
+	must(t, h.docker.VolumeRemove(ctx, volume.Name, false))
 }
 
 // A container goes through all engines and back to the first.
@@ -153,6 +172,11 @@ func TestAContainerMovesBetweenRealEngines(t *testing.T) {
 				}
 				from = to
 			}
+			anew, _ := from.create(t, logDriver)
+			if must(t, from.PassLog(ctx, id, anew)); from.run(t, anew) != log+"x /tmp:\n" {
+				t.Error("the log was not passed on")
+			}
+			from.checkEmptying(t, anew)
 		})
 	}
 }

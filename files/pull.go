@@ -14,7 +14,8 @@ import (
 )
 
 // Pull makes a stage equal to the files of a container. It returns when the pass is on the disk, with the bytes of files
-// that it has received, also after an error. What a failed pass has received is not sent again.
+// that it has received, also after an error. What a failed pass has received is not sent again, unless it was atomic and has
+// filled the disk.
 func (s *Store) Pull(ctx context.Context, pass Pull) (bytes int64, err error) {
 	done, err := s.takeTurn(ctx, pass.Stage)
 	if err != nil {
@@ -47,6 +48,9 @@ func (s *Store) pull(ctx context.Context, pass Pull, report func(int64)) error {
 		return err
 	}
 	logDriver, err := s.receive(ctx, r, generation, pass, report)
+	if generation != r.Generation && errors.Is(s.classify(err), ErrNoRoom) { // otherwise the disk would stay full, also for the next pass
+		err = errors.Join(err, r.prune(ctx))
+	}
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type Config struct {
 	Inspect func(ctx context.Context, container string) ([]byte, error)
 	ImageID func(ctx context.Context, engineID string) (string, error)
 	Disks   Disks
+	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.
+	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.
 	Peer  func(node string) http.RoundTripper
 	Crash crash.Point
@@ -35,8 +37,8 @@ type Config struct {
 // those that change one stage take turns.
 type Store struct {
 	cfg Config
-	// searched says that recordOrphans has succeeded.
-	searched atomic.Bool
+	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
+	searched, ballasted atomic.Bool
 
 	mu   sync.Mutex               // guards busy
 	busy map[string]chan struct{} // by stage; closed when its turn is over

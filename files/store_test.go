@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,12 @@ type host struct {
 	server  *http.Server
 	storage func(*engine.Storage) // may change it
 	step    crash.Point
+	synced  []string // directories
+}
+
+func (h *host) Sync(ctx context.Context, dir string) error {
+	h.synced = append(h.synced, dir)
+	return h.Disks.Sync(ctx, dir)
 }
 
 func (h *host) Storage(ctx context.Context) (engine.Storage, error) {
@@ -85,7 +92,7 @@ func newHost(t *testing.T, network *vnet.Net, ip string) *host {
 	must(t, err)
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return machine.Dial(ctx, addr) }}
 	h.Store = files.New(files.Config{
-		Self: ip + ":1", Name: ip, Dir: h.dir + "/stages", Inspect: h.engine.Inspect, ImageID: sameID, Disks: h, Peer: reach(transport),
+		Self: ip + ":1", Name: ip, Dir: h.dir + "/stages", Inspect: h.engine.Inspect, ImageID: sameID, Disks: h, Peer: reach(transport), Ballast: true,
 		Crash: func(s crash.Step) { h.step.At(s) },
 	})
 	h.server = &http.Server{Handler: h.Handler()}
@@ -117,7 +124,11 @@ func (h *host) checkStage(stage string, want []string) {
 	h.t.Helper()
 	id, dirs := h.create()
 	fresh := fingerprint(h.t, dirs...)
+	h.synced = nil
 	must(h.t, h.Install(h.t.Context(), stage, id))
+	if s, _ := h.Storage(h.t.Context()); !slices.Contains(h.synced, s.Layers) || !slices.Contains(h.synced, s.Data) {
+		h.t.Errorf("what the engine has written may not be on the disk: synced are %v", h.synced)
+	}
 	checkTree(h.t, want, dirs...)
 	must(h.t, h.Retract(h.t.Context(), stage))
 	checkTree(h.t, fresh, dirs...)
@@ -242,6 +253,9 @@ func TestAnAtomicPassThatFailsLeavesTheLastOne(t *testing.T) {
 			_, err := w.to.Pull(ctx, w.pass)
 			checkIs(t, err, files.ErrNoRoom)
 			w.to.SetFull(false)
+			if copies := w.to.find("large"); len(copies) != 2 {
+				t.Errorf("it keeps the disk full with %v", copies)
+			}
 		},
 		"a crash": func(t *testing.T, ctx context.Context, w *world) {
 			w.to.dieAt(crash.MigrateReceived, 1, func() { w.to.pull(w.pass) })
@@ -258,7 +272,7 @@ func TestAnAtomicPassThatFailsLeavesTheLastOne(t *testing.T) {
 				w.write("third")
 				fail(t, ctx, w)
 				w.pass.Report = nil
-				if again := w.to.pull(w.pass); again >= 2*fileSize {
+				if again := w.to.pull(w.pass); again >= 2*fileSize && name != "a full disk" {
 					t.Errorf("all %d bytes were sent again", again)
 				}
 				if copies := w.to.find("large"); len(copies) != 2 {
@@ -408,5 +422,49 @@ func TestWhatCannotBePulledIsRefused(t *testing.T) {
 		defer server.Close()
 		go server.Serve(older)
 		checkIs(t, pull(func(p *files.Pull) { p.From.Node = "10.0.0.3:1" }), files.ErrUnsupported)
+	})
+}
+
+func TestBallastIsFreedInPiecesAndRenewedOnlyWithRoom(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		free := func() (pieces int) {
+			for w.from.FreeBallast(ctx) {
+				pieces++
+			}
+			return pieces
+		}
+		for range 2 {
+			must(t, w.from.KeepBallast(ctx))
+			if info, err := os.Stat(w.from.dir + "/engine/ddocker-ballast/0"); err != nil || info.Sys().(*syscall.Stat_t).Blocks < 1024 {
+				t.Fatalf("a piece is %+v: %v", info, err)
+			}
+			w.from.SetFull(true)
+			if pieces := free(); pieces != 8 {
+				t.Errorf("%d pieces", pieces)
+			}
+			checkIs(t, w.from.KeepBallast(ctx), files.ErrNoRoom)
+			if left := w.from.find("ddocker-ballast"); len(left) > 0 {
+				t.Errorf("left: %v", left)
+			}
+			w.from.SetFull(false)
+		}
+	})
+}
+
+func TestOnlyAVolumeWithoutAContainerIsEmptied(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		text, err := w.from.engine.Inspect(ctx, w.pass.From.Container)
+		must(t, err)
+		has, err := engine.ReadMakeup(text)
+		name, dir, other := has.Volumes["/data"], w.dirs[1], t.TempDir()
+		must(t, err, os.WriteFile(other+"/f", nil, 0o644), os.Symlink(other, dir+"/link"), os.MkdirAll(dir+".ddocker-gone/of-a-crash", 0o755))
+		want, linked := fingerprint(t, dir), fingerprint(t, other)
+		must(t, w.from.EmptyVolume(ctx, name), w.from.EmptyVolume(ctx, "missing"))
+		checkTree(t, want, dir)
+		must(t, w.from.engine.Remove(ctx, w.pass.From.Container, false, false), w.from.EmptyVolume(ctx, name))
+		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 || len(w.from.find(filepath.Base(dir))) != 1 {
+			t.Errorf("left: %v, %v: %v", left, w.from.find(filepath.Base(dir)), err)
+		}
+		checkTree(t, linked, other)
 	})
 }

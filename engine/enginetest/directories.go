@@ -41,6 +41,18 @@ func (t *Twin) Directories(parent, container string) (Directories, bool) {
 	return d, true
 }
 
+// UnusedVolume returns the directory of a volume, or "" if it has none or a container mounts it.
+func (t *Twin) UnusedVolume(name string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, b := range t.containers {
+		if t.mountsOneOf(b, []string{name}) {
+			return ""
+		}
+	}
+	return t.objects.dirs[name]
+}
+
 func (b *box) layerDir() string { return filepath.Join(b.dir, "layer") }
 func (b *box) logFile() string  { return filepath.Join(b.dir, b.id+".log") }
 

@@ -59,6 +59,14 @@ func (d *Disks) Directories(ctx context.Context, container string, volumes []str
 	return dirs, nil
 }
 
+// UnusedVolume implements [files.Disks].
+func (d *Disks) UnusedVolume(ctx context.Context, name string) (string, error) {
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
+	return d.twin.UnusedVolume(name), nil
+}
+
 // Space implements [files.Disks].
 func (d *Disks) Space(string) (files.Space, error) {
 	const total = 1 << 40
