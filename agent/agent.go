@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -63,6 +64,8 @@ type agent struct {
 	relayGate *relay.Gate
 	mesh      *mesh.Mesh // nil if the machine is simulated
 	endMesh   func() error
+
+	lastCopies atomic.Pointer[[]string] // the stages that the latest leave has found to be needed
 }
 
 // runAgent runs an agent until ctx ends, the node leaves the cluster, or a part fails without which
@@ -242,7 +245,7 @@ func (a *agent) buildNode() {
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
-		Files: a.files,
+		Files: a.files, HasLeader: a.hasLeader,
 		Crash: a.Cfg.Crash,
 	})
 	a.buildCheckup()
@@ -255,7 +258,7 @@ func (a *agent) buildNode() {
 			SSHDir:      "/etc/ssh",
 			Usage:       meter,
 		},
-		Version: a.Cfg.Version, Raft: a.Log, Members: a.members, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
+		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 		PlanPreemption: a.node.PlanPreemption, Files: a.files, SilentSince: a.node.SilentSince,
@@ -345,7 +348,7 @@ func (a *agent) run(ctx context.Context) error {
 	daemon.SdNotify(false, daemon.SdNotifyStopping)
 	err := all.Wait()
 	a.Transport.CloseIdleConnections()
-	a.engine.Close()
+	defer a.engine.Close()
 	if membership.AsDeparture(err) != nil {
 		if err := dismantle(a.node.Cfg.Spreading); err != nil {
 			a.Cfg.Logger.Warn("devices of networks that spread are left until the next start", "err", err)
@@ -353,6 +356,7 @@ func (a *agent) run(ctx context.Context) error {
 	}
 	err = errors.Join(err, a.audit.Close(), a.endMesh())
 	if p := membership.AsDeparture(err); p != nil {
+		defer a.dropStages(context.WithoutCancel(ctx), p.Left)
 		return membership.FinishDeparture(&a.Cfg, p)
 	}
 	if errors.Is(err, context.Canceled) {

@@ -199,7 +199,13 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		if now := s.entry.placement(s.old).Grant.Ports; !slices.Equal(now, ports) {
 			t.Errorf("it has the ports %v, and had %v", now, ports)
 		}
+		s.far.twin.Break("update", "no space left on device")
 		s.net.Heal()
+		s.eventually("the old one is stopped, although its engine cannot take its policy", func() bool {
+			in, err := s.far.engine().ContainerInspect(s.soon(), s.old)
+			return err == nil && !in.State.Running
+		})
+		s.far.twin.Break("update", "")
 		s.wantBoth("after the copy")
 		s.wantRevived(keeper, "first")
 		s.wantStages(s.keeper())
@@ -284,6 +290,35 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 		first.start()
 		s.wantStages(second)
 		s.must(s.call(http.MethodDelete, types.PathBackup, "", nil))
+		s.wantStages()
+	})
+}
+
+func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		stagesOf := func(h *member) []string {
+			stages, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+h.name, "ddocker-stages", "*"))
+			return stages
+		}
+		first := s.keeper()
+		first.mustPost("/ddocker/leave")
+		if s.must(s.awaitEnd(first)); len(stagesOf(first)) > 0 {
+			t.Errorf("it keeps %v", stagesOf(first))
+		}
+		s.rejoin(first, s.entry, s.entry.token())
+		s.whole()
+		s.copyNow()
+
+		keeper := s.keeper()
+		s.far.twin.SwapDisk(nil)
+		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
+		s.wantError(keeper.post("/ddocker/leave", nil), "backups of containers that no host shows (nb)")
+		keeper.mustPost("/ddocker/leave?force=1")
+		s.must(s.awaitEnd(keeper))
+		s.rejoin(keeper, s.entry, s.entry.token())
+		time.Sleep(sweptWithin)
+		s.wantStages(keeper)
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{}))
 		s.wantStages()
 	})
 }

@@ -1,10 +1,16 @@
 package agent
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"path/filepath"
+	"slices"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 
 	"ddocker/agent/link"
+	"ddocker/agent/membership"
 	"ddocker/files"
 )
 
@@ -19,8 +25,56 @@ func (a *agent) buildFiles() {
 	}
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
-		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks,
+		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Ballast: a.Cfg.Disks == nil,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Crash: a.Cfg.Crash,
 	})
+}
+
+// pathLeader is the route on which one host of a move asks the other whether it can read the ledger.
+const pathLeader = "/rpc/leader"
+
+func (a *agent) hasLeader(ctx context.Context, node string) bool {
+	err := link.Post(ctx, link.NodeTransport{Transport: a.Transport, ID: node}, "http://node"+pathLeader, struct{}{}, &struct{}{})
+	return err == nil || errors.Is(err, link.ErrNoRoute)
+}
+
+func (a *agent) serveLeader(ctx context.Context, _ struct{}) (struct{}, error) {
+	return struct{}{}, a.Log.Read(ctx)
+}
+
+// keepingMember is a membership whose leave looks after the copies on this host.
+type keepingMember struct {
+	*membership.Membership
+	agent *agent
+}
+
+// Leave first finds the copies that must stay. Other hosts do not answer afterwards.
+func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
+	last, err := m.agent.node.FindLastCopies(ctx, force)
+	if err != nil {
+		return err
+	}
+	m.agent.lastCopies.Store(&last)
+	return m.Membership.Leave(ctx, by, force)
+}
+
+// dropStages removes what a host that is out of its cluster has of other hosts' containers. All stays unless it has left
+// by itself, in this life of the agent.
+func (a *agent) dropStages(ctx context.Context, left bool) {
+	for a.files.FreeBallast(ctx) {
+	}
+	last := a.lastCopies.Load()
+	stages, err := a.files.Stages()
+	for _, stage := range stages {
+		if !left || last == nil || slices.Contains(*last, stage) {
+			a.Cfg.Logger.Warn(`the copy of a container stays in the directories "ddocker-stages" of the engine`, "copy", stage)
+			continue
+		}
+		daemon.SdNotify(false, "EXTEND_TIMEOUT_USEC=3600000000") // millions of files take longer than systemd waits
+		err = errors.Join(err, a.files.Drop(ctx, stage))
+	}
+	if err != nil {
+		a.Cfg.Logger.Warn(`copies of containers are left in the directories "ddocker-stages" of the engine`, "err", err)
+	}
 }

@@ -44,6 +44,7 @@ func (a *agent) rpcHandler() http.Handler {
 	mux.HandleFunc("POST "+pathFirewall, serveJSON(a.serveFirewall))
 	mux.HandleFunc("POST "+pathFirewallChanged, serveJSON(a.hearFirewall))
 	mux.HandleFunc("POST "+pathNetworks, serveJSON(a.serveNetworks))
+	mux.HandleFunc("POST "+pathLeader, serveJSON(a.serveLeader))
 	mux.HandleFunc("POST "+pathHalt, serveJSON(a.hearHalt))
 	mux.HandleFunc("POST "+checkup.PathReport, serveJSON(a.checkup.Report))
 	mux.HandleFunc("POST "+checkup.PathEcho, serveJSON(a.checkup.Echo))

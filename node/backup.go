@@ -205,14 +205,32 @@ func neededStages(l *ledger.Ledger, node string) []string {
 		if p.Backup.Keeper.Node == node {
 			stages = append(stages, p.Backup.Keeper.Stage)
 		}
-		if c := l.CopyOf(p); c != nil && c.Node == node {
-			stages = append(stages, c.Stage)
-		}
+	}
+	for _, p := range listCopied(l, node) {
+		stages = append(stages, p.Backup.Copy.Stage)
 	}
 	for _, r := range l.Remnants(node) {
 		stages = append(stages, r.Stage)
 	}
 	return slices.Compact(stages)
+}
+
+// listCopied returns the placements, also the lost ones, whose last copy may be on a node. A host that has joined again is
+// another node, so a copy on one that has gone counts for all.
+func listCopied(l *ledger.Ledger, node string) (list []*ledger.Placement) {
+	look := func(p *ledger.Placement) {
+		if b := p.Backup; b != nil && b.Copy != nil && (b.Copy.Node == node || l.Node(b.Copy.Node) == nil) {
+			list = append(list, p)
+		}
+	}
+	for _, p := range l.BackedUp() {
+		look(p)
+	}
+	lost := l.RememberedPlacements()
+	for i := range lost {
+		look(&lost[i].Placement)
+	}
+	return list
 }
 
 // sweepBackups removes the copies that the ledger does not have on this host.

@@ -21,6 +21,13 @@ import (
 // MigrationPatience is how long a migration may fail, or its other host may be silent, until it is aborted.
 const MigrationPatience = 30 * time.Second
 
+// maxRenewals is how often a try that fails after it has received files begins the patience anew. A container that writes
+// gives each try something to receive, also if all fail at the same file.
+const maxRenewals = 20
+
+// askLeaderEvery is how often the host that a migration waits for is asked whether it has a leader.
+const askLeaderEvery = 5 * time.Second
+
 // migrations has the migrations in which this node takes part, by placement.
 type migrations struct {
 	mu      sync.Mutex
@@ -31,15 +38,17 @@ type migrations struct {
 type migration struct {
 	id uint64
 	// ctx ends with the migration, or with the agent. Done is closed when this node's work has ended, too.
-	ctx       context.Context
-	cancel    context.CancelFunc
-	done      chan struct{}
-	heard     time.Time    // when the other host was last believed to answer; belongs to watchMigrations
-	received  atomic.Int64 // bytes of files
-	expected  atomic.Int64 // likewise, as the source has measured them
-	switched  bool         // this life of the agent has proposed the switch; belongs to runMigration
-	installed string       // the new container, once it has its files; likewise
-	tried     bool         // it has begun to revive a copy; likewise
+	ctx        context.Context
+	cancel     context.CancelFunc
+	done       chan struct{}
+	heard      time.Time    // when the other host was last believed to answer; belongs to watchMigrations
+	asked      time.Time    // when it was last asked for its leader; likewise
+	leaderless time.Time    // since when it has none; belongs to checkLeader
+	received   atomic.Int64 // bytes of files
+	expected   atomic.Int64 // likewise, as the source has measured them
+	switched   bool         // this life of the agent has proposed the switch; belongs to runMigration
+	installed  string       // the new container, once it has its files; likewise
+	tried      bool         // it has begun to revive a copy; likewise
 }
 
 func (all *migrations) find(placement string) *migration {
@@ -91,7 +100,7 @@ func (n *Node) watchMigrations() {
 
 // beginMigration starts this node's work on a migration. It is called with the lock of the migrations.
 func (n *Node) beginMigration(p *ledger.Placement) {
-	all, m := &n.migrations, &migration{id: p.Migration.ID, done: make(chan struct{}), heard: time.Now()}
+	all, m := &n.migrations, &migration{id: p.Migration.ID, done: make(chan struct{}), heard: time.Now(), asked: time.Now()}
 	m.ctx, m.cancel = context.WithCancel(n.Life)
 	if all.running == nil {
 		all.running = map[string]*migration{}
@@ -113,7 +122,7 @@ func (n *Node) beginMigration(p *ledger.Placement) {
 	}
 }
 
-// watchOtherHost aborts a migration that waits for a host that does not answer.
+// watchOtherHost aborts a migration that waits for a host that does not answer, or has no leader.
 func (n *Node) watchOtherHost(p *ledger.Placement, m *migration) {
 	other := p.Target()
 	if other == n.Cfg.ID && !p.HasReached(ledger.MigrationSwitched) {
@@ -124,11 +133,33 @@ func (n *Node) watchOtherHost(p *ledger.Placement, m *migration) {
 	} else if time.Since(m.heard) > MigrationPatience {
 		n.inBackground("abort "+p.ID, func() error { return n.abortMigration(p, fmt.Errorf("host %s does not answer", n.hostName(other))) })
 	}
+	if other != n.Cfg.ID && n.Cfg.HasLeader != nil && time.Since(m.asked) >= askLeaderEvery {
+		m.asked = time.Now()
+		n.inBackground(fmt.Sprint("leader ", m.id), func() error { return n.checkLeader(p, m, other) })
+	}
+}
+
+// checkLeader aborts a migration if the other host cannot propose its step, although this one could. That host cannot
+// abort it either.
+func (n *Node) checkLeader(p *ledger.Placement, m *migration, other string) error {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(m.ctx, host.ProposeTimeout)
+	defer cancel()
+	switch {
+	case n.findStep(p) != nil, p.HasReached(ledger.MigrationArrived), n.Cfg.HasLeader(ctx, other), m.ctx.Err() != nil, n.readLedger() != nil:
+		m.leaderless = time.Time{}
+	case m.leaderless.IsZero():
+		m.leaderless = began
+	case time.Since(m.leaderless) >= MigrationPatience:
+		return n.abortMigration(p, fmt.Errorf("host %s does not reach the cluster's leader", n.hostName(other)))
+	}
+	return nil
 }
 
 // runMigration does this node's part of each stage until the migration has ended.
 func (n *Node) runMigration(placement string, m *migration) {
 	var failing time.Time // since when
+	renewals := 0
 	for read := false; m.ctx.Err() == nil; {
 		if !read { // a replica that is catching up shows stages that are over
 			if read = n.readLedger() == nil; !read {
@@ -155,8 +186,8 @@ func (n *Node) runMigration(placement string, m *migration) {
 			continue
 		}
 		n.Log.Warn("container not moved yet", "container", p.Name, "stage", p.Migration.Stage, "err", err)
-		if failing.IsZero() || !p.IsFrozen() && m.received.Load() > before {
-			failing = time.Now()
+		if failing.IsZero() || !p.IsFrozen() && m.received.Load() > before && renewals < maxRenewals {
+			failing, renewals = time.Now(), renewals+1
 		}
 		if read = false; !isFinal(err) && time.Since(failing) < MigrationPatience || n.abortMigration(p, err) != nil {
 			clock.Sleep(m.ctx, host.RetryEvery)

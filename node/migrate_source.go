@@ -39,7 +39,7 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 	}
 	n.Cfg.Crash.At(crash.MigrateFrozen)
 	if has.Restart != "" {
-		if err := n.setRestart(container, ""); err != nil {
+		if err := n.withRoom(func() error { return n.setRestart(container, "") }); err != nil {
 			return err
 		}
 	}
@@ -50,7 +50,7 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 		}
 	}
 	n.Cfg.Crash.At(crash.MigrateStopped)
-	if err := n.setAside(p); err != nil {
+	if err := n.withRoom(func() error { return n.setAside(p) }); err != nil {
 		return err
 	}
 	n.Cfg.Crash.At(crash.MigrateAside)
@@ -65,6 +65,16 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 		end = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
 	}
 	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started, End: end})
+}
+
+// withRoom makes a small change of a container. If the engine's disk is too full to note it, it frees some ballast and
+// tries once more.
+func (n *Node) withRoom(change func() error) error {
+	err := change()
+	if err != nil && engine.LacksRoom(err.Error()) && n.Cfg.Files.FreeBallast(n.Life) {
+		return change()
+	}
+	return err
 }
 
 // awaitDeadline waits a while if a drain has copied the files of a container that may still run, and reports whether it has.

@@ -1,11 +1,16 @@
 package node_test
 
 import (
+	"context"
+	"net/http"
+	"path"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/node/nodetest"
+	"ddocker/sched"
 )
 
 // withFrozen runs play when a host has stopped the running container "nb" for a move. The test acts for the target.
@@ -47,6 +52,39 @@ func TestAnAbortedMoveStartsTheContainerWithItsNameAndItsRestartPolicy(t *testin
 		nodetest.WantList(t, "at its start", h.Has(), "nb")
 		if has, err := h.Docker.Fixed(h.W.Context(), p.Container); err != nil || has.Restart != "always" {
 			t.Errorf("its policy is %q: %v", has.Restart, err)
+		}
+	})
+}
+
+// fullDisk has room for one change of a container after each piece of ballast that is freed.
+type fullDisk struct {
+	noFiles
+	room atomic.Bool
+}
+
+func (d *fullDisk) FreeBallast(context.Context) bool { return !d.room.Swap(true) }
+
+func TestAContainerIsFrozenOnAFullDisk(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		h, target, disk := w.Hosts[0], w.Hosts[1], &fullDisk{}
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		h.Cfg.Files = disk
+		h.RunBackground()
+		p, id := h.Create("nb", sched.Request{})
+		if err := h.Docker.SetRestart(w.Context(), begun(h, id), "always"); err != nil {
+			t.Fatal(err)
+		}
+		h.Twin.RefuseIf(func(r *http.Request) string {
+			if verb := path.Base(r.URL.Path); (verb == "update" || verb == "rename") && !disk.room.Swap(false) {
+				return "no space left on device"
+			}
+			return ""
+		})
+		index := w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: p.ID, Container: id, Candidates: []string{target.ID}}})
+		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: p.ID, Migration: index, Node: target.ID, To: ledger.MigrationCopied}})
+		w.Within(time.Minute, "it is stopped", func() bool { return w.Placement(p.ID).HasReached(ledger.MigrationStopped) })
+		if has, err := h.Docker.Fixed(w.Context(), id); err != nil || has.Running || has.Restart != "" {
+			t.Errorf("it is %+v: %v", has, err)
 		}
 	})
 }

@@ -21,6 +21,7 @@ type noFiles struct {
 	h          *nodetest.Host
 	staged     files.Description
 	install    func() error
+	fault      error // ends each pass, after some bytes
 }
 
 func (f *noFiles) Describe(ctx context.Context, from files.Source) (d files.Description, err error) {
@@ -33,6 +34,10 @@ func (f *noFiles) Describe(ctx context.Context, from files.Source) (d files.Desc
 }
 
 func (f *noFiles) Pull(ctx context.Context, pass files.Pull) (_ int64, err error) {
+	if f.fault != nil {
+		pass.Report(100)
+		return 100, f.fault
+	}
 	f.staged, err = f.Describe(ctx, pass.From)
 	return 0, err
 }
@@ -44,6 +49,7 @@ func (*noFiles) CheckRoom(context.Context, string, files.Size) error { return ni
 func (f *noFiles) Staged(string) (files.Description, error)          { return f.staged, nil }
 func (f *noFiles) Install(context.Context, string, string) error     { return f.install() }
 func (*noFiles) Retract(context.Context, string) error               { return nil }
+func (*noFiles) KeepBallast(context.Context) error                   { return nil }
 func (*noFiles) Stages() ([]string, error)                           { return nil, nil }
 
 func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
@@ -58,6 +64,7 @@ func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 				return nil, &ledger.Refusal{Code: ledger.Conflict, Message: "not for users"}
 			}
 		}, "not for users", false},
+		"each pass fails after it has got something new": {func(_ *nodetest.Host, f *noFiles) { f.fault = errors.New("bad block") }, "bad block", false},
 		"its files cannot be installed": {func(_ *nodetest.Host, f *noFiles) {
 			f.install = func() error { return errors.New("bad disk") }
 		}, "bad disk", true},
@@ -84,7 +91,7 @@ func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: p.ID, Container: old, Candidates: []string{h.ID}, Request: sched.Request{Memory: 1 << 29}}})
-				time.Sleep(time.Minute)
+				time.Sleep(2 * time.Minute)
 				p = w.Placement(p.ID)
 				if p.Migrated == nil || !strings.Contains(p.Migrated.Why, c.why) || (p.Container == old) != (c.why != "") || (p.Grant.Memory == 1<<28) != (c.why != "") {
 					t.Fatalf("it is %+v after %+v", p, p.Migrated)

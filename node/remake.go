@@ -60,7 +60,15 @@ func (b besideContainer) prepare() ([]byte, error) {
 	return body, nil
 }
 
-func (besideContainer) giveFiles(string) error { return nil }
+// giveFiles passes the log on. That is no reason to refuse a start.
+func (b besideContainer) giveFiles(id string) error {
+	if n := b.n; n.Cfg.Files != nil {
+		if err := n.Cfg.Files.PassLog(n.Life, b.p.Container, id); err != nil {
+			n.Log.Info("the log of a container begins anew", "container", b.p.Name, "err", err)
+		}
+	}
+	return nil
+}
 
 func (b besideContainer) confirm(id string) error {
 	n := b.n

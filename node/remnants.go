@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine"
+	"ddocker/files"
 )
 
 // sweepRemnant removes what a migration has left on this host.
@@ -97,8 +99,8 @@ func (n *Node) removeUnfinished(r ledger.Remnant) (kept bool, err error) {
 		if c.Name != r.Name || n.placementOf(c.ID) != nil {
 			continue
 		}
-		if !c.Fresh {
-			return true, nil
+		if has, err := n.Cfg.Engine.Fixed(n.Life, c.ID); err != nil || has.Started != "" { // after a failed removal it is not Fresh either
+			return err == nil, err
 		}
 		if err := n.Cfg.Files.Retract(n.Life, stageName(r.Migration)); err != nil {
 			n.Log.Debug("files not taken out of an unfinished container", "container", r.Name, "err", err) // the source has them
@@ -113,7 +115,17 @@ func (n *Node) removeUnfinished(r ledger.Remnant) (kept bool, err error) {
 // removeVolumes removes the volumes of a remnant, unless the cluster has them on this host by now.
 func (n *Node) removeVolumes(r ledger.Remnant) error {
 	for _, name := range r.Volumes {
-		if o := n.object(ledger.Volume, name); o != nil && o.Home == n.Cfg.ID {
+		isHome := func() bool { o := n.object(ledger.Volume, name); return o != nil && o.Home == n.Cfg.ID }
+		if isHome() {
+			continue
+		}
+		if err := n.Cfg.Files.EmptyVolume(n.Life, name); errors.Is(err, files.ErrMounted) {
+			n.Log.Warn("the volume of a container that has moved stays", "volume", name, "err", err)
+			continue
+		} else if err != nil {
+			n.Log.Debug("the files of a volume are left to the engine", "volume", name, "err", err)
+		}
+		if isHome() { // that may have taken minutes
 			continue
 		}
 		removed, err := n.Cfg.Engine.RemoveVolume(n.Life, name)
@@ -127,12 +139,15 @@ func (n *Node) removeVolumes(r ledger.Remnant) error {
 	return nil
 }
 
-// sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. The ledger
-// must have been read.
+// sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. It also
+// renews the ballast. The ledger must have been read.
 func (n *Node) sweepFiles(ctx context.Context) {
 	var stages []string // listed first: a stage is made after its migration is in the ledger
 	var err error
 	if n.Cfg.Files != nil {
+		if err := n.Cfg.Files.KeepBallast(ctx); err != nil {
+			n.Log.Debug("no room held on the engine's disk", "err", err)
+		}
 		stages, err = n.Cfg.Files.Stages()
 	}
 	var kept []string // placements with a backup here

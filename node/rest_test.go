@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
+	"ddocker/files"
+	"ddocker/files/filestest"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
@@ -171,6 +174,31 @@ func TestContainerWhoseCardIsTakenIsMadeAnewWithAnother(t *testing.T) {
 		time.Sleep(time.Hour)
 		if again := begun(h, now); again != now {
 			t.Error("it was made anew although its card was free")
+		}
+	}, "GPU-a", "GPU-b")
+}
+
+func TestContainerThatIsMadeAnewKeepsItsLog(t *testing.T) {
+	resting(t, func(h *nodetest.Host) {
+		dir := t.TempDir()
+		h.End()
+		h.Live()
+		h.Cfg.Files = files.New(files.Config{Dir: t.TempDir(), Disks: filestest.NewDisks(h.Twin, dir)})
+		h.RunBackground()
+		h.WantClosed(time.Minute)
+		logOf := func(id string) string { has, _ := h.Twin.Directories(dir, id); return has.Log }
+		p, id := h.Create("train", nodetest.GPUs(1))
+		stop(h, begun(h, id))
+		if err := errors.Join(os.WriteFile(logOf(id), []byte("new"), 0o600), os.WriteFile(logOf(id)+".1", []byte("old"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		rests(h, p)
+		h.Create("other", sched.Request{GPUs: []sched.GPUWish{{UUID: p.Grant.GPUs[0]}}})
+		now := begun(h, id)
+		for suffix, want := range map[string]string{"": "new", ".1": "old"} {
+			if got, err := os.ReadFile(logOf(now) + suffix); now == id || string(got) != want {
+				t.Errorf("%s has become %s, with the log %q: %v", id, now, got, err)
+			}
 		}
 	}, "GPU-a", "GPU-b")
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"time"
@@ -38,16 +39,15 @@ func (n *Node) shelve(d ledger.Displaced) error {
 	if err != nil || !due {
 		return err
 	}
-	if has.Restart != "" {
-		if err := n.setRestart(d.Container, ""); err != nil {
-			return err
-		}
+	if has.Restart != "" { // it is stopped also if this fails: its copy runs
+		err = n.withRoom(func() error { return n.setRestart(d.Container, "") })
 	}
 	n.Cfg.Crash.At(crash.ShelveFound)
 	if has.Running || has.Restart != "" { // its policy may have started it since
-		if err := n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(grace, &has)); err != nil {
-			return err
-		}
+		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(grace, &has)))
+	}
+	if err != nil {
+		return err
 	}
 	n.Cfg.Crash.At(crash.ShelveStopped)
 	if name, err = n.renameDisplaced(d.Container, name); err != nil {
@@ -71,5 +71,5 @@ func (n *Node) renameDisplaced(container, name string) (string, error) {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
 		name = spareName(name, container)
 	}
-	return name, n.Cfg.Engine.Rename(n.Life, container, name)
+	return name, n.withRoom(func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
 }

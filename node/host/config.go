@@ -156,6 +156,8 @@ type Config struct {
 	// answers, with or without its agent.
 	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
 	Knock    func(ctx context.Context, node string) bool
+	// HasLeader reports whether another node can read the ledger, or is too old to tell. Tests may leave it nil.
+	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
 	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
 	Activities func(ctx context.Context, node string) (map[string]types.Activity, error)

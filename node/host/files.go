@@ -25,4 +25,11 @@ type Files interface {
 	// Stages lists the stages, also incomplete ones. Drop removes one, but nothing that is installed.
 	Stages() ([]string, error)
 	Drop(ctx context.Context, stage string) error
+	// PassLog gives a new container the log of another one of this host.
+	PassLog(ctx context.Context, from, to string) error
+	// EmptyVolume removes the files of a volume that no container has.
+	EmptyVolume(ctx context.Context, name string) error
+	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
+	KeepBallast(ctx context.Context) error
+	FreeBallast(ctx context.Context) bool
 }

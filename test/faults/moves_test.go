@@ -201,11 +201,8 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 		v.move(3)
 		v.checkOn(3)
 		fill()
-		_, wait := v.beginMove(2)
-		if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "no space left on device. nb runs on h3") {
-			v.t.Errorf("want an error about the disk of h3, whose engine cannot note a change of the container: %+v", got)
-		}
+		v.move(2)
+		v.checkOn(2)
 		inside("rm " + filler)
-		v.checkOn(3)
 	})
 }

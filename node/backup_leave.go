@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/files"
+)
+
+// originalTimeout is how long a host that leaves waits for the holders of its copies.
+const originalTimeout = 5 * time.Second
+
+// FindLastCopies returns the stages that this host must keep when it leaves the cluster, because no host shows their containers.
+// Without force it refuses if the cluster could still start one of them.
+func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string, err error) {
+	has, err := n.Cfg.Files.Stages()
+	if err == nil && len(has) > 0 {
+		err = n.readLedger()
+	}
+	if err != nil {
+		return nil, err
+	}
+	copied := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return listCopied(l, n.Cfg.ID) })
+	copied = slices.DeleteFunc(copied, func(p *ledger.Placement) bool { return !slices.Contains(has, p.Backup.Copy.Stage) })
+	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
+	defer cancel()
+	shown := make([]bool, len(copied))
+	var asking sync.WaitGroup
+	for i, p := range copied {
+		asking.Go(func() { shown[i] = n.isShown(ctx, p) })
+	}
+	asking.Wait()
+	var names []string
+	for i, p := range copied {
+		if shown[i] {
+			continue
+		}
+		if stages = append(stages, p.Backup.Copy.Stage); p.Backup.Copy.Node == n.Cfg.ID {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) > 0 && !force {
+		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`host %s has the backups of containers that no host shows (%s): wait for their hosts, or start each with "ddocker start --from-backup NAME" and move it away. `+
+				`With --force their files stay in the directories "ddocker-stages" of this engine, and cannot be started`, n.Cfg.Name, strings.Join(names, ", "))}
+	}
+	return stages, nil
+}
+
+// isShown reports whether the holder of a placement, which may be lost, has its container now.
+func (n *Node) isShown(ctx context.Context, p *ledger.Placement) bool {
+	if !p.IsMade() || p.IsReviving() {
+		return false
+	}
+	_, err := n.Cfg.Files.Describe(ctx, files.Source{Node: p.Node, Container: p.Container})
+	return err == nil
+}
