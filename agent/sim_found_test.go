@@ -14,6 +14,7 @@ import (
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
+	"ddocker/engine/enginetest"
 )
 
 // Each of these tests is the shortest way to a bug that the simulator found.
@@ -256,5 +257,26 @@ func TestAHostThatStopsUnderACreateDoesNotHaveItRefusedItsOwnName(t *testing.T) 
 		w.whole()
 		w.settles()
 		w.judge(map[string]string{"web": w.hosts[0].mustRun(wanted{name: "web", on: stops.name})})
+	})
+}
+
+// An engine made the volume and failed at the container, which another host then took. The empty volume stayed, and kept
+// the container from ever moving to that host.
+func TestAFailedCreateLeavesNoVolumeWhenAnotherHostTakesTheContainer(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		first := make(chan *member, 1)
+		c.onStep = func(h *member, step crash.Step) {
+			if step == crash.CreateMaking && len(first) == 0 {
+				first <- h
+				h.twin.FailAfterSuccess(enginetest.Create)
+			}
+		}
+		c.found()
+		if made := c.newMover(0).addTraveller(kit{Volume: volumeNamed}); made.id == "" || made.host.member == <-first {
+			t.Fatal(c.trace.String())
+		}
+		c.judge()
+		c.report()
 	})
 }

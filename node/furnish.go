@@ -323,6 +323,19 @@ func (n *Node) noteVolumes(p *ledger.Placement) {
 	}
 }
 
+// noteLeftVolumes records the volumes that the engine has made for a container that it then refused. So they are removed
+// here if another host takes the container.
+func (n *Node) noteLeftVolumes(p *ledger.Placement) {
+	if len(p.Volumes) == 0 {
+		return
+	}
+	has, err := n.Cfg.Engine.Volumes(n.Life)
+	if err != nil {
+		n.Log.Debug("volumes of a refused container not recorded", "container", p.Name, "err", err)
+	}
+	n.noteVolumes(&ledger.Placement{Volumes: slices.DeleteFunc(slices.Clone(p.Volumes), func(name string) bool { return has[name] == "" })})
+}
+
 // objectsUnsettled reports whether a network or volume must still be removed from this engine.
 func (n *Node) objectsUnsettled() bool {
 	mine, leftovers := n.objectsHere()

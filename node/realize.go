@@ -261,6 +261,7 @@ func (n *Node) create(p *ledger.Placement, version string, body []byte, listed b
 		return status, reply, nil
 	}
 	n.Cfg.Crash.At(crash.CreateRefused)
+	n.noteLeftVolumes(p)
 	var refused struct{ Message string }
 	if json.Unmarshal(reply, &refused) == nil && engine.LacksRoom(refused.Message) {
 		status, reply, err = 0, nil, n.ReleaseBusy(p.ID, "host %s: %s", n.Cfg.Name, refused.Message)
