@@ -54,7 +54,7 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 		}
 		return err
 	case "now":
-		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, &is); err == nil && is.Why != "" {
+		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, nil, &is); err == nil && is.Why != "" {
 			err = errors.New("no new copy of " + name + ": " + plain(is.Why))
 		}
 	default:
@@ -67,13 +67,13 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 }
 
 // awaitAnswer posts a request that may take long, and decodes the answer.
-func (c *connection) awaitAnswer(ctx context.Context, path string, query url.Values, value any) error {
-	answer, err := c.send(ctx, http.MethodPost, path, query, nil)
+func (c *connection) awaitAnswer(ctx context.Context, path string, query url.Values, body []byte, value any) error {
+	answer, err := c.send(ctx, http.MethodPost, path, query, body)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	text, err := io.ReadAll(io.LimitReader(answer.Body, answerLimit))
 	if err != nil {
 		return err
 	}

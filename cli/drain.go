@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/api/types"
+	"ddocker/cli/moves"
 	"ddocker/cli/turns"
 )
 
@@ -22,6 +23,8 @@ const (
 	drainPoll = time.Second
 	// drainPatience is how long the agent, or a drained host, may be silent while the command waits.
 	drainPatience = time.Minute
+	// shownNames is how many names a sentence about a drain has.
+	shownNames = 50
 )
 
 type drainOptions struct {
@@ -38,7 +41,7 @@ func newNodeDrain(a *app) *cobra.Command {
 			"With --move, containers that are stopped or wait move to other hosts with their files. The\n" +
 			"owners of those that run are told. These move when they have stopped, or are stopped, moved\n" +
 			"and started again at the time of --by. The command waits until the hosts are empty, and\n" +
-			"fails with a list of what cannot go.\n\n" +
+			"fails with a list of what cannot go, or has not started again.\n\n" +
 			"The cluster goes on without the command, until \"ddocker node activate\" or --cancel. Typed\n" +
 			"again, the command keeps the time, and what has failed or was cancelled is tried anew.",
 		Example:           "  ddocker node drain gpu2\n  ddocker node drain gpu2 --move --by 18:00",
@@ -142,7 +145,7 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []types
 			switch e := &all[i]; {
 			case e.Order == nil:
 				return fmt.Errorf("the drain of host %s was called off", e.Host)
-			case slices.ContainsFunc(e.Containers, isUnderWay):
+			case slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay):
 				if waits = true; e.Silent {
 					trouble = fmt.Errorf("host %s does not answer: its containers move when it is back", e.Host)
 				}
@@ -179,10 +182,6 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []types
 	}
 }
 
-func isUnderWay(c types.Evacuee) bool {
-	return c.State != types.EvacueeMoved && c.State != types.EvacueeStays
-}
-
 // printEvacuees prints a line for each container with news. Said has the last words about each.
 func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits bool) {
 	for _, c := range e.Containers {
@@ -193,7 +192,9 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 		case types.EvacueeMoves:
 			news = "is moving to " + c.To
 		case types.EvacueeMoved:
-			news = "has moved to " + c.To
+			if news = "has moved to " + c.To; c.Why != "" {
+				news += ", but did not start again: " + c.Why
+			}
 		case types.EvacueeRetried:
 			news = "is tried again: " + c.Why
 		case types.EvacueeStays:
@@ -208,27 +209,58 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 	}
 }
 
-// concludeDrains says that the hosts are empty, or lists what stays and fails.
+// concludeDrains says what is left on the hosts. It fails if that is a container, or if one has not started again.
 func (a *app) concludeDrains(all []types.Evacuation) error {
 	type row struct{ Name, User, Host, Reason string }
 	var rows []row
+	var unstarted []string
 	for _, e := range all {
 		before := len(rows)
 		for _, c := range e.Containers {
 			if c.State == types.EvacueeStays {
 				rows = append(rows, row{plain(c.Name), dash(plain(c.User)), e.Host, plain(c.Why)})
+			} else if c.Why != "" {
+				unstarted = append(unstarted, plain(c.Name))
 			}
 		}
 		if len(rows) == before {
 			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
 		}
+		a.printBelongings(e.Volumes, "Unused volumes stay on "+e.Host, "They keep their files.")
+		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `Other hosts take them over if they can: see "ddocker backup NAME".`)
+	}
+	var failure error
+	if len(unstarted) > 0 {
+		failure = fmt.Errorf(`moved, but not started again: %s. "ddocker start %s" tries again`, joinFew(unstarted), unstarted[0])
 	}
 	if len(rows) == 0 {
-		return nil
+		return failure
+	}
+	if failure != nil {
+		a.complain(failure)
 	}
 	t := table{columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}", titles: titles{"Name": "CANNOT GO", "User": "USER", "Host": "HOST", "Reason": "REASON"}}
 	if err := write(a.Stdout, t, listing{}, rows); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s cannot go. The drain goes on: what has no room or is tied moves when that changes, and the same command tries all again", count(len(rows), "container"))
+	return fmt.Errorf("%s cannot go. What stays keeps its files: stop it before an update of the machine, and start it afterwards. "+
+		"The drain goes on: what has no room or is tied moves when that changes, and the same command tries all again", count(len(rows), "container"))
+}
+
+// printBelongings prints a line about a list that is not empty.
+func (a *app) printBelongings(list []types.Belonging, before, after string) {
+	var names []string
+	for _, one := range list {
+		names = append(names, turns.NameContainer(moves.ShortenVolume(one.Name), one.User))
+	}
+	if len(names) > 0 {
+		fmt.Fprintln(a.Stdout, plain(before+": "+joinFew(names)+". "+after))
+	}
+}
+
+func joinFew(names []string) string {
+	if more := len(names) - shownNames; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shownNames], ", "), more)
+	}
+	return strings.Join(names, ", ")
 }

@@ -106,9 +106,9 @@ func (a *app) printDeparture(d types.Departure) {
 	for _, of := range []struct {
 		what  string
 		names []string
-	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", d.Volumes}, {"Images", d.Images}} {
+	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", d.Volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
 		if len(of.names) > 0 {
-			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, strings.Join(of.names, ", "))
+			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, plain(strings.Join(of.names, ", ")))
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-const departureOfGPU2 = `{"Node":"gpu2","Role":"leader","Containers":[{"Name":"web","ID":"1"},{"Name":"db","ID":"2"}],"Networks":["net"],"Volumes":[],"Images":["a:latest"]}`
+const departureOfGPU2 = `{"Node":"gpu2","Role":"leader","Containers":[{"Name":"web","ID":"1"},{"Name":"db","ID":"2"}],"Networks":["net"],"Volumes":[],"Images":["a:latest"],"Backups":["nb"]}`
 
 func TestLeaveListsWhatLeavesBeforeItAsks(t *testing.T) {
-	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\n"
+	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n"
 	g := newAgent(t)
 	g.answers("GET /ddocker/leave", http.StatusOK, departureOfGPU2)
 	g.HandleFunc("POST /ddocker/leave", func(w http.ResponseWriter, r *http.Request) {
@@ -34,7 +34,7 @@ func TestNodeRmGoesOnPastAHostThatIsUp(t *testing.T) {
 	g.answers("DELETE /ddocker/nodes/gpu1", http.StatusConflict, `{"message":"host gpu1 is up"}`)
 	g.answers("DELETE /ddocker/nodes/gpu3", http.StatusOK, `{"Node":"gpu3","Role":"","Containers":[],"Networks":[],"Volumes":[],"Images":[]}`)
 	g.runs(t, "", "node", "rm", "gpu1", "gpu2", "gpu3").wants(t, 1, "gpu2\ngpu3\n",
-		"Error: host gpu1 is up\nContainers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\n")
+		"Error: host gpu1 is up\nContainers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n")
 	g.runs(t, "", "node", "rm", "--force", "gpu3").wants(t, 0, "gpu3\n", "")
 	if want := "DELETE /ddocker/nodes/gpu3?force=1"; !slices.Contains(g.changes(), want) {
 		t.Errorf("the requests were %q, want %s among them", g.changes(), want)

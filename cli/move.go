@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -152,16 +153,8 @@ func (m *mover) ask(ctx context.Context, r types.MoveRequest, terms url.Values) 
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // the source counts the files
 	defer cancel()
 	body, _ := json.Marshal(r) // it always encodes
-	answer, err := m.cluster.send(ctx, http.MethodPost, m.path(), terms, body)
-	if err != nil {
-		return plan, explainOldMover(err)
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, answerLimit))
-	if err != nil {
-		return plan, err
-	}
-	return plan, understand(m.path(), text, &plan)
+	err = m.cluster.awaitAnswer(ctx, m.path(), terms, body, &plan)
+	return plan, explainOldMover(err)
 }
 
 // moveOrFollow follows the move that is under way if it may be the one that is asked for. Otherwise it asks for one.
@@ -174,12 +167,28 @@ func (m *mover) moveOrFollow(ctx context.Context, r types.MoveRequest) error {
 		return m.move(ctx, r)
 	}
 	m.say(moves.DescribeUnderWay(m.name, &now))
-	if err := m.follow(ctx, now, 0, false); err != nil || !r.Resizes() {
+	m.startsNext = r.Start
+	if err := m.follow(ctx, now, 0, false); err != nil {
 		return err
 	}
-	r.DryRun = true
-	if plan, err := m.ask(ctx, r, nil); err != nil || !plan.Stays {
-		return fmt.Errorf("that move has not given %s the size that you ask for: type the command again", m.name)
+	if r.DryRun = true; r.Resizes() {
+		if plan, err := m.ask(ctx, r, nil); err != nil || !plan.Stays {
+			return fmt.Errorf("that move has not given %s the size that you ask for: type the command again", m.name)
+		}
+	}
+	if r.Start {
+		return m.start(ctx)
+	}
+	return nil
+}
+
+// start starts the container where it is, and says where that is.
+func (m *mover) start(ctx context.Context) error {
+	if err := m.a.startOn(ctx, m.cluster, &patience{}, m.name); err != nil {
+		return err
+	}
+	if now, err := m.look(ctx, ""); err == nil {
+		m.say(moves.DescribePlace(m.name, &now))
 	}
 	return nil
 }
@@ -191,7 +200,7 @@ func (m *mover) move(ctx context.Context, r types.MoveRequest) error {
 		err = m.finish(ctx, &plan, r.DryRun)
 	}
 	if err == nil && plan.Stays && r.Start && !r.DryRun {
-		return m.a.startOn(ctx, m.cluster, &patience{}, m.name)
+		return m.start(ctx)
 	}
 	return err
 }
@@ -225,7 +234,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 	id, to := now.ID, now.To
 	bar := moves.NewProgress(m.a.Stderr, isTerminal(m.a.Stderr), m.name, bytes, ran)
 	var stopped time.Time
-	for answered := time.Now(); now.ID == id && now.Stage.IsUnderWay(); {
+	for answered := time.Now(); now.Stage.IsUnderWay(); {
 		asked := time.Now()
 		next, err := m.look(ctx, now.Stage)
 		refusal, isRefusal := errors.AsType[*apiError](err)
@@ -239,13 +248,19 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 		case err != nil && time.Since(answered) > moveOutage:
 			bar.End()
 			return fmt.Errorf(`%s. The move goes on without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
+		case err == nil && next.ID > id && next.From != to:
+			bar.End()
+			return fmt.Errorf(`%s was not moved to %s, and another move has followed: see "ddocker why %[1]s"`, m.name, plain(to))
 		case err == nil && next.ID >= id: // otherwise another agent has answered, and is behind
 			if answered = time.Now(); stopped.IsZero() && next.Stage != types.MoveCopying {
 				stopped = answered
 			}
 			changed := next.Stage != now.Stage
-			now = next
-			if bar.Show(&now, answered); changed {
+			now, id, to = next, next.ID, cmp.Or(next.To, to) // another move may take it on from there
+			if bar.Show(&now, answered); bar.IsStalled(answered) {
+				bar.End()
+				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, plain(moves.DescribeSilence(&now)), plain(to))
+			} else if changed {
 				continue
 			}
 		}
@@ -313,7 +328,9 @@ func (m *mover) abort(ctx context.Context) (now types.Move, tried bool, err erro
 		return now, true, err
 	}
 	for id := now.ID; err == nil && now.ID == id && now.Stage.IsUnderWay(); {
-		now, err = m.look(ctx, now.Stage)
+		if now, err = m.look(ctx, now.Stage); len(now.Silent) > 0 {
+			break
+		}
 	}
 	return now, true, err
 }

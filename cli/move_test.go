@@ -87,6 +87,41 @@ func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
 	}
 }
 
+func TestMoveFailsIfAnotherOneFollowsItsFailure(t *testing.T) {
+	g := newAgent(t)
+	g.showsMoves(nbCopying, types.Move{ID: 9, Stage: types.MoveCopying, From: "gpu2", To: "gpu4", Host: "gpu2"})
+	g.runs(t, "", "move", "nb", "gpu3").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", "nb was not moved to gpu3")
+}
+
+func TestMoveStartsAfterTheMoveThatItFollows(t *testing.T) {
+	g := newAgent(t)
+	early := nbCopying
+	early.Early = true
+	g.showsMoves(early, types.Move{ID: 7, Stage: types.MoveDone, Host: "gpu3"}, nbArrived)
+	g.answers("POST /containers/nb/start", http.StatusNoContent, "")
+	got := g.runs(t, "", "move", "--start", "nb")
+	if wantWords(t, got.stdout, "runs on until the time of the drain", "nb runs on gpu3"); got.code != 0 || !g.received("POST /containers/nb/start") {
+		t.Errorf("%+v, %q", got, g.changes())
+	}
+}
+
+func TestAMoveNamesTheHostsThatItWaitsFor(t *testing.T) {
+	var lines bytes.Buffer
+	bar, waiting := moves.NewProgress(&lines, false, "nb", 0, true), nbCopying
+	waiting.Silent = []string{"gpu2", "gpu3"}
+	bar.Show(&waiting, longAgo)
+	if lines.String() != "nb: waiting for gpu2 and gpu3, which do not answer\n" || bar.IsStalled(longAgo.Add(time.Second)) || !bar.IsStalled(longAgo.Add(time.Hour)) {
+		t.Errorf("%q", &lines)
+	}
+	if bar.Show(&nbCopying, longAgo); bar.IsStalled(longAgo.Add(time.Hour)) {
+		t.Error("it gives up although the hosts are back")
+	}
+	g := newAgent(t)
+	g.showsMoves(types.Move{ID: 7, Stage: types.MoveSwitching, Silent: []string{"gpu3"}})
+	g.refuses("DELETE "+nbMove, types.KindConflict, "it has arrived")
+	g.runs(t, "", "move", "--cancel", "nb").wants(t, 1, "", "Too late to cancel", "waiting for gpu3, which does not answer")
+}
+
 func TestAnInterruptCancelsAMove(t *testing.T) {
 	for want, end := range map[string]types.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, it has arrived: nb runs on gpu3": nbArrived} {
 		g := newAgent(t)

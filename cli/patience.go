@@ -56,7 +56,7 @@ func (a *app) offerToWait(ctx context.Context, refusal error, out io.Writer) err
 	}
 	fmt.Fprintln(out, describe(refusal))
 	p := &prompt{in: bufio.NewReader(a.Stdin), out: out, typed: true}
-	yes, err := ask(ctx, p, question{"Wait for it? (default: yes): ", "--wait"}, readYes)
+	yes, err := ask(ctx, p, question{"Wait for it? (default: yes): ", "--wait"}, yesOr(true))
 	if err == nil && !yes {
 		err = errors.New("nothing was created")
 	}

@@ -99,6 +99,21 @@ func numberBelow(limit, fallback int) func(string) (int, error) {
 	}
 }
 
+// yesOr accepts yes and no, and returns fallback for an empty answer.
+func yesOr(fallback bool) func(string) (bool, error) {
+	return func(answer string) (bool, error) {
+		switch strings.ToLower(answer) {
+		case "":
+			return fallback, nil
+		case "y", "yes":
+			return true, nil
+		case "n", "no":
+			return false, nil
+		}
+		return false, errors.New("answer yes or no")
+	}
+}
+
 // textOr accepts any answer, and returns fallback for an empty one.
 func textOr(fallback string) func(string) (string, error) {
 	return func(answer string) (string, error) { return firstOf(answer, fallback), nil }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"ddocker/api/types"
@@ -38,7 +37,7 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		if err := a.agreeToCopy(ctx, o, &offer); err != nil {
 			return err
 		}
-		if err := cluster.awaitAnswer(ctx, path, url.Values{"copy": {strconv.FormatUint(offer.Copy, 10)}}, &offer); err != nil {
+		if err := cluster.awaitAnswer(ctx, path, url.Values{"copy": {strconv.FormatUint(offer.Copy, 10)}}, nil, &offer); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Stderr, plain(fmt.Sprintf("%s is on %s now. If %s comes back, the old container is stopped and kept under another name.", offer.Name, offer.To, offer.From)))
@@ -61,15 +60,7 @@ func (a *app) agreeToCopy(ctx context.Context, o *startOptions, offer *types.Rev
 		return nil
 	}
 	p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}
-	yes, err := ask(ctx, p, question{fate + ". Start " + what + "? (default: no): ", "--from-backup"}, func(answer string) (bool, error) {
-		switch strings.ToLower(answer) {
-		case "y", "yes":
-			return true, nil
-		case "", "n", "no":
-			return false, nil
-		}
-		return false, errors.New("answer yes or no")
-	})
+	yes, err := ask(ctx, p, question{fate + ". Start " + what + "? (default: no): ", "--from-backup"}, yesOr(false))
 	if err == nil && !yes {
 		err = errors.New("nothing was started")
 	}

@@ -3,9 +3,7 @@ package cli
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 
 	"ddocker/api/types"
 	"ddocker/cli/moves"
@@ -123,7 +121,7 @@ func (s *starter) askToMove(ctx context.Context, refusal error, plan *types.Move
 		s.say(s.name + " is on " + plan.From + ", which is drained.")
 	}
 	text := fmt.Sprintf("%s has room: move it there (%s)? (default: yes): ", plain(plan.To), moves.FormatSize(plan.Bytes+plan.ImageBytes))
-	return ask(ctx, &prompt{in: bufio.NewReader(s.a.Stdin), out: s.out, typed: true}, question{text, "--move"}, readYes)
+	return ask(ctx, &prompt{in: bufio.NewReader(s.a.Stdin), out: s.out, typed: true}, question{text, "--move"}, yesOr(true))
 }
 
 // stay goes on without a move: it starts the container, or offers the line. Told says that the user has read the refusal.
@@ -141,15 +139,4 @@ func (s *starter) stay(ctx context.Context, refusal error, told bool) error {
 	}
 	s.o.wait = true // also for the next containers of the command
 	return s.startHere(true)
-}
-
-// readYes reads the answer to a question whose default is yes.
-func readYes(answer string) (bool, error) {
-	switch strings.ToLower(answer) {
-	case "", "y", "yes":
-		return true, nil
-	case "n", "no":
-		return false, nil
-	}
-	return false, errors.New("answer yes or no")
 }

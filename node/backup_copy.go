@@ -69,7 +69,7 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy
 	if n.Cfg.Log.View(func(l *ledger.Ledger) { made, err = PlanCopy(l, p, &has) }); err != nil {
 		return nil, err
 	}
-	if err := n.checkNoNamesakes(made.Volumes); err != nil {
+	if _, err := n.checkNoNamesakes(made.Volumes); err != nil { // the start of the copy asks again
 		return nil, err
 	}
 	parts := partsOf(&ledger.Migration{Volumes: made.Volumes})
@@ -127,16 +127,4 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 func hasDevice(o *ledger.Object) bool {
 	var spec struct{ DriverOpts map[string]string }
 	return json.Unmarshal(o.Spec, &spec) == nil && spec.DriverOpts["device"] != ""
-}
-
-// checkNoNamesakes returns an error if this engine has a volume with the name of one in a copy, which could not start here.
-func (n *Node) checkNoNamesakes(volumes []ledger.MountedVolume) error {
-	if len(volumes) == 0 {
-		return nil
-	}
-	has, _, err := n.Cfg.Engine.ListVolumes(n.Life)
-	if at := slices.IndexFunc(volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
-		return finalError{fmt.Errorf("host %s has another volume of the name %s", n.Cfg.Name, volumes[at].Name)}
-	}
-	return err
 }

@@ -48,8 +48,10 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 	if err := n.checkMounts(p, described.Inspection); err != nil {
 		return err
 	}
-	if _, err := n.Images.ProvideFrom(m.ctx, p, described.Image, from.Node); err != nil {
-		return err
+	for _, id := range append([]string{described.Image}, p.Mounted...) {
+		if _, err := n.Images.ProvideFrom(m.ctx, p, id, from.Node); err != nil {
+			return err
+		}
 	}
 	if err := n.Cfg.Files.CheckRoom(m.ctx, stageName(m.id), size); err != nil {
 		return err
@@ -87,17 +89,22 @@ func (n *Node) checkVolumesAbsent(p *ledger.Placement) error {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnant(p.ID, n.Cfg.ID) }) {
 		return fmt.Errorf("host %s has not removed yet what an earlier move has left there", n.Cfg.Name)
 	}
-	if len(p.Migration.Volumes) == 0 {
-		return nil
-	}
-	has, complete, err := n.Cfg.Engine.ListVolumes(n.Life)
-	if err != nil || !complete {
+	if certain, err := n.checkNoNamesakes(p.Migration.Volumes); err != nil || !certain {
 		return cmp.Or(err, fmt.Errorf("host %s cannot tell which volumes it has", n.Cfg.Name))
 	}
-	if at := slices.IndexFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
-		return finalError{fmt.Errorf(`host %s has another volume of the name %s: see "ddocker volume ls", or choose another host`, n.Cfg.Name, p.Migration.Volumes[at].Name)}
-	}
 	return nil
+}
+
+// checkNoNamesakes returns an error if this engine lists a volume with one of these names. Certain says that its list is complete.
+func (n *Node) checkNoNamesakes(volumes []ledger.MountedVolume) (certain bool, err error) {
+	if len(volumes) == 0 {
+		return true, nil
+	}
+	has, certain, err := n.Cfg.Engine.ListVolumes(n.Life)
+	if at := slices.IndexFunc(volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
+		err = finalError{fmt.Errorf(`host %s has another volume of the name %s: see "ddocker volume ls"`, n.Cfg.Name, volumes[at].Name)}
+	}
+	return certain, err
 }
 
 // checkMounts returns an error if the inspected container could not have its mounts here. That is asked before anything is copied.

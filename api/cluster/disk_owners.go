@@ -123,10 +123,8 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []types.DiskRo
 	for _, v := range d.Volumes {
 		of(l.VolumeOwner(on.ID, v.Name, mounters[v.Name])).Volumes += max(0, v.UsageData.Size)
 	}
-	for _, p := range l.KeptOn(on.ID) {
-		if c := l.CopyOf(p); c != nil && c.Node == on.ID {
-			of(p.Owner).Backups += c.Bytes
-		}
+	for _, p := range fleet.ListCopiesOn(l, on.ID) {
+		of(p.Owner).Backups += l.CopyOf(p).Bytes
 	}
 	for owner, size := range d.imagesByOwner(l) {
 		of(owner).Images += size

@@ -31,6 +31,9 @@ func (a *Cluster) departing(n *ledger.Node) types.Departure {
 			}
 		}
 		d.Images = append(d.Images, l.OnlyImages(n.Node)...)
+		for _, p := range fleet.ListCopiesOn(l, n.Node) {
+			d.Backups = append(d.Backups, p.Name)
+		}
 	})
 	return d
 }

@@ -91,6 +91,9 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	case err != nil:
 		wire.FailWith(w, wire.Invalid("%s", err))
 		return
+	case set.Every > 0 && p.AutoRemove:
+		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because it runs with --rm and goes with its files when it ends: "ddocker commit" saves them`, p.Name)
+		return
 	case a.placement(p.ID) == nil:
 		wire.Fail(w, http.StatusConflict, `container %s is lost: "ddocker start %s" offers its copy, if it has one`, p.Name, p.Name)
 		return
@@ -121,7 +124,9 @@ func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s or its backup was removed meanwhile", p.Name)}
 		case now.Backup.Asked == 0:
 			return true
-		case now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node):
+		case now.IsMigrating() && now.Migration.Early, a.isStalled(now): // that may take hours
+			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`container %s is moving, and is copied after that: see "ddocker why %s"`, p.Name, p.Name)}
+		case a.Gone(now.Node):
 			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)}
 		}
 		return failure != nil

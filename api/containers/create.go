@@ -295,7 +295,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 		return nil, a.abandon(ctx, p, errors.New("its Docker Engine does not answer"))
 	}
 	began, fetches := time.Now(), a.toBring(p) > 0
-	answer, err := a.makeOn(context.WithoutCancel(c.Context()), p, index, c.EnginePath(""), o)
+	answer, err := a.makeOn(context.WithoutCancel(c.Context()), p, index, findCreatePath(*c, o), o)
 	if o.last = (attempt{p.ID, p.Node, time.Since(began)}); fetches && o.refusals.First == nil {
 		o.last.took = 0 // the image had to be copied in any case
 	}

@@ -62,11 +62,13 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		query.Del("limit")
 		query.Set("all", strconv.FormatBool(limit > 0 || wire.ParseBool(query.Get("all"))))
 	}
-	states, moving := a.widenForMoves(f, limit > 0), ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating)
+	a.widenForMoves(f)
+	moving := ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating)
 	query.Set("filters", f.String())
 	var rows []containerRow
 	sight := a.Sight(c)
 	sees := func(owner string) bool { return sight(owner) && owners.Matches(owner) }
+	q := &movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees}
 	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
 	figures := awaitFigures()
@@ -79,14 +81,14 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 			wire.FailWith(w, err)
 			return
 		}
-		list = slices.DeleteFunc(list, func(r containerRow) bool { return !sees(r.Owner) })
+		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q, figures)...), func(r containerRow) bool { return !sees(r.Owner) })
 		rows = append(rows, a.ofAges(c.Context(), one.ID, list, ages)...)
 	}
 	if len(ages) > 0 {
 		moving = nil
 	}
-	rows = a.completeMoves(rows, moving, movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, states, sees})
-	if len(ages) == 0 && (limit > 0 || wire.ParseBool(query.Get("all"))) {
+	rows = a.completeMoves(rows, moving, q)
+	if len(ages) == 0 && q.all {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
 	slices.SortStableFunc(rows, newestFirst)

@@ -1,6 +1,8 @@
 package containers
 
 import (
+	"context"
+
 	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/api/fleet"
@@ -32,17 +34,28 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 		}
 		o.Reserve.Mounted = append(o.Reserve.Mounted, found.ID)
 	}
-	able := a.Hosts.Speaking(c.Context(), mountsImages)
-	if len(able) == 0 {
+	able := a.findMounters(c.Context(), refs[0])
+	if len(able.Hosts) == 0 {
 		return wire.Invalid("image %s cannot be mounted: no host has a Docker Engine 28 or later", refs[0])
 	}
-	if len(able) < len(a.Hosts.All()) {
-		o.Reserve.Request.Only = append(o.Reserve.Request.Only, sched.Rule{Words: "the mount of image " + refs[0] + ", which needs Docker Engine 28 or later", Hosts: able})
-	}
-	if c.Version != "" && versions.LessThan(c.Version, mountsImages) {
-		c.Version = mountsImages // the client may speak an older one only because of other hosts' engines
+	if len(able.Hosts) < len(a.Hosts.All()) {
+		o.Reserve.Request.Only = append(o.Reserve.Request.Only, able)
 	}
 	return nil
+}
+
+// findCreatePath returns the path of an order's create on its engine. A client that mounts an image may speak too old a
+// version of the API only because of other hosts' engines.
+func findCreatePath(c fleet.Call, o *Order) string {
+	if len(o.Reserve.Mounted) > 0 && c.Version != "" && versions.LessThan(c.Version, mountsImages) {
+		c.Version = mountsImages
+	}
+	return c.EnginePath("")
+}
+
+// findMounters returns the rule for the hosts whose engines can mount an image.
+func (a *Containers) findMounters(ctx context.Context, ref string) sched.Rule {
+	return sched.Rule{Words: "the mount of image " + ref + ", which needs Docker Engine 28 or later", Hosts: a.Hosts.Speaking(ctx, mountsImages)}
 }
 
 // usesMounted returns an error if the container mounts an image that the caller may not see.

@@ -20,7 +20,7 @@ func TestAMountedImageComesToTheHostAndIsUsedThere(t *testing.T) {
 		w.Hosts[1].Twin.AddLayered("model:1", []byte("weights"))
 		w.Settle()
 		h := w.Hosts[0]
-		h.Create("there", mounting("model:1", `,"Labels":{"ddocker.node":"n3"}`))
+		h.Want(http.StatusCreated, "", wire.Post, "/v1.41/containers/create?name=there", mounting("model:1", `,"Labels":{"ddocker.node":"n3"}`))
 		if got := w.HostsWithImage("model:1"); !slices.Equal(got, []string{"n2", "n3"}) {
 			t.Errorf("the image is on %v", got)
 		}

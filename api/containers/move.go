@@ -165,7 +165,7 @@ func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
 	t = a.Refresh(t)
 	m := types.Move{Host: a.Hosts.Name(t.Node)}
 	if t.Placement != nil {
-		m = a.describeMove(c.Context(), t.Placement)
+		m = a.DescribeMove(c.Context(), t.Placement)
 	}
 	if !a.SeesOf(c, m.By) {
 		m.By = ""
@@ -196,10 +196,31 @@ func outcomeOf(m *ledger.Migrated) types.MoveStage {
 	return types.MoveDone
 }
 
-func (a *Containers) describeMove(ctx context.Context, p *ledger.Placement) types.Move {
+// listSilent returns the names of the hosts that a placement's move waits for. P may be nil.
+func (a *Containers) listSilent(p *ledger.Placement) (hosts []string) {
+	if !p.IsMigrating() {
+		return nil
+	}
+	if from := p.Source(); from != p.Target() && a.Gone(from) && (!p.HasReached(ledger.MigrationSwitched) || a.isStalled(p) && !p.IsMade() && !p.IsReviving()) {
+		hosts = append(hosts, a.Hosts.Name(from))
+	}
+	if a.Gone(p.Target()) {
+		hosts = append(hosts, a.Hosts.Name(p.Target()))
+	}
+	return hosts
+}
+
+// isStalled reports whether a placement's move can neither go on nor give up until a host is back. P may be nil.
+func (a *Containers) isStalled(p *ledger.Placement) bool {
+	return p.IsMigrating() && a.Gone(p.Target()) && (a.Gone(p.Source()) || p.HasReached(ledger.MigrationArrived))
+}
+
+// DescribeMove says where a container is and how far its move has come, for a reader who sees everything.
+func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) types.Move {
 	m := types.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		n := l.Node(p.Node)
+		m.Early = p.IsMigrating() && fleet.IsCopiedAhead(p, l.EvacuationOf(p), time.Now())
 		if m.Drained = n != nil && n.Drained != ""; n == nil || m.Stage.IsUnderWay() {
 			return
 		}
@@ -211,11 +232,12 @@ func (a *Containers) describeMove(ctx context.Context, p *ledger.Placement) type
 	})
 	if p.IsMigrating() {
 		m.ID, m.By, m.From, m.To = p.Migration.ID, p.Migration.By, a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
+		m.Silent = a.listSilent(p)
 	} else if was := p.Migrated; was != nil {
 		m.ID, m.By, m.From, m.To, m.Ended, m.Why = was.ID, was.By, was.From, was.To, was.At, was.Why
 	}
 	switch {
-	case m.Stage == types.MoveStarting && !a.Cfg.Alive(p.Node) && p.Node != a.Cfg.Self && time.Since(m.Ended) > doubtPatience:
+	case m.Stage == types.MoveStarting && a.Gone(p.Node) && time.Since(m.Ended) > doubtPatience:
 		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and starts it when it is back"
 	case m.Stage == types.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
 		if m.Stage, m.Runs = outcomeOf(p.Migrated), a.StateOf(ctx, p) == "running"; !m.Runs {

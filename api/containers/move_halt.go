@@ -29,7 +29,10 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	case c.Row.Path == fleet.PathKill && now.IsFrozen() && now.Migration.Stage == ledger.MigrationStopping:
 		a.Send(&wire.Recorder{Headers: http.Header{}}, c, now.Node, now.Container) // cuts its grace short; it may have ended
 	}
-	if _, err := a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() }); err == nil {
+	now, err = a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.isStalled(p) })
+	if err == nil && now.IsFrozen() {
+		wire.Fail(w, http.StatusServiceUnavailable, `container %s is moving to host %s, which does not answer: see "ddocker nodes". The move will not start it again`, p.Name, a.Hosts.Name(now.Target()))
+	} else if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return true

@@ -69,11 +69,11 @@ func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) 
 	if len(m.Migrate.Candidates) > 0 {
 		return nil
 	}
-	return m.refuseHosts(refusal, only)
+	return m.refuseHosts(refusal, left, only)
 }
 
-// refuseHosts says why there is no candidate. Refusal is the ledger's for the hosts that it was asked about, or nil.
-func (m *planner) refuseHosts(refusal *ledger.Refusal, only string) error {
+// refuseHosts says why there is no candidate. Refusal is the ledger's for the hosts that are left, or nil.
+func (m *planner) refuseHosts(refusal *ledger.Refusal, left []string, only string) error {
 	cannot := "container " + m.Name + " cannot move: "
 	switch {
 	case refusal == nil && len(m.passed) == 0:
@@ -88,10 +88,36 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, only string) error {
 		_, named := m.tryHosts([]string{only}, m.Migrate.Start)
 		refusal = cmp.Or(named, refusal)
 	}
-	if len(m.passed) > 0 {
-		refusal = refusal.Between("", "; "+joinReasons(m.passed))
+	if more := append(m.namePortHolders(left), m.passed...); len(more) > 0 {
+		refusal = refusal.Between("", "; "+joinReasons(more))
 	}
 	return refusal.Between(cannot, "")
+}
+
+// namePortHolders says which other containers have one of the container's ports on these hosts. The ledger names only the port.
+func (m *planner) namePortHolders(nodes []string) (reasons []string) {
+	for _, node := range nodes {
+		var others []ledger.Outsider
+		m.Cfg.Log.View(func(l *ledger.Ledger) {
+			if n := l.Node(node); n != nil {
+				others = slices.Clone(n.Observed.Containers)
+			}
+			for _, p := range l.Placed(node) {
+				others = append(others, ledger.Outsider{ID: p.Container, Name: p.Name, Grant: p.Grant})
+			}
+		})
+		var own sched.Held
+		for _, b := range m.p.Place().Ports {
+			own.AddSocket(b.Socket())
+		}
+		for _, o := range others {
+			if at := slices.IndexFunc(o.Grant.Ports, func(b sched.Binding) bool { return own.HasSocket(b.Socket()) }); at >= 0 && o.ID != m.p.Container {
+				b := o.Grant.Ports[at]
+				reasons = append(reasons, fmt.Sprintf("%s has port %d/%s of %s", m.nameNeighbour(o.ID, o.Name), b.Host, b.Proto, m.Hosts.Name(node)))
+			}
+		}
+	}
+	return reasons
 }
 
 // tryHosts returns what the ledger would answer to the move with these candidates.
@@ -228,9 +254,12 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	return fmt.Errorf("%s does not say whether its disk has room: %w", m.Hosts.Name(node), err)
 }
 
-func (m *planner) lackedImageBytes(node string) int64 {
+func (m *planner) lackedImageBytes(node string) (bytes int64) {
 	if node == m.p.Node {
 		return 0
 	}
-	return ledger.See(m.Cfg.Log, func(l *ledger.Ledger) int64 { return l.Missing(m.inspection.Image)(node) })
+	for _, id := range append([]string{m.inspection.Image}, m.p.Mounted...) {
+		bytes += ledger.See(m.Cfg.Log, func(l *ledger.Ledger) int64 { return l.Missing(id)(node) })
+	}
+	return bytes
 }

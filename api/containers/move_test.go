@@ -321,6 +321,7 @@ func TestAMovingContainerIsOneAndCannotBeChanged(t *testing.T) {
 			}
 		}
 		apitest.WantList(w.T, "exited", apitest.FormatContainers(h.Ps(`filters={"status":["exited","created"]}`)))
+		apitest.WantList(w.T, "by a code", apitest.FormatContainers(h.Ps(`all=1&filters={"exited":["0","137","143"]}`)))
 		apitest.WantList(w.T, "volumes", h.Volumes(), "work")
 		w.WantWords(h.Want(http.StatusOK, `"Name":"/nb"`, wire.Get, "/containers/nb/json", "").Body, `"Running":true`)
 		h.Want(http.StatusOK, "It is moving from host n1 to host n2", wire.Get, "/ddocker/why/nb", "")
@@ -420,6 +421,103 @@ func TestAMoveEndsAlthoughItsSourceIsDeadAndCannotStartTheContainer(t *testing.T
 	})
 }
 
+func TestAMoveWhoseHostsAreBothDeadSaysWhatItWaitsFor(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1","ddocker.backup":"24h"}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		w.Hosts[1].PauseAt(crash.MigrateSwitched)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		w.Hosts[0].Fail()
+		if m := finishMove(w); len(m.Silent) > 0 {
+			t.Errorf("after the switch it needs no source: %+v", m)
+		}
+		w.Hosts[1].Fail()
+		apitest.WantList(t, "silent", finishMove(w).Silent, "n1", "n2")
+		h.Want(http.StatusServiceUnavailable, "is moving to host n2, which does not answer", wire.Post, "/containers/nb/stop", "")
+		h.Want(http.StatusConflict, "is copied after that", wire.Post, "/ddocker/containers/nb/backup?now=1", "")
+	})
+}
+
+func TestAContainerWithRmGetsNoBackupLater(t *testing.T) {
+	withMoves(t, func(_ *apitest.World, h *apitest.Host) {
+		runNotebook(h, `"AutoRemove":true`)
+		h.Want(http.StatusConflict, "runs with --rm", wire.Post, "/ddocker/containers/nb/backup?every=24h", "")
+	})
+}
+
+func TestARefusalNamesTheContainerThatHasThePort(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		const port = `"PortBindings":{"80/tcp":[{"HostPort":"8888"}]}`
+		w.As("bob", ledger.Member)
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1","ddocker.backup":"24h"},"HostConfig":{`+port+`}}`)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		time.Sleep(time.Minute)
+		w.Hosts[0].FailAndSettle()
+		path := types.FillPath(types.PathRevive, "nb")
+		offer := apitest.Read[types.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
+		h.Want(http.StatusOK, "", wire.Post, fmt.Sprint(path, "?copy=", offer.Copy), "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		w.Mu.Lock()
+		clear(w.Down)
+		w.Mu.Unlock()
+		time.Sleep(2 * time.Minute)
+		w.SetVisibility("own")
+		wantRefusal(w, types.KindFull, `{"host":"n1"}`, "container nb-on-n1 has port 8888/tcp of n1")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb-on-n1", "")
+		w.Settle()
+		w.As("carol", ledger.Member)
+		h.Create("diary", onN1(port))
+		w.As("bob", ledger.Member)
+		wantRefusal(w, types.KindFull, `{"host":"n1"}`, ledger.HiddenContainer+" has port 8888/tcp of n1")
+	})
+}
+
+func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
+	apitest.InWorldOf(t, 3, map[string][2]string{"n1": {"1.24", "1.51"}, "n2": {"1.24", "1.51"}}, func(w *apitest.World) {
+		w.Raise()
+		w.Hosts[0].Twin.AddLayered("model:1", []byte("weights"))
+		w.Settle()
+		h, id := w.Hosts[0], w.Hosts[0].ImageID("model:1")
+		runNotebook(h, `"Mounts":[{"Type":"image","Source":"model:1","Target":"/m"}]`)
+		wantRefusal(w, types.KindUnfit, `{"host":"n3"}`, "n3 does not meet the mount of image model:1")
+		resume := w.Hosts[1].PauseAt(crash.MigrateCopied)
+		askMove(w, `{}`)
+		w.Settle()
+		apitest.WantList(t, "hosts with the image", w.HostsWithImage(id), "n1", "n2")
+		resume()
+		if m := finishMove(w); m.Host != "n2" || !m.Runs {
+			t.Errorf("%+v", m)
+		}
+		h.Want(http.StatusOK, "", wire.Del, "/images/model:1?force=1", "")
+		w.Settle()
+		wantRefusal(w, types.KindTied, `{}`, "that name does not mean the same image")
+	})
+}
+
+// The manual's way for containers that share a volume.
+func TestTheVolumeOfAProjectMovesWithAContainerOfItsOwn(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		const service = `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"Binds":["pages:/pages"]}}`
+		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"pages","Labels":{"com.docker.compose.project":"shop"}}`)
+		w.Hosts[0].Create("nb", service)
+		w.Hosts[0].Create("editor", service)
+		w.CopyFile("nb", "/pages")
+		wantRefusal(w, types.KindTied, `{}`, "container editor uses volume pages, too (stop both", "ddocker cp nb:PATH .")
+		for _, name := range []string{"nb", "editor"} {
+			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
+		}
+		h.Create("nb", apitest.BodyWithVolume("pages"))
+		askMove(w, `{"host":"n2"}`)
+		finishMove(w)
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb", "")
+		dirs, err := w.Hosts[1].Disks.Directories(w.Context(), w.Hosts[0].Create("web", service), []string{"/pages"})
+		if _, missing := os.Stat(filepath.Join(dirs.Volumes["/pages"], "mine")); err != nil || missing != nil {
+			t.Error(err, missing)
+		}
+	})
+}
+
 func TestARemovalEndsAMoveThatOnlyCopies(t *testing.T) {
 	withMoves(t, func(w *apitest.World, h *apitest.Host) {
 		runNotebook(h, "")
@@ -467,6 +565,13 @@ func TestWaitsLogsAndEventsOutlastAMove(t *testing.T) {
 		finishMove(w)
 		if rows := h.Ps(`filters={"status":["exited"]}`); len(rows) != 1 || !strings.HasPrefix(rows[0].Status, "Exited (7)") || rows[0].Ddocker.Node != "n1" {
 			t.Errorf("after it has moved without running: %+v", rows)
+		}
+		h.Create("fresh", onN1(""))
+		for query, want := range map[string][]string{
+			`all=1&filters={"exited":["1","7"]}`: {"nb on n1"}, `limit=1&filters={"status":["exited"]}`: {"nb on n1"}, `filters={"status":["exited","created"],"exited":["7"]}`: {"nb on n1"},
+			`all=1&filters={"exited":["0"]}`: nil, `filters={"exited":["7"]}`: nil, `all=1&filters={"exited":["7"],"name":["fresh"]}`: nil, `filters={"status":["created"]}`: {"fresh on n1"},
+		} {
+			apitest.WantList(t, query, apitest.FormatContainers(h.Ps(query)), want...)
 		}
 		h.Want(http.StatusOK, `"ExitCode":7`, wire.Get, "/containers/nb/json", "")
 		h.Want(http.StatusOK, `"StatusCode":7`, wire.Post, "/containers/nb/wait", "")

@@ -74,9 +74,7 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		}
 		m.addTie("it shares a namespace, volumes or a link with %s (make both anew on the other host)", name)
 	}
-	for _, ref := range m.wish.MountedImages() {
-		m.addTie("it mounts image %s, which does not travel (make it anew on the other host)", ref)
-	}
+	m.examineImages(ctx)
 	m.examineDevices()
 	m.examineNetworks()
 	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
@@ -110,7 +108,7 @@ func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) 
 	}
 	followers, err := m.findFollowers(ctx, neighbours)
 	for _, name := range followers {
-		m.addBar("%s shares a namespace, volumes or a link with it (remove that one first)", name)
+		m.addBar("%s shares a namespace, volumes or a link with it (make both anew, or leave them where they are)", name)
 	}
 	return err
 }
@@ -195,6 +193,21 @@ func (m *planner) isMeant(ref string) bool {
 		t, _ := l.Resolve(m.From + "/" + strings.TrimPrefix(ref, "/"))
 		return t.Container == m.p.Container
 	})
+}
+
+// examineImages finds the mounted images that the target would not get, because it asks for them by their names. It restricts the
+// move to the hosts that can mount images.
+func (m *planner) examineImages(ctx context.Context) {
+	refs := m.wish.MountedImages()
+	for _, ref := range refs {
+		var found ledger.FoundImage
+		if m.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(ref) }); !slices.Contains(m.p.Mounted, found.ID) {
+			m.addTie("it mounts image %s, and that name does not mean the same image on other hosts (make it anew there)", ref)
+		}
+	}
+	if len(refs) > 0 {
+		addRules(&m.Migrate.Request, []sched.Rule{m.findMounters(ctx, refs[0])})
+	}
 }
 
 // examineDevices finds the devices and cards that only the source has.
@@ -284,7 +297,8 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 			m.addTie(`volume %s was made there with plain docker, so no other host knows its options (make it and the container anew with ddocker)`, name)
 		case device != "": // the target mounts it, too
 		case user >= 0:
-			m.addTie("%s uses volume %s, too (remove that container first, or keep the files on a network file system)", m.nameListed(&neighbours[user]), name)
+			m.addTie(`%s uses volume %s, too (stop both for an update of the host, and they keep their files; "ddocker cp %s:PATH ." gets these for new containers elsewhere)`,
+				m.nameListed(&neighbours[user]), name, m.Name)
 		default:
 			m.Migrate.Volumes = append(m.Migrate.Volumes, ledger.MountedVolume{Name: name, At: mounted.Destination})
 		}

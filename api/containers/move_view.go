@@ -1,9 +1,13 @@
 package containers
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -92,9 +96,8 @@ func nameTarget(l *ledger.Ledger, p *ledger.Placement) string {
 	return p.Target()
 }
 
-// widenForMoves makes the filters of a list find containers that have moved: by their old IDs, and by the state in which
-// they were. It returns the states that the client has asked for, or nil for all.
-func (a *Containers) widenForMoves(f wire.Filters, limited bool) (states []string) {
+// widenForMoves makes the filters of a list find containers that have moved by their old IDs.
+func (a *Containers) widenForMoves(f wire.Filters) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, ref := range f["id"] {
 			t, _ := l.Resolve(ref)
@@ -103,30 +106,66 @@ func (a *Containers) widenForMoves(f wire.Filters, limited bool) (states []strin
 			}
 		}
 	})
-	if states = slices.Clone(f["status"]); slices.Contains(states, container.StateExited) && !limited {
-		f["status"] = append(f["status"], container.StateCreated)
-	}
-	return states
 }
 
 // movesQuery is what a list asks for, as far as rows from the ledger must meet it.
 type movesQuery struct {
-	filters       wire.Filters
-	all           bool
-	nodes, states []string
-	sees          func(owner string) bool
+	filters wire.Filters
+	all     bool
+	nodes   []string
+	sees    func(owner string) bool
+}
+
+// admitsState reports whether the filters let a container in this state through.
+func (q *movesQuery) admitsState(state container.ContainerState) bool {
+	states := q.filters["status"]
+	return (len(states) == 0 || slices.Contains(states, state)) && (len(q.filters["exited"]) == 0 || state != container.StateRestarting)
+}
+
+// admitsEnd is admitsState for the exit code that a container had before its move. End may be nil.
+func (q *movesQuery) admitsEnd(end *ledger.End) bool {
+	codes := q.filters["exited"]
+	return len(codes) == 0 || end != nil && slices.Contains(codes, strconv.Itoa(end.Code))
+}
+
+// listMovedEnds returns the rows of a host that the filters "status" and "exited" miss: of containers that had ended before
+// they moved. To their new engine they are created.
+func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *movesQuery, figures *turnFigures) []containerRow {
+	f := maps.Clone(q.filters)
+	if on.Err != nil || !slices.Contains(f["status"], container.StateExited) && (len(f["status"]) > 0 || len(f["exited"]) == 0 || !q.all) {
+		return nil
+	}
+	ended := map[string]bool{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range l.Placed(on.ID) {
+			if end := p.EndBeforeMove(); end != nil && q.admitsEnd(end) {
+				ended[p.ID] = true
+			}
+		}
+	})
+	if len(ended) == 0 {
+		return nil
+	}
+	delete(f, "exited")
+	f["status"] = []string{container.StateCreated}
+	query := url.Values{"filters": {f.String()}, "size": c.URL.Query()["size"]}
+	ctx, cancel := context.WithTimeout(c.Context(), decideTimeout)
+	defer cancel()
+	on.Body, on.Err = a.Hosts.Do(ctx, wire.Get, on.ID, c.EnginePath(""), query)
+	rows, _ := a.HostRows(on, f, figures) // it has accepted the other filters
+	return slices.DeleteFunc(rows, func(r containerRow) bool { return !ended[r.placement] })
 }
 
 // completeMoves leaves one row for each container that has moved while the hosts were asked. Moving has the placements that
 // were moving before. One that no engine has listed, because of its other name or its pause, gets a row from the ledger.
-func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placement, q movesQuery) []containerRow {
+func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placement, q *movesQuery) []containerRow {
 	listed := map[string]bool{}
 	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
 		if r.placement != "" && listed[r.placement] {
 			return true
 		}
 		listed[r.placement] = true
-		return len(q.states) > 0 && !slices.Contains(q.states, readState(r.Data)) && readState(r.Data) != "unreachable"
+		return r.placement != "" && !q.admitsState(readState(r.Data))
 	})
 	for _, before := range moving {
 		p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(before.ID) })
@@ -142,7 +181,7 @@ func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placeme
 		}
 		x, is := a.holdings(p.Node).placement(p), factsOf(p, id)
 		x.Node = a.Hosts.Name(node)
-		if len(q.states) > 0 && !slices.Contains(q.states, state) || len(q.states) == 0 && !q.all && state != container.StateRestarting ||
+		if !q.admitsState(state) || !q.admitsEnd(p.EndBeforeMove()) || len(q.filters["status"]) == 0 && !q.all && state != container.StateRestarting ||
 			len(q.nodes) > 0 && !slices.Contains(q.nodes, x.Node) || !q.filters.MayMatch(is) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"ddocker/api/fleet"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -120,14 +121,9 @@ func pauseAfter(tries int) time.Duration {
 	return min(pause, longestPause)
 }
 
-// isEarly reports whether a migration copies a container that runs on until the deadline.
-func isEarly(p *ledger.Placement, e *ledger.Evacuation, now time.Time) bool {
-	return p.Migration.Early && !p.IsFrozen() && !e.IsDue(now)
-}
-
 // isParked reports whether a migration has copied what it can, and waits for the deadline.
 func isParked(p *ledger.Placement, e *ledger.Evacuation, now time.Time) bool {
-	return isEarly(p, e, now) && p.Migration.Stage == ledger.MigrationCopied
+	return fleet.IsCopiedAhead(p, e, now) && p.Migration.Stage == ledger.MigrationCopied
 }
 
 // judge returns the holdup that follows from a task's outcome, or "" if there is none.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/api/fleet"
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -112,7 +113,7 @@ func TestAContainerThatIsCopiedBeforeTheDeadlineStillRuns(t *testing.T) {
 	e := &ledger.Evacuation{}
 	e.Due = now.Add(time.Minute)
 	p := &ledger.Placement{Migration: &ledger.Migration{Early: true, Stage: ledger.MigrationCopying}}
-	if !isEarly(p, e, now) || isParked(p, e, now) || isEarly(p, e, e.Due) {
-		t.Errorf("early: %v, parked: %v, early at the deadline: %v", isEarly(p, e, now), isParked(p, e, now), isEarly(p, e, e.Due))
+	if !fleet.IsCopiedAhead(p, e, now) || isParked(p, e, now) || fleet.IsCopiedAhead(p, e, e.Due) {
+		t.Errorf("early: %v, parked: %v, early at the deadline: %v", fleet.IsCopiedAhead(p, e, now), isParked(p, e, now), fleet.IsCopiedAhead(p, e, e.Due))
 	}
 }

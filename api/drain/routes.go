@@ -2,7 +2,10 @@ package drain
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	"ddocker/api/standing"
 	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -63,15 +67,57 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	e := types.Evacuation{Host: n.Name, Order: standing.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []types.Evacuee{}}
-	if n.Evacuation != nil {
-		a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers = listEvacuees(l, n, time.Now()) })
+	if n.Evacuation == nil {
+		wire.Reply(w, http.StatusOK, e)
+		return
+	}
+	var unstarted map[int]*ledger.Placement
+	a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers, unstarted = listEvacuees(l, n, time.Now()) })
+	for i, p := range unstarted {
+		m := a.Containers.DescribeMove(c.Context(), p)
+		if e.Containers[i].Why = m.Unstarted; m.Stage.IsUnderWay() {
+			e.Containers[i].State = types.EvacueeMoves
+		}
+	}
+	slices.SortFunc(e.Containers, func(a, b types.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
+	if !slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay) {
+		e.Volumes, e.Backups = a.listRest(c.Context(), n.Node)
 	}
 	wire.Reply(w, http.StatusOK, e)
 }
 
-// listEvacuees returns what is on a node, comes to it, or has left it since the order.
-func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) []types.Evacuee {
-	list, unswept := []types.Evacuee{}, map[string]bool{}
+// listRest returns what only a node has besides its containers.
+func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []types.Belonging) {
+	var unused struct{ Volumes []struct{ Name string } }
+	if a.Hosts.Answers(node) {
+		body, _ := a.Hosts.Get(ctx, node, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
+		json.Unmarshal(body, &unused) // after an error, those of the ledger are left
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, o := range l.SoleObjects(node) {
+			s := wish.SpecOf(o.Spec)
+			isRemote := s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
+			if o.Kind == ledger.Volume && !o.Cache && !isRemote && !l.UsedOn(o, node) {
+				volumes = append(volumes, types.Belonging{Name: o.Name, User: o.Owner})
+			}
+		}
+		for _, v := range unused.Volumes {
+			if l.Object(ledger.Volume, v.Name) == nil {
+				volumes = append(volumes, types.Belonging{Name: v.Name})
+			}
+		}
+		for _, p := range fleet.ListCopiesOn(l, node) {
+			backups = append(backups, types.Belonging{Name: p.Name, User: p.Owner})
+		}
+	})
+	return volumes, backups
+}
+
+// listEvacuees returns what is on a node, comes to it, or has left it since the order. Unstarted has those that have left it
+// and have not been started again as they should, by their indexes.
+func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types.Evacuee, unstarted map[int]*ledger.Placement) {
+	list, unstarted = []types.Evacuee{}, map[int]*ledger.Placement{}
+	unswept := map[string]bool{}
 	for _, r := range l.Remnants(n.Node) {
 		unswept[r.Placement] = true
 	}
@@ -80,7 +126,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) []types.Evacu
 			one := types.Evacuee{Name: p.Name, User: p.Owner}
 			switch m := p.Migrated; {
 			case p.IsMigrating() && (p.Source() == n.Node || p.Target() == n.Node):
-				if one.State = types.EvacueeMoves; isEarly(p, n.Evacuation, now) {
+				if one.State = types.EvacueeMoves; fleet.IsCopiedAhead(p, n.Evacuation, now) {
 					one.State = types.EvacueeRuns
 				}
 				if to := l.Node(p.Target()); to != nil {
@@ -93,7 +139,9 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) []types.Evacu
 			case unswept[p.ID]:
 				one.State, one.To = types.EvacueeMoves, m.To
 			default:
-				one.State, one.To = types.EvacueeMoved, m.To
+				if one.State, one.To = types.EvacueeMoved, m.To; p.WasResumed() && (p.Called() || p.Rests() && p.Why != "") {
+					unstarted[len(list)] = p
+				}
 			}
 			list = append(list, one)
 		}
@@ -101,8 +149,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) []types.Evacu
 	for _, t := range l.Outsiders(n.Node) {
 		list = append(list, types.Evacuee{Name: t.Name, User: t.GivenTo, State: types.EvacueeStays, Why: "it was made outside the cluster"})
 	}
-	slices.SortFunc(list, func(a, b types.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
-	return list
+	return list, unstarted
 }
 
 func describeHoldup(h *ledger.Holdup) (types.EvacueeState, string) {

@@ -3,6 +3,8 @@ package fleet
 import (
 	"context"
 	"net/http"
+	"slices"
+	"time"
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -17,6 +19,16 @@ func IsPausedByMove(p *ledger.Placement) bool {
 		return p.Migration.Ran && !p.Migration.Halted
 	}
 	return p.Called() && p.WasResumed() && p.Start != ledger.StartDue
+}
+
+// IsCopiedAhead reports whether a migration copies a container that runs on until its host's evacuation is due.
+func IsCopiedAhead(p *ledger.Placement, e *ledger.Evacuation, now time.Time) bool {
+	return p.Migration.Early && !p.IsFrozen() && !e.IsDue(now)
+}
+
+// ListCopiesOn returns the placements, also the lost ones, whose one complete copy is on the node.
+func ListCopiesOn(l *ledger.Ledger, node string) []*ledger.Placement {
+	return slices.DeleteFunc(l.KeptOn(node), func(p *ledger.Placement) bool { c := l.CopyOf(p); return c == nil || c.Node != node })
 }
 
 // AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.

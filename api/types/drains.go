@@ -26,14 +26,20 @@ type Evacuation struct {
 	// Silent says that the host does not answer. Nothing moves then.
 	Silent     bool      `json:",omitempty"`
 	Containers []Evacuee // by name
+	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
+	// missing while containers are under way.
+	Volumes, Backups []Belonging `json:",omitempty"`
 }
+
+// Belonging is something of a user's, or with an empty User of the machine's.
+type Belonging struct{ Name, User string }
 
 // Evacuee is a container that must leave a host, or has left it.
 type Evacuee struct {
 	Name, User string
 	State      EvacueeState
 	To         string `json:",omitempty"` // the host to which it moves, or has moved
-	Why        string `json:",omitempty"` // it stays, or its last try has failed
+	Why        string `json:",omitempty"` // it stays, its last try has failed, or it has moved and did not start again
 }
 
 // EvacueeState is the state of an [Evacuee].
@@ -48,6 +54,9 @@ const (
 	EvacueeRetried EvacueeState = "retried"
 	EvacueeStays   EvacueeState = "stays"
 )
+
+// IsUnderWay reports whether the drain still has work with the container.
+func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State != EvacueeStays }
 
 // Eviction says what a [DrainOrder] means for a container that runs, or cannot go.
 type Eviction struct {

@@ -27,6 +27,7 @@ var all = []any{
 	types.AddedKey{},
 	types.Arrival{},
 	types.AuditEntry{},
+	types.Belonging{},
 	types.CardHolder{},
 	types.CardProcess{},
 	types.CardReading{},

@@ -88,6 +88,10 @@ type Move struct {
 	// Received is how many bytes of files the target has got so far, and Bytes how many it expects; 0 if that is not known yet.
 	Received int64 `json:"received,omitempty"`
 	Bytes    int64 `json:"bytes,omitempty"`
+	// Silent are the hosts that it waits for, because they do not answer.
+	Silent []string `json:"silent,omitempty"`
+	// Early says that a drain copies the container ahead, and lets it run until its time.
+	Early bool `json:"early,omitempty"`
 	// Ended is when it was done or has failed, and Why why it has failed.
 	Ended time.Time `json:"ended,omitzero"`
 	Why   string    `json:"why,omitempty"`

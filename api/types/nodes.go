@@ -47,5 +47,6 @@ type Departure struct {
 	Networks   []string          // those that no other host has
 	Volumes    []string          // likewise, with their data
 	Images     []string          // names of images that no other host has
+	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
 	Warnings   []string          `json:",omitempty"`
 }

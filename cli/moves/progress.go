@@ -14,6 +14,8 @@ const (
 	barWidth = 30
 	// lineEvery is the time between two lines about the same stage, where there is no terminal.
 	lineEvery = 10 * time.Second
+	// patience is how long a move may wait for silent hosts. If either host answers, it has given up by then.
+	patience = time.Minute
 )
 
 // Progress shows how far a move has come: on a terminal in one line that changes, otherwise in a line now and then.
@@ -24,8 +26,9 @@ type Progress struct {
 	bytes    int64
 	runs     bool
 
-	stage types.MoveStage // of the last line
-	shown time.Time
+	stage  types.MoveStage // of the last line
+	shown  time.Time
+	silent time.Time // since when it waits for hosts; zero if it does not
 }
 
 // NewProgress returns a Progress for the container with this name. Bytes are those of the plan, or 0, and runs says that the
@@ -39,8 +42,15 @@ func (p *Progress) Show(m *types.Move, now time.Time) {
 	if p.bytes = cmp.Or(m.Bytes, p.bytes); p.shown.IsZero() {
 		p.shown = now
 	}
-	words, done := "", p.bytes
+	words, done, isNews := "", p.bytes, m.Stage != p.stage
+	if len(m.Silent) == 0 {
+		p.silent = time.Time{}
+	} else if p.silent.IsZero() {
+		p.silent, isNews = now, true
+	}
 	switch {
+	case len(m.Silent) > 0:
+		words, done = DescribeSilence(m), 0
 	case m.Stage == types.MoveCopying && m.Received == 0:
 		words, done = "waiting for "+m.To+", which first gets what it lacks of the image", 0
 	case m.Stage == types.MoveCopying && m.Received > p.bytes:
@@ -58,10 +68,15 @@ func (p *Progress) Show(m *types.Move, now time.Time) {
 	}
 	if p.terminal {
 		fmt.Fprintf(p.out, "\r%s  %s\033[K", drawBar(done, p.bytes), words)
-	} else if m.Stage != p.stage || now.Sub(p.shown) >= lineEvery {
+	} else if isNews || now.Sub(p.shown) >= lineEvery {
 		fmt.Fprintf(p.out, "%s: %s\n", p.name, words)
 		p.stage, p.shown = m.Stage, now
 	}
+}
+
+// IsStalled reports whether the move has waited for silent hosts so long that it is not worth following.
+func (p *Progress) IsStalled(now time.Time) bool {
+	return !p.silent.IsZero() && now.Sub(p.silent) > patience
 }
 
 // End clears the line on a terminal.

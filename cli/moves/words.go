@@ -40,14 +40,19 @@ func DescribePlan(p *types.MovePlan, dry bool) []string {
 // unnamed matches the names that engines give to anonymous volumes.
 var unnamed = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
+// ShortenVolume cuts the name of an anonymous volume.
+func ShortenVolume(name string) string {
+	if unnamed.MatchString(name) {
+		return name[:12]
+	}
+	return name
+}
+
 func describeLoad(p *types.MovePlan) string {
 	words := FormatSize(p.Bytes) + " of its own"
 	var names []string
 	for _, name := range p.Volumes {
-		if unnamed.MatchString(name) {
-			name = name[:12]
-		}
-		names = append(names, name)
+		names = append(names, ShortenVolume(name))
 	}
 	if len(names) > 0 {
 		words += " (with " + pluralize("volume", len(names)) + " " + strings.Join(names, ", ") + ")"
@@ -71,10 +76,22 @@ func DescribeUnderWay(name string, m *types.Move) string {
 	if m.By != "" {
 		by = ", as " + m.By + " has asked"
 	}
+	if m.Early {
+		return fmt.Sprintf(`%s is being copied from %s to %s%s, and runs on until the time of the drain. To move it now, cancel that with Ctrl-C and type the command again.`,
+			name, m.From, m.To, by)
+	}
 	if m.From == m.To {
 		return fmt.Sprintf("%s is getting another size on %s%s. Ctrl-C cancels that.", name, m.To, by)
 	}
 	return fmt.Sprintf("%s is moving from %s to %s%s. Ctrl-C cancels that.", name, m.From, m.To, by)
+}
+
+// DescribeSilence names the hosts that a move waits for. There must be one.
+func DescribeSilence(m *types.Move) string {
+	if len(m.Silent) == 1 {
+		return "waiting for " + m.Silent[0] + ", which does not answer"
+	}
+	return "waiting for " + strings.Join(m.Silent, " and ") + ", which do not answer"
 }
 
 // DescribePlace says where a container is, whether it runs, and on which GPUs.
@@ -135,6 +152,9 @@ func describeUnstarted(name string, m *types.Move) string {
 func DescribeCancelled(name string, m *types.Move) string {
 	if m.Stage == types.MoveFailed {
 		return "The move is cancelled: " + DescribePlace(name, m) + describeUnstarted(name, m)
+	}
+	if len(m.Silent) > 0 {
+		return "Too late to cancel, it has arrived: " + name + " is " + DescribeSilence(m)
 	}
 	return "Too late to cancel, it has arrived: " + DescribePlace(name, m) + describeUnstarted(name, m)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/go-connections/nat"
 )
@@ -86,6 +87,9 @@ func (t *Twin) create(c call) reply {
 	name := strings.TrimPrefix(c.FormValue("name"), "/")
 	if r := t.checkCreate(name, &req); r != nil {
 		return *r
+	}
+	if h := req.HostConfig; h != nil && !t.speaks(c, "1.48") && slices.ContainsFunc(h.Mounts, func(m mount.Mount) bool { return m.Type == mount.TypeImage }) {
+		return refuse(http.StatusBadRequest, `Mount type "Image" needs API v1.48 or newer`)
 	}
 	img := t.image(req.Image)
 	if img == nil {

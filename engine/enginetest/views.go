@@ -16,7 +16,7 @@ import (
 	"github.com/docker/go-units"
 )
 
-// list is GET /containers/json, with the filters id, name, label, status and volume.
+// list is GET /containers/json, with the filters id, name, label, status, exited and volume.
 func (t *Twin) list(c call) reply {
 	args, err := filters.FromJSON(c.FormValue("filters"))
 	if err != nil {
@@ -42,7 +42,8 @@ func (t *Twin) mountsOneOf(b *box, volumes []string) bool {
 
 func (b *box) matches(args filters.Args) bool {
 	return args.Match("id", b.id) && args.Match("name", "/"+b.name) &&
-		args.MatchKVList("label", b.config.Labels) && args.ExactMatch("status", b.state())
+		args.MatchKVList("label", b.config.Labels) && args.ExactMatch("status", b.state()) &&
+		(!args.Contains("exited") || b.state() == container.StateExited && args.ExactMatch("exited", strconv.Itoa(b.exit)))
 }
 
 // descends reports whether the container was created from one of these images. With no refs it

@@ -48,8 +48,8 @@ export function showContainer(name, tab, find) {
   }
 
   function backup(c) {
-    const b = c.ID && recent(`/ddocker/containers/${c.ID}/backup`, 60).value; // an older agent has none
-    return b?.Every && [
+    const { value: b, error } = c.ID ? recent(`/ddocker/containers/${c.ID}/backup`, 60) : {}; // an error, also after the backup has ended
+    return !error && b?.Every && [
       h('p.soft', `It is backed up every ${b.Every}. ` + (b.Host ? `The copy on ${b.Host} is ${since(b.At)} old.` : 'There is no copy yet.')),
       b.Failing && problem(`its backup has failed since ${clock(b.Failing)}: ${b.Why}`),
     ];

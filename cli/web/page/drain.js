@@ -45,11 +45,14 @@ export function drainPage(name = 'without a name') {
     if (!e.Order) return empty(`The containers of ${name} stay where they are.`);
     const having = state => e.Containers.filter(c => c.State === state).length;
     const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
-      h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && h('p', sentence(c.Why))));
+      h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && (c.State === 'moved' ? problem('it did not start again: ' + c.Why) : h('p', sentence(c.Why)))));
+    const rest = (words, list) => list && h('p.soft', `${words}: ${list.map(one => one.Name + (one.User && ` (${one.User})`)).join(', ')}.`);
+    const rank = c => ranks.indexOf(c.State === 'moved' && c.Why ? 'stays' : c.State);
     return [
       h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot go` : ''}.`),
       e.Silent && problem(`${name} does not answer: its containers move when it is back`),
-      e.Containers.length > 0 && fold(e.Containers.toSorted((a, b) => ranks.indexOf(a.State) - ranks.indexOf(b.State)), row),
+      e.Containers.length > 0 && fold(e.Containers.toSorted((a, b) => rank(a) - rank(b)), row),
+      rest('Unused volumes stay', e.Volumes), rest('Backups are still there', e.Backups),
     ];
   }
 

@@ -77,13 +77,16 @@ export function movePage(name = 'without a name') {
       h('strong', { role: 'status' }, {
         copying: `Its files are being copied to ${move.to}.`, switching: `It is stopped for the last bytes, and made on ${move.to}.`, starting: `It is being started on ${move.host}.`,
       }[move.stage]),
+      problem(move.silent && `the move waits for an answer of ${move.silent.join(' and ')}`),
+      move.early && h('p', 'It runs on until the time of the drain. To move it now, cancel that.'),
       whole > 0 && move.stage === 'copying' && bar(Math.min(got, whole), whole),
       h('p.soft', facts(got && size(got) + (whole > got ? ' of ' + size(whole) : ''), 'The move goes on if you leave this page.')),
       move.stage !== 'starting' && h('div', h('button', { 'aria-disabled': busy, onclick: () => change(() => ask('DELETE', path)) }, 'Cancel')))));
   }
 
   function view() {
-    const c = state.mine.find(c => c.Name === name), { value } = recent(path, 0.9, changes);
+    const c = state.mine.find(c => c.Name === name), { value, error } = recent(path, 0.9, changes);
+    if (error && !c) return problem(error); // it may have been removed while it moved
     const move = begun?.id > (value?.id ?? 0) ? { ...begun, stage: 'copying' } : value;
     const head = [c && h('ul.rows.panel', containerRow(c, { ports: false })), h('div', { role: 'alert' }, problem(failure))];
     if (c) watch(c.host.Name);

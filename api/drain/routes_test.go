@@ -1,0 +1,74 @@
+package drain_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/crash"
+	"ddocker/engine/enginetest"
+)
+
+const path = "/ddocker/nodes/n1/evacuation"
+
+// withDrain plays with two hosts, and then orders that all containers leave n1 now.
+func withDrain(t *testing.T, before func(w *apitest.World), play func(w *apitest.World, show func() types.Evacuation)) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		before(w)
+		w.Hosts[1].Want(http.StatusOK, "", wire.Post, path+"?by="+time.Now().UTC().Format(time.RFC3339), "")
+		play(w, func() types.Evacuation {
+			w.Settle()
+			return apitest.Read[types.Evacuation](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, path, ""))
+		})
+	})
+}
+
+func TestAContainerHasMovedWhenItRunsAgain(t *testing.T) {
+	var resume func()
+	withDrain(t, func(w *apitest.World) {
+		w.Hosts[0].Start("nb", "n1")
+		resume = w.Hosts[1].PauseAt(crash.TurnStarted)
+	}, func(w *apitest.World, show func() types.Evacuation) {
+		if c := show().Containers[0]; c.State != types.EvacueeMoves || w.Placement("nb").IsMigrating() {
+			t.Errorf("while it is being started: %+v", c)
+		}
+		resume()
+		if c := show().Containers[0]; c.State != types.EvacueeMoved || c.Why != "" {
+			t.Errorf("%+v", c)
+		}
+	})
+}
+
+func TestADrainTellsOfAFailedStart(t *testing.T) {
+	withDrain(t, func(w *apitest.World) {
+		w.Hosts[0].Start("nb", "n1")
+		w.Hosts[1].Twin.Break(enginetest.Start, "no such device")
+	}, func(w *apitest.World, show func() types.Evacuation) {
+		c := show().Containers[0]
+		if w.WantWords(c.Why, "no such device"); c.State != types.EvacueeMoved {
+			t.Errorf("%+v", c)
+		}
+	})
+}
+
+func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
+	withDrain(t, func(w *apitest.World) {
+		h := w.Hosts[0]
+		for _, name := range []string{"idle", "used"} {
+			h.Create(name, `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"Binds":["`+name+`:/data"]}}`)
+		}
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/idle", "")
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.backup":"24h"}}`)
+		w.Settle()
+	}, func(w *apitest.World, show func() types.Evacuation) {
+		if e := show(); fmt.Sprint(e.Volumes, e.Backups) != "[{idle alice}] [{nb alice}]" {
+			t.Errorf("%+v", e)
+		}
+		w.Hosts[0].Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, types.PathLeave, "")
+	})
+}
