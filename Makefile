@@ -39,7 +39,7 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings notice node/queue api/admission api/wish test/docs test/week)
 # The build tags of the suites that have a target of their own.
-TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training
+TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training moves
 # What .ci/run runs, and what "make test-all" adds. Those suites mostly wait, so they run in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew. What only computes is nice.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -206,9 +206,9 @@ sim:
 	@$(call gotest,-count=1 -short -run '$(STEPS)',./agent)
 	go run ./test/sim -n $(N) -turns $(TURNS) -moves $(MOVES)
 
-# All passages of the tours, of which sim plays a part, and more schedules of moves.
+# All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:
-	@$(call gotest,-count=1 -run HappensToAMove,./agent)
+	@$(call gotest,-count=1 -tags moves -run 'HappensToAMove|DrainOfHundreds',./agent)
 	go run ./test/sim -n 0 -moves 1000
 
 mutants:

@@ -253,8 +253,9 @@ const plays = {
     await see(alice, '[data-name=nb]', /running.*Beyond share/);
   },
 
-  async 'move a container, and empty a host'(alice, open) {
-    member('run', '-d', '--init', '--name', 'notes', '-l', 'ddocker.node=h3', 'busybox', 'sh', '-c', 'echo start >>/starts; exec sleep 999');
+  async 'cancel a move, move, and empty a host'(alice, open) {
+    member('run', '-d', '--init', '--name', 'notes', '-l', 'ddocker.node=h3', '-p', '18899:80', '--stop-timeout', '300', 'busybox',
+      'sh', '-c', `trap 'until [ -e /may-end ]; do sleep 0.1; done; exit' TERM; echo start >>/starts; sleep 999 & wait`);
     await alice.getByRole('link', { name: 'Move notes' }).click();
     await alice.getByLabel('Size').selectOption('own');
     await alice.fill('[name=Memory]', '<i>lots');
@@ -264,9 +265,16 @@ const plays = {
     await see(alice, '#plan', /B in \d+ files? would go to h2/);
     await look(alice, 'move');
     await click(alice, 'Move it');
+    await see(alice, '#progress', 'stopped for the last bytes');
+    await click(alice, 'Cancel');
+    await alice.getByRole('button', { name: 'Cancel' }).waitFor({ state: 'detached' });
+    ddocker('exec', '-d', 'notes', 'sh', '-c', ': >/may-end');
+    await see(alice, '.problem', /move to h2 has ended.*where it was: it was cancelled/);
+    ddocker('start', 'notes'); // returns when the cluster has done so
+    await click(alice, 'Move it');
     await see(alice, '.solved', 'It has moved from h3 to h2');
     await see(alice, '[data-name=notes]', /running.*h2/);
-    assert.equal(ddocker('exec', 'notes', 'busybox', 'cat', '/starts'), 'start\nstart\n');
+    assert.equal(ddocker('exec', 'notes', 'busybox', 'cat', '/starts'), 'start\nstart\nstart\n');
     await click(alice, 'Overview');
 
     const carol = await open(adminAddress);
@@ -281,6 +289,21 @@ const plays = {
     await see(carol, '#evacuees', 'stay where they are');
     ddocker('node', 'activate', 'h3');
     await carol.close();
+  },
+
+  async 'a start offers another host, and a backup shows its age'(alice) {
+    await click(alice, 'Stop notes');
+    await see(alice, '[data-name=notes]', 'exited');
+    ddocker('run', '-d', '--init', '--name', 'squatter', '-l', 'ddocker.node=h2', '-p', '18899:80', 'busybox', 'sleep', '999');
+    const [offer] = await Promise.all([alice.waitForEvent('dialog'), click(alice, 'Start notes')]);
+    const [, to] = offer.message().match(/port 18899.*\n\n(h\d) has room: move it there \(.*B\)\?/s) ?? assert.fail(offer.message());
+    await see(alice, '.solved', 'It has moved from h2 to ' + to);
+    await see(alice, '[data-name=notes]', 'running');
+    member('backup', 'notes', '24h');
+    const [, keeper] = member('backup', 'notes', 'now').toString().match(/(h\d) has the copy/);
+    await click(alice, 'Logs of notes');
+    await see(alice, 'main p', new RegExp(`backed up every 24h. The copy on ${keeper} is (under a minute|\\d min) old`));
+    await click(alice, 'Overview');
   },
 
   async 'hosts, raft and checks'(alice, open) {
