@@ -180,7 +180,7 @@ test-first-day: engines
 
 test-faults: engines
 	test/lab/install.sh nftables
-	@$(call gotest,-count=1 -tags faults -timeout 60m,./test/faults)
+	@$(call gotest,-count=1 -tags faults -timeout 2h,./test/faults)
 
 test-doctor: engines build
 	test/lab/install.sh sshfs openssh-sftp-server

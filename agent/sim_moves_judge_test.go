@@ -207,8 +207,8 @@ func (c *caravan) removeAbandoned() {
 	for _, m := range c.abandoned {
 		all := c.listCopies(nil)
 		for _, e := range all {
-			name := travellerName.FindString(e.Name)
-			if p := m.placement(name); e.host == m && !e.State.Running && p != nil && p.Container != e.ID && e.Config.Labels[engine.LabelPlacement] == p.ID {
+			p := ledger.See(m.inside().Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(e.Config.Labels[engine.LabelPlacement]) })
+			if e.host == m && !e.State.Running && p != nil && p.Container != e.ID {
 				c.note(-1, "rm the abandoned %v: %v", e, m.engine().ContainerRemove(c.soon(), e.ID, container.RemoveOptions{}))
 			}
 		}
