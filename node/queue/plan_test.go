@@ -15,7 +15,7 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// build returns a ledger with the hosts a and b. Each reservation takes a whole host, and is made.
+// build returns a ledger with the hosts a and b. Each reservation takes a whole host, and is made unless its name is "unmade".
 func build(t *testing.T, reservations ...ledger.Reserve) *ledger.Ledger {
 	return buildOn(t, []string{"a", "b"}, reservations...)
 }
@@ -43,7 +43,9 @@ func buildOn(t *testing.T, nodes []string, reservations ...ledger.Reserve) *ledg
 	for _, r := range reservations {
 		r.Placement, r.Image, r.Request.Memory, r.Wait = r.Name, "debian", 8, true
 		apply(ledger.Command{Reserve: &r})
-		apply(ledger.Command{Confirm: &ledger.Confirm{Placement: r.Name, Container: "id of " + r.Name}})
+		if r.Name != "unmade" {
+			apply(ledger.Command{Confirm: &ledger.Confirm{Placement: r.Name, Container: "id of " + r.Name}})
+		}
 	}
 	return l
 }
@@ -69,6 +71,7 @@ func TestPlan(t *testing.T) {
 	fillsB := ledger.Reserve{Name: "fills-b", Candidates: b}
 	plain := ledger.Reserve{Name: "plain", Candidates: a}
 	portable := ledger.Reserve{Name: "job", Candidates: a, Job: &ledger.Job{Name: "job", Body: "{}"}}
+	unmade := ledger.Reserve{Name: "unmade", Candidates: a, Job: &ledger.Job{Name: "unmade", Body: "{}"}}
 	barred := ledger.Reserve{Name: "report", Candidates: a, Job: &ledger.Job{Name: "report", After: []ledger.Dependency{{Job: "first"}}}}
 	for name, c := range map[string]struct {
 		reservations []ledger.Reserve
@@ -80,6 +83,7 @@ func TestPlan(t *testing.T) {
 		"no host with room gets the image":      {[]ledger.Reserve{fillsA, plain}, nil, true, "plain is away"},
 		"the host with room is down":            {[]ledger.Reserve{fillsA, plain}, b, false, "plain is away"},
 		"only a job leaves a host that is down": {[]ledger.Reserve{fillsA, plain, portable}, a, false, "plain is away, call job to [b]"},
+		"a create on a host that is down waits": {[]ledger.Reserve{fillsA, unmade, portable}, a, false, "unmade is away, call job to [b]"},
 		"a barred job is skipped":               {[]ledger.Reserve{fillsA, barred, plain}, nil, false, "call plain to [b]"},
 		"no host is kept for a barred job":      {[]ledger.Reserve{fillsA, fillsB, barred, plain}, nil, false, "keep a for plain"},
 	} {

@@ -65,7 +65,7 @@ func TestASweepOfPythonEndsWithoutItsClientAndItsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	lab.Eventually(t, time.Minute, func() error {
-		if states := desk.Run("ddocker", "jobs", "fit", "--format", "{{.State}}").Stdout; len(strings.Fields(states)) < 12 || strings.Count(states, "runs") < 3 {
+		if states := desk.Run("ddocker", "jobs", "fit", "--format", "{{if .ID}}{{.State}}{{end}}").Stdout; len(strings.Fields(states)) < 12 || strings.Count(states, "runs") < 3 {
 			return fmt.Errorf("the members: %q", states)
 		}
 		return nil
@@ -82,7 +82,7 @@ func TestASweepOfPythonEndsWithoutItsClientAndItsLeader(t *testing.T) {
 	// Of the member that ran on the lost host, the cluster cannot know the end.
 	lab.Eventually(t, 3*time.Minute, func() error {
 		if states := desk.Run("ddocker", "jobs", "fit", "--format", "{{.State}}").Stdout; strings.Count(states, "done") < 11 {
-			return fmt.Errorf("without the leader's host: %q", states)
+			return fmt.Errorf("without the leader's host: %q\n%s", states, desk.Run("ddocker", "queue").Stdout)
 		}
 		return nil
 	})

@@ -132,14 +132,15 @@ func TestAProjectThatIsTooLargeForOneHostSpreadsAndLeavesNothing(t *testing.T) {
 
 	address := strings.Fields(before)[1]
 	// These are the steps of compose 2 for --force-recreate. Debian's compose 1 needs a field of images that new engines lack.
-	create := []string{"create", "--name", "new_db", "--cpuset-cpus", "0", "--stop-timeout", "0", "--network", "shop_default", "--network-alias", "db"}
+	next := db[:12] + "_shop_db_1"
+	create := []string{"create", "--name", next, "--cpuset-cpus", "0", "--stop-timeout", "0", "--network", "shop_default", "--network-alias", "db"}
 	for _, label := range []string{"project=shop", "service=db", "container-number=1", "oneoff=False", "replace=" + db} {
 		create = append(create, "--label", "com.docker.compose."+label)
 	}
 	w.docker(append(create, "busybox", "busybox", "httpd", "-f", "-h", "/bin")...)
 	w.docker("stop", db)
 	w.docker("rm", db)
-	w.docker("rename", "new_db", "shop_db_1")
+	w.docker("rename", next, "shop_db_1")
 	w.docker("start", "shop_db_1")
 	if now := w.docker("inspect", "--format", facts, compose("ps", "-q", "db")); !strings.HasSuffix(now, " "+address) {
 		t.Errorf("db had the address %s, and has %s", address, now)

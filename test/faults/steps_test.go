@@ -190,7 +190,7 @@ func (r *rounds) container(way string, step crash.Step) {
 	}
 	r.arm(dies, step, flags...)
 	e := r.errand(way, step)
-	if step == crash.PreemptNoticed {
+	if step == crash.PreemptNoticed || step == crash.LogAsked || step == crash.LogCommitted { // only a leader reaches them
 		r.handOver(dies)
 	}
 	off := step == crash.CreateUnreached || step == crash.CreateUnreserved

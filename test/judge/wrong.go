@@ -23,14 +23,27 @@ type line struct {
 	// created.
 	Container string
 	Replaces  string
-	Grant     *struct {
-		Cores string
-		Ports []struct {
-			Host  int
-			Proto string
-		}
-		GPUs []string
+	// Last is the grant that a resting placement had.
+	Grant, Last *grant
+}
+
+type grant struct {
+	Cores string
+	Ports []struct {
+		Host  int
+		Proto string
 	}
+	GPUs []string
+}
+
+// listPorts returns the ports of a grant, which may be nil.
+func (g *grant) listPorts() (ports []string) {
+	if g != nil {
+		for _, port := range g.Ports {
+			ports = append(ports, fmt.Sprintf("%d/%s", port.Host, port.Proto))
+		}
+	}
+	return ports
 }
 
 // Ledger is the content of a ledger.
@@ -46,7 +59,8 @@ type Placement struct {
 	Cores                     []int
 	Ports                     []string // such as "25000/tcp"
 	GPUs                      []string
-	replaces                  string // ID of the placement that this one will replace
+	replaces                  string   // ID of the placement that this one will replace
+	lastPorts                 []string // those that it had before it gave its place back
 }
 
 // Ledger returns the ledger as host i has it, counted from 1.
@@ -70,9 +84,7 @@ func (j *Judge) Ledger(ctx context.Context, i int) (Ledger, error) {
 			b.Images = append(b.Images, l.Name)
 		case l.Grant != nil && l.Node != "":
 			p := Placement{ID: l.ID, Host: b.nodes[l.Node], Name: l.Name, Container: l.Container, Cores: cores(l.Grant.Cores), GPUs: l.Grant.GPUs, replaces: l.Replaces}
-			for _, port := range l.Grant.Ports {
-				p.Ports = append(p.Ports, fmt.Sprintf("%d/%s", port.Host, port.Proto))
-			}
+			p.Ports, p.lastPorts = l.Grant.listPorts(), l.Last.listPorts()
 			b.Placements = append(b.Placements, p)
 		}
 	}
@@ -169,7 +181,7 @@ func mismatches(placed []Placement, have map[string]Container) (wrong []string) 
 			wrong = append(wrong, fmt.Sprintf("the ledger has %+v, the engine %+v", p, c))
 		case len(p.Cores) > 0 && !slices.Equal(cores(c.Cores), p.Cores):
 			wrong = append(wrong, fmt.Sprintf("%s was given cores %v and has %s", p.Name, p.Cores, c.Cores))
-		case !subset(c.Ports, p.Ports):
+		case !subset(c.Ports, p.Ports) && (c.Running || !subset(c.Ports, p.lastPorts)):
 			wrong = append(wrong, fmt.Sprintf("%s was given ports %v and has %v", p.Name, p.Ports, c.Ports))
 		}
 	}
