@@ -147,7 +147,7 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 			c.Job = p.Job.Name
 		}
 		switch is := states[c.ID]; {
-		case fleet.IsPausedByMove(p) && p.IsFrozen():
+		case p.IsPausedByMove() && p.IsFrozen():
 			c.State, c.Status = "starting", "Moving"
 		case p.IsFrozen():
 			c.State, c.Status = "exited", "Moving"

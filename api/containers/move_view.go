@@ -67,7 +67,7 @@ func showMoveInRow(l *ledger.Ledger, p *ledger.Placement, node string, row conta
 	case row.id != p.Container && !standsIn && state != container.StateRunning && (aside || l.InTransit(node, p.ID, row.id, false)):
 		return nil
 	case state == container.StateRunning:
-	case fleet.IsPausedByMove(p):
+	case p.IsPausedByMove():
 		data = wire.Set(wire.Set(data, "State", container.StateRestarting), "Status", "Starting after its move")
 	case state == container.StateCreated && end != nil:
 		data = wire.Set(wire.Set(data, "State", container.StateExited), "Status", DescribeExit(end))
@@ -169,14 +169,14 @@ func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placeme
 	})
 	for _, before := range moving {
 		p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(before.ID) })
-		if p == nil || listed[p.ID] || p.IsReviving() && !a.Hosts.Answers(p.Node) || !q.sees(p.Owner) || !p.IsFrozen() && !fleet.IsPausedByMove(p) && p.Container == before.Container {
+		if p == nil || listed[p.ID] || p.IsReviving() && !a.Hosts.Answers(p.Node) || !q.sees(p.Owner) || !p.IsFrozen() && !p.IsPausedByMove() && p.Container == before.Container {
 			continue
 		}
 		node, id, state := p.Node, p.Container, container.StateExited
 		if !p.IsMade() && p.IsMigrating() {
 			node, id = p.Source(), p.Migration.Other.Container
 		}
-		if fleet.IsPausedByMove(p) || p.WasResumed() && !p.Rests() && !p.IsFrozen() {
+		if p.IsPausedByMove() || p.WasResumed() && !p.Rests() && !p.IsFrozen() {
 			state = container.StateRestarting
 		}
 		x, is := a.holdings(p.Node).placement(p), factsOf(p, id)
@@ -217,7 +217,7 @@ func showMoveInInspection(text []byte, p *ledger.Placement, host string) []byte 
 	}
 	switch end := p.EndBeforeMove(); {
 	case state == container.StateRunning:
-	case fleet.IsPausedByMove(p):
+	case p.IsPausedByMove():
 		set(map[string]any{"Status": container.StateRestarting, "Running": true, "Restarting": true, "ExitCode": 0})
 	case state == container.StateCreated && end != nil:
 		set(map[string]any{"Status": container.StateExited, "ExitCode": end.Code, "FinishedAt": end.At, "OOMKilled": end.Cause == ledger.CauseMemory})

@@ -30,10 +30,6 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		a.Cfg.Crash.At(crash.RemoveAsked)
 		var was ledger.Target
 		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = l.Resolve(c.Ref) })
-		if p := was.Placement; fleet.IsPausedByMove(p) && !p.IsFrozen() && !wire.ParseBool(c.URL.Query().Get("force")) { // its engine would not refuse
-			wire.Fail(w, http.StatusConflict, "cannot remove container %s: it is restarting on host %s after a move: stop it first", p.Name, a.Hosts.Name(p.Node))
-			return
-		}
 		if err := a.leaveLine(c, was); err != nil {
 			wire.FailWith(w, err)
 			return
@@ -87,9 +83,9 @@ func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Target) 
 const leaveTimeout = 3 * time.Second
 
 // leaveLine takes a container out of the line before it is removed. Otherwise it could be called to another
-// host at that moment, and live on there.
+// host at that moment, and live on there. One that a move has paused stays in line without force, so that its host refuses.
 func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
-	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() {
+	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() || t.Placement.IsPausedByMove() && !wire.ParseBool(c.URL.Query().Get("force")) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)

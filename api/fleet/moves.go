@@ -12,15 +12,6 @@ import (
 
 // A move stops a container, and starts another one in its place. To clients that is a pause of one container.
 
-// IsPausedByMove reports whether a placement, which may be nil, has been stopped by a move, or is about to be, and will
-// be started without a client.
-func IsPausedByMove(p *ledger.Placement) bool {
-	if p.IsFrozen() {
-		return p.Migration.Ran && !p.Migration.Halted
-	}
-	return p.Called() && p.WasResumed() && p.Start != ledger.StartDue
-}
-
 // IsCopiedAhead reports whether a migration copies a container that runs on until its host's evacuation is due.
 func IsCopiedAhead(p *ledger.Placement, e *ledger.Evacuation, now time.Time) bool {
 	return p.Migration.Early && !p.IsFrozen() && !e.IsDue(now)
@@ -33,7 +24,7 @@ func ListCopiesOn(l *ledger.Ledger, node string) []*ledger.Placement {
 
 // AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.
 func (a *Fleet) AwaitResumed(ctx context.Context, t ledger.Target) ledger.Target {
-	over := func(p *ledger.Placement) bool { return !p.IsFrozen() && !IsPausedByMove(p) }
+	over := func(p *ledger.Placement) bool { return !p.IsFrozen() && !p.IsPausedByMove() }
 	if over(t.Placement) {
 		return t
 	}

@@ -199,7 +199,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, http.StatusBadGateway, "the Docker Engine does not answer: %s", err)
 		return
 	}
-	if err := l.checkUnfrozen(r.Method, path); err != nil {
+	if err := l.checkUnfrozen(r, path); err != nil {
 		wire.FailWith(w, err)
 		return
 	}

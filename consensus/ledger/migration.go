@@ -143,6 +143,15 @@ func (p *Placement) WasResumed() bool {
 	return p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
 }
 
+// IsPausedByMove reports whether the placement, which may be nil, has been stopped by a migration, or is about to be, and will
+// be started without a client.
+func (p *Placement) IsPausedByMove() bool {
+	if p.IsFrozen() {
+		return p.Migration.Ran && !p.Migration.Halted
+	}
+	return p.Called() && p.WasResumed() && p.Start != StartDue
+}
+
 // EndBeforeMove returns how a container has last ended that its engine has never started, because it has moved since. It returns
 // nil if that is not known. P may be nil.
 func (p *Placement) EndBeforeMove() *End {
