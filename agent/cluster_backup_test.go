@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/network"
 
 	"ddocker/api/types"
+	"ddocker/consensus"
 	"ddocker/crash"
 )
 
@@ -320,6 +321,23 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 		s.wantStages(keeper)
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{}))
 		s.wantStages()
+	})
+}
+
+func TestAClusterThatIsFoundedAnewLeavesTheOldCopiesOnTheDisks(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		for _, h := range s.hosts {
+			h.stop()
+		}
+		s.must(os.RemoveAll(keeper.data))
+		s.hosts, keeper.stores = []*member{keeper}, consensus.NewStoresOn(&consensus.Disk{})
+		keeper.start()
+		time.Sleep(2 * sweptWithin)
+		copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work"))
+		if len(copies) != 1 {
+			t.Errorf("the keeper has %q", copies)
+		}
 	})
 }
 

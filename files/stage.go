@@ -183,41 +183,42 @@ func (s *Store) incomplete(stage string) error {
 }
 
 // recordOrphans gives the directories of stages a record if they have none, so that they can be dropped. They outlive the
-// agent's data when a host leaves the cluster, or is set up anew.
-func (s *Store) recordOrphans() error {
+// agent's data when a host leaves the cluster, or is set up anew. It reports whether all have one now.
+func (s *Store) recordOrphans() (all bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	storage, err := s.cfg.Disks.Storage(ctx)
-	if _, never := errors.AsType[*engine.OutOfReachError](err); never {
-		return nil
-	} else if err != nil {
-		return err
+	if _, never := errors.AsType[*engine.OutOfReachError](err); err != nil {
+		return never
 	}
+	all = true
 	for _, dir := range []string{storage.Layers, storage.Data} {
 		entries, _ := os.ReadDir(filepath.Join(dir, dirStages)) // most hosts have none
 		for _, e := range entries {
-			stage := strings.TrimSuffix(e.Name(), ".gone")
+			stage, gone := strings.CutSuffix(e.Name(), ".gone")
 			if !stageName.MatchString(stage) || exists(s.recordPath(stage)) {
+				continue
+			}
+			if !gone && s.cfg.IsForeign != nil && s.cfg.IsForeign(stage) {
+				all = false
 				continue
 			}
 			done, err := s.takeTurn(ctx, stage)
 			if err != nil {
-				return err
+				return false
 			}
-			if !exists(s.recordPath(stage)) {
-				err = s.writeRecord(&record{stage: stage, Storage: storage, Generation: 1})
+			if !exists(s.recordPath(stage)) && s.writeRecord(&record{stage: stage, Storage: storage, Generation: 1}) != nil {
+				all = false
 			}
-			if done(); err != nil {
-				return err
-			}
+			done()
 		}
 	}
-	return nil
+	return all
 }
 
-// Stages lists the stages, also incomplete ones and those whose records were lost.
+// Stages lists the stages, also incomplete ones and those whose records were lost, unless these are foreign.
 func (s *Store) Stages() (stages []string, err error) {
-	if !s.searched.Load() && s.recordOrphans() == nil { // otherwise the next call tries again
+	if !s.searched.Load() && s.recordOrphans() { // otherwise the next call tries again
 		s.searched.Store(true)
 	}
 	entries, err := os.ReadDir(s.cfg.Dir)

@@ -26,6 +26,8 @@ type Config struct {
 	Inspect func(ctx context.Context, container string) ([]byte, error)
 	ImageID func(ctx context.Context, engineID string) (string, error)
 	Disks   Disks
+	// IsForeign, unless it is nil, reports whether a stage that has lost its record must be left alone.
+	IsForeign func(stage string) bool
 	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.
 	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.

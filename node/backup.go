@@ -233,6 +233,16 @@ func listCopied(l *ledger.Ledger, node string) (list []*ledger.Placement) {
 	return list
 }
 
+// IsForeignStage reports whether a stage is the backup of a container that the cluster does not know. It may be the last copy,
+// as after the loss of all data directories.
+func (n *Node) IsForeignStage(stage string) bool {
+	name, isBackup := strings.CutPrefix(stage, ledger.BackupStages)
+	placement, _, _ := strings.Cut(name, "-")
+	return isBackup && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		return !l.Placement(placement).IsMade() && !slices.Contains(neededStages(l, n.Cfg.ID), stage)
+	})
+}
+
 // sweepBackups removes the copies that the ledger does not have on this host.
 func (n *Node) sweepBackups() error {
 	stages, err := n.Cfg.Files.Stages() // listed first: a stage is made after the ledger has it
