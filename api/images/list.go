@@ -227,11 +227,13 @@ func ApplyLedger(l *ledger.Ledger, i *ListedImage, f wire.Filters) bool {
 		i.addOwner(name, l.Image(name).Owner)
 		i.extra.Replicas = min(max(1, l.Settings().ImageReplicas), len(l.NodeIDs()))
 	}
+	removed := 0 // of the hosts' names
 	for _, tag := range i.tags {
 		name, on, _ := ledger.CutHost(tag)
 		switch n, other := l.NodeNamed(on), l.Image(name); {
 		case slices.Contains(tags, name):
 		case n != nil && l.Removing(n.Node, name, i.ID):
+			removed++
 		case other != nil && other.ID != "":
 			tags = append(tags, tag)
 		default:
@@ -240,7 +242,7 @@ func ApplyLedger(l *ledger.Ledger, i *ListedImage, f wire.Filters) bool {
 	}
 	if wanted := f["reference"]; len(wanted) > 0 {
 		tags = slices.DeleteFunc(tags, func(t string) bool { return !matches(t, wanted) })
-		if len(tags) == 0 && len(i.tags) == 0 {
+		if len(tags) == 0 && len(i.tags) == removed {
 			return false
 		}
 	}

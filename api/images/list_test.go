@@ -108,6 +108,19 @@ func TestNameThatIsBeingRemovedIsNotListed(t *testing.T) {
 	})
 }
 
+// The engine of n2 keeps the name until the new image comes to it.
+func TestAnImageIsNotListedUnderTheNameThatAnotherHasTaken(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Hosts[1].Twin.AddImage("mine:1")
+		id := w.Hosts[0].Twin.AddImage("next:1")
+		w.Settle()
+		w.Hosts[0].Twin.Tag("next:1", "mine:1") // as a build does
+		w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "mine:1", ID: id, Node: w.Hosts[0].API.Cfg.Self}, Was: w.LedgerImage("mine:1").ID}})
+		w.Settle()
+		apitest.WantList(t, "rows", apitest.FormatImages(w.Hosts[0].Images(`{"reference":["mine:1"]}`)), "mine:1 on n1")
+	})
+}
+
 func TestPruneRemovesImagesWithoutANameFromAllHosts(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
