@@ -11,6 +11,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
+	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
@@ -277,6 +278,31 @@ func TestAFailedCreateLeavesNoVolumeWhenAnotherHostTakesTheContainer(t *testing.
 			t.Fatal(c.trace.String())
 		}
 		c.judge()
+		c.report()
+	})
+}
+
+// A container that had moved and not run since kept its card for good, after its backup had taken its place.
+func TestAContainerWhoseCopyWasStartedKeepsNoCard(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		c.found()
+		u := c.newMover(0)
+		saved := u.addTraveller(kit{GPU: true, Backup: true, Rests: true})
+		u.askMove(saved, types.MoveRequest{})
+		c.judge()
+		u.backUp(saved)
+		c.meanwhile(func() { u.rescue(saved, &fault{Kind: sourceDies, Down: 5 * time.Second}) })
+		c.awaitMishaps()
+		c.heal(time.Second)
+		if c.judge(); !saved.isRevived() {
+			c.wrong("the copy was not started")
+		}
+		for range 2 {
+			if u.addTraveller(kit{GPU: true}).id == "" {
+				c.wrong("no card is free")
+			}
+		}
 		c.report()
 	})
 }

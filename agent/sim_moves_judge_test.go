@@ -386,8 +386,13 @@ func (c *caravan) judgeArrival(t *traveller, e exemplar) {
 	if t.Volume == volumeNamed && e.volume() != "data-of-"+t.name || t.Network && e.NetworkSettings.Networks[networkOf(t.owner)] == nil {
 		c.wrong("%v has lost its volume or its network", e)
 	}
-	if in, err := c.machines[0].dockerOf(t.owner).ContainerInspect(c.soon(), cmp.Or(t.id, t.name)); err != nil || in.ID != e.ID {
-		c.wrong("the first ID of %v does not lead its owner to it: %v", e, err)
+	for _, wrong := range c.await(func() []string { // gossip may still call its host dead for a moment
+		if in, err := c.machines[0].dockerOf(t.owner).ContainerInspect(c.soon(), cmp.Or(t.id, t.name)); err != nil || in.ID != e.ID {
+			return []string{fmt.Sprint(err)}
+		}
+		return nil
+	}) {
+		c.wrong("the first ID of %v does not lead its owner to it: %s", e, wrong)
 	}
 }
 

@@ -99,7 +99,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				return true
 			}
 			if d := l.DisplacedAs(c.ID); d != nil { // it is no leftover either, and counts as made outside
-				c.Placement = ""
+				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no card
 				if returned = append(returned, c); d.Shelved.IsZero() {
 					displaced = append(displaced, *d)
 				}
