@@ -14,6 +14,7 @@ has() { command -v "$1" >/dev/null; }
 die() { echo "$*"; exit 1; }
 unit() { systemctl show ddocker.service -p "$1" --value 2>/dev/null; }
 fact() { printf '%s=%s\n' "$1" "${2//$'\n'/ }"; }
+read_first_block() { sed '1d; /^-----END/,$d' "$1" | tr -d '\n'; }
 sum() { sha256sum <"$1" | cut -d' ' -f1; }
 
 # setting FLAG DEFAULT: the value with which systemd starts the agent
@@ -148,7 +149,7 @@ look_at_agent() {
   fact program "$program"
   fact data "$data"
   fact join "$(setting join)"
-  fact certificate "$(sed '1d; /END/,$d' "$data/tls/cert.pem" | tr -d '\n')"
+  fact certificate "$(read_first_block "$data/tls/cert.pem")"
   fact parted "$(cat "$data/parted")"
   systemctl -q is-enabled ddocker.service && [ ! -e $run/token ] && fact enabled yes
   [ "${program##*/}" = ddocker ] && [ -x "$program" ] || return
