@@ -76,9 +76,10 @@ func TestDoctorsRemediesWorkAsPrinted(t *testing.T) {
 	cure("card-access")
 
 	if runc := m.must("runc", "--version"); strings.Contains(runc, "version 1.1.5") {
+		sh("mkdir -p /dev/char; mount -t tmpfs -o ro tmpfs /dev/char") // otherwise the agent makes the links
 		sh(`printf 'Character devices:\n195 nvidia\n510 nvidia-uvm\n' >/run/devices; mount --bind /run/devices /proc/devices`)
 		m.remedy("runc") // its command is NVIDIA's, and needs the real driver
-		sh("mkdir -p /dev/char; for n in 195:0 195:254 195:255 510:0 510:1; do ln -s ../nvidiactl /dev/char/$n; done")
+		sh("umount /dev/char; for n in 195:0 195:254 195:255 510:0 510:1; do ln -sfn ../nvidiactl /dev/char/$n; done")
 		m.doctorIsSilent()
 	} else {
 		t.Log("the check runc is not tried: it needs the runc of Debian 12, not ", runc)
