@@ -69,9 +69,12 @@ func (s *simulation) countRuns() (n int) {
 
 // whyForbidden says why a task should not have had this run, or returns "".
 func (s *simulation) whyForbidden(t *task, i int) string {
-	r := t.runs[i]
+	r, joins := t.runs[i], t.joins
+	if t.repeated && t.removed != never { // one of its two creates may take effect after the removal has freed the name
+		joins = append(slices.Clip(joins), request{sent: t.removed, acked: never})
+	}
 	asked := 1
-	for _, join := range t.joins {
+	for _, join := range joins {
 		if join.sent < r.began {
 			asked++
 		}
@@ -80,7 +83,7 @@ func (s *simulation) whyForbidden(t *task, i int) string {
 		return "ran more often than it was asked to"
 	}
 	for _, stop := range t.stops {
-		if stop.acked < r.ended && !slices.ContainsFunc(t.joins, func(join request) bool { return join.acked > stop.sent && join.sent < r.began }) {
+		if stop.acked < r.ended && !slices.ContainsFunc(joins, func(join request) bool { return join.acked > stop.sent && join.sent < r.began }) {
 			return "ran after its stop was acknowledged"
 		}
 	}

@@ -49,6 +49,7 @@ type task struct {
 	of   *sweep
 	// made is when the cluster has promised to run it, and removed when a client first tried to remove it.
 	made, removed int64
+	repeated      bool // its create was sent again
 	stops, joins  []request
 	runs          []*run
 }
@@ -166,6 +167,7 @@ func (c *submitter) submit() {
 				c.batch.change(func() { t.made = c.history.now() })
 				break
 			}
+			c.batch.change(func() { t.repeated = true })
 		}
 	}
 }
