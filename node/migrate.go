@@ -79,7 +79,7 @@ func (n *Node) watchMigrations() {
 		}
 	})
 	for _, r := range remnants {
-		n.inBackground(fmt.Sprint("sweep ", r.Migration), func() error { return n.sweepRemnant(r) })
+		n.inBackground(fmt.Sprint("sweep ", r.Migration), func() error { return n.keepSweeping(r) })
 	}
 	all := &n.migrations
 	all.mu.Lock()

@@ -6,11 +6,26 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine"
 	"ddocker/files"
 )
+
+// keepSweeping tries to remove a remnant until it is gone, and logs each new obstacle.
+func (n *Node) keepSweeping(r ledger.Remnant) error {
+	for logged := ""; ; {
+		err := n.sweepRemnant(r)
+		if err == nil || !clock.Tick(n.Life, LineEvery) {
+			return err
+		}
+		if err.Error() != logged {
+			logged = err.Error()
+			n.Log.Warn("what a move has left on this host is not removed yet", "container", r.Name, "err", err)
+		}
+	}
+}
 
 // sweepRemnant removes what a migration has left on this host.
 func (n *Node) sweepRemnant(r ledger.Remnant) error {

@@ -18,8 +18,12 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// maxTyped bounds the words for a deadline, in bytes.
-const maxTyped = 64
+const (
+	// maxTyped bounds the words for a deadline, in bytes.
+	maxTyped = 64
+	// sweepPatience is how long a host may take to remove an old container. A million files take minutes.
+	sweepPatience = 15 * time.Minute
+)
 
 // Drains serves and carries out evacuations.
 type Drains struct {
@@ -136,8 +140,11 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types
 				one.State, one.Why = describeHoldup(l.HoldupOf(p).In(n.Evacuation))
 			case m == nil || m.ID < n.Evacuation.ID || m.From != n.Name || m.Why != "":
 				continue
-			case unswept[p.ID]:
+			case unswept[p.ID] && now.Sub(m.At) < sweepPatience:
 				one.State, one.To = types.EvacueeMoves, m.To
+			case unswept[p.ID]:
+				one.State = types.EvacueeStays
+				one.Why = "it is on host " + m.To + ", but host " + n.Name + ` has not removed the old container yet: "journalctl -u ddocker" there says why`
 			default:
 				if one.State, one.To = types.EvacueeMoved, m.To; p.WasResumed() && (p.Called() || p.Rests() && p.Why != "") {
 					unstarted[len(list)] = p

@@ -56,6 +56,26 @@ func TestADrainTellsOfAFailedStart(t *testing.T) {
 	})
 }
 
+func TestADrainListsAnOldContainerThatCannotBeRemoved(t *testing.T) {
+	withDrain(t, func(w *apitest.World) {
+		w.Hosts[0].Start("nb", "n1")
+		w.Hosts[0].Twin.Break(enginetest.Remove, "device or resource busy")
+	}, func(w *apitest.World, show func() types.Evacuation) {
+		if c := show().Containers[0]; c.State != types.EvacueeMoves {
+			t.Errorf("at first: %+v", c)
+		}
+		time.Sleep(15 * time.Minute)
+		c := show().Containers[0]
+		if w.WantWords(c.Why, "is on host n2, but host n1 has not removed the old container"); c.IsUnderWay() {
+			t.Errorf("later: %+v", c)
+		}
+		w.Hosts[0].Twin.Break(enginetest.Remove, "")
+		if c := show().Containers[0]; c.State != types.EvacueeMoved {
+			t.Errorf("when the engine works again: %+v", c)
+		}
+	})
+}
+
 func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		h := w.Hosts[0]
