@@ -35,7 +35,8 @@ func (l *Local) checkUnfrozen(r *http.Request, path string) error {
 	}
 	p := ledger.See(l.Cfg.Log, func(all *ledger.Ledger) *ledger.Placement { t, _ := all.Resolve(names[3]); return t.Placement })
 	if p.IsPausedByMove() { // to its engine it is stopped
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("cannot remove container %s: it is restarting after a move: stop it first", p.Name)}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, l.Cfg.Name, p.Name)}
 	}
 	return nil
 }
