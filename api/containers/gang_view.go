@@ -154,7 +154,7 @@ func (a *Containers) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, 
 		row.Why += "; kept for it: " + strings.Join(kept, ", ")
 	}
 	for _, m := range l.Mates(p) {
-		if !a.Hosts.Answers(m.Node) && !m.IsPortable() {
+		if !a.Hosts.Answers(m.Node) && m.NeedsItsHost() {
 			row.Why = "host " + nameOf(l, m.Node) + ", which has one of its members, does not answer"
 		}
 	}

@@ -142,7 +142,7 @@ func (a *Containers) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*s
 func (a *Containers) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
 	kept := l.Node(p.Turn.Host)
 	switch {
-	case !a.Hosts.Answers(p.Node) && (!p.IsPortable() || !p.IsMade()):
+	case !a.Hosts.Answers(p.Node) && p.NeedsItsHost():
 		return "host " + l.Node(p.Node).Name + ", which has its container, does not answer"
 	case p.Turn.Away:
 		return "no host with room can get its image now"

@@ -75,6 +75,9 @@ func (p *Placement) LacksEnd() bool {
 // IsPortable reports whether another host can make the container without asking the one that has it.
 func (p *Placement) IsPortable() bool { return p.Job != nil && p.Job.Body != "" }
 
+// NeedsItsHost reports whether the container can get a place only while its host answers. A create must end there first.
+func (p *Placement) NeedsItsHost() bool { return !p.IsPortable() || !p.IsMade() }
+
 // Jobs returns the members of all jobs by the jobs' names, sorted by index.
 func (l *Ledger) Jobs() map[string][]*Placement {
 	jobs := map[string][]*Placement{}

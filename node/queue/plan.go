@@ -58,10 +58,8 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	return commands
 }
 
-// canCarry reports whether another host can learn how to make the placement's container. A create must end on its own host first.
-func (f Facts) canCarry(p *ledger.Placement) bool {
-	return p.IsPortable() && p.IsMade() || f.Alive(p.Node)
-}
+// canCarry reports whether another host can learn how to make the placement's container.
+func (f Facts) canCarry(p *ledger.Placement) bool { return !p.NeedsItsHost() || f.Alive(p.Node) }
 
 // mayCall reports whether the node can really take a container in line: it answers, and has its image
 // or can fetch it.
