@@ -2,6 +2,7 @@ package inside
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -30,10 +31,11 @@ func (s Session) endPrinters(ctx context.Context) {
 // watchOutput reads a pipe until it has no writer. A pipe does not tell who has written, so a printer is a
 // process with this output that has made a write between two of its pieces.
 func (s Session) watchOutput(name string, pipe *os.File) {
+	defer interruptAtWrites(pipe)()
 	piece := make([]byte, 64<<10)
 	var before map[int]string
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		if _, err := pipe.Read(piece); err != nil {
+		if _, err := pipe.Read(piece); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return
 		}
 		now := map[int]string{}
@@ -46,8 +48,37 @@ func (s Session) watchOutput(name string, pipe *os.File) {
 			return seen && (was != now[pid] || was == "")
 		}, unix.SIGHUP)
 		before = now
+		pipe.SetReadDeadline(time.Time{})
 		time.Sleep(pause) // for a printer that ignores the signal
 	}
+}
+
+// notifiers bounds the instances of inotify. All programs of root share 128.
+var notifiers = make(chan struct{}, 32)
+
+// interruptAtWrites lets the pipe's deadline pass at each write, until stop is called. On a busy host the engine takes
+// nearly every piece before this process can. Without inotify, the few others must do.
+func interruptAtWrites(pipe *os.File) (stop func()) {
+	select {
+	case notifiers <- struct{}{}:
+	default:
+		return func() {}
+	}
+	fd, _ := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC) // after an error, all that follows fails
+	if raw, err := pipe.SyscallConn(); err == nil {
+		raw.Control(func(own uintptr) { unix.InotifyAddWatch(fd, "/proc/self/fd/"+strconv.Itoa(int(own)), unix.IN_MODIFY) })
+	}
+	writes := os.NewFile(uintptr(fd), "inotify")
+	go func() {
+		defer func() { <-notifiers }()
+		for events := make([]byte, 1024); ; time.Sleep(10 * time.Millisecond) {
+			if _, err := writes.Read(events); err != nil {
+				return
+			}
+			pipe.SetReadDeadline(time.Now())
+		}
+	}()
+	return func() { writes.Close() }
 }
 
 // countWrites returns how many writes each thread of a process has made, or "" if the kernel does not count.

@@ -1,11 +1,14 @@
 package inside
 
 import (
+	"errors"
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // The shell shares the output with its printer, and has printed before. It writes nothing later, not even "Hangup":
@@ -24,5 +27,25 @@ func TestOnlyWhoGoesOnPrintingIsHungUp(t *testing.T) {
 	Session{Container: "/", PID: shell.Process.Pid}.watchOutput(name, output)
 	if err := shell.Wait(); shell.ProcessState.ExitCode() != 128+int(syscall.SIGHUP) {
 		t.Errorf("the shell has not outlived its printer: %v", err)
+	}
+}
+
+func TestAWriteIsNoticedThatTheEngineHasRead(t *testing.T) {
+	engine, end, err := os.Pipe()
+	must(t, err)
+	defer engine.Close()
+	defer end.Close()
+	output, err := os.Open("/proc/self/fd/" + strconv.Itoa(int(engine.Fd())))
+	must(t, err, output.SetReadDeadline(time.Time{}))
+	defer output.Close()
+	defer interruptAtWrites(output)()
+	defer time.AfterFunc(time.Minute, func() { output.Close() }).Stop()
+	_, err = end.WriteString("x")
+	must(t, err)
+	piece := make([]byte, 1)
+	_, err = engine.Read(piece)
+	must(t, err)
+	if _, err := output.Read(piece); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the read has ended with %v", err)
 	}
 }

@@ -256,7 +256,7 @@ func (w wayIn) noGoroutines(t *testing.T, host int) {
 	}
 	ours := regexp.MustCompile(`/(ways|raw|local/signals|local/input|streams/stream)\.go|engine/inside|pkg/sftp`)
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
-		if ours.MatchString(stack) {
+		if ours.MatchString(stack) && !strings.Contains(stack, "HangUpOrphans") { // that ends by itself, soon after a start
 			t.Errorf("h%d still has %s", host, stack)
 		}
 	}
