@@ -69,9 +69,10 @@ type Local struct {
 	looks        singleflight.Group
 
 	ways     wayCount
-	arrivals sync.Map // by arrival: a func() net.Conn that takes the connection
-	attended sync.Map // the keys are the IDs of exec sessions with a stream for signals
-	hungUp   sync.Map // the keys are the sessions that are being hung up
+	arrivals sync.Map         // by arrival: a func() net.Conn that takes the connection
+	attended sync.Map         // the keys are the IDs of exec sessions with a stream for signals
+	hungUp   sync.Map         // the keys are the sessions that are being hung up
+	watches  inside.Notifiers // of their output
 
 	inputs sync.Map     // the keys are the open *input
 	kept   atomic.Int64 // connections that are kept open after their input broke off

@@ -96,7 +96,7 @@ func (l *Local) hangUp(s inside.Session) {
 	if _, begun := l.hungUp.LoadOrStore(s, nil); !begun {
 		go func() {
 			defer l.hungUp.Delete(s)
-			s.HangUp(l.life)
+			s.HangUp(l.life, &l.watches)
 		}()
 	}
 }

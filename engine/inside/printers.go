@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,12 +17,13 @@ import (
 // endPrinters stands in for the broken pipes of a session whose client has gone. An engine keeps the pipes
 // whole, and either drops the output or lets the programs block. So this process reads them, too, and hangs up
 // the programs that go on printing. SIGPIPE would not do: Python ignores it, and waits for its write to fail.
-func (s Session) endPrinters(ctx context.Context) {
+func (s Session) endPrinters(ctx context.Context, notifiers *Notifiers) {
 	var watching sync.WaitGroup
 	for name, pipe := range s.openOutputs() {
 		watching.Go(func() {
 			defer pipe.Close()
 			defer context.AfterFunc(ctx, func() { pipe.Close() })()
+			defer notifiers.interruptAtWrites(pipe)()
 			s.watchOutput(name, pipe)
 		})
 	}
@@ -31,7 +33,6 @@ func (s Session) endPrinters(ctx context.Context) {
 // watchOutput reads a pipe until it has no writer. A pipe does not tell who has written, so a printer is a
 // process with this output that has made a write between two of its pieces.
 func (s Session) watchOutput(name string, pipe *os.File) {
-	defer interruptAtWrites(pipe)()
 	piece := make([]byte, 64<<10)
 	var before map[int]string
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
@@ -53,15 +54,17 @@ func (s Session) watchOutput(name string, pipe *os.File) {
 	}
 }
 
-// notifiers bounds the instances of inotify. All programs of root share 128.
-var notifiers = make(chan struct{}, 32)
+// maxNotifiers bounds the instances of inotify. All programs of root share 128.
+const maxNotifiers = 32
+
+// Notifiers counts the instances of inotify that an agent uses.
+type Notifiers struct{ used atomic.Int32 }
 
 // interruptAtWrites lets the pipe's deadline pass at each write, until stop is called. On a busy host the engine takes
 // nearly every piece before this process can. Without inotify, the few others must do.
-func interruptAtWrites(pipe *os.File) (stop func()) {
-	select {
-	case notifiers <- struct{}{}:
-	default:
+func (n *Notifiers) interruptAtWrites(pipe *os.File) (stop func()) {
+	if n.used.Add(1) > maxNotifiers {
+		n.used.Add(-1)
 		return func() {}
 	}
 	fd, _ := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC) // after an error, all that follows fails
@@ -70,7 +73,7 @@ func interruptAtWrites(pipe *os.File) (stop func()) {
 	}
 	writes := os.NewFile(uintptr(fd), "inotify")
 	go func() {
-		defer func() { <-notifiers }()
+		defer n.used.Add(-1)
 		for events := make([]byte, 1024); ; time.Sleep(10 * time.Millisecond) {
 			if _, err := writes.Read(events); err != nil {
 				return

@@ -38,7 +38,7 @@ func TestAWriteIsNoticedThatTheEngineHasRead(t *testing.T) {
 	output, err := os.Open("/proc/self/fd/" + strconv.Itoa(int(engine.Fd())))
 	must(t, err, output.SetReadDeadline(time.Time{}))
 	defer output.Close()
-	defer interruptAtWrites(output)()
+	defer new(Notifiers).interruptAtWrites(output)()
 	defer time.AfterFunc(time.Minute, func() { output.Close() }).Stop()
 	_, err = end.WriteString("x")
 	must(t, err)

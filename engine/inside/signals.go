@@ -56,9 +56,9 @@ func (s Session) Signal(signal unix.Signal) {
 // process gets SIGHUP, and so do those of its group that write to the client. Without one, programs go on
 // as long as they print nothing, as under an sshd; HangUp then returns when none can print any more, or
 // ctx ends.
-func (s Session) HangUp(ctx context.Context) {
+func (s Session) HangUp(ctx context.Context, notifiers *Notifiers) {
 	if !s.hasTerminal() {
-		s.endPrinters(ctx)
+		s.endPrinters(ctx, notifiers)
 		return
 	}
 	s.send(func(pid int) bool {
