@@ -97,6 +97,8 @@ test: tools
 test-all:
 	@test/suites.sh $(SUITES)
 
+# Elsewhere, property tests draw new cases at each run.
+ci: export RAPID_SEED := 1
 ci:
 	@test/suites.sh $(CI_SUITES)
 

@@ -88,7 +88,15 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 	case l.nodes[p.Backup.Keeper.Node] == nil || p.Backup.Keeper.Node == p.Node:
 		return Command{Entrust: &Entrust{Placement: p.ID, Node: p.Node, Keeper: node}}
 	case l.CopyOf(p) == nil || p.Backup.Copy.Node == p.Node:
-		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Copy: &Copy{}}}
+		made := &Copy{}
+		for _, name := range p.Volumes { // as a keeper lists them
+			if o := l.Object(Volume, name); o == nil || o.Cache {
+				continue
+			}
+			list := rapid.SampledFrom([]*[]MountedVolume{&made.Volumes, &made.Shared}).Draw(t, "copied or shared")
+			*list = append(*list, MountedVolume{name, "/" + name})
+		}
+		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Copy: made}}
 	}
 	return Command{Revive: &Revive{Placement: p.ID, Copy: p.Backup.Copy.Index}}
 }
