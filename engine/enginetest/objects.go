@@ -73,7 +73,13 @@ func (t *Twin) createNetwork(c call) reply {
 			return refuse(http.StatusConflict, "network with name %s already exists", req.Name)
 		}
 	}
-	return reply{http.StatusCreated, network.CreateResponse{ID: t.objects.add(req).ID}}
+	id := t.objects.add(req).ID
+	for _, b := range t.containers { // until its first start, a container knows its networks by name
+		if b.started.IsZero() && (string(b.host.NetworkMode) == req.Name || b.asked[req.Name] != nil) {
+			b.on[id] = true
+		}
+	}
+	return reply{http.StatusCreated, network.CreateResponse{ID: id}}
 }
 
 // listNetworks is GET /networks with the filters name, id and label.

@@ -3,6 +3,7 @@ package enginetest_test
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -22,6 +23,7 @@ func objectBehaviours() []behaviour {
 		{"a network with a running container stays", networkInUse},
 		{"a predefined network cannot be made", networkPredefined},
 		{"a network that is not there is missed at the start", networkMissing},
+		{"a container that never ran takes a new network of the same name", networkRenewed},
 		{"a container may be connected later", networkConnect},
 		{"a volume that exists is created again in peace", volumeLife},
 		{"a volume that a container uses stays", volumeInUse},
@@ -84,6 +86,25 @@ func networkPredefined(l lab) {
 func networkMissing(l lab) {
 	id := l.create(l.name("a"), container.Config{}, container.HostConfig{NetworkMode: "ct-nowhere"})
 	l.refuses(l.ContainerStart(l.ctx, id, container.StartOptions{}), errdefs.IsNotFound, `network ct-nowhere not found`)
+}
+
+func networkRenewed(l lab) {
+	name := l.name("net")
+	if _, err := l.NetworkCreate(l.ctx, name, network.CreateOptions{}); err != nil {
+		l.t.Fatal(err)
+	}
+	id := l.create(l.name("a"), container.Config{}, container.HostConfig{NetworkMode: container.NetworkMode(name)})
+	removed := l.NetworkRemove(l.ctx, name)
+	_, err := l.NetworkCreate(l.ctx, name, network.CreateOptions{})
+	if err := errors.Join(removed, err, l.ContainerStart(l.ctx, id, container.StartOptions{})); err != nil {
+		l.t.Fatal(err)
+	}
+	if n, err := l.NetworkInspect(l.ctx, name, network.InspectOptions{}); err != nil || n.Containers[id].Name == "" {
+		l.t.Errorf("%v are on it, %v", n.Containers, err)
+	}
+	if err := errors.Join(l.ContainerRemove(l.ctx, id, container.RemoveOptions{Force: true}), l.NetworkRemove(l.ctx, name)); err != nil {
+		l.t.Error(err)
+	}
 }
 
 func networkConnect(l lab) {
