@@ -38,6 +38,14 @@ func (t *traveller) isRemoved() bool {
 	return slices.ContainsFunc(t.removals, func(s *span) bool { return !s.isOpen() })
 }
 
+// findLastStart returns when the last start was sent.
+func (t *traveller) findLastStart() (at time.Duration) {
+	for _, s := range t.starts {
+		at = max(at, s.from)
+	}
+	return at
+}
+
 // whyHalted says why it must not run now, or returns "".
 func (t *traveller) whyHalted() string {
 	if len(t.starts) == 0 {
@@ -68,6 +76,10 @@ func (c *caravan) judgeStart(t *traveller, run *trip) {
 		}
 	}
 	if t.Always && c.reboots[run.host] == run.from {
+		moving := len(c.orders) > 0 || slices.ContainsFunc(t.wishes, func(w *wish) bool { return !w.failed && !w.seen })
+		if moving && hasAny(t.halts, t.findLastStart()) { // the move carries out the user's stop, which the engine has undone
+			t.stops = append(t.stops, &span{run.from, run.from})
+		}
 		t.starts = append(t.starts, &span{run.from, run.from})
 	}
 	if why := t.whyHalted(); why != "" {
