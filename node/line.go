@@ -230,6 +230,8 @@ func (n *Node) noteCall(p *ledger.Placement, has *engine.Fixed) {
 // host's clock with the leader's only if the ledger may have missed a run: it has the end of every run of a job.
 func (n *Node) wasStartedEarlier(p *ledger.Placement, has *engine.Fixed) bool {
 	switch {
+	case p.WasResumed() && p.Migrated.End != nil && !has.Running && has.Finished.Equal(p.Migrated.End.At):
+		return false
 	case p.End == nil:
 	case !has.Running && has.Finished.Equal(p.End.At):
 		return false

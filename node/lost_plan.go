@@ -107,7 +107,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 			renames[c.ID] = name
 		}
 		ref := ledger.ContainerRef{Placement: p.ID, Container: c.ID}
-		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh})
+		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || awaitsStart(p, c)})
 		for _, volume := range p.Volumes {
 			mounted[[3]string{lost.Host, volume, p.Owner}] = true
 		}
@@ -123,6 +123,12 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		}
 	}
 	return adopt, renames
+}
+
+// awaitsStart reports whether a container that has run before was lost between its call and its start: it has not got its name
+// or its restart policy back.
+func awaitsStart(p *ledger.Placement, c *engine.Container) bool {
+	return p.Called() && (c.Name == asideName(p, c.ID) || p.Restart != "" && c.Restart == "")
 }
 
 // mayBeHere reports whether a lost object was on this host's present data directory. A machine may join

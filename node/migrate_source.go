@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -145,6 +146,28 @@ func (n *Node) CheckUnfrozen(container string) error {
 	})
 	if refusal != nil {
 		return refusal
+	}
+	return nil
+}
+
+// removalPatience is how long a removal waits for a replica that may be behind. It also works without a leader.
+const removalPatience = time.Second
+
+// CheckUnpaused is [Node.CheckUnfrozen] for a removal without force. It also refuses a container that a migration has
+// stopped and will start again: to its engine, that one is stopped.
+func (n *Node) CheckUnpaused(container string) error {
+	if !n.current.Load() {
+		ctx, cancel := context.WithTimeout(n.Life, removalPatience)
+		defer cancel()
+		n.Cfg.Log.Read(ctx) // after an error the replica must do
+	}
+	if err := n.CheckUnfrozen(container); err != nil {
+		return err
+	}
+	p := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { t, _ := l.Resolve(container); return t.Placement })
+	if p.IsPausedByMove() {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, n.Cfg.Name, p.Name)}
 	}
 	return nil
 }

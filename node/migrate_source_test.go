@@ -56,6 +56,38 @@ func TestAnAbortedMoveStartsTheContainerWithItsNameAndItsRestartPolicy(t *testin
 	})
 }
 
+func TestAnAbortedMoveStartsTheContainerWhateverTheLeadersClockSays(t *testing.T) {
+	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+		h.W.Log.Skew(-time.Hour)
+		abort(h, p)
+	})
+}
+
+func TestAContainerThatWasLostBeforeItsStartAfterAMoveComesBackInLine(t *testing.T) {
+	withFrozen(t, nil, `{"Image":"busybox","HostConfig":{"RestartPolicy":{"Name":"always"}}}`, func(h *nodetest.Host, p *ledger.Placement) {
+		h.End()
+		h.W.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID}})
+		was := ledger.See(h.Replica, func(l *ledger.Ledger) ledger.Storage { return l.Node(h.ID).Storage })
+		h.W.Propose(ledger.Command{Miss: &ledger.Miss{Node: h.ID, Was: was, Now: was, Containers: []ledger.ContainerRef{{Placement: p.ID, Container: p.Container}}}})
+		h.Live()
+		h.Look()
+		if now := h.W.Placement(p.ID); !now.Waits() || now.Restart != "always" {
+			t.Errorf("it is %+v", now)
+		}
+	})
+}
+
+func TestANewAgentReadsTheLedgerBeforeItRemovesAPausedContainer(t *testing.T) {
+	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+		h.End()
+		h.W.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID}})
+		h.Rename(p.Container, "nb")
+		h.Replica = h.W.Log.Unread()
+		h.Live()
+		nodetest.WantRefusal(t, h.CheckUnpaused(p.Container), ledger.Conflict, "is restarting")
+	})
+}
+
 // fullDisk has room for one change of a container after each piece of ballast that is freed.
 type fullDisk struct {
 	noFiles

@@ -55,6 +55,8 @@ type Node interface {
 	RemoveMoved(ctx context.Context, container string) (what string, err error)
 	// CheckUnfrozen returns an error if a container must not be started or changed, because its files are travelling.
 	CheckUnfrozen(container string) error
+	// CheckUnpaused is that for a removal without force, which must also spare a container that a move will start again.
+	CheckUnpaused(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.

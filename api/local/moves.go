@@ -1,12 +1,10 @@
 package local
 
 import (
-	"fmt"
 	"net/http"
 	"regexp"
 
 	"ddocker/api/wire"
-	"ddocker/consensus/ledger"
 )
 
 // PathProgress answers with the [Progress] of a placement that is moving to a node.
@@ -30,13 +28,8 @@ func (l *Local) checkUnfrozen(r *http.Request, path string) error {
 	if names == nil {
 		return nil
 	}
-	if err := l.Cfg.Node.CheckUnfrozen(names[1] + names[2] + names[3]); err != nil || r.Method != http.MethodDelete || wire.ParseBool(r.URL.Query().Get("force")) {
-		return err
+	if r.Method == http.MethodDelete && !wire.ParseBool(r.URL.Query().Get("force")) {
+		return l.Cfg.Node.CheckUnpaused(names[3])
 	}
-	p := ledger.See(l.Cfg.Log, func(all *ledger.Ledger) *ledger.Placement { t, _ := all.Resolve(names[3]); return t.Placement })
-	if p.IsPausedByMove() { // to its engine it is stopped
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, l.Cfg.Name, p.Name)}
-	}
-	return nil
+	return l.Cfg.Node.CheckUnfrozen(names[1] + names[2] + names[3])
 }

@@ -20,6 +20,7 @@ type Log struct {
 	entries []entry
 	newest  *ledger.Ledger
 	all     []*Replica
+	skew    time.Duration
 }
 
 type entry struct {
@@ -58,6 +59,18 @@ func (l *Log) Replica() *Replica {
 	r.apply(len(l.entries))
 	l.all = append(l.all, r)
 	return r
+}
+
+// Unread returns a new replica that knows nothing until it is read, as after the start of an agent.
+func (l *Log) Unread() *Replica {
+	return &Replica{log: l, ledger: ledger.New(), changed: make(chan struct{})}
+}
+
+// Skew lets the leader's clock be ahead by d.
+func (l *Log) Skew(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.skew = d
 }
 
 // Replica is one node's copy of a Log. Both package node and package api can use it as their log.
@@ -110,7 +123,7 @@ func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, u
 		return ledger.Result{}, 0, ErrCut
 	}
 	l := r.log
-	l.entries = append(l.entries, entry{time.Now(), data})
+	l.entries = append(l.entries, entry{time.Now().Add(l.skew), data})
 	index := len(l.entries)
 	result := l.newest.Apply(uint64(index), l.entries[index-1].at, data)
 	for _, one := range l.all {
