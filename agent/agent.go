@@ -261,7 +261,7 @@ func (a *agent) buildNode() {
 		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
-		PlanPreemption: a.node.PlanPreemption, Files: a.files, SilentSince: a.node.SilentSince,
+		PlanPreemption: a.node.PlanPreemption, Files: a.files, SilentSince: a.node.SilentSince, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
 	})
 }
 

@@ -43,6 +43,7 @@ func New(cfg fleet.Config) *API {
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
 	a.Streams.Prepare = a.Containers.Prepare
+	a.Streams.RecallExecs()
 	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams)
 	a.Drains = &drain.Drains{Fleet: f, Containers: a.Containers}
 	a.Notices = notices.New(f, a.Containers)

@@ -27,6 +27,8 @@ const (
 	FileMeshKey, FileNetworks = "wireguard.key", "networks.json"
 	// FileStops has how far the stops of preempted containers have come.
 	FileStops = "stops.json"
+	// DirExecs remembers the exec sessions whose streams are open.
+	DirExecs = "execs"
 	// FileNotices remembers which notices have been told.
 	FileNotices = "notices.json"
 	// FileParted exists if the machine left the cluster or was removed. It has a Parting in JSON. The

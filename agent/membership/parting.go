@@ -178,7 +178,7 @@ func wipe(dir string, point crash.Point) error {
 	for _, path := range next {
 		failed = errors.Join(failed, os.Remove(path))
 	}
-	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, FileMeshKey, FileNetworks, FileStops, FileNotices, DirRaft} {
+	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, DirRaft} {
 		failed = errors.Join(failed, os.RemoveAll(filepath.Join(dir, name)))
 		point.At(crash.LeaveWiping)
 	}

@@ -71,4 +71,6 @@ type Config struct {
 	SilentSince func(node string) time.Time
 	// NoticesFile remembers what has been told. Tests may leave it empty.
 	NoticesFile string
+	// ExecsDir remembers the exec sessions whose streams are open. Tests may leave it empty.
+	ExecsDir string
 }

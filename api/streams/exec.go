@@ -142,10 +142,14 @@ func (a *Streams) exec(w http.ResponseWriter, c *fleet.Call) {
 	}
 	switch c.Row.Path {
 	case fleet.PathExecStart:
-		a.sendStream(w, c, at.Node, c.Ref)
+		a.markExec(c.Ref)
+		if a.sendStream(w, c, at.Node, c.Ref); !a.Open.stopping.Load() {
+			a.unmarkExec(c.Ref)
+		}
 		return
 	case fleet.PathExec:
 		if why := a.execs.takeFailure(c.Ref); why != "" {
+			a.unmarkExec(c.Ref)
 			wire.Fail(w, http.StatusServiceUnavailable, "%s", why)
 			return
 		}

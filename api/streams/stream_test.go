@@ -114,6 +114,39 @@ func TestStreamThatBreaksOffTellsItsReaderWhy(t *testing.T) {
 	}
 }
 
+func TestTheNextAgentTellsASlowReaderThatItsExecWasCut(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.API.Cfg.ExecsDir = t.TempDir()
+		h.Start("web", "n1")
+		c := h.CLI(apitest.DockerCLI)
+		start := func(cmd ...string) (string, types.HijackedResponse) {
+			made, err := c.ContainerExecCreate(w.Context(), "web", container.ExecOptions{AttachStdin: true, AttachStdout: true, Cmd: cmd})
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn, err := c.ContainerExecAttach(w.Context(), made.ID, container.ExecAttachOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return made.ID, conn
+		}
+		whole, conn := start("echo", "hello")
+		io.Copy(io.Discard, conn.Reader)
+		conn.Close()
+		cut, conn := start("cat")
+		defer conn.Close()
+		synctest.Wait()
+		h.API.Streams.RecallExecs() // as after a crash at this moment
+		if _, err := c.ContainerExecInspect(w.Context(), whole); err != nil {
+			t.Errorf("the session that had ended: %v", err)
+		}
+		if _, err := c.ContainerExecInspect(w.Context(), cut); err == nil || !strings.Contains(err.Error(), "host n1 was restarted") {
+			t.Errorf("the session that was open: %v", err)
+		}
+	})
+}
+
 func TestStreamThatItsContainerEndsIsPassedOnAsItIs(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		for _, h := range w.Hosts {
