@@ -486,7 +486,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 	c.change(func() {
 		c.travellers = slices.DeleteFunc(c.travellers, func(t *traveller) bool {
 			p := c.machines[0].placement(t.name)
-			return p == nil || p.HasTurn() || t.id == "" || len(t.removals) > 0 || !keeps(t)
+			return p == nil || p.HasTurn() || t.id == "" || len(t.removals) > 0 || hasAny(t.starts, never) || !keeps(t)
 		})
 		for _, t := range c.travellers {
 			t.trips = slices.DeleteFunc(t.trips, func(run *trip) bool { return !run.isOpen() })
