@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -46,8 +45,11 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 	}
 	if has.Running || has.Restart != "" { // its policy may have started it since
 		grace := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) time.Duration { return l.Shares().Of(p.Owner).Grace })
-		if err := n.Cfg.Engine.Interrupt(n.Life, container, prolongGrace(grace, &has)); err != nil {
-			return err
+		stop := func() error { return n.Cfg.Engine.Interrupt(n.Life, container, prolongGrace(grace, &has)) }
+		if stop() != nil { // it may have got its signal; after an abort it would count as running, and then end
+			if err := stop(); err != nil {
+				return err
+			}
 		}
 	}
 	n.Cfg.Crash.At(crash.MigrateStopped)
@@ -129,48 +131,6 @@ func (n *Node) takeNameBack(p *ledger.Placement) {
 
 // wasAborted reports whether a placement's latest migration has ended on its source.
 func wasAborted(p *ledger.Placement) bool { return p.Migrated != nil && p.Migrated.Why != "" }
-
-// CheckUnfrozen returns an error if a container of this engine must not be started or changed, because its files are
-// travelling or may have travelled.
-func (n *Node) CheckUnfrozen(container string) error {
-	if !n.current.Load() && n.isAside(container) {
-		if err := n.catchUp(); err != nil {
-			return err
-		}
-	}
-	var refusal *ledger.Refusal
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if t, unknown := l.Resolve(container); unknown == nil && t.Placement.IsFrozen() {
-			refusal = l.RefuseMigrating(t.Placement)
-		}
-	})
-	if refusal != nil {
-		return refusal
-	}
-	return nil
-}
-
-// removalPatience is how long a removal waits for a replica that may be behind. It also works without a leader.
-const removalPatience = time.Second
-
-// CheckUnpaused is [Node.CheckUnfrozen] for a removal without force. It also refuses a container that a migration has
-// stopped and will start again: to its engine, that one is stopped.
-func (n *Node) CheckUnpaused(container string) error {
-	if !n.current.Load() {
-		ctx, cancel := context.WithTimeout(n.Life, removalPatience)
-		defer cancel()
-		n.Cfg.Log.Read(ctx) // after an error the replica must do
-	}
-	if err := n.CheckUnfrozen(container); err != nil {
-		return err
-	}
-	p := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { t, _ := l.Resolve(container); return t.Placement })
-	if p.IsPausedByMove() {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, n.Cfg.Name, p.Name)}
-	}
-	return nil
-}
 
 // isAside reports whether a container has its name of the meantime.
 func (n *Node) isAside(container string) bool {

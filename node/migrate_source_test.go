@@ -88,6 +88,19 @@ func TestANewAgentReadsTheLedgerBeforeItRemovesAPausedContainer(t *testing.T) {
 	})
 }
 
+func TestTheSourceRecordsAStopThatHasMetAMove(t *testing.T) {
+	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
+		h.Replica.Cut(true)
+		if err := h.KeepStopped(p.Container); err == nil {
+			t.Error("it is acknowledged without a leader")
+		}
+		h.Replica.Cut(false)
+		if err := h.KeepStopped(p.Container); err != nil || !h.W.Placement(p.ID).Migration.Halted {
+			t.Errorf("the move is %+v: %v", h.W.Placement(p.ID).Migration, err)
+		}
+	})
+}
+
 // fullDisk has room for one change of a container after each piece of ballast that is freed.
 type fullDisk struct {
 	noFiles

@@ -48,7 +48,7 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-// forwardHalt sends a stop to the container's host. A move may overtake it before that, or while the program ends.
+// forwardHalt sends a stop to the container's host. A move may overtake it before that.
 func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
@@ -65,11 +65,6 @@ func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
 	}
 	a.noteStop(c.Context(), t)
 	a.Send(w, c, t.Node, t.Container)
-	if p := a.Refresh(t).Placement; p.IsMigrating() && !p.Migration.Halted && !isOutlived(c) {
-		if err := a.recordHalt(context.WithoutCancel(c.Context()), p); err != nil {
-			a.Log.Warn("a move may start a container that was stopped", "container", t.Name, "err", err)
-		}
-	}
 }
 
 // haltUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.

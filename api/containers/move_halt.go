@@ -3,10 +3,9 @@ package containers
 import (
 	"context"
 	"net/http"
-	"slices"
-	"strings"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
@@ -15,7 +14,7 @@ import (
 // has answered; otherwise the container is stopped like any other.
 func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
 	ctx, p := c.Context(), t.Placement
-	if isOutlived(c) && !p.IsFrozen() && !p.HasTurn() {
+	if local.IsOutlived(c.Request) && !p.IsFrozen() && !p.HasTurn() {
 		return false
 	}
 	err := a.recordHalt(ctx, p)
@@ -36,12 +35,6 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return true
-}
-
-// isOutlived reports whether a call sends a signal that programs often outlive.
-func isOutlived(c *fleet.Call) bool {
-	signal := strings.TrimPrefix(strings.ToUpper(c.URL.Query().Get("signal")), "SIG")
-	return c.Row.Path == fleet.PathKill && !slices.Contains([]string{"", "KILL", "9", "TERM", "15"}, signal)
 }
 
 func (a *Containers) recordHalt(ctx context.Context, p *ledger.Placement) error {

@@ -57,6 +57,8 @@ type Node interface {
 	CheckUnfrozen(container string) error
 	// CheckUnpaused is that for a removal without force, which must also spare a container that a move will start again.
 	CheckUnpaused(container string) error
+	// KeepStopped sees to it that no move starts a container that a user has just stopped.
+	KeepStopped(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.

@@ -224,6 +224,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		l.pass(w, r, version, path)
+	case r.Method == http.MethodPost && stopPath.MatchString(path) && !IsOutlived(r):
+		l.halt(w, r, version, path)
 	case path == PathEvents:
 		l.events(w, r, version)
 	case r.Method == http.MethodPost && path == "/containers/prune":

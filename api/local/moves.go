@@ -1,8 +1,12 @@
 package local
 
 import (
+	"cmp"
+	"maps"
 	"net/http"
 	"regexp"
+	"slices"
+	"strings"
 
 	"ddocker/api/wire"
 )
@@ -32,4 +36,23 @@ func (l *Local) checkUnfrozen(r *http.Request, path string) error {
 		return l.Cfg.Node.CheckUnpaused(names[3])
 	}
 	return l.Cfg.Node.CheckUnfrozen(names[1] + names[2] + names[3])
+}
+
+// IsOutlived reports whether a request sends a signal that programs often outlive.
+func IsOutlived(r *http.Request) bool {
+	signal := strings.TrimPrefix(strings.ToUpper(r.URL.Query().Get("signal")), "SIG")
+	return strings.HasSuffix(r.URL.Path, "/kill") && !slices.Contains([]string{"", "KILL", "9", "TERM", "15"}, signal)
+}
+
+// halt passes a stop on, and acknowledges it when it will last. A move may overtake it while the program ends.
+func (l *Local) halt(w http.ResponseWriter, r *http.Request, version, path string) {
+	answer := &wire.Recorder{Headers: http.Header{}}
+	l.pass(answer, r, version, path)
+	if err := l.Cfg.Node.KeepStopped(stopPath.FindStringSubmatch(path)[1]); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	maps.Copy(w.Header(), answer.Headers)
+	w.WriteHeader(cmp.Or(answer.Status, http.StatusBadGateway))
+	w.Write(answer.Body.Bytes())
 }

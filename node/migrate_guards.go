@@ -1,0 +1,73 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ddocker/consensus/ledger"
+)
+
+// What a container's host does about the requests of users that meet a migration.
+
+// CheckUnfrozen returns an error if a container of this engine must not be started or changed, because its files are
+// travelling or may have travelled.
+func (n *Node) CheckUnfrozen(container string) error {
+	if !n.current.Load() && n.isAside(container) {
+		if err := n.catchUp(); err != nil {
+			return err
+		}
+	}
+	var refusal *ledger.Refusal
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if t, unknown := l.Resolve(container); unknown == nil && t.Placement.IsFrozen() {
+			refusal = l.RefuseMigrating(t.Placement)
+		}
+	})
+	if refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// removalPatience is how long a removal waits for a replica that may be behind. It also works without a leader.
+const removalPatience = time.Second
+
+// CheckUnpaused is [Node.CheckUnfrozen] for a removal without force. It also refuses a container that a migration has
+// stopped and will start again: to its engine, that one is stopped.
+func (n *Node) CheckUnpaused(container string) error {
+	if !n.current.Load() {
+		ctx, cancel := context.WithTimeout(n.Life, removalPatience)
+		defer cancel()
+		n.Cfg.Log.Read(ctx) // after an error the replica must do
+	}
+	if err := n.CheckUnfrozen(container); err != nil {
+		return err
+	}
+	if p := n.resolvePlacement(container); p.IsPausedByMove() {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, n.Cfg.Name, p.Name)}
+	}
+	return nil
+}
+
+// KeepStopped sees to it that no migration starts a container that a user has just stopped on this engine. The node that was
+// asked may not know of the migration.
+func (n *Node) KeepStopped(container string) error {
+	p := n.resolvePlacement(container)
+	if p.IsMigrating() && !p.Migration.Halted || p.IsPausedByMove() && !p.Stopped {
+		_, err := n.record(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
+		if p = n.resolvePlacement(container); err != nil && (p.IsFrozen() || p.IsPausedByMove()) { // an earlier stage needs a leader to go on
+			return fmt.Errorf("container %s is stopped on host %s, but its move may start it again, so repeat this later: %w", p.Name, n.Cfg.Name, err)
+		}
+	}
+	if p != nil && !p.IsMigrating() && p.Node != n.Cfg.ID && p.Had(container) && !p.Rests() {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s has moved to host %s meanwhile: repeat this", p.Name, n.hostName(p.Node))}
+	}
+	return nil
+}
+
+// resolvePlacement returns the placement that has a container or has had it, or nil.
+func (n *Node) resolvePlacement(container string) *ledger.Placement {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { t, _ := l.Resolve(container); return t.Placement })
+}
