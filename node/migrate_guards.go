@@ -61,7 +61,15 @@ func (n *Node) KeepStopped(container string) error {
 			return fmt.Errorf("container %s is stopped on host %s, but its move may start it again, so repeat this later: %w", p.Name, n.Cfg.Name, err)
 		}
 	}
-	if p != nil && !p.IsMigrating() && p.Node != n.Cfg.ID && p.Had(container) && !p.Rests() {
+	if p != nil && !p.IsMigrating() && p.Node != n.Cfg.ID && !p.Rests() {
+		return n.CheckUnmoved(container)
+	}
+	return nil
+}
+
+// CheckUnmoved returns a refusal if another container has taken the place of this one. The node that was asked is behind.
+func (n *Node) CheckUnmoved(container string) error {
+	if p := n.resolvePlacement(container); p != nil && p.Had(container) {
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s has moved to host %s meanwhile: repeat this", p.Name, n.hostName(p.Node))}
 	}
 	return nil

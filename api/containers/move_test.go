@@ -364,6 +364,22 @@ func TestTheSourceRefusesChangesThatAnotherNodeLetsThrough(t *testing.T) {
 	})
 }
 
+func TestAStopForAFormerContainerIsRefusedAndHasNoEffect(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		former := runNotebook(h, "")
+		askMove(w, `{"host":"n2"}`)
+		finishMove(w)
+		resume := w.Hosts[0].PauseAt(crash.MigrateComplete)
+		askMove(w, `{"host":"n1"}`)
+		w.Settle()
+		got, err := h.API.Request(w.Context(), wire.Post, "id-n1", "/containers/"+former+"/stop", nil, nil) // as a node that is behind
+		resume()
+		if m := finishMove(w); err != nil || got.Status != http.StatusConflict || !m.Runs {
+			t.Errorf("%+v, %v, %+v", got, err, m)
+		}
+	})
+}
+
 // askLater sends a request, and returns a function that returns its answer, or false if that has not ended.
 func askLater(h *apitest.Host, method, path string) func() (apitest.Answer, bool) {
 	answers := make(chan apitest.Answer, 1)

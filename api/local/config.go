@@ -59,6 +59,8 @@ type Node interface {
 	CheckUnpaused(container string) error
 	// KeepStopped sees to it that no move starts a container that a user has just stopped.
 	KeepStopped(container string) error
+	// CheckUnmoved returns an error if a move has replaced the container.
+	CheckUnmoved(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.

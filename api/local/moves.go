@@ -48,7 +48,11 @@ func IsOutlived(r *http.Request) bool {
 func (l *Local) halt(w http.ResponseWriter, r *http.Request, version, path string) {
 	answer := &wire.Recorder{Headers: http.Header{}}
 	l.pass(answer, r, version, path)
-	if err := l.Cfg.Node.KeepStopped(stopPath.FindStringSubmatch(path)[1]); err != nil {
+	settle := l.Cfg.Node.KeepStopped
+	if answer.Status == http.StatusNotFound || answer.Status == http.StatusConflict { // what is refused must have no effect
+		settle = l.Cfg.Node.CheckUnmoved
+	}
+	if err := settle(stopPath.FindStringSubmatch(path)[1]); err != nil {
 		wire.FailWith(w, err)
 		return
 	}
