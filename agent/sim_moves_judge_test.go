@@ -220,7 +220,8 @@ func (c *caravan) removeAbandoned() {
 		all := c.listCopies(nil)
 		for _, e := range all {
 			p := ledger.See(m.inside().Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(e.Config.Labels[engine.LabelPlacement]) })
-			if e.host == m && !e.State.Running && p != nil && p.Container != e.ID {
+			outlasts := p == nil && strings.HasPrefix(e.Name, "/"+e.ID[:12]+".") // its successor is gone, which judgeGone judges
+			if e.host == m && !e.State.Running && (outlasts || p != nil && p.Container != e.ID) {
 				c.note(-1, "rm the abandoned %v: %v", e, m.engine().ContainerRemove(c.soon(), e.ID, container.RemoveOptions{}))
 			}
 		}
