@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -128,14 +129,14 @@ func (s *site) ps(ctx context.Context) error {
 }
 
 // steadily repeats do until stop is called. stop returns the time of each call, and the errors.
-func steadily(ctx context.Context, do func(context.Context, int) error) (stop func() (sample, error)) {
+func steadily(ctx context.Context, do func(context.Context) error) (stop func() (sample, error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var took sample
 	var failed error
 	var running sync.WaitGroup
 	running.Go(func() {
-		for i := 0; ctx.Err() == nil; i++ {
-			err := timed(&took, func() error { return do(context.WithoutCancel(ctx), i) })
+		for ctx.Err() == nil {
+			err := timed(&took, func() error { return do(context.WithoutCancel(ctx)) })
 			failed = errors.Join(failed, err)
 			time.Sleep(100 * time.Millisecond) // about the highest rate of a person
 		}
@@ -162,7 +163,7 @@ func (b *bench) cut(ctx context.Context, c *cluster) error {
 				return err
 			}
 		}
-		stop := steadily(ctx, func(ctx context.Context, _ int) error { return others[1].ps(ctx) })
+		stop := steadily(ctx, others[1].ps)
 		number := strings.TrimPrefix(leader.name, "h")
 		began, name := time.Now(), fmt.Sprintf("cut-%d", round)
 		if _, err := c.script(ctx, "cut", number); err != nil {
@@ -219,11 +220,11 @@ func (t *table) none(what string, happened []string) {
 }
 
 // amid runs do while other hosts are asked for lists and containers. It returns the errors of
-// these requests.
+// these requests. No name is used twice: a container that was lost with a leaving host is back when that joins again.
 func (b *bench) amid(ctx context.Context, lists, creates *site, do func() error) (failed []string, err error) {
-	one := steadily(ctx, func(ctx context.Context, _ int) error { return lists.ps(ctx) })
-	other := steadily(ctx, func(ctx context.Context, i int) error {
-		_, err := creates.once(ctx, fmt.Sprintf("amid-%d", i), "")
+	one := steadily(ctx, lists.ps)
+	other := steadily(ctx, func(ctx context.Context) error {
+		_, err := creates.once(ctx, "amid-"+rand.Text(), "")
 		return err
 	})
 	err = do()
