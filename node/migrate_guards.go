@@ -44,11 +44,7 @@ func (n *Node) CheckUnpaused(container string) error {
 	if err := n.CheckUnfrozen(container); err != nil {
 		return err
 	}
-	if p := n.resolvePlacement(container); p.IsPausedByMove() {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, p.Name, n.Cfg.Name, p.Name)}
-	}
-	return nil
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckUnpaused(container) })
 }
 
 // KeepStopped sees to it that no migration starts a container that a user has just stopped on this engine. The node that was

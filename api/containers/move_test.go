@@ -380,6 +380,22 @@ func TestAStopForAFormerContainerIsRefusedAndHasNoEffect(t *testing.T) {
 	})
 }
 
+func TestTheAskedNodeKeepsAPausedContainerWhoseHostIsBehind(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		w.Hosts[0].PauseAt(crash.MigrateStopped)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		w.Hosts[0].Replica.Lag()
+		w.Hosts[0].Replica.Cut(true)
+		h.Want(http.StatusNoContent, "", wire.Del, movePath, "")
+		h.Want(http.StatusConflict, "is restarting after a move", wire.Del, "/containers/nb", "")
+		if err := ledger.See(h.Replica, func(l *ledger.Ledger) error { return l.CheckUnpaused("nb") }); err == nil {
+			t.Error("it has left the line")
+		}
+	})
+}
+
 // askLater sends a request, and returns a function that returns its answer, or false if that has not ended.
 func askLater(h *apitest.Host, method, path string) func() (apitest.Answer, bool) {
 	answers := make(chan apitest.Answer, 1)

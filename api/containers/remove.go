@@ -83,13 +83,17 @@ func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Target) 
 const leaveTimeout = 3 * time.Second
 
 // leaveLine takes a container out of the line before it is removed. Otherwise it could be called to another
-// host at that moment, and live on there. One that a move has paused stays in line without force, so that its host refuses.
+// host at that moment, and live on there. One that a move has paused needs force. Its host may not know that yet.
 func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
-	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() || t.Placement.IsPausedByMove() && !wire.ParseBool(c.URL.Query().Get("force")) {
+	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
 	defer cancel()
+	if t.Placement.IsPausedByMove() && !wire.ParseBool(c.URL.Query().Get("force")) {
+		a.Cfg.Log.Read(ctx) // it may have been stopped through another node; after an error the replica must do
+		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckUnpaused(t.Container) })
+	}
 	_, err := a.LeaveLine(ctx, c, t)
 	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
 	if err == nil || p == nil || !p.Waits() || p.Turn.Stays {

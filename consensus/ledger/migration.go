@@ -152,6 +152,14 @@ func (p *Placement) IsPausedByMove() bool {
 	return p.Called() && p.WasResumed() && p.Start != StartDue
 }
 
+// CheckUnpaused refuses a removal without force between the end of a container's migration and its start.
+func (l *Ledger) CheckUnpaused(container string) error {
+	if t, _ := l.Resolve(container); t.Placement.IsPausedByMove() && !t.Placement.IsFrozen() {
+		return refuse(Conflict, `cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, t.Name, l.nodeName(t.Node), t.Name).Refusal
+	}
+	return nil
+}
+
 // EndBeforeMove returns how a container has last ended that its engine has never started, because it has moved since. It returns
 // nil if that is not known. P may be nil.
 func (p *Placement) EndBeforeMove() *End {
