@@ -276,6 +276,8 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 				spare[""] += gone
 			}
 			switch {
+			case len(copies) == 0 && t.Backup && len(t.removals) > 0 && !t.isRemoved(): // its host may not have seen the removal
+				backups++
 			case len(copies) == 0:
 			case len(running) > 1 || len(copies) > 1 && !t.isRevived():
 				wrong = append(wrong, fmt.Sprintf("there is more than one %s: %v", t.name, copies))
