@@ -163,6 +163,9 @@ func MergeImage(byID map[string]*ListedImage, r wire.Row, on fleet.Host) {
 	if json.Unmarshal(i.Row["Size"], &least); size < least {
 		i.Row["Size"] = r["Size"]
 	}
+	if !hasDigests(i.Row) && hasDigests(r) { // a copy from another host has none
+		i.Row["RepoDigests"] = r["RepoDigests"]
+	}
 	if !slices.Contains(i.extra.Hosts, on.Name) { // an engine may list it twice, with and without its names
 		i.extra.Hosts = append(i.extra.Hosts, on.Name)
 	}
@@ -176,6 +179,12 @@ func MergeImage(byID map[string]*ListedImage, r wire.Row, on fleet.Host) {
 			i.tags = append(i.tags, t+"@"+on.Name)
 		}
 	}
+}
+
+// hasDigests reports whether a host's row has a digest of the image.
+func hasDigests(r wire.Row) bool {
+	var digests []string
+	return json.Unmarshal(r["RepoDigests"], &digests) == nil && len(digests) > 0 && digests[0] != "<none>@<none>"
 }
 
 // addAway adds the images that a host which does not answer had. Images that no other host lists are

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
+	"ddocker/api/fleet"
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -27,6 +28,21 @@ func TestImagesOfAllHostsAreListedOnceByTheirNames(t *testing.T) {
 			w.Settle()
 		}
 	})
+}
+
+func TestImageIsListedWithItsDigestWhicheverHostKnowsIt(t *testing.T) {
+	const known = `["app@sha256:1234"]`
+	for _, none := range []string{`null`, `[]`, `["<none>@<none>"]`} {
+		for _, order := range [][]string{{known, none}, {none, known}} {
+			byID := map[string]*images.ListedImage{}
+			for _, digests := range order {
+				images.MergeImage(byID, wire.Row{"Id": wire.Raw("app"), "RepoDigests": []byte(digests)}, fleet.Host{})
+			}
+			if got := string(byID["app"].Row["RepoDigests"]); got != known {
+				t.Errorf("%s are merged to %s", order, got)
+			}
+		}
+	}
 }
 
 func TestListedImageSaysWhoseItIsAndOnHowManyHostsItShouldBe(t *testing.T) {
