@@ -115,6 +115,18 @@ func (p *progress) printTotals() {
 	fmt.Fprintf(p.out, "%d passed, %d failed, %d skipped\n", p.counts["pass"], p.counts["fail"], p.counts["skip"])
 }
 
+// shortenOutput returns the start and the end of a failed test's output. A script's output ends with
+// the logs of its hosts, so the lines up to the one that has failed are returned instead.
+func shortenOutput(output []string) []string {
+	if at := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "FAIL: ") }); at >= 0 {
+		return output[max(0, at+1-2*repeatedLines) : at+1]
+	}
+	if len(output) > 2*repeatedLines {
+		return slices.Concat(output[:repeatedLines], output[len(output)-repeatedLines:])
+	}
+	return output
+}
+
 func (p *progress) end(r *run, e event) {
 	// A package that fails without a failed test did not compile, crashed or ran out of time.
 	if e.Test != "" || e.Action == "fail" && !r.failed {
@@ -122,11 +134,7 @@ func (p *progress) end(r *run, e event) {
 		if e.Action == "fail" {
 			r.failed = true
 			p.failed = append(p.failed, strings.TrimSpace(e.Package+" "+e.Test))
-			output := r.output[e.Test]
-			if len(output) > 2*repeatedLines {
-				output = slices.Concat(output[:repeatedLines], output[len(output)-repeatedLines:])
-			}
-			for _, line := range output {
+			for _, line := range shortenOutput(r.output[e.Test]) {
 				p.failed = append(p.failed, "  "+strings.TrimSpace(line))
 			}
 		}

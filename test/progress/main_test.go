@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -40,4 +41,12 @@ failed: unbuilt
 			t.Errorf("got\n%swant\n%s", &out, want)
 		}
 	})
+}
+
+func TestTotalsRepeatTheLineAtWhichAScriptHasFailed(t *testing.T) {
+	failure := []string{"    > on h1 ddocker ps\n", "    FAIL: testdata/ps.txtar:3: unexpected command failure\n"}
+	chatter := slices.Repeat([]string{"chatter\n"}, 50)
+	if got := shortenOutput(slices.Concat(chatter, failure, chatter)); len(got) != 2*repeatedLines || !slices.Equal(got[len(got)-2:], failure) {
+		t.Errorf("got %q", got)
+	}
 }
