@@ -61,3 +61,34 @@ func TestAMoveGivesUpOnATargetWithoutALeaderAndTheNextLeavesNoFilesToTheEngine(t
 		s.wantFiles(target, s.entry.placement("nb").Container, "first")
 	})
 }
+
+func TestAContainerThatACancelledMoveHasPausedRunsWhenItsRemovedHostRejoins(t *testing.T) {
+	inWorld(t, 4, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[3]}
+		made, err := s.entry.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: s.far.name}}, nil, nil, nil, "nb")
+		s.must(err)
+		s.must(s.entry.docker().ContainerStart(w.soon(), "nb", container.StartOptions{}))
+		runs := func() bool {
+			in, err := s.far.engine().ContainerInspect(w.soon(), made.ID)
+			return err == nil && in.State.Running
+		}
+		s.far.twin.RefuseIf(func(r *http.Request) string {
+			if strings.HasSuffix(r.URL.Path, "/rename") {
+				return "the host is going down"
+			}
+			return ""
+		})
+		s.must(s.entry.send(w.soon(), "", http.MethodPost, types.FillPath(types.PathMove, "nb"), strings.NewReader(`{"host":"n3"}`), nil))
+		s.eventually("nb is paused", func() bool { return !runs() })
+		s.far.stop()
+		s.hosts = s.hosts[:3]
+		s.must(os.RemoveAll(s.far.data))
+		s.must(s.entry.send(w.soon(), "", http.MethodDelete, types.FillPath(types.PathMove, "nb"), nil, nil))
+		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n4?force=1", nil) == nil })
+		s.far.twin.RefuseIf(nil)
+		s.far.twin.Restart()
+		s.rejoin(s.far, s.entry, s.entry.token())
+		s.eventually("nb runs again", runs)
+	})
+}

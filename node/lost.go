@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
@@ -119,7 +120,7 @@ func (n *Node) compareInventory(ctx context.Context) (none ledger.Storage, err e
 	if want.Node == nil {
 		return none, errInventoryDue
 	}
-	inv, err := n.takeInventory(ctx)
+	inv, err := n.takeInventory(ctx, want.Paused)
 	if err != nil {
 		return none, err
 	}
@@ -142,18 +143,27 @@ func (n *Node) compareInventory(ctx context.Context) (none ledger.Storage, err e
 }
 
 // takeInventory lists what the engine has. It fails if the engine is started again meanwhile.
-func (n *Node) takeInventory(ctx context.Context) (*Inventory, error) {
+func (n *Node) takeInventory(ctx context.Context, paused []string) (*Inventory, error) {
 	before, err := n.Cfg.Engine.Networks(ctx)
 	if err != nil {
 		return nil, err
 	}
-	inv := &Inventory{Storage: n.storageOf(before)}
+	inv := &Inventory{Storage: n.storageOf(before), Started: map[string]time.Time{}}
 	root, err := n.Cfg.Engine.Root(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if inv.Containers, err = n.Cfg.Engine.Containers(ctx); err != nil {
 		return nil, err
+	}
+	for i := range inv.Containers {
+		if id := inv.Containers[i].ID; slices.Contains(paused, id) {
+			has, err := n.Cfg.Engine.Fixed(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			inv.Started[id], _ = time.Parse(time.RFC3339Nano, has.Started) // zero if it has never run
+		}
 	}
 	complete := false
 	if inv.Volumes, complete, err = n.Cfg.Engine.ListVolumes(ctx); err != nil {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/engine"
@@ -14,6 +15,8 @@ type Inventory struct {
 	// Networks and Volumes have the engine's IDs by name. Partial says that Volumes may lack some.
 	Networks, Volumes map[string]string
 	Partial           bool
+	// Started has the last start of the containers in Expected.Paused, by ID.
+	Started map[string]time.Time
 }
 
 // has reports whether the engine has the network or volume.
@@ -30,6 +33,7 @@ type Expected struct {
 	Placed  []*ledger.Placement
 	Objects []*ledger.Object // those with an instance on the node
 	Lost    []ledger.LostObject
+	Paused  []string // IDs of the containers that were lost while a move had paused them
 }
 
 // Expect reads what the ledger has about a node.
@@ -38,7 +42,13 @@ func Expect(l *ledger.Ledger, node string) Expected {
 		_, here := o.Instance(node)
 		return !here
 	}
-	return Expected{l.Node(node), l.Placed(node), slices.DeleteFunc(slices.Concat(l.Objects(ledger.Network), l.Objects(ledger.Volume)), elsewhere), l.LostObjects()}
+	var paused []string
+	for _, lost := range l.RememberedPlacements() {
+		if lost.Placement.IsPausedByMove() {
+			paused = append(paused, lost.Placement.Container)
+		}
+	}
+	return Expected{l.Node(node), l.Placed(node), slices.DeleteFunc(slices.Concat(l.Objects(ledger.Network), l.Objects(ledger.Volume)), elsewhere), l.LostObjects(), paused}
 }
 
 // PlanMiss decides which of the things that the engine lacks may still exist: those of another data
@@ -107,7 +117,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 			renames[c.ID] = name
 		}
 		ref := ledger.ContainerRef{Placement: p.ID, Container: c.ID}
-		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || awaitsStart(p, c)})
+		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || inv.awaitsStart(p, c)})
 		for _, volume := range p.Volumes {
 			mounted[[3]string{lost.Host, volume, p.Owner}] = true
 		}
@@ -126,9 +136,10 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 }
 
 // awaitsStart reports whether a container that has run before was lost between its call and its start: it has not got its name
-// or its restart policy back.
-func awaitsStart(p *ledger.Placement, c *engine.Container) bool {
-	return p.Called() && (c.Name == asideName(p, c.ID) || p.Restart != "" && c.Restart == "")
+// or its restart policy back, or a move has paused it and its last start is older than the call.
+func (inv *Inventory) awaitsStart(p *ledger.Placement, c *engine.Container) bool {
+	started, isPaused := inv.Started[c.ID]
+	return p.Called() && (c.Name == asideName(p, c.ID) || p.Restart != "" && c.Restart == "" || isPaused && started.Before(p.Woke))
 }
 
 // mayBeHere reports whether a lost object was on this host's present data directory. A machine may join
