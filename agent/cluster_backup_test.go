@@ -16,6 +16,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/consensus"
+	"ddocker/consensus/ledger"
 	"ddocker/crash"
 )
 
@@ -211,7 +212,11 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		s.wantRevived(keeper, "first")
 		s.wantStages(s.keeper())
 
-		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb-on-n4", container.RemoveOptions{RemoveVolumes: true}))
+		kim := s.entry.dockerOf("kim")
+		s.wantError(kim.ContainerStart(s.soon(), s.old, container.StartOptions{}), `use "ddocker start nb"`)
+		s.wantError(kim.ContainerRestart(s.soon(), ledger.Short(s.old), container.StopOptions{}), `"ddocker start nb-on-n4"`)
+		s.wantError(kim.ContainerStart(s.soon(), "nb-on-n4", container.StartOptions{}), "network front not found") // the engine's answer
+		s.must(kim.ContainerRemove(s.soon(), "nb-on-n4", container.RemoveOptions{RemoveVolumes: true}))
 		if _, err := s.far.engine().VolumeInspect(s.soon(), "data"); err == nil {
 			t.Error("the old volume has stayed")
 		}

@@ -37,6 +37,10 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
+	if err := a.checkOldID(c.Ref, t); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
 	c = c.WithBody(nil)
 	now, started, err := t, true, error(nil)
 	if t.Placement.Gang() != nil {
