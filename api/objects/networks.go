@@ -41,6 +41,10 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 	default:
 		err = a.checkNetworkName(c.Context(), name)
 	}
+	var unstarted []attachment
+	if err == nil {
+		unstarted, err = a.detachFormerUsers(c, name)
+	}
 	var answer *wire.Recorder
 	if err == nil {
 		answer, err = a.createObject(c, ledger.Network, name, wire.Raw(withField(body, "CheckDuplicate", true))) // engines before 25 would create a second one
@@ -48,6 +52,9 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 	if err != nil {
 		wire.FailWith(w, err)
 		return
+	}
+	if answer.Status/100 == 2 {
+		a.reconnect(c, name, unstarted)
 	}
 	answer.CopyTo(w)
 }
@@ -240,6 +247,8 @@ type attachment struct {
 	body      map[string]json.RawMessage
 	container ledger.Target
 	network   Found
+	// replaces says that the container has settings for the network's name, which its engine would keep.
+	replaces bool
 }
 
 // readAttachment reads such a request and finds its container and network. If it returns false, it
@@ -283,14 +292,23 @@ func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	o, node := t.network.Object, t.container.Node
-	if err := a.checkSameHost(t); err != nil {
+	answer, err := a.connectContainer(c, t)
+	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
+	answer.CopyTo(w)
+}
+
+// connectContainer records a connect in the ledger, and returns the answer of the container's engine to it.
+func (a *Objects) connectContainer(c *fleet.Call, t attachment) (*wire.Recorder, error) {
+	o, node := t.network.Object, t.container.Node
+	path := func(id, verb string) string { return c.VersionedPath(pathOf(ledger.Network, id) + verb) }
+	if err := a.checkSameHost(t); err != nil {
+		return nil, err
+	}
 	if o == nil {
-		a.sendBody(w, c, node, c.EnginePath(t.network.ID), wire.Raw(t.body))
-		return
+		return a.Request(c.Context(), wire.Post, node, path(t.network.ID, "/connect"), nil, wire.Raw(t.body))
 	}
 	ctx, joins := context.WithoutCancel(c.Context()), ""
 	// This is recorded even if the ledger already counts the container as a user: the record of an
@@ -309,18 +327,20 @@ func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
 			err = a.writeAddresses(t)
 		}
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return nil, err
 		}
 		if a.isSpread(o) {
 			joins = p.ID
 		}
 	}
 	id, err := a.ensureNetwork(ctx, t, joins)
+	if err == nil && t.replaces {
+		_, err = a.Request(ctx, wire.Post, node, path(id, "/disconnect"), nil, wire.Raw(network.DisconnectOptions{Container: t.container.Container}))
+	}
 	asked := err == nil
 	var answer *wire.Recorder
 	if asked {
-		answer, err = a.Request(ctx, wire.Post, node, c.EnginePath(id), nil, wire.Raw(t.body))
+		answer, err = a.Request(ctx, wire.Post, node, path(id, "/connect"), nil, wire.Raw(t.body))
 	}
 	lost := asked && err != nil && !fleet.NotSent(err) // the container may be connected
 	if !lost && (err != nil || answer.Status/100 != 2) {
@@ -329,11 +349,7 @@ func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
 	} else if !lost && joins != "" {
 		a.ensureNetwork(ctx, t, joins) // if this fails, the others learn where it is from its first packet
 	}
-	if err != nil {
-		wire.FailWith(w, err)
-		return
-	}
-	answer.CopyTo(w)
+	return answer, err
 }
 
 // recordDetached records in the ledger that the container does not use the network, unless the
@@ -421,20 +437,24 @@ func (a *Objects) disconnect(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	id, there := t.network.ID, t.network.Node == t.container.Node
+	id, name, there := t.network.ID, c.Ref, t.network.Node == t.container.Node
 	if o := t.network.Object; o != nil {
 		var i ledger.Instance
-		if i, there = o.Instance(t.container.Node); there {
-			id = i.ID
-		}
+		i, there = o.Instance(t.container.Node)
+		id, name = i.ID, o.Name
 	}
 	ctx := context.WithoutCancel(c.Context())
-	if !there {
+	var answer *wire.Recorder
+	var err error
+	if there {
+		answer, err = a.Request(ctx, wire.Post, t.container.Node, c.EnginePath(id), nil, wire.Raw(t.body))
+	}
+	// A host removes an instance that its containers do not use, which the ledger learns later.
+	if !there || err == nil && answer.Status == http.StatusNotFound && t.network.Object != nil && t.network.Node != t.container.Node {
 		a.recordDetached(ctx, t)
-		wire.Fail(w, http.StatusForbidden, "container %s is not connected to network %s", t.container.Container, c.Ref)
+		wire.Fail(w, http.StatusInternalServerError, "container %s is not connected to network %s", t.container.Container, name) // as engines answer
 		return
 	}
-	answer, err := a.Request(ctx, wire.Post, t.container.Node, c.EnginePath(id), nil, wire.Raw(t.body))
 	switch p := t.container.Placement; {
 	case err != nil || p == nil || t.network.Object == nil:
 	case answer.Status/100 == 2:

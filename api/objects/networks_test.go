@@ -185,9 +185,9 @@ func TestADisconnectOfWhatIsNotConnectedLeavesNoUser(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
 				w.Hosts[0].Network("shop")
-				host, status := w.HostsWithObject("shop")[0], http.StatusInternalServerError
+				host := w.HostsWithObject("shop")[0]
 				if !made {
-					host, status = map[string]string{"id-n1": "id-n2", "id-n2": "id-n1"}[host], http.StatusForbidden
+					host = map[string]string{"id-n1": "id-n2", "id-n2": "id-n1"}[host]
 				}
 				w.Hosts[0].Create("web", apitest.BodyOn(strings.TrimPrefix(host, "id-")))
 				p := w.Placement("web")
@@ -195,11 +195,25 @@ func TestADisconnectOfWhatIsNotConnectedLeavesNoUser(t *testing.T) {
 					t.Fatal(err)
 				}
 				apitest.WantList(t, "users", w.NetworkUsers("shop"), "web")
-				w.Hosts[0].Want(status, "not connected", wire.Post, "/networks/shop/disconnect", `{"Container":"web"}`)
+				w.Hosts[0].Want(http.StatusInternalServerError, "not connected", wire.Post, "/networks/shop/disconnect", `{"Container":"web"}`)
 				apitest.WantList(t, "users", w.NetworkUsers("shop"))
 			})
 		})
 	}
+}
+
+func TestADisconnectOnAHostThatHasJustRemovedItsInstanceSaysNotConnected(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		id := w.Hosts[0].Network("shop")
+		w.Hosts[0].Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"NetworkMode":"shop"}}`)
+		w.Hosts[0].Create("web", apitest.BodyOn("n2"))
+		w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/networks/shop/connect", `{"Container":"web"}`)
+		w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/networks/shop/disconnect", `{"Container":"web"}`)
+		if err := w.Hosts[1].Docker.RemoveNetwork(w.Context(), "shop"); err != nil {
+			t.Fatal(err)
+		}
+		w.Hosts[0].Want(http.StatusInternalServerError, "is not connected to network shop", wire.Post, "/networks/"+id+"/disconnect", `{"Container":"web"}`)
+	})
 }
 
 // The node that serves the request dies after it changed the ledger and before it asks the engine.

@@ -287,6 +287,11 @@ func (t *Twin) endpoints(b *box) map[string]*network.EndpointSettings {
 			}
 		}
 	}
+	for name, asked := range b.asked { // a stopped container keeps a network that was removed
+		if asked != nil && t.objects.network(name) == nil {
+			on[name] = asked
+		}
+	}
 	return on
 }
 
