@@ -45,6 +45,8 @@ type Container struct {
 	Restart  string   // its restart policy, such as "always" or "on-failure:3"; empty for none
 	Ports    []Port   // ports that it has bound or, if it does not run, that it binds when started; sorted
 	Networks []string // names of its networks, also if it does not run; sorted
+	// NetworkIDs has their IDs by name, from its first start on. A stopped container keeps that of a removed network.
+	NetworkIDs map[string]string
 }
 
 // Port is a port of the host that is forwarded to a container.

@@ -135,6 +135,12 @@ func describe(s container.Summary, d demand) Container {
 	}
 	if s.NetworkSettings != nil {
 		c.Networks = slices.Sorted(maps.Keys(s.NetworkSettings.Networks))
+		c.NetworkIDs = map[string]string{}
+		for name, endpoint := range s.NetworkSettings.Networks {
+			if endpoint != nil {
+				c.NetworkIDs[name] = endpoint.NetworkID
+			}
+		}
 	}
 	switch s.State {
 	case container.StateCreated:

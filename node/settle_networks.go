@@ -24,7 +24,7 @@ func (n *Node) settleNetworks(ctx context.Context, placed []*ledger.Placement, l
 		if at < 0 {
 			continue
 		}
-		wrong := slices.Concat(detachments(p, list[at].Networks), n.attachments(p, list[at].Networks))
+		wrong := slices.Concat(detachments(p, list[at].Networks), n.attachments(p, &list[at]))
 		if len(wrong) == 0 {
 			continue
 		}
@@ -63,10 +63,10 @@ func detachments(p *ledger.Placement, on []string) (list []ledger.Attach) {
 }
 
 // attachments returns the commands that add the cluster's networks which the container is on and
-// the placement lacks. It leaves out networks that tie their containers to another host.
-func (n *Node) attachments(p *ledger.Placement, on []string) (list []ledger.Attach) {
+// the placement lacks. It leaves out networks that tie their containers to another host, and namesakes of removed ones.
+func (n *Node) attachments(p *ledger.Placement, c *engine.Container) (list []ledger.Attach) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, name := range on {
+		for _, name := range c.Networks {
 			o := l.Object(ledger.Network, name)
 			if o == nil || slices.Contains(p.Networks, name) {
 				continue
@@ -74,7 +74,7 @@ func (n *Node) attachments(p *ledger.Placement, on []string) (list []ledger.Atta
 			if l.CheckAttach(p, name) != nil {
 				continue // it is tied to another host by now
 			}
-			if _, here := o.Instance(n.Cfg.ID); here {
+			if i, here := o.Instance(n.Cfg.ID); here && (c.NetworkIDs[name] == "" || c.NetworkIDs[name] == i.ID) {
 				list = append(list, ledger.Attach{Placement: p.ID, Network: name})
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -97,12 +98,29 @@ func (l *Local) AdmitCreate(ctx context.Context, p *ledger.Placement, body []byt
 	return body, err
 }
 
-// AdmitStart returns an error if the mounts of a container that is about to start are not allowed, or cannot be used.
+// AdmitStart returns an error if the mounts or networks of a container that is about to start are not allowed, or cannot be used.
 func (l *Local) AdmitStart(ctx context.Context, container string) error {
+	return l.admitUse(ctx, container, true)
+}
+
+// admitUse is AdmitStart, or without starts its part for a copy.
+func (l *Local) admitUse(ctx context.Context, container string, starts bool) error {
 	p := l.placementOf(container)
-	var has mounts
+	var has struct {
+		mounts
+		HostConfig      struct{ NetworkMode string }
+		NetworkSettings struct{ Networks map[string]struct{} }
+	}
 	if err := l.Inspect(ctx, container, &has); err != nil && p != nil && l.gateFor(p.Owner) != nil {
 		return err
+	}
+	if starts && p != nil { // the engine joins networks by name, and that of a removed one may be another user's by now
+		joining := *p
+		joining.Networks = slices.AppendSeq(slices.Clone(p.Networks), maps.Keys(has.NetworkSettings.Networks))
+		if len(has.NetworkSettings.Networks) == 0 { // engine 20.10 falls back on it
+			joining.Networks = append(joining.Networks, has.HostConfig.NetworkMode)
+		}
+		p = &joining
 	}
 	found, err := l.admitMounts(ctx, p, has.paths())
 	if err != nil {
@@ -124,7 +142,7 @@ func (l *Local) checkServers(ctx context.Context, found []resolvedPath) error {
 // admitCopy returns an error if files may not be copied into or out of a container. For each copy an engine
 // mounts the container's paths again, also while it runs, so a link may lead elsewhere than at its start.
 func (l *Local) admitCopy(r *http.Request, container string) error {
-	if err := l.AdmitStart(r.Context(), container); err != nil || r.Method != http.MethodPut {
+	if err := l.admitUse(r.Context(), container, false); err != nil || r.Method != http.MethodPut {
 		return err
 	}
 	return l.Cfg.Node.KeepHere(r.Context(), container)

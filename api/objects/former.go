@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ func (a *Objects) detachFormerUsers(c *fleet.Call, network string) (unstarted []
 	}
 	for _, p := range former {
 		if _, err := a.Decide(c.Context(), ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: network, Detach: true}}); err != nil && !wire.IsUnknown(err) {
-			return nil, err
+			return unstarted, err
 		}
 	}
 	return unstarted, nil
@@ -76,21 +77,24 @@ func planReconnect(p *ledger.Placement, network string, settings wire.Row) attac
 	}
 }
 
-// reconnect connects containers to a network that was just created. The network stays if that fails.
-func (a *Objects) reconnect(c *fleet.Call, network string, list []attachment) {
-	for _, t := range list {
-		id := t.container.Placement.ID
-		t.container.Placement = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(id) })
-		var err error
-		if t.network, err = a.lookUp(ledger.Network, network); err != nil || t.network.Object == nil || t.container.Placement == nil {
-			continue // removed in the meantime
-		}
-		answer, err := a.connectContainer(c, t)
-		if err == nil && answer.Status != http.StatusOK {
-			err = wire.ReadError(answer.Response(nil))
-		}
-		if err != nil {
-			a.Log.Warn("container not connected to the new network of its network's name", "container", t.container.Name, "network", network, "err", err)
-		}
+// reconnect connects a container to the network that was just created. If that was not created, the container counts as
+// a user of the name again, so that the next try finds it.
+func (a *Objects) reconnect(c *fleet.Call, t attachment, network string, created bool) (err error) {
+	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.container.Placement.ID) })
+	if p == nil || p.Container != t.container.Container {
+		return nil // removed or moved in the meantime
 	}
+	t.container.Placement = p
+	t.network, err = a.lookUp(ledger.Network, network)
+	if t.network.Object == nil && err == nil {
+		_, err = a.Decide(context.WithoutCancel(c.Context()), ledger.Command{Attach: &ledger.Attach{Placement: p.ID, Network: network}})
+	}
+	if t.network.Object == nil || err != nil || !created {
+		return err
+	}
+	answer, err := a.connectContainer(c, t)
+	if err == nil && answer.Status != http.StatusOK {
+		err = wire.ReadError(answer.Response(nil))
+	}
+	return err
 }

@@ -2,7 +2,9 @@ package objects_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
@@ -28,8 +30,11 @@ func TestStoppedContainersDoNotKeepARemovedNetworksName(t *testing.T) {
 				w.As("kim", ledger.Member)
 				leaveFormerUsers(h)
 				w.As(who, role)
+				h.Want(http.StatusBadRequest, "at most", wire.Post, "/networks/create", `{"Name":"shop","Labels":{"long":"`+strings.Repeat("x", 70000)+`"}}`)
 				h.Network("shop")
 				apitest.WantList(t, "users", w.NetworkUsers("shop"), "fresh")
+				time.Sleep(30 * time.Minute)
+				apitest.WantList(t, "users after reconciling", w.NetworkUsers("shop"), "fresh")
 				h.Want(http.StatusOK, `"db"`, wire.Get, "/containers/fresh/json", "")
 				if who == "kim" {
 					h.Want(http.StatusNoContent, "", wire.Post, "/containers/fresh/start", "")
@@ -45,6 +50,23 @@ func TestContainersOfAnotherUserKeepARemovedNetworksName(t *testing.T) {
 		leaveFormerUsers(w.Hosts[0])
 		w.As("lee", ledger.Member)
 		w.Hosts[0].Want(http.StatusConflict, "2 containers still use it", wire.Post, "/networks/create", `{"Name":"shop"}`)
+	})
+}
+
+func TestAContainerDoesNotStartOnAnotherUsersNetworkOfItsNetworksName(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.As("kim", ledger.Member)
+		leaveFormerUsers(h)
+		for _, name := range []string{"ran", "fresh"} { // as a create leaves them whose node has died
+			w.Propose(ledger.Command{Attach: &ledger.Attach{Placement: w.Placement(name).ID, Network: "shop", Detach: true}})
+		}
+		w.As("lee", ledger.Member)
+		h.Network("shop")
+		h.Create("lees", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"NetworkMode":"shop"}}`)
+		w.As("kim", ledger.Member)
+		h.Want(http.StatusForbidden, "network shop belongs to lee", wire.Post, "/containers/fresh/start", "")
+		h.Want(http.StatusOK, "", wire.Get, "/containers/ran/archive?path=/", "")
 	})
 }
 

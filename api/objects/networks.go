@@ -49,12 +49,14 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 	if err == nil {
 		answer, err = a.createObject(c, ledger.Network, name, wire.Raw(withField(body, "CheckDuplicate", true))) // engines before 25 would create a second one
 	}
+	for _, t := range unstarted {
+		if err := a.reconnect(c, t, name, err == nil && answer.Status/100 == 2); err != nil {
+			a.Log.Warn("container not connected to the new network of its network's name", "container", t.container.Name, "network", name, "err", err)
+		}
+	}
 	if err != nil {
 		wire.FailWith(w, err)
 		return
-	}
-	if answer.Status/100 == 2 {
-		a.reconnect(c, name, unstarted)
 	}
 	answer.CopyTo(w)
 }

@@ -287,9 +287,12 @@ func (t *Twin) endpoints(b *box) map[string]*network.EndpointSettings {
 			}
 		}
 	}
-	for name, asked := range b.asked { // a stopped container keeps a network that was removed
-		if asked != nil && t.objects.network(name) == nil {
-			on[name] = asked
+	for id, connected := range b.on { // a stopped container keeps a network that was removed
+		if name := t.objects.removed[id]; connected && name != "" && on[name] == nil {
+			on[name] = &network.EndpointSettings{NetworkID: id}
+			if asked := b.asked[name]; asked != nil {
+				on[name].IPAMConfig, on[name].Aliases = asked.IPAMConfig, asked.Aliases
+			}
 		}
 	}
 	return on

@@ -18,10 +18,11 @@ type objects struct {
 	volumes  map[string]*volume.Volume   // by name
 	files    map[string]content          // files of the volumes, by volume name
 	dirs     map[string]string           // by volume name: the real directory that has them instead; see Directories
+	removed  map[string]string           // names of removed networks, by ID
 }
 
 func newObjects() objects {
-	o := objects{map[string]*network.Inspect{}, map[string]*volume.Volume{}, map[string]content{}, map[string]string{}}
+	o := objects{map[string]*network.Inspect{}, map[string]*volume.Volume{}, map[string]content{}, map[string]string{}, map[string]string{}}
 	for _, name := range []string{"bridge", "host", "none"} {
 		o.add(network.CreateRequest{Name: name, CreateOptions: network.CreateOptions{Driver: strings.Replace(name, "none", "null", 1)}})
 	}
@@ -126,6 +127,7 @@ func (t *Twin) removeNetwork(c call) reply {
 		}
 	}
 	delete(t.objects.networks, n.ID)
+	t.objects.removed[n.ID] = n.Name
 	return reply{http.StatusNoContent, nil}
 }
 
