@@ -1,14 +1,17 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
+	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
@@ -48,7 +51,7 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-// forwardHalt sends a stop to the container's host. A move may overtake it before that.
+// forwardHalt sends a stop to the container's host. A move may overtake it before that, or on its way.
 func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
@@ -64,7 +67,23 @@ func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	a.noteStop(c.Context(), t)
-	a.Send(w, c, t.Node, t.Container)
+	answer := &wire.Recorder{Headers: http.Header{}}
+	a.Send(answer, c, t.Node, t.Container)
+	if types.Kind(answer.Headers.Get(types.HeaderRefusal)) == types.KindConflict && a.hasSuccessor(c.Context(), t) {
+		a.halt(w, c)
+		return
+	}
+	maps.Copy(w.Header(), answer.Headers)
+	w.WriteHeader(cmp.Or(answer.Status, http.StatusBadGateway))
+	w.Write(answer.Body.Bytes())
+}
+
+// hasSuccessor reports whether a move has replaced the container since t was looked up.
+func (a *Containers) hasSuccessor(ctx context.Context, t ledger.Target) bool {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	a.Cfg.Log.Read(ctx) // after an error the replica must do
+	return t.Placement != nil && a.Refresh(t).Placement.Container != t.Placement.Container
 }
 
 // haltUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.

@@ -422,6 +422,43 @@ func TestAContainerThatIsStoppedWhileItMovesStaysStopped(t *testing.T) {
 	})
 }
 
+// lateStops delays each stop by a minute.
+type lateStops struct{ rest http.RoundTripper }
+
+func (l lateStops) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(r.URL.Path, "/stop") {
+		time.Sleep(time.Minute)
+	}
+	return l.rest.RoundTrip(r)
+}
+
+func TestAStopThatReachesTheSourceAfterTheMoveFollowsTheContainer(t *testing.T) {
+	for _, knowsOfMove := range []bool{true, false} {
+		withMoves(t, func(w *apitest.World, h *apitest.Host) {
+			runNotebook(h, "")
+			source := w.Hosts[0].API.Local
+			source.Proxy = wire.Forward(lateStops{source.Proxy.Transport}, "the Docker Engine", h.API.Log, new(wire.Buffers))
+			resume, want := w.Hosts[1].PauseAt(crash.MigrateBegun), http.StatusNoContent
+			if knowsOfMove {
+				askMove(w, `{"host":"n2"}`)
+				want = http.StatusNotModified
+			}
+			stop := askLater(h, wire.Post, "/containers/nb/stop")
+			if !knowsOfMove {
+				askMove(w, `{"host":"n2"}`)
+			}
+			resume()
+			time.Sleep(2 * time.Minute)
+			if got, _ := stop(); got.Status != want {
+				t.Errorf("%+v, want %d", got, want)
+			}
+			if m := finishMove(w); m.Stage != types.MoveDone || m.Runs {
+				t.Errorf("%+v", m)
+			}
+		})
+	}
+}
+
 func TestAMoveIsCancelledUntilItHasArrived(t *testing.T) {
 	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
 		status, stage, host := http.StatusNoContent, types.MoveFailed, "n1"
