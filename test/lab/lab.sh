@@ -111,8 +111,9 @@ in_box() { local pid; pid=$(init "$1"); shift; nsenter --target "$pid" --net --u
 # it.
 daemon() {
   local i=$1 name=$2 dir=$lab/h$1; shift 2
+  # Under nohup, an engine would hand the ignored SIGHUP on to some of its exec sessions.
   # shellcheck disable=SC2016
-  in_box "h$i" sh -c 'setsid sh -c "$1" "$0" "$@" &' "$dir/$name.pid" 'echo $$ >"$0"; shift; exec "$@"' "$@" \
+  in_box "h$i" sh -c 'setsid sh -c "$1" "$0" "$@" &' "$dir/$name.pid" 'echo $$ >"$0"; shift; exec env --default-signal=HUP "$@"' "$@" \
     </dev/null >>"$dir/$name.log" 2>&1 9>&-
 }
 
