@@ -22,10 +22,12 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.holder(w, c)
 		return
 	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
+	if t, ok := a.Lookup(w, c, c.Ref); ok {
+		a.haltTarget(w, c, t)
 	}
+}
+
+func (a *Containers) haltTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
 	if t.Placement.IsMigrating() && a.haltMoving(w, c, t) {
 		return
 	}
@@ -47,15 +49,17 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		a.forwardHalt(w, c)
+		a.forwardHalt(w, c, a.Refresh(t))
 	}
 }
 
 // forwardHalt sends a stop to the container's host. A move may overtake it before that, or on its way.
-func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
+func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	var ok bool
+	if t.Placement == nil { // it may have got one back
+		if t, ok = a.Lookup(w, c, c.Ref); !ok {
+			return
+		}
 	}
 	if t.Placement.IsFrozen() {
 		if a.haltMoving(w, c, t) {
@@ -69,21 +73,24 @@ func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call) {
 	a.noteStop(c.Context(), t)
 	answer := &wire.Recorder{Headers: http.Header{}}
 	a.Send(answer, c, t.Node, t.Container)
-	if types.Kind(answer.Headers.Get(types.HeaderRefusal)) == types.KindConflict && a.hasSuccessor(c.Context(), t) {
-		a.halt(w, c)
-		return
+	if types.Kind(answer.Headers.Get(types.HeaderRefusal)) == types.KindConflict {
+		if next, found := a.findSuccessor(c.Context(), t); found {
+			a.haltTarget(w, c, next)
+			return
+		}
 	}
 	maps.Copy(w.Header(), answer.Headers)
 	w.WriteHeader(cmp.Or(answer.Status, http.StatusBadGateway))
 	w.Write(answer.Body.Bytes())
 }
 
-// hasSuccessor reports whether a move has replaced the container since t was looked up.
-func (a *Containers) hasSuccessor(ctx context.Context, t ledger.Target) bool {
+// findSuccessor returns the container that has replaced t, if it has the owner for whom the call was allowed.
+func (a *Containers) findSuccessor(ctx context.Context, t ledger.Target) (next ledger.Target, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	a.Cfg.Log.Read(ctx) // after an error the replica must do
-	return t.Placement != nil && a.Refresh(t).Placement.Container != t.Placement.Container
+	next = a.Refresh(t)
+	return next, next.Container != t.Container && next.Placement.Owner == t.Placement.Owner
 }
 
 // haltUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.

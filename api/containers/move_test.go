@@ -433,28 +433,40 @@ func (l lateStops) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAStopThatReachesTheSourceAfterTheMoveFollowsTheContainer(t *testing.T) {
-	for _, knowsOfMove := range []bool{true, false} {
-		withMoves(t, func(w *apitest.World, h *apitest.Host) {
-			runNotebook(h, "")
-			source := w.Hosts[0].API.Local
-			source.Proxy = wire.Forward(lateStops{source.Proxy.Transport}, "the Docker Engine", h.API.Log, new(wire.Buffers))
-			resume, want := w.Hosts[1].PauseAt(crash.MigrateBegun), http.StatusNoContent
-			if knowsOfMove {
-				askMove(w, `{"host":"n2"}`)
-				want = http.StatusNotModified
-			}
-			stop := askLater(h, wire.Post, "/containers/nb/stop")
-			if !knowsOfMove {
-				askMove(w, `{"host":"n2"}`)
-			}
-			resume()
-			time.Sleep(2 * time.Minute)
-			if got, _ := stop(); got.Status != want {
-				t.Errorf("%+v, want %d", got, want)
-			}
-			if m := finishMove(w); m.Stage != types.MoveDone || m.Runs {
-				t.Errorf("%+v", m)
-			}
+	for name, c := range map[string]struct {
+		ref, meanwhile string // the latter is a POST after the move
+		recorded       bool   // the stop finds the move begun
+		want           int
+	}{
+		"recorded":  {ref: "nb", recorded: true, want: http.StatusNotModified},
+		"overtaken": {ref: "nb", want: http.StatusNoContent},
+		"with host": {ref: "n1%2Fnb", want: http.StatusNoContent},
+		"renamed":   {ref: "nb", meanwhile: "/containers/nb/rename?name=other", want: http.StatusNoContent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMoves(t, func(w *apitest.World, h *apitest.Host) {
+				id, source := runNotebook(h, ""), w.Hosts[0].API.Local
+				source.Proxy = wire.Forward(lateStops{source.Proxy.Transport}, "the Docker Engine", h.API.Log, new(wire.Buffers))
+				resume := w.Hosts[1].PauseAt(crash.MigrateBegun)
+				if c.recorded {
+					askMove(w, `{"host":"n2"}`)
+				}
+				stop := askLater(h, wire.Post, "/containers/"+c.ref+"/stop")
+				if !c.recorded {
+					askMove(w, `{"host":"n2"}`)
+				}
+				if resume(); finishMove(w).Stage != types.MoveDone {
+					t.Fatal("it has not moved")
+				}
+				if c.meanwhile != "" {
+					h.Want(http.StatusNoContent, "", wire.Post, c.meanwhile, "")
+				}
+				time.Sleep(time.Minute)
+				if got, _ := stop(); got.Status != c.want {
+					t.Errorf("%+v, want %d", got, c.want)
+				}
+				h.Want(http.StatusOK, `"Running":false`, wire.Get, "/containers/"+id+"/json", "")
+			})
 		})
 	}
 }
