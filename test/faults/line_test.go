@@ -44,7 +44,7 @@ func TestThirtyWaitForFourGPUs(t *testing.T) {
 				h := l.Host(1 + i%3)
 				name := fmt.Sprint("job", i)
 				got := h.Run("docker", "-H", h.Agent(), "create", "--name", name, "--label", "ddocker.wait", "--gpus", "1", "busybox",
-					"sh", "-c", "nvidia-smi --query-gpu=uuid >>/ran; sleep 3; cat /ran")
+					"sh", "-c", "nvidia-smi --query-gpu=uuid >>/ran; sleep 3")
 				if got.Code != 0 && !strings.Contains(got.Stderr, "already in use") {
 					return errors.New(got.Stderr)
 				}
@@ -110,7 +110,8 @@ func life(h *lab.Host, name string) (lived, error) {
 	if in[0].State.Status != "exited" {
 		return lived{}, fmt.Errorf("%s is %s", name, in[0].State.Status)
 	}
-	ran := strings.Fields(h.Run("docker", "-H", h.Agent(), "logs", name).Stdout)
+	// A file, because the logs lack what a container prints while its engine is dead.
+	ran := strings.Fields(h.Run("sh", "-c", `docker -H "$1" cp "$2:/ran" - | tar -xO`, "sh", h.Agent(), name).Stdout)
 	if len(ran) != 1 {
 		return lived{}, fmt.Errorf("%s ran with %v", name, ran)
 	}
