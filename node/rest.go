@@ -208,7 +208,8 @@ func (n *Node) giveBack(p *ledger.Placement, policy string, end *ledger.End) err
 	}
 	n.forgetAlone(p)
 	n.Cfg.Crash.At(crash.RestFreed)
-	if policy == "" {
+	// The ledger ignores a rest that a stale replica has proposed. Then only the engine has the policy.
+	if now := n.placement(p.ID); policy == "" || now == nil || now.Restart == "" {
 		return nil
 	}
 	return n.setRestart(p.Container, "")

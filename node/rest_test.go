@@ -273,6 +273,35 @@ func TestEngineDoesNotStartARestingContainerByItself(t *testing.T) {
 	}, "GPU-a")
 }
 
+// After a reboot, a host's replica may still show an earlier run. The ledger ignores the end of that one.
+func TestAnIgnoredRestLeavesTheRestartPolicyWithTheEngine(t *testing.T) {
+	resting(t, func(h *nodetest.Host) {
+		r := whole(1, 1)
+		r.Host = h.ID
+		p, index := h.Reserve("notebook", r)
+		status, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(`{"Image":"busybox:latest","HostConfig":{"RestartPolicy":{"Name":"always"}}}`))
+		if err != nil {
+			t.Fatalf("%d %s %v", status, reply, err)
+		}
+		id := nodetest.IDIn(t, reply)
+		begun(h, id)
+		var ignored atomic.Bool
+		h.Replica.Before(func(c ledger.Command) {
+			if c.Rest != nil && ignored.CompareAndSwap(false, true) {
+				h.W.Propose(c)
+				h.W.Propose(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: h.ID}})
+			}
+		})
+		stop(h, id)
+		h.W.Within(2*node.RestAfter, "a rest is ignored", ignored.Load)
+		h.W.Within(2*time.Minute, "it rests", func() bool { return h.W.Placement(p.ID).Rests() })
+		begun(h, id)
+		if now := policy(h, id); now != "always" {
+			t.Errorf("after the start the policy is %q", now)
+		}
+	}, "GPU-a")
+}
+
 // Plain docker on the host starts a container without asking the cluster.
 func TestRestingContainerThatRunsGetsItsPlaceAgain(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
