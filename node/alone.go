@@ -99,6 +99,11 @@ func (n *Node) adopt(p *ledger.Placement) error {
 	if n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, _ = l.Regain(p) }); grant != nil && !hasCards(has, grant) {
 		return taken
 	}
+	if grant != nil && p.Restart != "" && has.Restart == "" { // with its place, the ledger forgets the policy
+		if err := n.setRestart(p.Container, p.Restart); err != nil {
+			return err
+		}
+	}
 	now, err := n.regain(p, true)
 	if err != nil {
 		return err

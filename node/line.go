@@ -284,16 +284,16 @@ func (n *Node) start(p *ledger.Placement) error {
 			return fmt.Errorf("port %s of host %s is in use by a process of the host", taken, n.Cfg.Name)
 		}
 	}
-	if p.Restart != "" {
-		if err := n.setRestart(p.Container, p.Restart); err != nil {
-			return err
-		}
-	}
 	id, done, err := n.Ready(n.Life, p.Container)
 	if err != nil {
 		return err
 	}
-	done()
+	if p.Restart != "" { // under the lock: until then, its last rest may still take the policy
+		err = n.setRestart(id, p.Restart)
+	}
+	if done(); err != nil {
+		return err
+	}
 	has, err := n.Cfg.Engine.Fixed(n.Life, id)
 	if err != nil || has.Started != "" && has.Started != n.callOf(p).before { // by a client, or in an earlier life of the agent
 		return err

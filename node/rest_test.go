@@ -79,6 +79,19 @@ func policy(h *nodetest.Host, id string) string {
 	return ""
 }
 
+// createWithPolicy makes a container with one GPU and this restart policy, in JSON.
+func createWithPolicy(h *nodetest.Host, policy string) (*ledger.Placement, string) {
+	h.W.Helper()
+	r := whole(1, 1)
+	r.Host = h.ID
+	p, index := h.Reserve("notebook", r)
+	status, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(`{"Image":"busybox:latest","HostConfig":{"RestartPolicy":`+policy+`}}`))
+	if err != nil {
+		h.W.Fatalf("%d %s %v", status, reply, err)
+	}
+	return p, nodetest.IDIn(h.W.T, reply)
+}
+
 func whole(cores, gpus int64) sched.Request {
 	return sched.Request{MilliCPU: cores * sched.Core, Memory: 1 << 30, GPUs: make([]sched.GPUWish, gpus), Ports: []sched.PortWish{{Host: 8888, Container: 8888, Proto: "tcp"}}}
 }
@@ -251,14 +264,7 @@ func TestContainerThatIsMadeAnewDuringAReconciliationKeepsItsPlace(t *testing.T)
 
 func TestEngineDoesNotStartARestingContainerByItself(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
-		r := whole(1, 1)
-		r.Host = h.ID
-		p, index := h.Reserve("notebook", r)
-		status, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(`{"Image":"busybox:latest","HostConfig":{"RestartPolicy":{"Name":"on-failure","MaximumRetryCount":3}}}`))
-		if err != nil {
-			t.Fatalf("%d %s %v", status, reply, err)
-		}
-		id := nodetest.IDIn(t, reply)
+		p, id := createWithPolicy(h, `{"Name":"on-failure","MaximumRetryCount":3}`)
 		begun(h, id)
 		stop(h, id)
 		rests(h, p)
@@ -276,14 +282,7 @@ func TestEngineDoesNotStartARestingContainerByItself(t *testing.T) {
 // After a reboot, a host's replica may still show an earlier run. The ledger ignores the end of that one.
 func TestAnIgnoredRestLeavesTheRestartPolicyWithTheEngine(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
-		r := whole(1, 1)
-		r.Host = h.ID
-		p, index := h.Reserve("notebook", r)
-		status, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(`{"Image":"busybox:latest","HostConfig":{"RestartPolicy":{"Name":"always"}}}`))
-		if err != nil {
-			t.Fatalf("%d %s %v", status, reply, err)
-		}
-		id := nodetest.IDIn(t, reply)
+		p, id := createWithPolicy(h, `{"Name":"always"}`)
 		begun(h, id)
 		var ignored atomic.Bool
 		h.Replica.Before(func(c ledger.Command) {
@@ -305,12 +304,16 @@ func TestAnIgnoredRestLeavesTheRestartPolicyWithTheEngine(t *testing.T) {
 // Plain docker on the host starts a container without asking the cluster.
 func TestRestingContainerThatRunsGetsItsPlaceAgain(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
-		p, id := h.Create("train", whole(2, 1))
+		p, id := createWithPolicy(h, `{"Name":"always"}`)
 		begun(h, id)
 		stop(h, id)
 		rests(h, p)
+		h.W.Within(time.Second, "the engine has no policy", func() bool { return policy(h, id) == "" })
 		h.Start(id)
 		h.W.Within(2*time.Minute, "it has its place", func() bool { return !h.W.Placement(p.ID).Rests() })
+		if now := policy(h, id); now != "always" {
+			t.Errorf("with its place it has the policy %q", now)
+		}
 	}, "GPU-a")
 }
 
