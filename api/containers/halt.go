@@ -55,10 +55,13 @@ func (a *Containers) haltTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 
 // forwardHalt sends a stop to the container's host. A move may overtake it before that, or on its way.
 func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
-	var ok bool
-	if t.Placement == nil { // it may have got one back
-		if t, ok = a.Lookup(w, c, c.Ref); !ok {
+	if t.Placement == nil { // it may have got one back, and its name may be another container's by now
+		now, ok := a.Lookup(w, c, c.Ref)
+		if !ok {
 			return
+		}
+		if now.Container == t.Container || now.Placement != nil && now.Placement.Had(t.Container) {
+			t = now
 		}
 	}
 	if t.Placement.IsFrozen() {
@@ -67,7 +70,8 @@ func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call, t ledger.
 		}
 		t = a.Refresh(t)
 	}
-	if t, ok = a.Reach(w, c, t); !ok {
+	t, ok := a.Reach(w, c, t)
+	if !ok {
 		return
 	}
 	a.noteStop(c.Context(), t)
