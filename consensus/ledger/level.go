@@ -57,6 +57,10 @@ const level14 = 14
 // level15 is the first level at which containers move with their files, and have backups.
 const level15 = 15
 
+// level16 is the first level at which quotas have a hard limit, at which a copy says whether it is consistent and
+// outlives a lost container, and at which the container that a restore leaves behind has a placement.
+const level16 = 16
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
