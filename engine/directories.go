@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
@@ -181,7 +182,21 @@ func (e *Engine) UnusedVolume(ctx context.Context, name string) (dir string, err
 	return v.Mountpoint, nil
 }
 
-// logOf returns where an engine keeps what docker logs shows. For drivers that it cannot read, that is a cache.
+// IsLogExternal reports whether a container with this configuration may have a log that is not in its [Directories], so
+// that no copy of its files has the log. Engines cache only the logs that they cannot read from the driver. They can read
+// those of journald, and those of some plugins.
+func IsLogExternal(log container.LogConfig) bool {
+	switch log.Type {
+	case "", "none", "json-file", "local":
+		return false
+	case "awslogs", "fluentd", "gcplogs", "gelf", "logentries", "splunk", "syslog":
+		uncached, _ := strconv.ParseBool(log.Config["cache-disabled"]) // false if it is not set
+		return uncached
+	}
+	return true
+}
+
+// logOf returns where an engine keeps what docker logs shows, unless [IsLogExternal].
 func logOf(driver, dir, id string) Log {
 	switch driver {
 	case "json-file":

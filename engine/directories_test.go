@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/system"
 )
 
@@ -26,5 +27,19 @@ func TestStorageThatIsOutOfReachIsNamed(t *testing.T) {
 	}
 	if _, ok := errors.AsType[*OutOfReachError](err); !ok {
 		t.Errorf("an engine on another machine: %v", err)
+	}
+}
+
+func TestLogsThatEnginesKeepInNoFileAreExternal(t *testing.T) {
+	uncached := map[string]string{"cache-disabled": "true"}
+	for want, logs := range map[bool][]container.LogConfig{
+		false: {{Type: "json-file"}, {Type: "local", Config: uncached}, {Type: "none"}, {Type: "syslog"}},
+		true:  {{Type: "journald"}, {Type: "syslog", Config: uncached}, {Type: "grafana/loki-docker-driver:latest"}},
+	} {
+		for _, log := range logs {
+			if IsLogExternal(log) != want {
+				t.Errorf("%v: want %v", log, want)
+			}
+		}
 	}
 }

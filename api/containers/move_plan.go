@@ -16,6 +16,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/engine"
 	"ddocker/files"
 	"ddocker/sched"
 )
@@ -256,6 +257,10 @@ func (m *planner) complete() {
 	m.Bytes, m.Files, m.ImageBytes = m.size.Bytes(), m.size.Files, m.lackedImageBytes(to)
 	if !m.asked.Wait {
 		m.To = m.Hosts.Name(to)
+	}
+	var log container.LogConfig
+	if json.Unmarshal(m.inspection.HostConfig["LogConfig"], &log) == nil && engine.IsLogExternal(log) {
+		m.Warnings = append(m.Warnings, fmt.Sprintf(`the log of %s is not copied, because the log driver %s keeps it: "ddocker logs %[1]s" will start empty`, m.Name, log.Type))
 	}
 	if to == m.p.Node {
 		m.Migrate.Candidates, m.Migrate.Volumes, m.Bytes = m.Migrate.Candidates[:1], nil, m.size.Layer

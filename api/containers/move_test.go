@@ -703,3 +703,12 @@ func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
 		}
 	})
 }
+
+func TestAMoveWarnsOfALogThatItCannotCopy(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, `"LogConfig":{"Type":"journald"}`)
+		for _, move := range []string{`"host":"n2"`, `"nanoCpus":1000000000`} {
+			w.WantWords(strings.Join(askMove(w, `{"dryRun":true,`+move+`}`).Warnings, "\n"), "the log of nb is not copied", "journald")
+		}
+	})
+}

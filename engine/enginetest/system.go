@@ -39,6 +39,7 @@ func (t *Twin) info(call) reply {
 		Containers: len(t.containers), Images: len(t.images),
 		CPUSet: !t.rootless, CPUCfsQuota: !t.rootless, MemoryLimit: true,
 		Runtimes:       map[string]system.RuntimeWithStatus{"runc": {}},
+		Plugins:        system.PluginsInfo{Log: []string{"journald"}},
 		DefaultRuntime: "runc", LiveRestoreEnabled: true,
 		Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
 	}
