@@ -17,6 +17,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
+	"ddocker/engine/enginetest"
 	"ddocker/node"
 )
 
@@ -185,6 +186,20 @@ func TestAGangWithRetriesWaitsForItsMachineAndAStoppedOneIsNotDone(t *testing.T)
 		first.wantJob(time.Minute, "llm", "runs", "done")
 		first.halt("llm")
 		first.wantJob(0, "llm", "stopped", "stopped")
+	})
+}
+
+func TestAGangThatEndsHoldsItsPlacesOnlyAsLongAsTheLimitsAllow(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		first, second := w.runningGang("llm")
+		w.must(nil, first.configure(w.soon(), `{"limits": {"*": {"grace": "1s", "max_grace": "10s"}}}`))
+		second.twin.HandleTerm(func(enginetest.Term) {})
+		go first.docker().ContainerStop(w.soon(), "llm-0", container.StopOptions{Timeout: new(-1)})
+		for _, runs := range []bool{true, false} {
+			if time.Sleep(8 * time.Second); second.inspectOwn("llm-1").State.Running != runs {
+				t.Errorf("it runs: %t", !runs)
+			}
+		}
 	})
 }
 

@@ -21,7 +21,10 @@ import (
 func (n *Node) wakeAlone(p *ledger.Placement, err error) error {
 	var grant *sched.Grant
 	var free bool
-	n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, free = l.Regain(p) })
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		grant, _, free = l.Regain(p)
+		free = free && l.CheckHardLimit(p, p.Node, grant) == nil
+	})
 	if !free || p.Waits() {
 		return err
 	}

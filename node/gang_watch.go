@@ -238,7 +238,9 @@ func (n *Node) stopMember(p *ledger.Placement) error {
 		if outcome := now.Gang().Outcome; outcome != nil {
 			grace = outcome.Grace
 		}
-		err = n.Cfg.Engine.Stop(n.Life, p.Container, grace)
+		if grace, err = n.capGrace(now, grace); err == nil {
+			err = n.Cfg.Engine.Stop(n.Life, p.Container, grace)
+		}
 	}
 	n.unlockContainer(p.Container)
 	if err != nil && !engine.IsNotFound(err) {
@@ -247,4 +249,21 @@ func (n *Node) stopMember(p *ledger.Placement) error {
 	n.restSoon(p.Container)
 	clock.Tick(n.Life, LineEvery) // until it rests, each look would ask the engine again
 	return err
+}
+
+// capGrace returns the seconds that a member gets to end, or nil for its own stop timeout. A round that ends is not
+// preempted, so with limits it must end within the owner's longest grace.
+func (n *Node) capGrace(p *ledger.Placement, asked *int) (*int, error) {
+	limits := ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits
+	if limits == nil {
+		return asked, nil
+	}
+	if asked == nil {
+		has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
+		if err != nil || has.StopTimeout == 0 {
+			return nil, err
+		}
+		asked = &has.StopTimeout
+	}
+	return new(int(limits.Of(p.Owner).CapStopTimeout(*asked) / time.Second)), nil
 }

@@ -44,8 +44,8 @@ func (n *Node) freeze(p *ledger.Placement, m *migration) error {
 		}
 	}
 	if has.Running || has.Restart != "" { // its policy may have started it since
-		grace := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) time.Duration { return l.Shares().Of(p.Owner).Grace })
-		stop := func() error { return n.Cfg.Engine.Interrupt(n.Life, container, prolongGrace(grace, &has)) }
+		grace := prolongGrace(n.allowanceOf(p.Owner), &has)
+		stop := func() error { return n.Cfg.Engine.Interrupt(n.Life, container, grace) }
 		if stop() != nil { // it may have got its signal; after an abort it would count as running, and then end
 			if err := stop(); err != nil {
 				return err

@@ -51,7 +51,7 @@ func (n *Node) Place(ctx context.Context, c ledger.Reserve) (*ledger.Placement, 
 		if refusal = ledger.RefusalIn(err); refusal == nil {
 			return nil, 0, fmt.Errorf("reserve a place for %s: %w", c.Name, err)
 		}
-		if refusal.Code != ledger.Full && (refusal.Code != ledger.Unknown || given == c.ImageID) {
+		if refusal.OverLimit || refusal.Code != ledger.Full && (refusal.Code != ledger.Unknown || given == c.ImageID) {
 			break
 		}
 		// Other creates took all candidates, or the image's name means another image by now: look

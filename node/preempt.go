@@ -175,7 +175,7 @@ func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, 
 // callOffStop lets a container run on. An earlier life of the agent may have signalled it, and its end would then be
 // taken for a success. So the stop is called off only when it has outlived its grace.
 func (n *Node) callOffStop(p *ledger.Placement, has *engine.Fixed) error {
-	if !n.stages.hasLasted(p, graceOf(p, has)+yieldEvery) {
+	if !n.stages.hasLasted(p, n.graceOf(p, has)+yieldEvery) {
 		return nil
 	}
 	_, err := n.record(ledger.Command{Reprieve: &ledger.Reprieve{Placement: p.ID, Node: n.Cfg.ID}})
@@ -183,27 +183,28 @@ func (n *Node) callOffStop(p *ledger.Placement, has *engine.Fixed) error {
 }
 
 // graceOf returns how long a preempted container has from SIGTERM to SIGKILL. Its own --stop-timeout may prolong that.
-func graceOf(p *ledger.Placement, has *engine.Fixed) time.Duration {
-	return prolongGrace(p.Preemption.Grace, has)
+func (n *Node) graceOf(p *ledger.Placement, has *engine.Fixed) time.Duration {
+	return max(p.Preemption.Grace, n.allowanceOf(p.Owner).CapStopTimeout(has.StopTimeout))
 }
 
-func prolongGrace(grace time.Duration, has *engine.Fixed) time.Duration {
-	own := time.Duration(min(has.StopTimeout, int(settings.MaxGrace/time.Second))) * time.Second
-	if own < 0 {
-		own = settings.MaxGrace
-	}
-	return max(grace, own)
+func (n *Node) allowanceOf(user string) settings.Allowance {
+	return ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits.Of(user)
+}
+
+// prolongGrace is graceOf for a container that the cluster stops for another reason.
+func prolongGrace(limit settings.Allowance, has *engine.Fixed) time.Duration {
+	return max(limit.Grace, limit.CapStopTimeout(has.StopTimeout))
 }
 
 // terminate stops a preempted container, which must be locked.
 func (n *Node) terminate(p *ledger.Placement, has *engine.Fixed) error {
 	n.Cfg.Crash.At(crash.PreemptDecided)
 	done, _ := n.findStop(p)
-	if done == engine.SignalledAll && !n.stages.hasLasted(p, graceOf(p, has)+yieldEvery) {
+	if done == engine.SignalledAll && !n.stages.hasLasted(p, n.graceOf(p, has)+yieldEvery) {
 		return nil // the engine is at it, unless the request has not reached it
 	}
 	n.auditPreemption(p)
-	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, graceOf(p, has), done, func(now engine.Signalled) { n.noteStop(p, now) }); err != nil {
+	if err := n.Cfg.Engine.Terminate(n.Life, p.Container, n.graceOf(p, has), done, func(now engine.Signalled) { n.noteStop(p, now) }); err != nil {
 		return err
 	}
 	n.changeRun(p.Container, func(run *lastRun) { run.stopped = time.Now() })

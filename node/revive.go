@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
@@ -30,10 +29,10 @@ func (n *Node) shelve(d ledger.Displaced) error {
 	if err := n.readLedger(); err != nil {
 		return err
 	}
-	due, grace, name := false, time.Duration(0), d.Name+"-on-"+unfitInName.ReplaceAllString(n.Cfg.Name, "-")
+	due, owner, name := false, "", d.Name+"-on-"+unfitInName.ReplaceAllString(n.Cfg.Name, "-")
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		now := l.DisplacedAs(d.Container)
-		due, grace = now != nil && now.Shelved.IsZero(), l.Shares().Of(l.OutsiderOwners()[d.Container]).Grace
+		due, owner = now != nil && now.Shelved.IsZero(), l.OutsiderOwners()[d.Container]
 	})
 	has, err := n.Cfg.Engine.Fixed(n.Life, d.Container)
 	if err != nil || !due {
@@ -44,7 +43,7 @@ func (n *Node) shelve(d ledger.Displaced) error {
 	}
 	n.Cfg.Crash.At(crash.ShelveFound)
 	if has.Running || has.Restart != "" { // its policy may have started it since
-		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(grace, &has)))
+		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(n.allowanceOf(owner), &has)))
 	}
 	if err != nil {
 		return err

@@ -24,11 +24,13 @@ const Unlimited = -1
 const (
 	DefaultNotice = 15 * time.Minute
 	DefaultGrace  = 2 * time.Minute
+	// DefaultMaxGrace is how far a container's own stop timeout may extend its grace.
+	DefaultMaxGrace = time.Hour
 )
 
 // Bounds of the values of a limit.
 const (
-	MaxGrace  = time.Hour
+	maxGrace  = time.Hour
 	maxNotice = 24 * time.Hour
 	maxTime   = 366 * 24 * time.Hour
 	maxGPUs   = 1 << 20
@@ -44,6 +46,9 @@ type Limit struct {
 	Idle   time.Duration `json:",omitempty"`
 	Notice time.Duration `json:",omitempty"`
 	Grace  time.Duration `json:",omitempty"`
+
+	HardGPUs *int          `json:",omitempty"`
+	MaxGrace time.Duration `json:",omitempty"`
 }
 
 // Allowance is the limit that holds for one user.
@@ -55,16 +60,41 @@ type Allowance struct {
 	Time, Idle time.Duration
 	// Notice is the time from that request to SIGTERM, and Grace from then to SIGKILL.
 	Notice, Grace time.Duration
+	// HardGPUs is how many GPUs the user's containers may hold that are never preempted, or [Unlimited].
+	HardGPUs int
+	// MaxGrace is the longest grace that a container gets by its own stop timeout. It is at least Grace.
+	MaxGrace time.Duration
 }
 
 // Of returns what holds for a user.
 func (l Limits) Of(user string) Allowance {
 	own, all := l[user], l[Everybody]
+	grace := cmp.Or(own.Grace, all.Grace, DefaultGrace)
 	return Allowance{
 		GPUs: *cmp.Or(own.GPUs, all.GPUs, new(Unlimited)),
 		Time: max(0, cmp.Or(own.Time, all.Time)), Idle: max(0, cmp.Or(own.Idle, all.Idle)),
-		Notice: cmp.Or(own.Notice, all.Notice, DefaultNotice), Grace: cmp.Or(own.Grace, all.Grace, DefaultGrace),
+		Notice: cmp.Or(own.Notice, all.Notice, DefaultNotice), Grace: grace,
+		HardGPUs: *cmp.Or(own.HardGPUs, all.HardGPUs, new(Unlimited)),
+		MaxGrace: max(grace, cmp.Or(own.MaxGrace, all.MaxGrace, DefaultMaxGrace)),
 	}
+}
+
+// CapStopTimeout returns a container's stop timeout, which is in seconds and negative for ever, as far as MaxGrace allows it.
+func (a Allowance) CapStopTimeout(seconds int) time.Duration {
+	if seconds < 0 || seconds > int(a.MaxGrace/time.Second) {
+		return a.MaxGrace
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// SetsHardLimits reports whether the settings have fields that only hosts with version 16 of the log can read.
+func (s *Settings) SetsHardLimits() bool {
+	for _, l := range s.Limits {
+		if l.HardGPUs != nil || l.MaxGrace != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.
@@ -98,7 +128,7 @@ func (r *reader) limits(c cursor) Limits {
 		_, isLine := c.value.Value.(*hujson.Object)
 		switch {
 		case !isLine && user != "" && strings.ContainsAny(user[:1], "_/#$"): // a comment, as in other objects
-		case !isLine && slices.Contains([]string{"gpus", "time", "idle", "notice", "grace"}, fieldName(user)):
+		case !isLine && slices.Contains([]string{"gpus", "time", "idle", "notice", "grace", fieldName("hard_gpus"), fieldName("max_grace")}, fieldName(user)):
 			r.fail(at, `limits are given by user: write "limits": {"*": {%s: …}} for everybody`, quote(user))
 		case user != Everybody && !ValidUser(user):
 			r.fail(at, `must be "*" or the name of a user: %s`, UserNameRule)
@@ -111,15 +141,13 @@ func (r *reader) limits(c cursor) Limits {
 
 func (r *reader) limit(c cursor) (l Limit) {
 	c.fields(
-		field{"gpus", func(c cursor) {
-			if l.GPUs = new(Unlimited); !c.saysNone() {
-				*l.GPUs = int(c.whole(0, maxGPUs))
-			}
-		}},
+		field{"gpus", func(c cursor) { l.GPUs = c.gpusOrNone() }},
+		field{"hard_gpus", func(c cursor) { l.HardGPUs = c.gpusOrNone() }},
 		field{"time", func(c cursor) { l.Time = c.durationOrNone() }},
 		field{"idle", func(c cursor) { l.Idle = c.durationOrNone() }},
 		field{"notice", func(c cursor) { l.Notice = c.duration(maxNotice, "") }},
-		field{"grace", func(c cursor) { l.Grace = c.duration(MaxGrace, "") }},
+		field{"grace", func(c cursor) { l.Grace = c.duration(maxGrace, "") }},
+		field{"max_grace", func(c cursor) { l.MaxGrace = c.duration(maxNotice, "") }},
 	)
 	return l
 }
@@ -128,6 +156,13 @@ func (r *reader) limit(c cursor) (l Limit) {
 func (c cursor) saysNone() bool {
 	lit, ok := c.value.Value.(hujson.Literal)
 	return ok && (lit.Kind() == 'n' || lit.Kind() == '"' && slices.Contains([]string{"none", "unlimited"}, fieldName(lit.String())))
+}
+
+func (c cursor) gpusOrNone() *int {
+	if c.saysNone() {
+		return new(Unlimited)
+	}
+	return new(int(c.whole(0, maxGPUs)))
 }
 
 func (c cursor) durationOrNone() time.Duration {
@@ -169,14 +204,16 @@ func formatLimits(limits Limits) (rows []string) {
 	for _, user := range slices.Sorted(maps.Keys(limits)) {
 		l := limits[user]
 		var parts []string
-		if l.GPUs != nil && *l.GPUs == Unlimited {
-			parts = append(parts, `"gpus": "none"`)
-		} else if l.GPUs != nil {
-			parts = append(parts, fmt.Sprintf(`"gpus": %d`, *l.GPUs))
+		for i, n := range []*int{l.GPUs, l.HardGPUs} {
+			if name := []string{"gpus", "hard_gpus"}[i]; n != nil && *n == Unlimited {
+				parts = append(parts, fmt.Sprintf(`"%s": "none"`, name))
+			} else if n != nil {
+				parts = append(parts, fmt.Sprintf(`"%s": %d`, name, *n))
+			}
 		}
-		for i, d := range []time.Duration{l.Time, l.Idle, l.Notice, l.Grace} {
+		for i, d := range []time.Duration{l.Time, l.Idle, l.Notice, l.Grace, l.MaxGrace} {
 			if d != 0 {
-				parts = append(parts, fmt.Sprintf(`"%s": "%s"`, []string{"time", "idle", "notice", "grace"}[i], formatDuration(d)))
+				parts = append(parts, fmt.Sprintf(`"%s": "%s"`, []string{"time", "idle", "notice", "grace", "max_grace"}[i], formatDuration(d)))
 			}
 		}
 		rows = append(rows, fmt.Sprintf("%s: {%s}", quote(user), strings.Join(parts, ", ")))

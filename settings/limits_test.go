@@ -10,16 +10,16 @@ import (
 )
 
 func TestAUsersLimitAddsToThatOfEverybody(t *testing.T) {
-	f, err := settings.Parse("i", []byte(`{"Limits": {"_note": "for the deadline", "*": {"GPUs": 2.0, "time": "3 D", "idle": "1h30m"},
-		" carol ": {"gpus": 4, "idle": null}, "guest": {"gpus": 0, "time": "7d", "notice": "90s", "grace": "10m"}, "LAB\\dave": {"gpus": "None", "time": "none"}}}`))
+	f, err := settings.Parse("i", []byte(`{"Limits": {"_note": "for the deadline", "*": {"GPUs": 2.0, "time": "3 D", "idle": "1h30m", "hard_gpus": 2},
+		" carol ": {"gpus": 4, "idle": null, "max_grace": "5m"}, "guest": {"gpus": 0, "time": "7d", "notice": "90s", "grace": "10m", "max_grace": "1m", "hard_gpus": 0}, "LAB\\dave": {"gpus": "None", "time": "none", "Hard_GPUs": "none"}}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for user, want := range map[string]settings.Allowance{
-		"alice":    {GPUs: 2, Time: 72 * time.Hour, Idle: 90 * time.Minute, Notice: 15 * time.Minute, Grace: 2 * time.Minute},
-		"carol":    {GPUs: 4, Time: 72 * time.Hour, Idle: 0, Notice: 15 * time.Minute, Grace: 2 * time.Minute},
-		"guest":    {GPUs: 0, Time: 168 * time.Hour, Idle: 90 * time.Minute, Notice: 90 * time.Second, Grace: 10 * time.Minute},
-		`LAB\dave`: {GPUs: settings.Unlimited, Time: 0, Idle: 90 * time.Minute, Notice: 15 * time.Minute, Grace: 2 * time.Minute},
+		"alice":    {GPUs: 2, Time: 72 * time.Hour, Idle: 90 * time.Minute, Notice: 15 * time.Minute, Grace: 2 * time.Minute, HardGPUs: 2, MaxGrace: time.Hour},
+		"carol":    {GPUs: 4, Time: 72 * time.Hour, Idle: 0, Notice: 15 * time.Minute, Grace: 2 * time.Minute, HardGPUs: 2, MaxGrace: 5 * time.Minute},
+		"guest":    {GPUs: 0, Time: 168 * time.Hour, Idle: 90 * time.Minute, Notice: 90 * time.Second, Grace: 10 * time.Minute, HardGPUs: 0, MaxGrace: 10 * time.Minute},
+		`LAB\dave`: {GPUs: settings.Unlimited, Time: 0, Idle: 90 * time.Minute, Notice: 15 * time.Minute, Grace: 2 * time.Minute, HardGPUs: settings.Unlimited, MaxGrace: time.Hour},
 	} {
 		if got := f.Limits.Of(user); got != want {
 			t.Errorf("%s has %+v, want %+v", user, got, want)

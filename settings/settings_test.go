@@ -36,11 +36,10 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		},
 		Buffer:        settings.Buffer{Cores: 5, Memory: 10 * gib},
 		StartPort:     25000,
-		Options:       []string{"-v /home:/home"},
 		ImageReplicas: 2,
 		ImageDisk:     85,
 		Stopped:       settings.StoppedRests,
-		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2), Time: 72 * time.Hour, Idle: 2 * time.Hour}},
+		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2), HardGPUs: new(2), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
 	}
 	if !reflect.DeepEqual(f.Settings, want) {
 		t.Errorf("settings are\n%+v, want\n%+v", f.Settings, want)

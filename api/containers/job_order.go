@@ -64,6 +64,10 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		job.Body = string(o.body)
 	}
 	o.Reserve.Job, o.Reserve.Wait = job, true
+	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsHardLimits) { // older nodes would take the job for a part of a compose project
+		o.Reserve.Project = ""
+		delete(o.Reserve.Labels, wire.LabelProject)
+	}
 	return a.checkKeepsJobs()
 }
 

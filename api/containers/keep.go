@@ -47,7 +47,7 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 	case t.Placement.AutoRemove:
 		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptAutoRemove})
 		return
-	case t.Placement.IsComposed():
+	case ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsComposed(t.Placement) }):
 		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptCompose})
 		return
 	}

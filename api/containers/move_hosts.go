@@ -81,7 +81,7 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, left []string, only strin
 		fallthrough
 	case refusal == nil:
 		return &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: cannot + joinReasons(m.passed)}
-	case refusal.Code != ledger.Full:
+	case refusal.Code != ledger.Full, refusal.OverLimit:
 		return refusal
 	case m.asked.Host != "":
 		m.Migrate.Request.Host, m.Migrate.Request.HostReason = m.Hosts.Name(only), "it was named"

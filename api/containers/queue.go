@@ -56,11 +56,16 @@ func (a *Containers) Line() []Waiter {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		known := map[string]outlook{} // many ask for the same
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		view := standing.NewView(l, nil, now)
+		view, gate := standing.NewView(l, nil, now), l.Gate()
 		for _, p := range l.Line(now) {
 			row := types.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
+			}
+			if over := gate.CheckHardLimit(p); over != nil {
+				row.Why = over.Message
+				rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for its owner's hard limit"}})
+				continue
 			}
 			if p.Job != nil {
 				if row.Why = jobs().explainBar(p); row.Why != "" {

@@ -38,7 +38,7 @@ const (
 // container uses is on several hosts.
 func isFull(err error) bool {
 	var refusal *ledger.Refusal
-	return errors.As(err, &refusal) && (refusal.Code == ledger.Full || refusal.Code == ledger.Invalid)
+	return errors.As(err, &refusal) && !refusal.OverLimit && (refusal.Code == ledger.Full || refusal.Code == ledger.Invalid)
 }
 
 // relocate moves the containers that tie an order to a host without room, or to several hosts. It

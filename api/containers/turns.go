@@ -84,7 +84,7 @@ func (a *Containers) askHolders(ctx context.Context, list []*ledger.Placement) s
 
 // asWaiter returns a reservation as far as it decides who would make way for it. It lacks the ports.
 func asWaiter(r *ledger.Reserve) *ledger.Placement {
-	w := &ledger.Placement{Owner: r.Owner, Request: r.Request, Spare: r.Spare, Time: r.Time, Job: r.Job}
+	w := r.Draft()
 	w.Request.Ports = nil
 	return w
 }
@@ -131,8 +131,11 @@ func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger
 
 // chooseRoom returns when there should be room for a container in line. Room and the prospect may be nil.
 func chooseRoom(room *time.Time, is *types.Prospect) *time.Time {
-	if is != nil && len(is.Leaving) > 0 && (room == nil || is.At.Before(*room)) {
-		return &is.At
+	if is == nil || len(is.Leaving) == 0 {
+		return room
+	}
+	if at := cmp.Or(is.Ends, is.At); at.After(time.Now()) && (room == nil || at.Before(*room)) {
+		return &at
 	}
 	return room
 }
@@ -181,7 +184,7 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	w := asWaiter(r)
 	if !lacksRoom(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 		shares := l.Shares()
-		return shares != nil && shares.Covers(w)
+		return shares != nil && shares.Covers(w) && l.Gate().CheckHardLimit(w) == nil
 	}) {
 		return err
 	}
@@ -219,11 +222,13 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning st
 func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	shares := l.Shares()
 	has, share := shares.HeldBeside(p), shares.Of(p.Owner).GPUs
-	beyond := shares.IsBeyond(p) || p.NeverMakesWay() && len(p.Grant.GPUs) > 0 && share != settings.Unlimited && shares.Held(p.Owner) > share
+	beyond := shares.IsBeyond(p) || l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0 && share != settings.Unlimited && shares.Held(p.Owner) > share
 	switch {
+	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
+		return l.Gate().CheckHardLimit(p).Message
 	case p.Spare && p.AutoRemove:
 		return "this container will not make way although it is spare: with --rm its files would be lost"
-	case p.Spare && p.IsComposed():
+	case p.Spare && l.IsComposed(p):
 		return "this container will not make way although it is spare: it is a part of a compose project"
 	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
@@ -242,11 +247,11 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 		subject = "each further member of job " + p.Job.Name
 	}
 	switch {
-	case p.Waits() && p.NeverMakesWay():
+	case p.Waits() && l.NeverMakesWay(p):
 		return head + ": no other user makes way for " + subject
 	case p.Waits(): // a gang waits also if there is room
 		return head + ": no other user makes way for " + subject + ", and once it runs it makes way when somebody waits"
-	case p.NeverMakesWay():
+	case l.NeverMakesWay(p):
 		return head + ": this one is never stopped and fills that share first, so older ones may have to make way when somebody waits"
 	}
 	return head + ": " + subject + " makes way when somebody waits"

@@ -81,6 +81,10 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 				may[h.ID] = true
 			}
 		}
+		if over := l.Gate().CheckHardLimit(p); over != nil {
+			x.Says = explainHardLimit(over)
+			return
+		}
 		if bar := l.Gate().Bar(p); p.Waits() && bar != ledger.BarNone {
 			if x.Says = "It waits for other jobs: "; bar == ledger.BarMates {
 				x.Says = "It waits for its job: "
@@ -111,6 +115,14 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
+}
+
+// explainHardLimit returns a sentence about a container that the hard limit keeps from starting.
+func explainHardLimit(over *ledger.Refusal) string {
+	if over.Prospect == ledger.Later {
+		return "It cannot start now: " + over.Message + "."
+	}
+	return "It cannot start: " + over.Message + "."
 }
 
 // explainEnd returns a sentence that says why the container's last run has failed, or "".
@@ -256,9 +268,11 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 			x.Says = fmt.Sprintf("It would run now, on host %s.", l.Node(on).Name)
 			return
 		}
-		switch {
+		switch over := l.CheckHardLimitOf(r, now, a.answering(may)); {
 		case never(x.Hosts):
 			x.Says = "No host could run it, even if the host were empty."
+		case over != nil:
+			x.Says, x.Hosts = explainHardLimit(over), []types.HostReason{}
 		case slices.ContainsFunc(x.Hosts, func(h types.HostReason) bool { return h.OnlyRoom }):
 			x.Says, waits = fmt.Sprintf("It would be %s in line.", ledger.Ordinal(l.WouldStand(r, now))), true
 		default:

@@ -314,11 +314,11 @@ func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path strin
 	l.Proxy.ServeHTTP(w, out)
 }
 
-// stopIfNeeded stops a container that a restart makes anew, with the terms of that request. It reports whether
-// the restart may go on; otherwise it has answered.
+// stopIfNeeded stops a container that a restart makes anew, or that may be slow to stop, with the terms of that request.
+// It reports whether the restart may go on; otherwise it has answered.
 func (l *Local) stopIfNeeded(w http.ResponseWriter, restart *http.Request, container string) bool {
 	must, err := l.Cfg.Node.MustStopFirst(restart.Context(), container)
-	if must {
+	if must || err == nil && l.mayOutlastGrace(restart, container) {
 		stop := restart.Clone(restart.Context())
 		stop.URL.Path = strings.TrimSuffix(stop.URL.Path, "restart") + "stop"
 		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"regexp"
+	"strconv"
 	"time"
 
 	"ddocker/api/wire"
@@ -32,6 +33,27 @@ func (l *Local) makeReady(ctx context.Context, container string) (id string, don
 	}
 	l.freePlaces(ctx)
 	return l.Cfg.Node.Ready(ctx, container)
+}
+
+// mayOutlastGrace reports whether the stop of a restart may take longer than the grace that the limits give. A container
+// cannot be preempted during a restart, so such a stop must come before.
+func (l *Local) mayOutlastGrace(restart *http.Request, container string) bool {
+	var grace time.Duration
+	l.Cfg.Log.View(func(lg *ledger.Ledger) {
+		if p := lg.PlacementOf(container); p != nil && lg.Settings().Limits != nil {
+			grace = lg.Settings().Limits.Of(p.Owner).Grace
+		}
+	})
+	if grace == 0 {
+		return false
+	}
+	seconds, err := strconv.Atoi(restart.URL.Query().Get("t"))
+	if err != nil {
+		var in struct{ Config struct{ StopTimeout int } }
+		l.Inspect(restart.Context(), container, &in) // after an error the restart fails, too
+		seconds = in.Config.StopTimeout
+	}
+	return seconds < 0 || seconds > int(grace/time.Second)
 }
 
 // noteStop returns a writer that tells the node of a successful stop before the client hears of it.

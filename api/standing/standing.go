@@ -98,7 +98,7 @@ func (v *View) addClocks(s *types.Standing, p *ledger.Placement) {
 	case !p.Occupies() && p.Gang() == nil:
 		s.Exempt = types.ExemptSmall
 		return
-	case p.IsComposed():
+	case v.ledger.IsComposed(p):
 		s.Exempt = types.ExemptCompose
 	}
 	var asleep time.Duration
@@ -153,7 +153,9 @@ func (v *View) Prospect(w *ledger.Placement) *types.Prospect {
 				is.Leaving = append(is.Leaving, one)
 			}
 		}
-		is.At = v.ledger.DueAt(w.ID)
+		if is.At = v.ledger.DueAt(w.ID); !is.At.After(v.now) {
+			is.Ends, is.Latest = v.findEnds(w)
+		}
 	}
 	if !v.shares.Covers(w) {
 		is.Spare, is.Beyond = w.Spare, !w.Spare
@@ -162,6 +164,21 @@ func (v *View) Prospect(w *ledger.Placement) *types.Prospect {
 		return nil
 	}
 	return &is
+}
+
+// findEnds returns Ends and Latest of a prospect whose notices are over. Only its host knows a container's stop timeout.
+func (v *View) findEnds(w *ledger.Placement) (ends, latest time.Time) {
+	for _, p := range v.ledger.LeavingFor(w.ID) {
+		signalled := v.now.UTC().Truncate(time.Second)
+		if p.IsStopping() {
+			signalled = p.Preemption.At
+		}
+		ends, latest = later(ends, signalled.Add(p.Preemption.Grace)), later(latest, signalled.Add(v.shares.LongestGrace(p)))
+	}
+	if ends.After(v.now) {
+		return ends, latest
+	}
+	return latest, latest
 }
 
 // Hide returns a standing, which may be nil, without the names that a reader may not see.

@@ -54,6 +54,8 @@ const (
 type Job struct {
 	Name, User string
 	Created    time.Time
+	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it, and not those of older agents.
+	Own *bool `json:",omitempty"`
 	// How many members are in each state.
 	Waits, Runs, Done, Failed, Stopped int
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
@@ -116,3 +118,6 @@ func (j *Job) ListMembers(states ...JobState) (names []string) {
 	}
 	return names
 }
+
+// IsForeign reports whether the job is known to be another user's than the caller's.
+func (j *Job) IsForeign() bool { return j.Own != nil && !*j.Own }

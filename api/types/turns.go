@@ -60,6 +60,9 @@ type Prospect struct {
 	// Leaving get SIGTERM at At, or have got it then.
 	Leaving []Leaver  `json:",omitempty"`
 	At      time.Time `json:",omitzero"`
+	// From At on, Latest is when they are killed whatever their stop timeouts are. Ends is the end of their grace, and Latest
+	// once that is over.
+	Ends, Latest time.Time `json:",omitzero"`
 	// None makes way for one that would be Beyond its owner's share, or is Spare.
 	Beyond, Spare bool `json:",omitempty"`
 	// MadeWay is set if it stands in line because it has made way itself.

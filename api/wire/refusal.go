@@ -34,7 +34,9 @@ func FailWith(w http.ResponseWriter, err error) {
 		case ledger.Busy:
 			w.Header().Set(HeaderBusy, "1")
 		case ledger.Full:
-			kind, err = types.Kind(refusal.Prospect), refusal.Between("", `: see "ddocker nodes"`)
+			if kind = types.Kind(refusal.Prospect); !refusal.OverLimit {
+				err = refusal.Between("", `: see "ddocker nodes"`)
+			}
 		}
 	} else if refused, ok := errors.AsType[*StatusError](err); ok {
 		status, kind = refused.Status, refused.Kind

@@ -253,13 +253,21 @@ func DescribeProspect(is *types.Prospect, now time.Time) string {
 	}
 	switch {
 	case len(is.Leaving) > 0:
-		words = append(words, nameLeavers(is.Leaving)+" "+formatDue(is.At, now))
+		words = append(words, nameLeavers(is.Leaving)+" "+formatLeaving(is, now))
 	case is.Spare:
 		words = append(words, "it is spare, so none makes way for it")
 	case is.Beyond:
 		words = append(words, "it is beyond its owner's share, so none makes way for it")
 	}
 	return strings.Join(words, "; ")
+}
+
+// formatLeaving says when the containers of a prospect get their signal, and from then on how long they may take.
+func formatLeaving(is *types.Prospect, now time.Time) string {
+	if is.Latest.IsZero() {
+		return formatDue(is.At, now)
+	}
+	return "by " + FormatClock(is.Latest, now) + " at the latest"
 }
 
 // nameLeavers returns "nb (bob) makes way", or the like for several.
@@ -289,7 +297,7 @@ func ExplainProspect(is *types.Prospect, now time.Time) string {
 	}
 	switch {
 	case len(is.Leaving) > 0:
-		says = append(says, "For it, "+nameLeavers(is.Leaving)+" "+formatDue(is.At, now)+".")
+		says = append(says, "For it, "+nameLeavers(is.Leaving)+" "+formatLeaving(is, now)+".")
 	case is.Spare:
 		says = append(says, "None makes way for it: it is spare.")
 	case is.Beyond:

@@ -228,7 +228,7 @@ func (p *Placement) changeJob(change func(*Job)) {
 	}
 }
 
-// Bar is why a member of a job gets no place, even if there is room.
+// Bar is why a container gets no place, even if there is room.
 type Bar uint8
 
 // The bars.
@@ -237,12 +237,14 @@ const (
 	BarAfter        // see Job.After
 	BarParallel     // see Job.Parallel
 	BarMates        // not all members of its gang are made and wait
+	BarLimit        // its owner's hard limit: see Gate.CheckHardLimit
 )
 
 // Gate tells the bars of many placements. It is valid as long as its ledger does not change.
 type Gate struct {
 	ledger *Ledger
-	placed map[string]int // how many members have a place or an earmark, by job; nil until it is needed
+	placed map[string]int         // how many members have a place or an earmark, by job; nil until it is needed
+	exempt map[string]*exemptGPUs // by owner; filled as needed
 }
 
 // Gate returns a Gate for the present state.
@@ -251,6 +253,8 @@ func (l *Ledger) Gate() *Gate { return &Gate{ledger: l} }
 // Bar returns what keeps a placement without a place from getting one.
 func (g *Gate) Bar(p *Placement) Bar {
 	switch {
+	case g.CheckHardLimit(p) != nil:
+		return BarLimit
 	case p.Job == nil:
 	case p.Gang() != nil && !isWhole(g.ledger.Mates(p)):
 		return BarMates
@@ -268,6 +272,9 @@ func (g *Gate) Bar(p *Placement) Bar {
 func (g *Gate) pass(p *Placement) {
 	if p.Job != nil && p.Job.Parallel > 0 && !p.IsEarmarked() {
 		g.counts()[p.Job.Name]++
+	}
+	if g.ledger.hasHardLimit(p) && !p.IsEarmarked() {
+		g.exemptOf(p.Owner).promised += g.ledger.countWanted(p)
 	}
 }
 
@@ -290,6 +297,7 @@ func (l *Ledger) hasLineForSlots(job *Job) bool {
 }
 
 // refuseBarred refuses a place for a placement that has a bar, or would have one if those before it had their places.
+// The hard limit is left to the check of the grant, which is exact.
 func (l *Ledger) refuseBarred(p *Placement, before map[string]*ahead) *Refusal {
 	gate := l.Gate()
 	for _, room := range before {
@@ -297,7 +305,7 @@ func (l *Ledger) refuseBarred(p *Placement, before map[string]*ahead) *Refusal {
 			gate.pass(other)
 		}
 	}
-	if gate.Bar(p) == BarNone {
+	if bar := gate.Bar(p); bar == BarNone || bar == BarLimit {
 		return nil
 	}
 	r := refuse(Full, `container %s must wait for other jobs: see "ddocker why %s"`, p.Name, p.Name).Refusal

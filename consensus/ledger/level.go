@@ -113,6 +113,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.Configure != nil && c.Configure.SetsHardLimits():
+		return level16
 	case c.ofEvacuation(), c.ofMigration(), c.ofBackups():
 		return level15
 	case c.ofPreemption(), c.Configure != nil && c.Configure.SetsTurns():

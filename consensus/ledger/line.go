@@ -280,7 +280,7 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, ma
 		}
 		r := w.next(h.ID)
 		g, _, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
-		if !ok || !may(h.ID) || l.isKept(h.ID, w, &r, now) {
+		if !ok || !may(h.ID) || l.isKept(h.ID, w, &r, now) || l.CheckHardLimit(w, h.ID, g) != nil {
 			continue
 		}
 		l.takeAhead(rooms, h.ID, w, g)
@@ -419,13 +419,16 @@ func (l *Ledger) inLine(n *Node, r *sched.Request, at *ahead) *sched.Lack {
 
 // stand puts a reservation in line that finds no room now. Its container is made on the first
 // candidate that could hold it if it were empty.
-func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, turn *Turn) {
+func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, turn *Turn, overLimit *Refusal) {
 	for _, n := range nodes {
 		if grant, _, ok := sched.Allocate(emptied(n), &c.Request, l.settings.StartPort, l.ports.next); ok {
-			return n, grant, &Turn{Since: now, Rank: now}
+			if overLimit = l.checkCouldWait(c.Draft(), n.Node, grant); overLimit != nil {
+				continue
+			}
+			return n, grant, &Turn{Since: now, Rank: now}, nil
 		}
 	}
-	return nil, nil, nil
+	return nil, nil, nil, overLimit
 }
 
 // tooSmall returns why no node could hold the reservation even if it were empty.
@@ -500,6 +503,9 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 		if !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
+		}
+		if refusal := l.CheckHardLimit(p, n.Node, grant); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 		if p.Turn.Roam != nil && n.Node != p.Node {
 			return l.roam(p, n, grant)

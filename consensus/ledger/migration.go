@@ -333,6 +333,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	asks := p.resized(c.Request)
 	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
 	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
+	var overLimit *Refusal
 	for _, id := range c.Candidates {
 		n := l.nodes[id]
 		if n == nil {
@@ -350,12 +351,18 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 				place, lack, ok = l.grantOn(n, asks, before[id])
 			}
 		}
+		if ok && holds {
+			if refusal := l.CheckHardLimit(p, id, place); refusal != nil {
+				overLimit = preferCurable(overLimit, refusal)
+				continue
+			}
+		}
 		if ok {
 			return &Side{Node: id, Type: c.Type, Request: asks.Request, Place: *place, Holds: holds}, nil
 		}
 		misfit.Lacks = append(misfit.Lacks, lack)
 	}
-	return nil, NoRoom(&misfit, prospect)
+	return nil, cmp.Or(overLimit, NoRoom(&misfit, prospect))
 }
 
 func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {

@@ -46,6 +46,10 @@ func (l *Ledger) move(c *Move) Result {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
+		if l.checkHardLimitOfAll(group, id, grants) != nil {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: its GPUs would exceed the owner's hard limit"})
+			continue
+		}
 		for i, old := range group {
 			l.relocate(old, n, grants[i])
 		}

@@ -67,16 +67,19 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
 		roomy = nil
 	}
-	n, replaces, grant := l.allocate(c, roomy, &misfit, at)
+	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
 	var last *sched.Grant
 	var turn *Turn
 	prospect := Later // the proposer has found room on the candidates
 	if grant == nil && c.Wait {
-		if n, last, turn = l.stand(c, open, at.UTC()); last != nil {
+		if n, last, turn, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
 		} else if len(open) > 0 {
 			misfit, prospect = *l.tooSmall(c, open), Unfit
 		}
+	}
+	if grant == nil && overLimit != nil {
+		return Result{Refusal: overLimit}
 	}
 	if grant == nil {
 		return Result{Refusal: NoRoom(&misfit, prospect)}
@@ -109,15 +112,15 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 
 // allocate computes the grant of a reservation on the first of the nodes that has room. If one has
 // room without the places that resting placements had, those stay free for them. The grant is nil
-// if there is no room; misfit then gets what the nodes lack.
-func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now time.Time) (on *Node, replaces string, grant *sched.Grant) {
+// if there is no room; misfit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
+func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
 	before := l.aheadOf("", now)
-	asks := &Placement{Time: c.Time}
+	draft := c.Draft()
 	for _, sparing := range []bool{true, false} {
 		for _, n := range nodes {
 			host, replaces := l.vacated(n, c)
 			if replaces == "" {
-				if l.isKept(n.Node, asks, &c.Request, now) {
+				if l.isKept(n.Node, draft, &c.Request, now) {
 					if !sparing {
 						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords})
 					}
@@ -130,8 +133,18 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 				}
 			}
 			grant, lack, ok := sched.Allocate(host, &c.Request, l.settings.StartPort, l.ports.next)
+			if ok && replaces != "" && l.hasHardLimit(draft) { // on other GPUs, the two would count twice
+				if over, fits := l.allocateOver(host, c, l.placements[replaces]); fits {
+					grant = over
+				}
+			}
 			if ok {
-				return n, replaces, grant
+				refusal := l.CheckHardLimit(draft, n.Node, grant)
+				if refusal == nil {
+					return n, replaces, grant, nil
+				}
+				overLimit = preferCurable(overLimit, refusal)
+				continue
 			}
 			if why := l.inLine(n, &c.Request, before[n.Node]); why != nil && replaces == "" {
 				lack = *why
@@ -141,7 +154,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 			}
 		}
 	}
-	return nil, "", nil
+	return nil, "", nil, overLimit
 }
 
 // vacated returns the node's host as it looks to the reservation: without the placement that the

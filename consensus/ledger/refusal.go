@@ -18,6 +18,8 @@ type Refusal struct {
 	Sentence Sentence `json:"sentence,omitempty"`
 	// Prospect says, with the code Full, whether the container could stand in line.
 	Prospect Prospect `json:"prospect,omitempty"`
+	// OverLimit says, with the code Full, that the owner's hard limit is in the way, and not a lack of room.
+	OverLimit bool `json:"overLimit,omitempty"`
 }
 
 // Prospect says whether waiting helps a container that finds no room. The zero value leaves that open.

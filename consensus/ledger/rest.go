@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -278,6 +279,9 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		p.Stopped, p.Preemption = false, nil
 		p.changeJob(func(job *Job) { job.Retried = 0 })
 	}
+	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
 		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
 		return l.replace(&p)
@@ -285,7 +289,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if !ok {
 		return Result{Refusal: l.cannotWake(old, lack)}
 	}
-	if refusal := l.refuseBarred(old, nil); refusal != nil && !c.Runs {
+	if refusal := cmp.Or(l.refuseBarred(old, nil), l.CheckHardLimit(old, old.Node, grant)); refusal != nil && !c.Runs {
 		return Result{Refusal: refusal}
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })

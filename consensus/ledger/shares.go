@@ -26,12 +26,18 @@ func (r Reason) NeedsNotice() bool { return r == ReasonAsleep || r == ReasonTime
 // labelProject is the label that compose gives to the containers of a project.
 const labelProject = "com.docker.compose.project"
 
-// IsComposed reports whether the container is a part of a compose project. Those are never preempted.
-func (p *Placement) IsComposed() bool { return p.Project != "" || p.Labels[labelProject] != "" }
+// IsComposed reports whether the container is a part of a compose project. Those are never preempted. Compose
+// makes no jobs, so the label of a job was added by hand.
+func (l *Ledger) IsComposed(p *Placement) bool {
+	if p.Job != nil && l.KeepsHardLimits() {
+		return false
+	}
+	return p.Project != "" || p.Labels[labelProject] != ""
+}
 
 // NeverMakesWay reports whether the container is a part of a compose project, or would be removed at its end. Those
 // fill their owner's share first, also if they are spare.
-func (p *Placement) NeverMakesWay() bool { return p.IsComposed() || p.AutoRemove }
+func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
 // HeldSince returns the leader's time when the placement got its present place.
 func (p *Placement) HeldSince() time.Time { return later(p.Created, p.Woke) }
@@ -62,7 +68,7 @@ func (l *Ledger) Shares() *Shares {
 	}
 	s := &Shares{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
 	for _, p := range l.placements {
-		if len(p.Grant.GPUs) > 0 && (!p.Spare || p.NeverMakesWay()) && !p.IsStopping() {
+		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverMakesWay(p)) && !p.IsStopping() {
 			s.holders[p.Owner] = append(s.holders[p.Owner], p)
 		}
 	}
@@ -127,6 +133,11 @@ func (s *Shares) Of(user string) settings.Allowance {
 		return settings.Limits{}.Of(user)
 	}
 	return s.limits.Of(user)
+}
+
+// LongestGrace returns how long a container that must make way has after SIGTERM at most, whatever its stop timeout is.
+func (s *Shares) LongestGrace(p *Placement) time.Duration {
+	return max(p.Preemption.Grace, s.Of(p.Owner).MaxGrace)
 }
 
 // Held returns how many GPUs count for a user's share.
@@ -199,7 +210,7 @@ func (s *Shares) IsBeyond(p *Placement) bool {
 func (s *Shares) markBeyond(holders []*Placement, share int) {
 	yes := map[bool]int{true: 1}
 	slices.SortFunc(holders, func(a, b *Placement) int {
-		return cmp.Or(yes[b.NeverMakesWay()]-yes[a.NeverMakesWay()], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(yes[s.ledger.NeverMakesWay(b)]-yes[s.ledger.NeverMakesWay(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
 	gpus := map[string]bool{}
 	for _, p := range holders {
@@ -245,7 +256,7 @@ func (s *Shares) SleepsAt(p *Placement, asleep time.Duration, now time.Time) tim
 
 // Applies reports whether a container may be preempted for the reason. It has done no work for the time asleep.
 func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
-	if s == nil || p.State() != StateHolding || !p.IsMade() || p.IsComposed() || p.IsMigrating() {
+	if s == nil || p.State() != StateHolding || !p.IsMade() || s.ledger.IsComposed(p) || p.IsMigrating() {
 		return false
 	}
 	var from time.Time

@@ -132,10 +132,20 @@ func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 			list = append(list, n)
 		}
 	}
-	if on, _, grant := l.allocate(c, list, &sched.Misfit{}, now); grant != nil {
+	if on, _, grant, _ := l.allocate(c, list, &sched.Misfit{}, now); grant != nil {
 		return on.Node
 	}
 	return ""
+}
+
+// CheckHardLimitOf returns the refusal of a reservation that has no room on the nodes because of the hard limit, or nil.
+func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Refusal {
+	var list []*Node
+	for _, id := range nodes {
+		list = append(list, l.nodes[id])
+	}
+	_, _, _, overLimit := l.allocate(c, list, &sched.Misfit{}, now)
+	return cmp.Or(overLimit, l.Gate().CheckHardLimit(c.Draft()))
 }
 
 // RoomAgain is RoomFor for a resting placement, if it asked for the resources and the time of c.

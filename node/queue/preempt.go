@@ -7,15 +7,14 @@ import (
 	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 const (
 	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a card
 	// needs a moment until it is free.
 	calmFor = time.Minute
-	// stopWithin is how long a stop may take until room is sought on other hosts.
-	stopWithin = settings.MaxGrace + 5*time.Minute
+	// killWithin is how long a stop may outlast the longest grace until room is sought on other hosts.
+	killWithin = 5 * time.Minute
 	// maxSought is for how many different entries of the line room is sought at a time.
 	maxSought = 256
 )
@@ -56,7 +55,7 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
-		if v.IsStopping() && now.Sub(v.Preemption.At) > stopWithin {
+		if v.IsStopping() && now.Sub(v.Preemption.At) > p.shares.LongestGrace(v)+killWithin {
 			p.stuck[v.Node] = true
 		}
 	}

@@ -16,6 +16,7 @@ func TestWhoMakesWay(t *testing.T) {
 		sleeper = oneLeft + "add nb bob a 1; sleep nb 3h;"
 		noticed = sleeper + "add w alice any 1;"
 		two     = twoLeft + "add nb bob a 1; add nb2 carol a 1; sleep nb 3h; sleep nb2 3h;"
+		hard    = `limits {"*": {"gpus": 2, "hard_gpus": 1, "idle": "2h"}, "rich": {"gpus": "none"}};`
 		gang    = "add a1 rich a 3; add b1 rich b 3; add g bob any 1 gang;"
 	)
 	for name, story := range map[string]string{
@@ -59,6 +60,11 @@ func TestWhoMakesWay(t *testing.T) {
 		"or is a gang":                                         "add a1 rich a 3; add b1 rich b 3; add nb bob a 1; sleep nb 3h; add w alice any 1 gang; fail w1; yield w0 a; end nb; want w0=rests nb=runs",
 		"not after its owner's stop":                           noticed + "yield w a; end nb; stop nb; end w 127; want nb=rests",
 		"not for another failure":                              noticed + "yield w a; end nb; end w 1; want nb=rests; fail w; start w; want nb=rests w=rests",
+		"a job, whatever its labels say":                       twoLeft + "add j hog a 2 job compose; add w alice any 1; want j=share/w/0",
+		"not for a waiter at its hard limit":                   hard + sleeper + "rm b1; add r alice b 1 rm; add b2 rich b 3; add w alice any 1 rm; none; rm r; want w=runs",
+		"not for more than the hard limit in all":              hard + two + "add w alice any 1 rm; add w2 alice any 1 compose; want nb2=asleep/w/15 nb=runs",
+		"the hard limit queues, and holds no other up":         hard + "add r alice a 1 rm; add r2 alice a 1 compose; add r3 alice a 1 rm; add n alice a 1; add x bob a 1 rm; want r2=waits n=runs x=runs; rm r; want r2=runs r3=waits",
+		"a stop that takes longer than max_grace":              "limits {\"*\": {\"idle\": \"2h\", \"max_grace\": \"10m\"}}; add a1 rich a 3; add nb bob a 1; add b1 rich b 3; add nb2 carol b 1; sleep nb 3h; add w alice any 1; yield w a; sleep nb2 3h; pass 14m; want nb2=runs; pass 2m; want nb2=asleep/w/15",
 		"not compose":                                          oneLeft + "add nb bob a 1 compose; sleep nb 3h; add w alice any 1; none",
 		"not what would be removed":                            oneLeft + "add nb bob a 1 rm spare; sleep nb 3h; add w alice any 1; none",
 		"not on a host that does not say":                      sleeper + "silent a; add w alice any 1; none",

@@ -110,7 +110,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
 			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
-				m.Request.AllGPUs && !p.shares.CoversGPUs(w, len(h.Cards)*len(entrants), p.findSleepers(w.Owner)) {
+				m.Request.AllGPUs && !p.mayTakeAll(w, len(h.Cards)*len(entrants)) {
 				continue
 			}
 			asked[h.ID] = true
@@ -121,6 +121,11 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 		}
 	}
 	return offers
+}
+
+// mayTakeAll reports whether others make way for an entry of the line that asks for all GPUs, and would get this many.
+func (p *planner) mayTakeAll(w *ledger.Placement, gpus int) bool {
+	return p.shares.CoversGPUs(w, gpus, p.findSleepers(w.Owner)) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
 
 // hasFailedOn reports whether a node could not make one of the containers a while ago.

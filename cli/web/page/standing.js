@@ -55,7 +55,7 @@ export function describeProspect(is) {
   const names = is.Leaving.slice(0, shownLeavers).map(one => nameContainer(one.Name, one.User));
   if (is.Leaving.length > names.length) names.push(`${is.Leaving.length - names.length} more`);
   const last = names.pop();
-  return (names.length ? `${names.join(', ')} and ${last} make way ` : last + ' makes way ') + describeDue(is.At);
+  return (names.length ? `${names.join(', ')} and ${last} make way ` : last + ' makes way ') + (is.Latest ? `by ${clock(is.Latest)} at the latest` : describeDue(is.At));
 }
 
 // findClosest returns the member of a job that is closest to making way, as {Name, Standing}.

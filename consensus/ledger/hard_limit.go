@@ -1,0 +1,175 @@
+package ledger
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"ddocker/sched"
+	"ddocker/settings"
+)
+
+// Preemption cannot bring a user back within the quota if the containers are exempt from it. So the GPUs of a user's
+// exempt containers have a hard limit, and every grant is checked against it. Only settings of level 16 have one.
+
+// KeepsHardLimits reports whether all nodes read hard limits, and preempt a job whatever its labels say.
+func (l *Ledger) KeepsHardLimits() bool { return l.level >= level16 }
+
+// Draft returns the placement that a reservation would make, as far as limits and the queue look at it.
+func (c *Reserve) Draft() *Placement {
+	return &Placement{Name: c.Name, Owner: c.Owner, Request: c.Request, Spare: c.Spare, Time: c.Time, Job: c.Job,
+		AutoRemove: c.AutoRemove, Project: c.Project, Labels: c.Labels}
+}
+
+// hasHardLimit reports whether the GPUs of a placement count for a hard limit.
+func (l *Ledger) hasHardLimit(p *Placement) bool {
+	return l.settings.Limits != nil && l.NeverMakesWay(p) && l.settings.Limits.Of(p.Owner).HardGPUs != settings.Unlimited
+}
+
+// exemptGPUs is what counts for a user's hard limit.
+type exemptGPUs struct {
+	// held is a set, so a container and the one that replaces it count once for the GPUs that they share.
+	held map[string]bool
+	// promised is the number of GPUs that queued containers are about to get.
+	promised int
+}
+
+// findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
+func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
+	has := &exemptGPUs{held: map[string]bool{}}
+	for _, p := range l.placements {
+		if p.Owner != owner || p.ID == but || !l.NeverMakesWay(p) {
+			continue
+		}
+		if p.IsEarmarked() {
+			has.promised += l.countWanted(p)
+		}
+		maps.Copy(has.held, l.findHeldGPUs(p))
+	}
+	return has
+}
+
+// findHeldGPUs returns the GPUs of a placement. A migration holds two places and ends with one, so the larger counts.
+func (l *Ledger) findHeldGPUs(p *Placement) map[string]bool {
+	own, other := map[string]bool{}, map[string]bool{}
+	l.addGPUs(own, p.Node, &p.Grant)
+	if m := p.Migration; m != nil && m.Other.Holds && l.nodes[m.Other.Node] != nil {
+		l.addGPUs(other, m.Other.Node, &m.Other.Place)
+	}
+	if len(other) > len(own) {
+		return other
+	}
+	return own
+}
+
+// CheckHardLimit refuses a grant on a node, in place of what the placement holds, if the grant takes the owner beyond
+// the hard limit. A grant that adds nothing passes also after the limit was lowered, so a move or a recreate still works.
+func (l *Ledger) CheckHardLimit(p *Placement, node string, g *sched.Grant) *Refusal {
+	return l.checkHardLimitOfAll([]*Placement{p}, node, []sched.Grant{*g})
+}
+
+// checkHardLimitOfAll is CheckHardLimit for placements that get their grants together.
+func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []sched.Grant) *Refusal {
+	added := map[string]int{} // by owner: what earlier placements of the group have gained
+	for i, p := range group {
+		if len(grants[i].GPUs) == 0 || !l.hasHardLimit(p) {
+			continue
+		}
+		others, wanted := l.findExemptGPUs(p.Owner, p.ID), map[string]bool{}
+		l.addGPUs(wanted, node, &grants[i])
+		before, after := maps.Clone(others.held), maps.Clone(others.held)
+		if now := l.placements[p.ID]; now != nil {
+			maps.Copy(before, l.findHeldGPUs(now))
+		}
+		maps.Copy(after, wanted)
+		beside := others.promised + added[p.Owner]
+		if len(after) > len(before) && len(after)+beside > l.settings.Limits.Of(p.Owner).HardGPUs {
+			return l.refuseOverLimit(p, len(wanted), len(others.held)+beside)
+		}
+		added[p.Owner] += max(0, len(after)-len(before))
+	}
+	return nil
+}
+
+// checkCouldWait refuses a place in the queue to a placement that is beyond the hard limit even alone.
+func (l *Ledger) checkCouldWait(p *Placement, node string, g *sched.Grant) *Refusal {
+	if !l.hasHardLimit(p) {
+		return nil
+	}
+	wanted := map[string]bool{}
+	if l.addGPUs(wanted, node, g); len(wanted) <= l.settings.Limits.Of(p.Owner).HardGPUs {
+		return nil
+	}
+	return l.refuseOverLimit(p, len(wanted), 0)
+}
+
+// allocateOver is [sched.Allocate] for a reservation that takes the GPUs of the placement that it replaces first.
+func (l *Ledger) allocateOver(host *sched.Host, c *Reserve, old *Placement) (*sched.Grant, bool) {
+	r := c.Request
+	r.GPUs = slices.Clone(r.GPUs)
+	for i := range min(len(r.GPUs), len(old.Grant.GPUs)) {
+		if w := &r.GPUs[i]; w.UUID == "" && w.Index == "" {
+			w.UUID = old.Grant.GPUs[i]
+		}
+	}
+	grant, _, ok := sched.Allocate(host, &r, l.settings.StartPort, l.ports.next)
+	return grant, ok
+}
+
+// refuseOverLimit returns the refusal of a placement that wants some GPUs while its owner's other exempt containers hold some.
+func (l *Ledger) refuseOverLimit(p *Placement, wanted, held int) *Refusal {
+	limit := l.settings.Limits.Of(p.Owner).HardGPUs
+	r := &Refusal{Code: Full, OverLimit: true, Prospect: Later}
+	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %d for %s", limit, p.Owner)
+	if wanted > limit {
+		r.Prospect = Unfit
+		r.Message = fmt.Sprintf(`%s; this one asks for %d: ask for fewer, or run it without --rm and compose, such as with "ddocker submit"`, head, wanted)
+	} else {
+		r.Message = fmt.Sprintf(`%s; others hold %d, and this one asks for %d more: see "ddocker ps --filter label=ddocker.owner=%s"`, head, held, wanted, p.Owner)
+	}
+	return r
+}
+
+// CheckHardLimit is [Ledger.CheckHardLimit] for a placement that has no grant yet, or a [Reserve.Draft].
+func (g *Gate) CheckHardLimit(p *Placement) *Refusal {
+	if !g.ledger.hasHardLimit(p) {
+		return nil
+	}
+	return g.CheckHardLimitFor(p, g.ledger.countWanted(p))
+}
+
+// CheckHardLimitFor is [Gate.CheckHardLimit] if the placement gets this many GPUs.
+func (g *Gate) CheckHardLimitFor(p *Placement, wanted int) *Refusal {
+	l := g.ledger
+	if wanted == 0 || !l.hasHardLimit(p) {
+		return nil
+	}
+	has := g.exemptOf(p.Owner)
+	held := len(has.held) + has.promised
+	if p.IsEarmarked() {
+		held -= l.countWanted(p)
+	}
+	if held+wanted <= l.settings.Limits.Of(p.Owner).HardGPUs {
+		return nil
+	}
+	return l.refuseOverLimit(p, wanted, held)
+}
+
+func (g *Gate) exemptOf(owner string) *exemptGPUs {
+	if g.exempt == nil {
+		g.exempt = map[string]*exemptGPUs{}
+	}
+	if g.exempt[owner] == nil {
+		g.exempt[owner] = g.ledger.findExemptGPUs(owner, "")
+	}
+	return g.exempt[owner]
+}
+
+// preferCurable returns the refusal for the user, of an earlier one that may be nil and another. With all GPUs of a host, waiting
+// may help on one host and not on a larger one.
+func preferCurable(earlier, other *Refusal) *Refusal {
+	if earlier != nil && earlier.Prospect == Later {
+		return earlier
+	}
+	return other
+}
