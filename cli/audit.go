@@ -107,8 +107,8 @@ func writeDeed(w io.Writer, line []byte) error {
 	if d.Lost > 0 {
 		fmt.Fprintf(w, "(host %s lost %s before this one)\n", d.Node, count(d.Lost, "record"))
 	}
-	_, err := fmt.Fprintf(w, auditColumns, d.Time.Local().Format(time.DateTime), plain(d.Node), firstOf(plain(d.User), "-"), plain(d.From),
-		auditResult(&d), (time.Duration(d.Millis) * time.Millisecond).String(), plain(auditRequest(&d)))
+	_, err := fmt.Fprintf(w, auditColumns, d.Time.Local().Format(time.DateTime), d.Node, firstOf(d.User, "-"), d.From,
+		auditResult(&d), (time.Duration(d.Millis) * time.Millisecond).String(), oneLine(auditRequest(&d)))
 	return err
 }
 

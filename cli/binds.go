@@ -57,7 +57,7 @@ func findLaptopPath(h *container.HostConfig, client platform.System) string {
 // refuseLaptopPaths returns an error if h mounts a path that no host can have.
 func (a *app) refuseLaptopPaths(h *container.HostConfig) error {
 	if source := findLaptopPath(h, a.System); source != "" {
-		return fmt.Errorf("cannot mount %s: containers run on the cluster's hosts, which do not have the files of a laptop. %s", plain(source), insteadOfBind)
+		return fmt.Errorf("cannot mount %s: containers run on the cluster's hosts, which do not have the files of a laptop. %s", source, insteadOfBind)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (a *app) warnOfNewPaths(flags *pflag.FlagSet) {
 	for _, bind := range flags.Lookup("volume").Value.(interface{ GetSlice() []string }).GetSlice() {
 		source, _, _ := strings.Cut(bind, ":")
 		if _, err := os.Stat(source); err != nil && strings.HasPrefix(source, ".") && a.mayShareFiles() {
-			a.warn(fmt.Sprintf(`%s is made on the container's host. Unless that shares this directory, its files do not appear here: fetch them with "ddocker cp"`, plain(source)))
+			a.warn(fmt.Sprintf(`%s is made on the container's host. Unless that shares this directory, its files do not appear here: fetch them with "ddocker cp"`, source))
 		}
 	}
 }

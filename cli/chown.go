@@ -29,7 +29,7 @@ func newChown(a *app) *cobra.Command {
 			"With --from, all things of that user are given, or all of one kind, or the named ones.\n\n" +
 			"The new owner calls a volume as the old one did. A container takes its anonymous volumes\n" +
 			"along, but not its other volumes and its networks: it starts only if they have its owner.",
-		Example: "  ddocker chown bob --from alice\n  ddocker chown bob container train jupyter\n  ddocker chown bob volume data --from alice",
+		Example: "  ddocker chown USER --from OTHER\n  ddocker chown USER container NAME\n  ddocker chown USER volume NAME --from OTHER",
 		Args:    arguments(1, -1),
 		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			switch {
@@ -62,7 +62,7 @@ func newChown(a *app) *cobra.Command {
 			}
 			given, err := a.chown(c.Context(), cluster, query)
 			for _, t := range given {
-				fmt.Fprintln(a.Stdout, t.Kind, plain(t.Name))
+				fmt.Fprintln(a.Stdout, t.Kind, t.Name)
 			}
 			if err == nil && len(given) == 0 {
 				fmt.Fprintf(a.Stderr, "Nothing was changed: there is nothing to give, or %s has it already.\n", args[0])
@@ -92,7 +92,7 @@ func (a *app) chown(ctx context.Context, cluster *connection, query url.Values) 
 		}
 	}
 	for _, warning := range given.Warnings {
-		a.warn(plain(warning))
+		a.warn(warning)
 	}
 	return given.Things, nil
 }

@@ -77,6 +77,7 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 
+	env.Stdout, env.Stderr = newEscaper(env.Stdout, env.Args), newEscaper(env.Stderr, nil)
 	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
 	defer a.router.close()
 	root := newRoot(a)

@@ -44,7 +44,7 @@ func newContext(a *app) *cobra.Command {
 		Short:             "Make plain docker use this machine's own engine again, and log out of the cluster",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(*cobra.Command, []string) error { return a.uninstallContext() },
+		RunE:              func(*cobra.Command, []string) error { return a.uninstallContext(true) },
 	}
 	return newGroup("context", "Switch plain docker between the cluster and this machine's own engine", install, uninstall)
 }
@@ -154,19 +154,20 @@ func (e endpoint) dockerHost() string {
 	return e.String()
 }
 
-func (a *app) uninstallContext() error {
-	file, contexts, err := a.dockerContexts()
-	if err != nil {
-		return err
-	}
+// uninstallContext removes the login and docker's context. With advise, it says how to revoke the login's key.
+func (a *app) uninstallContext(advise bool) error {
 	login := readSSHLogin(a.ownDir())
 	if out, err := a.logOut(); err != nil {
 		return err
 	} else if out {
 		fmt.Fprintln(a.Stdout, "ddocker uses this machine's own agent again")
 	}
-	if login != nil && time.Now().Before(login.Expires) {
+	if advise && login != nil && time.Now().Before(login.Expires) {
 		fmt.Fprintf(a.Stdout, "The cluster still accepts copies of the key. To revoke it, run on a host: ddocker user keys revoke %.12s\n", login.Key)
+	}
+	file, contexts, err := a.dockerContexts()
+	if err != nil {
+		return err
 	}
 	if file.CurrentContext == contextName {
 		file.CurrentContext = ""

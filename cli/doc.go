@@ -25,6 +25,9 @@
 // two exceptions: the dialogue of "ddocker create" on a terminal, and the messages of pull, push,
 // load and import, which docker also prints to standard output.
 //
+// Both streams escape what could control a terminal: see escape.go. A command that passes on a container's own output
+// asks for the raw stream.
+//
 // Exit codes are docker's:
 //
 //   - 0 for success

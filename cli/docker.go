@@ -80,6 +80,7 @@ func (a *app) addDocker(root *cobra.Command) {
 	}
 	a.extend(docker, all["cp"], all["container"], all["image"])
 	a.extendLogin(all["login"])
+	a.extendLogout(all["logout"])
 	a.extendTop(all["top"])
 	if df, _, err := all["system"].Find([]string{"df"}); err == nil {
 		a.extendDiskUsage(df)
@@ -112,11 +113,19 @@ func (a *app) extend(docker command.Cli, cp, container, image *cobra.Command) {
 	image.AddCommand(own...)
 }
 
+// rawCommands are those of docker's that print a container's output or an archive, or draw on the terminal.
+var rawCommands = []string{"attach", "build", "cp", "create", "dial-stdio", "exec", "export", "import", "load", "login", "logs", "pull", "push", "run", "save", "start"}
+
 // ready runs before each of docker's commands. It fails if the command cannot work: the host is
 // invalid, docker's configuration cannot be read, or the engines are too old.
 func (a *app) ready(c *cobra.Command, docker *command.DockerCli, prepare func() error) error {
 	if _, err := a.hosts(); err != nil {
 		return err
+	}
+	if slices.Contains(rawCommands, c.Name()) {
+		// These options cannot fail.
+		command.WithOutputStream(raw(a.Stdout))(docker)
+		command.WithErrorStream(raw(a.Stderr))(docker)
 	}
 	if err := prepare(); err != nil {
 		return err

@@ -28,8 +28,8 @@ func newRmi(a *app) *cobra.Command {
 		Long: "Remove names of images, and images without a name, on all hosts.\n\n" +
 			"A host that is down removes them when it is back. An image that a container on any\n" +
 			"host uses is kept; with --force it only loses its name.",
-		Example: "  ddocker rmi python3_cuda:20200530-003533\n" +
-			"  ddocker rmi python:3@gpu2",
+		Example: "  ddocker rmi IMAGE\n" +
+			"  ddocker rmi IMAGE@HOST",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, imageNames),
 		RunE:              func(c *cobra.Command, args []string) error { return a.rmi(c.Context(), o, args) },
@@ -85,7 +85,7 @@ func newPrune(a *app) *cobra.Command {
 		Use:               "prune [OPTIONS]",
 		Short:             "Remove unused images",
 		Long:              "Remove the images without a name on all hosts. With --all, also remove the images that\nno container on any host uses.",
-		Example:           "  ddocker image prune\n  ddocker image prune -a --force --filter until=240h",
+		Example:           "  ddocker image prune -a --filter label=KEY=VALUE --filter until=240h",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.prune(c.Context(), o) },

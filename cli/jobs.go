@@ -79,7 +79,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 	}
 	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
 		"Done": "DONE", "Failed": "FAILED", "Stopped": "STOPPED", "Created": "CREATED", "CreatedAt": "CREATED AT", "Note": "NOTE", "Hosts": "HOSTS"}}
-	if slices.ContainsFunc(rows, func(r jobRow) bool { return r.User != rows[0].User }) {
+	if slices.ContainsFunc(all, func(j types.Job) bool { return j.User != all[0].User || j.IsForeign() }) {
 		t.columns += "\t{{.User}}"
 	}
 	t.columns += "\t{{.Waits}}\t{{.Runs}}\t{{.Done}}\t{{.Failed}}\t{{.Stopped}}\t{{.Created}}"
@@ -97,7 +97,7 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	}
 	rows := make([]memberRow, len(job.Members))
 	for i, m := range job.Members {
-		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(plain(m.Values)),
+		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(m.Values),
 			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-"}
 		switch m.State {
 		case types.JobWaits:
@@ -121,18 +121,36 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 		titles: titles{"Name": "NAME", "ID": "CONTAINER ID", "Host": "HOST", "Index": "INDEX", "Values": "VALUES", "State": "STATE",
 			"ExitCode": "EXIT CODE", "Retried": "RETRIED", "Time": "TIME", "Note": "NOTE"},
 	}
+	if job.IsForeign() && l.format == "" && !l.quiet {
+		fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
+	}
 	return write(a.Stdout, t, l, rows)
 }
 
 // joinNotes returns the notes that are not empty as one cell of a table.
 func joinNotes(notes ...string) string {
-	return dash(plain(strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), ", ")))
+	return dash(strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), ", "))
 }
 
 // jobs returns the jobs that the caller may see, without their members.
 func (c *connection) jobs(ctx context.Context) (all []types.Job, err error) {
 	err = c.get(ctx, types.PathJobs, nil, &all)
 	return all, explainNoJobs(err)
+}
+
+// markOwn sets Own of the jobs that an older agent has described. It asks who the caller is only then.
+func (c *connection) markOwn(ctx context.Context, jobs []types.Job) error {
+	if !slices.ContainsFunc(jobs, func(j types.Job) bool { return j.Own == nil && j.User != "" }) {
+		return nil
+	}
+	var now types.Now
+	if err := c.get(ctx, types.PathNow, nil, &now); err != nil {
+		return err
+	}
+	for i := range jobs {
+		jobs[i].Own = new(jobs[i].User == now.User)
+	}
+	return nil
 }
 
 func (c *connection) job(ctx context.Context, name string) (types.Job, error) {

@@ -72,7 +72,7 @@ func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job
 		failed := a.mergeRun(ctx, cluster, job, o, stamped, shown)
 		now, err := cluster.job(ctx, job.Name)
 		if err == nil && now.FailedFirst != "" {
-			fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(&now)))
+			fmt.Fprintln(a.Stderr, jobs.DescribeEnd(&now))
 		}
 		if failed != nil || err != nil || !o.Follow || o.Until != "" || !isAway(&now) {
 			return failed
@@ -167,7 +167,7 @@ func (a *app) readLog(ctx context.Context, cluster *connection, m types.Member, 
 			to <- e
 		}
 	}
-	return cluster.copyLog(ctx, m.Name, o, sender(a.Stdout), sender(a.Stderr))
+	return cluster.copyLog(ctx, m.Name, o, sender(raw(a.Stdout)), sender(raw(a.Stderr)))
 }
 
 type writerFunc func([]byte)

@@ -71,7 +71,7 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(shared.Stderr, plain(jobs.DescribeEnd(job)))
+		fmt.Fprintln(shared.Stderr, jobs.DescribeEnd(job))
 		code = cmp.Or(code, cluster.findExitCode(ctx, job))
 	}
 	return exitWith(code)
@@ -125,12 +125,12 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 		case err == nil:
 			if answered = time.Now(); job.Runs+job.Failed == 0 && job.Note != "" && job.Note != told {
 				told = job.Note // the job before it may have failed
-				fmt.Fprintln(a.Stderr, name+": "+plain(told))
+				fmt.Fprintln(a.Stderr, name+": "+told)
 			}
 			for _, one := range listStops(&job) {
 				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != types.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
 					toldStops[one.StopOf] = *stop
-					fmt.Fprintln(a.Stderr, name+": "+plain(turns.DescribeJob(&one, answered)))
+					fmt.Fprintln(a.Stderr, name+": "+turns.DescribeJob(&one, answered))
 				}
 			}
 		case isRefusal && refusal.status < http.StatusInternalServerError, time.Since(answered) > jobOutage:
@@ -162,7 +162,7 @@ func (a *app) followJob(ctx context.Context, name string) error {
 		return err
 	}
 	if job.Done < job.Size() || job.Size() > 1 {
-		fmt.Fprintln(a.Stderr, plain(jobs.DescribeEnd(job)))
+		fmt.Fprintln(a.Stderr, jobs.DescribeEnd(job))
 	}
 	return exitWith(cluster.findExitCode(ctx, job))
 }
@@ -239,7 +239,7 @@ func (f *follower) showLog(ctx context.Context, m types.Member, log *memberLog, 
 	if !log.shown.IsZero() {
 		o.Since = log.shown.Add(1).Format(time.RFC3339Nano)
 	}
-	return f.cluster.copyLog(ctx, m.Name, o, entryWriter{f.a.Stdout, log, prefix}, entryWriter{f.a.Stderr, log, prefix})
+	return f.cluster.copyLog(ctx, m.Name, o, entryWriter{raw(f.a.Stdout), log, prefix}, entryWriter{raw(f.a.Stderr), log, prefix})
 }
 
 // entryWriter takes one entry of a log with each Write, and shows it without its time.

@@ -41,7 +41,7 @@ func (a *app) extendLogin(login *cobra.Command) {
 	login.Use = "login [OPTIONS] [ssh://HOST|FILE|SERVER]"
 	login.Short = "Log in to the cluster through ssh or with a user's file, or to a registry"
 	login.Long = "Log in to the cluster. From then on ddocker uses the cluster as that user, and so does\n" +
-		"docker, through its context \"ddocker\". Log out with \"ddocker context uninstall\".\n\n" +
+		"docker, through its context \"ddocker\". Log out with \"ddocker logout --cluster\".\n\n" +
 		"With ssh://[USER@]HOST[:PORT], your account on that host gets a key for this machine,\n" +
 		"for 30 days. The account must be in the group ddocker. This also does what\n" +
 		"\"ddocker ssh --install\" does.\n\n" +
@@ -141,13 +141,18 @@ func (a *app) keepLogin(dir string) error {
 // the user, and the files with which that user authenticates.
 func readLogin(text []byte) (hosts, user string, files map[string][]byte, err error) {
 	all := map[string][]byte{}
+	left := int64(loginLimit) // a sparse member is larger than the archive
 	for r := tar.NewReader(bytes.NewReader(text)); ; {
 		h, err := r.Next()
 		if err == io.EOF {
 			break
 		}
+		if err == nil && h.Size > left {
+			return "", "", nil, fmt.Errorf("its content has more than %d bytes", loginLimit)
+		}
 		if err == nil {
 			all[h.Name], err = io.ReadAll(r)
+			left -= int64(len(all[h.Name]))
 		}
 		if err != nil {
 			return "", "", nil, fmt.Errorf("read it as a tar archive: %v", err) // not wrapped: describe would report a broken connection

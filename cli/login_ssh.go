@@ -77,7 +77,7 @@ func readSSHLogin(dir string) *sshLogin {
 func newTunnel(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: tunnelCommand, Short: "Carry a client's connections over standard input and output", Hidden: true, Args: arguments(0, 0),
-		RunE: func(c *cobra.Command, _ []string) error { return tunnel.Serve(c.Context(), a.Stdin, a.Stdout) },
+		RunE: func(c *cobra.Command, _ []string) error { return tunnel.Serve(c.Context(), a.Stdin, raw(a.Stdout)) },
 	}
 }
 
@@ -124,7 +124,7 @@ func (a *app) loginThroughSSH(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Stdout, "ddocker now uses the cluster as %s, until %s; the same command renews that\n", plain(granted.User), granted.Expires.Local().Format(time.DateOnly))
+	fmt.Fprintf(a.Stdout, "ddocker now uses the cluster as %s, until %s; the same command renews that\n", granted.User, granted.Expires.Local().Format(time.DateOnly))
 	a.host, a.tried = a.loggedIn(), own
 	if err := a.installContext(ctx); err != nil {
 		return err
@@ -148,7 +148,7 @@ func (a *app) askForLogin(ctx context.Context, e endpoint, query url.Values) (gr
 		return granted, fmt.Errorf("the host's shell would read the path %q: use only letters, digits and ._@+/:- in it", socket)
 	}
 	target := tunnel.Target{User: host.User, Host: host.Host, Port: host.Port}
-	session, err := tunnel.Start(target, "ddocker -H "+socket+" system dial-stdio", a.Stderr)
+	session, err := tunnel.Start(target, "ddocker -H "+socket+" system dial-stdio", raw(a.Stderr))
 	if err != nil {
 		return granted, err
 	}

@@ -95,7 +95,7 @@ func formatNotices(list []types.Notice, now time.Time) (lines string, told []str
 		if n.User != "" && n.Due.IsZero() && now.Sub(n.At) >= freshTime {
 			age = strings.ToLower(units.HumanDuration(now.Sub(n.At))) + " ago: "
 		}
-		fmt.Fprintf(&b, "! %s%s\n", age, plain(n.Text))
+		fmt.Fprintf(&b, "! %s%s\n", age, oneLine(n.Text))
 	}
 	return b.String(), told
 }

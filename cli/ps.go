@@ -49,7 +49,7 @@ func newPs(a *app) *cobra.Command {
 			".Created .User .GPU .GPUs .Util .Note; .GPUs are UUIDs.",
 		Example: "  ddocker ps -a\n" +
 			"  ddocker ps --filter name=train --format '{{.Names}} {{.Host}}'\n" +
-			"  ddocker stop $(ddocker ps -q)",
+			"  ddocker ps --filter label=ddocker.owner=alice",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.ps(c.Context(), o) },

@@ -96,7 +96,7 @@ func (a *app) uploadCode(ctx context.Context, cluster *connection, query url.Val
 	err := transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
 		body := watch(layer)
 		if isTerminal(a.Stderr) {
-			body = progress.NewProgressReader(io.NopCloser(body), streamformatter.NewProgressOutput(a.Stderr), layer.Size(), "", "Sending")
+			body = progress.NewProgressReader(io.NopCloser(body), streamformatter.NewProgressOutput(raw(a.Stderr)), layer.Size(), "", "Sending")
 		}
 		target := url.URL{Scheme: "http", Host: agentName, Path: types.PathCode, RawQuery: query.Encode()}
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), io.NopCloser(body))

@@ -29,7 +29,7 @@ func newSetup(a *app) *cobra.Command {
 			"cluster's settings: see \"ddocker config apply\".\n\n" +
 			"It uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of a host is root or may use sudo.",
 		Example: "  ddocker config template > info.json\n  ddocker setup info.json\n" +
-			"  ddocker setup --upgrade info.json\n  ddocker setup --remove gpu3 info.json",
+			"  ddocker setup --upgrade info.json\n  ddocker setup --remove HOST info.json",
 		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
@@ -157,7 +157,7 @@ func (a *app) awaitUpgrade(ctx context.Context, root *cobra.Command) {
 	if c, _, _ := root.Find(a.Args); c == root || c.Hidden || slices.Contains(a.Extra, c) {
 		return
 	}
-	if _, watched := term.GetFdInfo(a.Stderr); watched {
+	if isTerminal(a.Stderr) {
 		fmt.Fprintln(a.Stderr, "Waiting a moment: a host is being upgraded")
 	}
 	setup.AwaitResume(ctx, a.PauseFile)

@@ -91,7 +91,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	case err != nil:
 		return s.stay(ctx, refusal, false)
 	case !s.o.move && !isTerminal(s.a.Stdin):
-		err := fmt.Errorf(`%w. %s has room: "ddocker start --move %s" moves it there (%s)`, refusal, plain(plan.To), s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+		err := fmt.Errorf(`%w. %s has room: "ddocker start --move %s" moves it there (%s)`, refusal, plan.To, s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
 		if isFull(refusal) {
 			return adviseWait{err}
 		}
@@ -120,7 +120,7 @@ func (s *starter) askToMove(ctx context.Context, refusal error, plan *types.Move
 	} else {
 		s.say(s.name + " is on " + plan.From + ", which is drained.")
 	}
-	text := fmt.Sprintf("%s has room: move it there (%s)? (default: yes): ", plain(plan.To), moves.FormatSize(plan.Bytes+plan.ImageBytes))
+	text := fmt.Sprintf("%s has room: move it there (%s)? (default: yes): ", plan.To, moves.FormatSize(plan.Bytes+plan.ImageBytes))
 	return ask(ctx, &prompt{in: bufio.NewReader(s.a.Stdin), out: s.out, typed: true}, question{text, "--move"}, yesOr(true))
 }
 

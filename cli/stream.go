@@ -74,9 +74,9 @@ func (a *app) join(ctx context.Context, s stream) error {
 func (a *app) copyOutput(s stream) error {
 	var err error
 	if s.tty {
-		_, err = io.Copy(a.Stdout, s.conn.Reader)
+		_, err = io.Copy(raw(a.Stdout), s.conn.Reader)
 	} else {
-		_, err = stdcopy.StdCopy(a.Stdout, a.Stderr, s.conn.Reader)
+		_, err = stdcopy.StdCopy(raw(a.Stdout), raw(a.Stderr), s.conn.Reader)
 	}
 	if err != nil {
 		return fmt.Errorf("read the container's output: %w", err)

@@ -219,7 +219,7 @@ func (a *app) writePlan(o *submitOptions, points []jobs.Point, tree *code.Tree) 
 				words[i] = strconv.Quote(word)
 			}
 		}
-		rows = append(rows, row{request.Name, dash(p.String()), dash(plain(strings.Join(words, " ")))})
+		rows = append(rows, row{request.Name, dash(p.String()), dash(strings.Join(words, " "))})
 	}
 	t := table{columns: "{{.Name}}\t{{.Values}}\t{{.Command}}", titles: titles{"Name": "NAME", "Values": "VALUES", "Command": "COMMAND"}}
 	if err := write(a.Stdout, t, listing{}, rows); err != nil || tree == nil {
@@ -227,7 +227,7 @@ func (a *app) writePlan(o *submitOptions, points []jobs.Point, tree *code.Tree) 
 	}
 	fmt.Fprintf(a.Stdout, "\nIt would send %s, %s:\n", count(len(tree.Files), "file"), formatCodeSize(tree.Bytes))
 	for _, file := range tree.Files {
-		fmt.Fprintf(a.Stdout, "%10s  %s\n", formatCodeSize(file.Size), plain(file.Path))
+		fmt.Fprintf(a.Stdout, "%10s  %s\n", formatCodeSize(file.Size), file.Path)
 	}
 	for _, warning := range tree.Warnings {
 		a.warn(warning)
@@ -239,6 +239,9 @@ func (a *app) writePlan(o *submitOptions, points []jobs.Point, tree *code.Tree) 
 // can be refused beforehand is refused before anything is sent.
 func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOptions, points []jobs.Point, tree *code.Tree) (missing []jobs.Point, err error) {
 	known, err := cluster.jobs(ctx)
+	if err == nil {
+		err = cluster.markOwn(ctx, known)
+	}
 	if err == nil && o.nodes > 0 {
 		err = requireFeature(ctx, cluster.creator, types.FeatureNodes, "--nodes")
 	}
@@ -247,6 +250,14 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 	}
 	exists := func(name string) bool {
 		return slices.ContainsFunc(known, func(j types.Job) bool { return j.Name == name })
+	}
+	for _, j := range known {
+		if j.IsForeign() && j.Name == o.name {
+			return nil, refuseForeignJob(&j)
+		}
+		if j.IsForeign() && slices.Contains(o.after, j.Name) {
+			return nil, fmt.Errorf("--after: job %s belongs to %s: a job can run only after your own", j.Name, j.User)
+		}
 	}
 	for _, name := range o.after {
 		if !exists(name) {
@@ -290,12 +301,19 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 	return missing, err
 }
 
+func refuseForeignJob(j *types.Job) error {
+	return fmt.Errorf("job %s belongs to %s, and the names of jobs are shared by all users: choose another --name", j.Name, j.User)
+}
+
 // findMissing returns the points for which an existing job has no member, and the image of those that it has. It refuses
 // a job that was submitted with something else.
 func (c *connection) findMissing(ctx context.Context, o *submitOptions, points []jobs.Point) (missing []jobs.Point, image string, err error) {
 	job, err := c.job(ctx, o.name)
 	if err != nil {
 		return nil, "", err
+	}
+	if job.IsForeign() { // it has got the name just now
+		return nil, "", refuseForeignJob(&job)
 	}
 	has, asked, hash := map[int]bool{}, map[string]bool{}, ""
 	for _, m := range job.Members {
@@ -343,7 +361,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 			waiting++
 		}
 		if shown {
-			fmt.Fprintf(a.Stderr, "%d of %d\r", made, len(points))
+			fmt.Fprintf(raw(a.Stderr), "%d of %d\r", made, len(points))
 		}
 		return nil
 	}

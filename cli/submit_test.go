@@ -25,7 +25,8 @@ type jobCluster struct {
 	*agent
 	mu     sync.Mutex
 	made   map[string]container.CreateRequest
-	refuse string // the name of a member
+	refuse string    // the name of a member
+	owner  types.Job // User and Own of all jobs
 }
 
 // newJobCluster also makes a directory "proj" with one file the current one.
@@ -72,6 +73,7 @@ func (g *jobCluster) jobs() map[string]types.Job {
 		job := all[body.Labels[types.LabelJob]]
 		index, _ := strconv.Atoi(body.Labels[types.LabelJobIndex])
 		job.Name, job.Waits, job.Members = body.Labels[types.LabelJob], job.Waits+1, append(job.Members, types.Member{Name: name, ID: "0123", Index: index})
+		job.User, job.Own = g.owner.User, g.owner.Own
 		all[job.Name] = job
 	}
 	return all
@@ -143,6 +145,33 @@ func TestAJobWithoutANameIsNewUnlessItWasInterrupted(t *testing.T) {
 	os.WriteFile("train.py", []byte("two"), 0o666)
 	if other := g.submits(t, line).stdout; !strings.HasPrefix(name, "proj_") || strings.HasPrefix(other, name) || len(g.members("")) != 9 {
 		t.Errorf("the names are %q and %q", name, other)
+	}
+}
+
+func TestSubmitNeverTakesTheJobOfAnotherUser(t *testing.T) {
+	for name, own := range map[string]*bool{"a new agent": new(false), "an older agent": nil} {
+		t.Run(name, func(t *testing.T) {
+			g := newJobCluster(t)
+			g.answers("GET "+types.PathNow, http.StatusOK, `{"User":"bob","Admin":true}`)
+			lines := []string{"--name one img train", "--name lr --each n=1..3 img train {n}"}
+			for _, line := range lines {
+				g.submits(t, line)
+			}
+			const unnamed = "--each n=1..2 img train {n}"
+			first := strings.TrimSpace(g.submits(t, unnamed).stdout)
+			g.mu.Lock()
+			g.owner = types.Job{User: "ann", Own: own}
+			delete(g.made, "lr-3")
+			delete(g.made, first+"-2")
+			g.mu.Unlock()
+			for _, line := range append(lines, "--after one img report") {
+				g.submits(t, line).wants(t, 125, "", "belongs to ann")
+			}
+			g.submits(t, unnamed).wants(t, 0, first+".2\n", "has 2 members")
+			if got := g.runs(t, "", "jobs").stdout; own != nil && !strings.Contains(got, "ann") {
+				t.Errorf("jobs prints %s", got)
+			}
+		})
 	}
 }
 

@@ -2,10 +2,12 @@ package cli
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"strings"
 	"text/tabwriter"
+	"text/template"
 
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
@@ -76,28 +78,45 @@ func write[Row any](w io.Writer, t table, l listing, rows []Row) error {
 	if err != nil {
 		return exitError{64, fmt.Errorf("understand --format: %w", err)}
 	}
-	var lines bytes.Buffer
-	for _, r := range rows {
-		begin := lines.Len()
-		if err := row.Execute(&lines, r); err != nil {
+	// A cell may quote a message with lines and tabs. In the built-in columns, a mark tells the template's own tabs from those.
+	tab, inOneLine := "\t", aligned && !strings.Contains(text, "\n")
+	if inOneLine && text == t.columns {
+		tab = rand.Text()
+		row = template.Must(templates.Parse(strings.ReplaceAll(text, "\t", tab)))
+	}
+	flatten := strings.NewReplacer(tab, "\t", "\t", " ", "\n", " ")
+	var lines strings.Builder
+	add := func(value any) error {
+		var line strings.Builder
+		if err := row.Execute(&line, value); err != nil {
 			return fmt.Errorf("apply --format: %w", err)
 		}
-		if aligned && !strings.Contains(text, "\n") { // a cell may quote a message of several lines
-			line := bytes.ReplaceAll(lines.Bytes()[begin:], []byte("\n"), []byte(" "))
-			lines.Truncate(begin)
-			lines.Write(line)
+		text := line.String()
+		if inOneLine {
+			text = flatten.Replace(text)
 		}
-		lines.WriteByte('\n')
+		lines.WriteString(text + "\n")
+		return nil
 	}
+	for _, r := range rows {
+		if err := add(r); err != nil {
+			return err
+		}
+	}
+	body := lines.String()
 	if !aligned {
-		_, err = lines.WriteTo(w)
+		_, err = io.WriteString(w, body)
 		return err
 	}
-	columns := tabwriter.NewWriter(w, t.minWidth, 1, 3, ' ', 0)
-	if err := row.Funcs(templates.HeaderFunctions).Execute(columns, t.titles); err != nil {
-		return fmt.Errorf("apply --format: %w", err)
+	lines.Reset()
+	row.Funcs(templates.HeaderFunctions)
+	if err := add(t.titles); err != nil {
+		return err
 	}
-	columns.Write([]byte{'\n'})
-	lines.WriteTo(columns)
-	return columns.Flush()
+	var laidOut bytes.Buffer
+	columns := tabwriter.NewWriter(&laidOut, t.minWidth, 1, 3, ' ', 0)
+	io.WriteString(columns, escapeFor(w, lines.String()+body)) // first, because it changes the widths
+	columns.Flush()
+	_, err = laidOut.WriteTo(w)
+	return err
 }

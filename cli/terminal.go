@@ -14,6 +14,9 @@ import (
 
 // isTerminal reports whether stream, a field of Env, is a terminal.
 func isTerminal(stream any) bool {
+	if e, ok := stream.(*escaper); ok {
+		stream = e.out
+	}
 	_, terminal := term.GetFdInfo(stream)
 	return terminal
 }
@@ -30,7 +33,7 @@ func (a *app) rawTerminal() (restore func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("set the terminal to raw mode: %w", err)
 	}
-	out, _ := term.GetFdInfo(a.Stdout)
+	out, _ := term.GetFdInfo(raw(a.Stdout))
 	shown, _ := term.SetRawTerminalOutput(out) // nil, except on a console of Windows
 	return sync.OnceFunc(func() {
 		term.RestoreTerminal(in, before)
@@ -43,7 +46,7 @@ func (a *app) rawTerminal() (restore func(), err error) {
 // consoleSize returns the height and width of the user's terminal in characters, or nil if the
 // output does not go to a terminal.
 func (a *app) consoleSize() *[2]uint {
-	out, terminal := term.GetFdInfo(a.Stdout)
+	out, terminal := term.GetFdInfo(raw(a.Stdout))
 	if !terminal {
 		return nil
 	}
@@ -63,12 +66,12 @@ func (a *app) redraw(frame []byte) {
 	}
 	var screen bytes.Buffer
 	screen.WriteString("\033[H") // move to the top left corner
-	for line := range bytes.Lines(frame) {
+	for line := range bytes.Lines([]byte(escapeFor(a.Stdout, string(frame)))) {
 		screen.Write(bytes.TrimSuffix(line, []byte{'\n'}))
 		screen.WriteString("\033[K\n") // clear what the previous frame left on this line
 	}
 	screen.WriteString("\033[J")
-	a.Stdout.Write(screen.Bytes())
+	raw(a.Stdout).Write(screen.Bytes())
 }
 
 // followSize calls resize with the terminal's size, at once and after each change, until ctx ends.

@@ -49,7 +49,7 @@ func newToken(a *app) *cobra.Command {
 	revoke := &cobra.Command{
 		Use:               "revoke ID [ID...]",
 		Short:             "Revoke join tokens",
-		Example:           "  ddocker token revoke $(ddocker token ls -q)",
+		Example:           "  ddocker token revoke ID",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, tokenIDs),
 		RunE: func(c *cobra.Command, args []string) error {

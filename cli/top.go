@@ -41,7 +41,7 @@ func (a *app) top(ctx context.Context) error {
 	}
 	var door knocker
 	screen := &top.Screen{
-		In: a.Stdin, Out: a.Stdout,
+		In: a.Stdin, Out: raw(a.Stdout),
 		Unicode: a.System.ShowsUnicode(a.Getenv),
 		Size: func() (height, width int) {
 			size := cmp.Or(a.consoleSize(), &[2]uint{24, 80})

@@ -47,6 +47,7 @@ func (w watched) Read(p []byte) (int, error) {
 // showProgress prints docker's progress messages on out: as bars on a terminal, otherwise as lines
 // without the bars. If one of the messages is an error, it returns that error.
 func showProgress(messages io.Reader, out io.Writer) error {
+	out = raw(out) // it draws bars
 	fd, terminal := term.GetFdInfo(out)
 	err := jsonmessage.DisplayJSONMessagesStream(messages, out, fd, terminal, nil)
 	var reported *jsonmessage.JSONError

@@ -66,11 +66,11 @@ func (a *app) gpuHours(ctx context.Context, r *hours.Request, o listing) error {
 		return err
 	}
 	for _, m := range answer.Missing {
-		fmt.Fprintf(a.Stderr, "WARNING: hours may be missing: host %s %s\n", plain(m.Host), plain(m.Why))
+		fmt.Fprintf(a.Stderr, "WARNING: hours may be missing: host %s %s\n", m.Host, m.Why)
 	}
-	rows := hours.Table(&answer, groups, plain)
+	rows := hours.Table(&answer, groups)
 	if len(rows) == 0 && len(answer.Missing) == 0 {
-		fmt.Fprintf(a.Stderr, "Nothing was counted for %s in this period: try an earlier --since\n", firstOf(plain(r.User), "anybody"))
+		fmt.Fprintf(a.Stderr, "Nothing was counted for %s in this period: try an earlier --since\n", firstOf(r.User, "anybody"))
 	}
 	if o.format == "csv" {
 		return hours.WriteCSV(a.Stdout, groups, rows)

@@ -113,7 +113,7 @@ func (a *app) addUser(c *cobra.Command, name, role, out string, life time.Durati
 		return err
 	}
 	if file == nil {
-		_, err = a.Stdout.Write(archive)
+		_, err = raw(a.Stdout).Write(archive)
 		return err
 	}
 	if err := file.keep(archive); err != nil {

@@ -18,7 +18,7 @@ func newUserKeys(a *app) *cobra.Command {
 	keys := &cobra.Command{
 		Use: "keys [OPTIONS] [NAME]", Short: "List and revoke the keys of logins and of users' files",
 		Long:    "List the keys that are still valid. You see your own; an administrator sees all, or those of one user.",
-		Example: "  ddocker user keys\n  ddocker user keys revoke 3f1c9be07d2a",
+		Example: "  ddocker user keys\n  ddocker user keys revoke ID",
 		Args:    arguments(0, 1), ValidArgsFunction: a.completeNames(1, userNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.listUserKeys(c.Context(), url.Values{"user": args}, *list)
@@ -27,7 +27,7 @@ func newUserKeys(a *app) *cobra.Command {
 	list.flags(keys, "Only display IDs")
 	keys.AddCommand(&cobra.Command{
 		Use: "revoke ID [ID...]", Aliases: []string{"rm"}, Short: "Revoke keys; they stop working at once",
-		Example: "  ddocker user keys revoke $(ddocker user keys -q alice)",
+		Example: "  ddocker user keys revoke ID",
 		Args:    arguments(1, -1), ValidArgsFunction: a.completeNames(0, userKeyIDs),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.eachDone(c.Context(), args, http.MethodDelete, types.PathUserKey)
@@ -53,7 +53,7 @@ func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) err
 	own := readSSHLogin(a.ownDir())
 	rows := make([]userKeyRow, len(keys))
 	for i, k := range keys {
-		rows[i] = userKeyRow{"in " + units.HumanDuration(time.Until(k.Expires)), firstOf(k.Host, "-"), plain(k.ID), firstOf(plain(k.Machine), "-"), plain(k.User)}
+		rows[i] = userKeyRow{"in " + units.HumanDuration(time.Until(k.Expires)), firstOf(k.Host, "-"), k.ID, firstOf(k.Machine, "-"), k.User}
 		if k.Host == "" {
 			rows[i].Machine = "(a file)"
 		} else if own != nil && strings.HasPrefix(own.Key, k.ID) {

@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -197,5 +198,46 @@ func TestLoginRefusesWhatIsNoFileOfAUser(t *testing.T) {
 	execute(t, strings.NewReader(""), env, "login", "nothere.tar").wants(t, 1, "", "Error: log in: open nothere.tar: no such file or directory\n")
 	if left, _ := os.ReadDir(filepath.Join(home, ".ddocker")); len(left) > 0 {
 		t.Errorf("files were left behind: %v", left)
+	}
+}
+
+func TestTheLimitOfALoginFileBoundsItsContent(t *testing.T) {
+	// The old GNU format keeps the real size of a sparse member in its header. This one is a single hole.
+	var archive bytes.Buffer
+	tar.NewWriter(&archive).WriteHeader(&tar.Header{Name: "meta.json", Typeflag: tar.TypeGNUSparse, Format: tar.FormatGNU})
+	header, sum := archive.Bytes(), 0
+	copy(header[483:], fmt.Sprintf("%011o", 64*loginLimit))
+	copy(header[148:], "        ")
+	for _, b := range header {
+		sum += int(b)
+	}
+	copy(header[148:], fmt.Sprintf("%06o\x00", sum))
+	execute(t, &archive, map[string]string{"HOME": t.TempDir()}, "login", "-").wants(t, 1, "", "its content has more than")
+}
+
+func TestLogoutSaysThatTheLoginStaysAndEndsItWithAFlag(t *testing.T) {
+	for _, reachable := range []bool{true, false} {
+		archive, home, _ := knownTo(t)
+		run := func(args ...string) result {
+			return execute(t, bytes.NewReader(archive), map[string]string{"HOME": home}, args...)
+		}
+		run("login", "-")
+		key := filepath.Join(home, ".ddocker", "key.pem")
+		if got := run("logout"); got.code != 0 || !strings.Contains(got.stderr, "stays logged in") || !strings.Contains(got.stderr, "logout --cluster") || !isFile(key) {
+			t.Errorf("without the flag: %+v", got)
+		}
+		code, says := 0, "of alice is revoked"
+		if !reachable {
+			code, says = 1, "ddocker user keys revoke"
+			os.WriteFile(filepath.Join(home, ".ddocker", hostsFile), []byte("tcp://127.0.0.1:1"), 0o600)
+		}
+		got := run("logout", "--cluster")
+		copies, _ := filepath.Glob(filepath.Join(home, ".docker", "contexts", "tls", "*"))
+		if got.code != code || !strings.Contains(got.stdout+got.stderr, says) || isFile(key) || len(copies) > 0 {
+			t.Errorf("with the flag: %+v, and docker has %v", got, copies)
+		}
+		if got := run("logout"); got.stderr != "" {
+			t.Errorf("without a login: %+v", got)
+		}
 	}
 }

@@ -108,7 +108,7 @@ func (v versions) printDifference(w io.Writer) {
 	for _, part := range v.Server.Components {
 		if part.Name == "ddocker" && part.Version != v.Client.Version {
 			fmt.Fprintf(w, "\nThis program is ddocker %s, and the agent on %s is %s. They work together, with what both can do.\n"+
-				"If this program is the older one, copy %s from a host.\n", v.Client.Version, plain(part.Details["Node"]), plain(part.Version), program)
+				"If this program is the older one, copy %s from a host.\n", v.Client.Version, part.Details["Node"], part.Version, program)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func newSSH(a *app) *cobra.Command {
 					return err
 				}
 			}
-			return wayin.ServeSSH(c.Context(), cluster, name, home, a.Stdin, a.Stdout, a.Stderr)
+			return wayin.ServeSSH(c.Context(), cluster, name, home, a.Stdin, raw(a.Stdout), raw(a.Stderr))
 		},
 	}
 	c.Flags().BoolVar(&install, "install", false, "Add the hosts NAME.ddocker to your settings of ssh")

@@ -118,7 +118,7 @@ func (a *app) writeWhy(x *types.Explanation, l listing) error {
 	if l.format != "" {
 		return write(a.Stdout, t, l, rows)
 	}
-	fmt.Fprintf(a.Stdout, "%s wants %s. %s\n", firstOf(x.Name, "A new container"), x.Wants, x.Says)
+	fmt.Fprintf(a.Stdout, "%s wants %s. %s\n", firstOf(x.Name, "A new container"), oneLine(x.Wants), strings.ReplaceAll(x.Says, "\n", " "))
 	if more := firstOf(turns.Explain(x.Standing, x.Name, now), turns.ExplainProspect(x.Prospect, now)); more != "" {
 		fmt.Fprintln(a.Stdout, more)
 	}

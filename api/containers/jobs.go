@@ -21,7 +21,11 @@ func (a *Containers) listJobs(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	wire.Reply(w, http.StatusOK, a.Jobs(a.Sight(c)))
+	jobs, caller := a.Jobs(a.Sight(c)), a.Who(c).Name
+	for i := range jobs {
+		jobs[i].Own = new(jobs[i].User == caller)
+	}
+	wire.Reply(w, http.StatusOK, jobs)
 }
 
 // inspectJob answers with one job and its members.
@@ -46,6 +50,7 @@ func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
 		return
 	}
+	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)
 }
 

@@ -23,6 +23,8 @@ import (
 const (
 	// maxContext is how many bytes of a build's context are searched for the Dockerfile.
 	maxContext = 8 << 20
+	// maxUnpacked is the same for a compressed context, after it was decompressed.
+	maxUnpacked = 16 * maxContext
 	// maxDockerfile is how many bytes of the Dockerfile are read.
 	maxDockerfile = 1 << 20
 	// shortestID is the length from which the name or number of a stage is also checked as the start of an ID.
@@ -72,7 +74,7 @@ func Dockerfile(context io.Reader, file string) string {
 		return ""
 	}
 	defer plain.Close()
-	for in := tar.NewReader(plain); ; {
+	for in := tar.NewReader(io.LimitReader(plain, maxUnpacked)); ; {
 		h, err := in.Next()
 		if err != nil {
 			return ""

@@ -1,6 +1,7 @@
 package images_test
 
 import (
+	"archive/tar"
 	"bytes"
 	"compress/gzip"
 	"net/http"
@@ -43,6 +44,21 @@ func TestTheDockerfileIsFoundInTheContext(t *testing.T) {
 	}
 	if got := images.Dockerfile(bytes.NewReader([]byte("no tar")), "/Dockerfile"); got != "" {
 		t.Errorf("no tar has %q", got)
+	}
+}
+
+func TestACompressedContextIsSearchedOnlySoFar(t *testing.T) {
+	var packed bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
+	out, zeros := tar.NewWriter(z), make([]byte, 1<<20)
+	out.WriteHeader(&tar.Header{Name: "zeros", Size: 129 << 20})
+	for range 129 {
+		out.Write(zeros)
+	}
+	z.Write(apitest.TarOf(t, "Dockerfile", "FROM late"))
+	z.Close()
+	if got := images.Dockerfile(&packed, "/Dockerfile"); got != "" {
+		t.Errorf("it has read on to %q", got)
 	}
 }
 

@@ -22,11 +22,11 @@ type Row struct {
 	AsleepHours                                                   float64
 }
 
-// Table returns the rows. Plain makes a name safe to print.
-func Table(a *types.Usage, groups []string, plain func(string) string) (rows []Row) {
+// Table returns the rows.
+func Table(a *types.Usage, groups []string) (rows []Row) {
 	for _, r := range a.Rows {
 		row := Row{
-			plain(r.User), plain(r.Model), plain(r.Host), plain(r.Day),
+			r.User, r.Model, r.Host, r.Day,
 			hourWords(r.Held), "-", waitWords(r.Waited), hourWords(r.Free),
 			hours(r.Held), hours(r.Measured), hours(r.Worked), hours(r.Waited), hours(r.Free),
 			hourWords(r.Asleep), hours(r.Asleep),

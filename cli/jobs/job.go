@@ -40,11 +40,14 @@ func DescribeEnd(j *types.Job) string {
 }
 
 // ChooseName returns the name for a job of this size that its user has not named: base, base.2 and so on. Base must
-// stand for all that is submitted, so a job of such a name that lacks members was interrupted, and is continued.
+// stand for all that is submitted, so a job of such a name that lacks members was interrupted, and is continued,
+// unless it is another user's.
 func ChooseName(base string, size int, known []types.Job) string {
 	sizes := make(map[string]int, len(known))
 	for i := range known {
-		sizes[known[i].Name] = known[i].Size()
+		if sizes[known[i].Name] = known[i].Size(); known[i].IsForeign() {
+			sizes[known[i].Name] = size
+		}
 	}
 	name := base
 	for n := 2; sizes[name] >= size; n++ {

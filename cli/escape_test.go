@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"ddocker/api/types"
+)
+
+// hostile has an escape sequence, a carriage return, a C1 control and a bidi override.
+const hostile = "a\x1b[2J\r\u009b\u202ez"
+
+func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
+	g := newAgent(t)
+	answer := func(route string, status int, value any) {
+		text, _ := json.Marshal(value)
+		g.answers("GET "+route, status, string(text))
+	}
+	type object = map[string]any
+	labels := object{"note": hostile}
+	answer("/containers/json", http.StatusOK, []object{{"Id": "1", "Names": []string{"/nb"}, "Labels": labels, "Ddocker": object{"Why": hostile + "\n\tforged"}}})
+	answer("/containers/nb/json", http.StatusOK, object{"Id": "1", "Config": object{"Labels": labels}})
+	answer("/containers/nb/top", http.StatusOK, object{"Titles": []string{"CMD"}, "Processes": [][]string{{hostile}}})
+	answer("/containers/nb/changes", http.StatusOK, []object{{"Path": hostile}})
+	answer("/containers/bad/json", http.StatusInternalServerError, object{"message": hostile})
+	answer("/events", http.StatusOK, object{"Type": "container", "Action": "exec_start: " + hostile})
+	answer("/volumes", http.StatusOK, object{"Volumes": []object{{"Name": "v", "Labels": labels}}})
+	answer("/ddocker/why/nb", http.StatusOK, types.Explanation{Says: hostile + "\nforged"})
+	answer(types.PathQueue, http.StatusOK, []types.Waiting{{Name: "nb", Why: hostile}})
+	for _, line := range []string{
+		"ps -a", "ps --format {{.Labels}}", "ps --format json", "inspect nb", "inspect -f {{.Config.Labels}} nb", "inspect bad", "why nb", "queue", "events",
+		"top nb", "diff nb", "container inspect -f {{.Config.Labels}} nb", "container ls --format {{.Labels}}", "volume ls --format {{.Labels}}",
+	} {
+		r := g.runs(t, "", strings.Fields(line)...)
+		if all := r.stdout + r.stderr; strings.ContainsAny(all, "\x1b\r\u009b\u202e") || strings.Contains(all, "\nforged") || !strings.Contains(all, `\u009b\u202ez`) {
+			t.Errorf("%s prints %q", line, all)
+		}
+	}
+
+	var inspected []struct {
+		Config struct{ Labels map[string]string }
+	}
+	if err := json.Unmarshal([]byte(g.runs(t, "", "inspect", "nb").stdout), &inspected); err != nil || inspected[0].Config.Labels["note"] != hostile {
+		t.Errorf("the JSON has %+v, %v", inspected, err)
+	}
+	g.runs(t, "", "ps", "--format", `{{"\033[32m"}}{{.Label "note"}}`+"\x1b[0m").wants(t, 0, "\x1b[32ma?[2J?\\u009b\\u202ez\x1b[0m\n")
+}
+
+func TestTheOutputOfAContainerStaysRaw(t *testing.T) {
+	g := newAgent(t)
+	g.answers("GET /containers/nb/json", http.StatusOK, `{"Id":"nb","Config":{"Tty":true}}`)
+	for _, route := range []string{"logs", "export"} {
+		g.answers("GET /containers/nb/"+route, http.StatusOK, hostile+"\xff")
+		g.runs(t, "", route, "nb").wants(t, 0, hostile+"\xff")
+		g.runs(t, "", "container", route, "nb").wants(t, 0, hostile+"\xff")
+	}
+}
+
+func TestACharacterIsEscapedWhereverTheWritesEnd(t *testing.T) {
+	var out strings.Builder
+	e := newEscaper(&out, nil)
+	for _, b := range []byte("界\u202e\x9b\xe2\x1b\n") {
+		e.Write([]byte{b})
+	}
+	if want := "界\\u202e???\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
