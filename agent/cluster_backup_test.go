@@ -325,7 +325,9 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 		time.Sleep(sweptWithin)
 		s.wantStages(keeper)
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{}))
-		s.wantStages()
+		_, err := s.revive()
+		s.must(err)
+		s.wantRevived(keeper, "first")
 	})
 }
 

@@ -20,27 +20,40 @@ import (
 const backupUsage = "Keep a copy of its files and own volumes on another host, renewed this often, such as 24h"
 
 func newBackup(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "backup NAME [TIME | now | off]",
-		Short: "Show, begin, renew or end the backup of a container",
+	var force bool
+	var list listing
+	c := &cobra.Command{
+		Use:   "backup [NAME [TIME | now | off]]",
+		Short: "List backups, or show, begin, renew or end the backup of a container",
 		Long: "With a TIME from 10m to 366d, another host keeps a copy of the container's files and own volumes, and renews it that often. " +
 			"The container is not paused, so the copy is as after a power cut. \"now\" renews it at once and waits for that; \"off\" removes it.\n\n" +
+			"Without a NAME it lists your backups, also those of lost containers. Their copies stay after \"ddocker rm\", until \"off\".\n\n" +
 			"When the container's host is dead, \"ddocker start\" offers the copy. For the cluster's own state, see \"ddocker raft snapshot\".",
 		Example:           "  ddocker backup nb 24h\n  ddocker backup nb now\n  ddocker backup nb",
-		Args:              named(1, 2, 1),
+		Args:              named(0, 2, 1),
 		ValidArgsFunction: a.completeNames(1, containerNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.connect()
 			if err != nil {
 				return err
 			}
-			err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""))
+			switch {
+			case len(args) == 0:
+				err = a.listBackups(c.Context(), cluster, list)
+			case len(args) == 2 && args[1] == "off":
+				err = a.endBackup(c.Context(), cluster, args[0], force)
+			default:
+				err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""))
+			}
 			if refusalKind(err) == types.KindNoRoute {
 				return errors.New("the agent is too old for backups: " + adviseUpgrade)
 			}
 			return err
 		},
 	}
+	c.Flags().BoolVar(&force, "force", false, `With "off": also remove a copy that may be the last one of the container's files`)
+	list.formatFlag(c)
+	return c
 }
 
 func (a *app) backUp(ctx context.Context, cluster *connection, name, what string) (err error) {
@@ -48,11 +61,6 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 	switch what {
 	case "":
 		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
-	case "off":
-		if _, err = cluster.read(ctx, http.MethodDelete, path, nil, nil); err == nil {
-			fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
-		}
-		return err
 	case "now":
 		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, nil, &is); err == nil && is.Why != "" {
 			err = errors.New("no new copy of " + name + ": " + plain(is.Why))
@@ -62,6 +70,7 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 	}
 	if err == nil {
 		writeBackup(a.Stdout, name, &is, time.Now())
+		a.tellLastCopies(ctx, cluster, name)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -67,4 +68,49 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 		t.Error("the copy was taken without a terminal")
 	}
 	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
+}
+
+func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
+	g, old := newAgent(t), types.Backup{Every: "24h", Host: "gpu3", At: longAgo, Bytes: 12e8}
+	g.answers(types.PathBackups, http.StatusOK, asJSON([]types.ListedBackup{
+		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: types.BackupPresent, Backup: types.Backup{Every: "24h"}},
+		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: types.BackupRemoved, Backup: old},
+	}))
+	g.HandleFunc("/ddocker/containers/nb/backup", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && r.FormValue("force") == "" {
+			w.Header().Set(types.HeaderRefusal, string(types.KindLastCopy))
+			http.Error(w, "it may be the last copy", http.StatusConflict)
+			return
+		}
+		io.WriteString(w, asJSON(types.Backup{Every: "24h"}))
+	})
+	g.runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}").wants(t, 0, "111111111111 present - -\n222222222222 removed gpu3 1.2GB\n")
+	wantWords(t, g.runs(t, "", "backup", "nb").stderr, "The removed container nb (222222222222) has the copy of", `"ddocker start --from-backup 222222222222"`)
+
+	if g.runs(t, "y\n", "backup", "nb", "off").wants(t, 1, "", "it may be the last copy"); g.received("DELETE /ddocker/containers/nb/backup?force=1") {
+		t.Error("the last copy was removed without a terminal")
+	}
+	u := g.sitsDown(t, "backup", "nb", "off")
+	u.waitsFor("[y/N] ")
+	u.types("y\n")
+	u.leavesWith(0)
+	g.runs(t, "", "backup", "nb", "off", "--force").wants(t, 0, "nb has no backup now.\n")
+}
+
+func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/containers/nb/revive", http.StatusOK, asJSON(types.Revival{
+		Name: "nb", From: "gpu2", Lost: true, Copy: 7, To: "gpu3", At: longAgo, Newer: "abcdef0123", Replaced: map[string]string{"data": "data-replaced"},
+	}))
+	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
+		g.answers(path, http.StatusNoContent, "")
+	}
+	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "it is stopped, and kept as nb-replaced-abcdef", "it is kept as data-replaced")
+	want := []string{
+		"POST /containers/abcdef0123/stop", "POST /containers/abcdef0123/rename?name=nb-replaced-abcdef",
+		"POST /ddocker/containers/nb/revive?copy=7&earlier=true", "POST /containers/nb/start",
+	}
+	if got := g.changes(); !slices.Equal(got, want) {
+		t.Errorf("the agent got %q", got)
+	}
 }

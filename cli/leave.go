@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,7 +61,8 @@ func newNodeRm(a *app) *cobra.Command {
 		Use:   "rm [OPTIONS] NAME [NAME...]",
 		Short: "Remove lost hosts from the cluster",
 		Long: "Remove lost hosts, which will not come back, from the cluster.\n\n" +
-			"Their containers are listed as lost until \"ddocker rm\" removes them from the list.\n" +
+			"Their containers are listed as lost. \"ddocker start --from-backup\" restores those with\n" +
+			"a backup. \"ddocker rm\" removes one from the list, and keeps its backup.\n" +
 			"The names, ports and GPUs of these containers are free at once. Their volumes keep\n" +
 			"their names until \"ddocker volume rm\" gives them up.\n\n" +
 			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use\n" +
@@ -101,7 +103,12 @@ func forced(force bool) url.Values {
 func (a *app) printDeparture(d types.Departure) {
 	var containers []string
 	for _, c := range d.Containers {
-		containers = append(containers, c.Name)
+		if !slices.Contains(d.Copied, c.Name) {
+			containers = append(containers, c.Name)
+		}
+	}
+	if len(d.Copied) > 0 {
+		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, plain(strings.Join(d.Copied, ", ")))
 	}
 	for _, of := range []struct {
 		what  string

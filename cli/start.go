@@ -32,7 +32,7 @@ func newStart(a *app) *cobra.Command {
 					return errors.New("cannot attach to several containers at once: start them without -a and -i")
 				}
 				return a.orFromBackup(c.Context(), o, func(name string) error {
-					return a.startOrOffer(c.Context(), o, name, func(o *startOptions) error { return a.startAttached(c.Context(), o, args) })
+					return a.startOrOffer(c.Context(), o, name, func(o *startOptions) error { return a.startAttached(c.Context(), o, []string{name}) })
 				})(args[0])
 			}
 			return a.start(c.Context(), o, args)

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 	"ddocker/cli/turns"
 )
 
-const fromBackupUsage = "If its host is dead, start the copy that its backup has made"
+const fromBackupUsage = "If it is lost or its host is dead, start the copy that its backup has made"
 
 // orFromBackup returns a function that starts a container with start, and offers its copy if that fails because its host is dead.
 func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name string) error) func(name string) error {
@@ -31,18 +33,44 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 			return err
 		}
 		path, offer := types.FillPath(types.PathRevive, name), types.Revival{}
-		if err := cluster.decode(ctx, http.MethodGet, path, nil, &offer); err != nil {
+		query := url.Values{types.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
+		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 			return cmp.Or(failed, err)
 		}
 		if err := a.agreeToCopy(ctx, o, &offer); err != nil {
 			return err
 		}
-		if err := cluster.awaitAnswer(ctx, path, url.Values{"copy": {strconv.FormatUint(offer.Copy, 10)}}, nil, &offer); err != nil {
+		if offer.Newer != "" {
+			if err := cluster.setAside(ctx, offer.Newer, nameNewer(&offer)); err != nil {
+				return fmt.Errorf("the copy was not started, because the newer container %s is in the way: %w", plain(offer.Name), err)
+			}
+		}
+		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
+		if err := cluster.awaitAnswer(ctx, path, query, nil, &offer); err != nil {
 			return err
 		}
+		if offer.Formerly != "" {
+			name = offer.Name
+		}
 		fmt.Fprintln(a.Stderr, plain(fmt.Sprintf("%s is on %s now. If %s comes back, the old container is stopped and kept under another name.", offer.Name, offer.To, offer.From)))
+		a.tellLastCopies(ctx, cluster, offer.Name)
 		return start(name)
 	}
+}
+
+// nameNewer returns the new name of the container that has taken the name of a lost one.
+func nameNewer(offer *types.Revival) string {
+	return fmt.Sprintf("%s-replaced-%.6s", offer.Name, offer.Newer)
+}
+
+// setAside stops a container and renames it.
+func (c *connection) setAside(ctx context.Context, id, name string) error {
+	if err := c.stop(ctx, id, nil); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	return c.docker.ContainerRename(ctx, id, name)
 }
 
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
@@ -55,7 +83,7 @@ func (a *app) agreeToCopy(ctx context.Context, o *startOptions, offer *types.Rev
 	for _, gap := range listGaps(offer) {
 		fmt.Fprintln(a.Stderr, plain(gap))
 	}
-	if o.fromBackup {
+	if o.fromBackup && (offer.Newer == "" || !isTerminal(a.Stdin)) {
 		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)
 		return nil
 	}
@@ -80,6 +108,18 @@ func describeFate(offer *types.Revival, now time.Time) string {
 
 // listGaps says in which ways the new container differs from the old one, apart from its age.
 func listGaps(offer *types.Revival) (gaps []string) {
+	if offer.Newer != "" {
+		gaps = append(gaps, "A newer container has the name "+offer.Name+": it is stopped, and kept as "+nameNewer(offer)+".")
+	}
+	if offer.Formerly != "" {
+		gaps = append(gaps, "Another container has the name "+offer.Formerly+": the restored one is called "+offer.Name+".")
+	}
+	for _, name := range slices.Sorted(maps.Keys(offer.Replaced)) {
+		gaps = append(gaps, "A newer volume has the name "+name+": it is kept as "+offer.Replaced[name]+", and "+name+" gets the files of the copy.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(offer.Beside)) {
+		gaps = append(gaps, "Volume "+name+" is in use by others: "+offer.Name+" gets its files in the new volume "+offer.Beside[name]+".")
+	}
 	for _, name := range offer.Empty {
 		gaps = append(gaps, "Volume "+name+" is shared with others and not in the copy: "+offer.Name+" gets a new one without a name in its place.")
 	}

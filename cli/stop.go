@@ -3,10 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/url"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
+
+	"ddocker/api/types"
 )
 
 func newStop(a *app) *cobra.Command {
@@ -58,7 +61,8 @@ func newRm(a *app) *cobra.Command {
 		Use:   "rm [OPTIONS] CONTAINER [CONTAINER...]",
 		Short: "Remove one or more containers",
 		Long: "Remove one or more containers.\n\n" +
-			"A running container is stopped first; with --force it is killed.",
+			"A running container is stopped first; with --force it is killed. Its backup goes with it,\n" +
+			"unless the container is lost: then the copy stays, and \"ddocker backup\" lists it.",
 		Example:           "  ddocker rm abc def\n  ddocker rm -f abc",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, containerNames),
@@ -82,7 +86,11 @@ func (a *app) rm(ctx context.Context, o *rmOptions, names []string) error {
 				return err
 			}
 		}
-		err := cluster.remove(ctx, name, o)
+		var head answerHead
+		err := cluster.remove(head.record(ctx), name, o)
+		if warning, _ := url.PathUnescape(head.header.Get(types.HeaderWarning)); warning != "" {
+			a.warn(plain(warning))
+		}
 		if job := cluster.gangNamed(ctx, name, err); job != nil {
 			err = cluster.removeJob(ctx, job, o)
 		}

@@ -49,7 +49,7 @@ func newUserRemove(a *app) *cobra.Command {
 	}
 	c.Flags().StringVar(&o.to, "to", "", "Give everything that they own to this user")
 	c.Flags().BoolVar(&o.rename, "rename", false, renameUsage)
-	c.Flags().BoolVar(&o.purge, "purge", false, "Delete everything that they own for good: containers, also running ones, volumes with their data, networks and images")
+	c.Flags().BoolVar(&o.purge, "purge", false, "Delete everything that they own for good: containers, also running ones, their backups, volumes with their data, networks and images")
 	c.RegisterFlagCompletionFunc("to", a.completeNames(0, userNames))
 	return c
 }
@@ -107,7 +107,13 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, all []types.
 		if t.Kind == "container" {
 			query = url.Values{"force": {"1"}, "v": {"1"}}
 		}
-		err := cluster.delete(ctx, "/"+t.Kind+"s/"+t.Ref, query)
+		var err error
+		if t.Backup {
+			err = cluster.delete(ctx, types.FillPath(types.PathBackup, t.Ref), forced(true))
+		}
+		if err == nil {
+			err = cluster.delete(ctx, "/"+t.Kind+"s/"+t.Ref, query)
+		}
 		if refusal, ok := errors.AsType[*apiError](err); err == nil || ok && refusal.status == http.StatusNotFound {
 			if t.Lost {
 				givenUp = append(givenUp, t)

@@ -20,6 +20,7 @@ var checks = []check{
 	{"agent", agentDown, silentHosts},
 	{"engine", engineFaults, nil},
 	{"data", nil, missingData},
+	{"backups", nil, faultyBackups},
 	{"driver", driverFaults, nil},
 	{"driver-updates", driverUpdates, nil},
 	{"cards", cardFaults, nil},

@@ -50,7 +50,7 @@ func silentHosts(c *Cluster) (found []complaint) {
 			x.Advice = "no other host answers, so look at the network of " + c.Self.Name + ` first; then run "ddocker doctor" on ` + h.Name
 		default:
 			x.Command = restartIfEnabled
-			x.Advice = fmt.Sprintf(`look at its power, its cable and port %d, too; if it is gone for good: "ddocker node rm %s"`, h.Address.Port(), h.Name)
+			x.Advice = fmt.Sprintf(`look at its power, its cable and port %d, too; if it is gone for good: "ddocker node rm %s"; "ddocker backup" lists the containers that can be restored elsewhere`, h.Address.Port(), h.Name)
 		}
 		found = append(found, x)
 	}

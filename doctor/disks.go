@@ -51,7 +51,7 @@ func fullDisks(f *Facts) (found []complaint) {
 		}
 		c := complaint{
 			Problem: fmt.Sprintf("%s is %d%% full, %s are free", d.title(), 100*d.Used/(d.Used+d.Free), size(d.Free)),
-			Advice:  "remove files there, or enlarge the disk",
+			Advice:  "enlarge the disk, or remove files of other programs there: the agent needs all of its own",
 		}
 		if d.Engine {
 			kept, logs := d.describeContent()

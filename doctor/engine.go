@@ -51,7 +51,7 @@ func fewInodes(f *Facts) (found []complaint) {
 	for _, d := range f.Disks {
 		if d.UsedInodes/9 > d.FreeInodes {
 			found = append(found, one(fmt.Sprintf("%s has inodes for only %d more files, of %d", d.title(), d.FreeInodes, d.UsedInodes+d.FreeInodes),
-				"", `remove files there; "du --inodes -x -d 3" counts them by directory`)...)
+				"", `ask the owners to remove files that they no longer need; "du --inodes -x -d 3" counts them by directory`)...)
 		}
 	}
 	return found

@@ -151,7 +151,8 @@ type Host struct {
 	Alive                   bool // according to gossip
 	Voter                   bool
 	Vote                    ledger.Suffrage
-	Missing                 ledger.Missing
+	Missing                 Missing
+	Backups                 []BackupFault
 
 	*Report        // nil if it gave none
 	Old     bool   // it answers, but has no checks

@@ -1,7 +1,7 @@
 package doctor
 
 import (
-	"fmt"
+	"cmp"
 	"strings"
 
 	"ddocker/consensus/ledger"
@@ -10,32 +10,84 @@ import (
 // maxGivenUp is how many things one piece of advice names.
 const maxGivenUp = 50
 
+// Missing is what a host had, and its engine lacks.
+type Missing struct{ Containers, Volumes []MissingThing }
+
+// MissingThing is a lost container or volume.
+type MissingThing struct {
+	Name, Owner string
+	// Ref selects it in an admin's command. The name of a container may be another one's by now.
+	Ref string
+	// Backup is the ID of the container whose copy has its files, if there is one.
+	Backup string
+}
+
+// FindMissing returns what is listed as lost, by the names of the hosts.
+func FindMissing(l *ledger.Ledger) map[string]Missing {
+	all, copies, called := map[string]Missing{}, l.CopiesByVolume(), l.AdminVolumeNames()
+	for host, lacks := range l.MissingByHost() {
+		var m Missing
+		for i := range lacks.Containers {
+			p := &lacks.Containers[i].Placement
+			thing := MissingThing{Name: p.Name, Owner: p.Owner, Ref: ledger.Short(lacks.Containers[i].ID())}
+			if l.CopyOf(p) != nil {
+				thing.Backup = thing.Ref
+			}
+			m.Containers = append(m.Containers, thing)
+		}
+		for _, o := range lacks.Volumes {
+			name := cmp.Or(called[o.Name], o.Name)
+			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name}
+			if p := copies[o]; p != nil {
+				thing.Backup = ledger.Short(p.Container)
+			}
+			m.Volumes = append(m.Volumes, thing)
+		}
+		all[host] = m
+	}
+	return all
+}
+
 // missingData complains of containers and volumes that a host had, and that its engine lacks. It has no
 // command, because only an administrator knows whether they are gone for good.
 func missingData(c *Cluster) (found []complaint) {
 	for _, h := range c.Hosts {
-		var containers, ids, volumes, names []string
-		for i := range h.Missing.Containers {
-			lost := &h.Missing.Containers[i]
-			// By now its name may be that of another container.
-			containers, ids = append(containers, withOwner(lost.Placement.Name, lost.Placement.Owner)), append(ids, ledger.Short(lost.ID()))
+		var what, commands, backups []string
+		restored := map[string]bool{}
+		for _, kind := range []struct {
+			plural, giveUp string
+			things         []MissingThing
+		}{{"containers", "ddocker rm", h.Missing.Containers}, {"volumes", "ddocker volume rm", h.Missing.Volumes}} {
+			var names, refs []string
+			for _, thing := range kind.things {
+				names = append(names, withOwner(thing.Name, thing.Owner))
+				if thing.Backup == "" {
+					refs = append(refs, thing.Ref)
+				} else if !restored[thing.Backup] {
+					backups, restored[thing.Backup] = append(backups, thing.Backup), true
+				}
+			}
+			if len(names) > 0 {
+				what = append(what, kind.plural+" "+some(names))
+			}
+			if len(refs) > 0 {
+				commands = append(commands, kind.giveUp+" "+shell(refs[:min(len(refs), maxGivenUp)]...))
+			}
 		}
-		for _, o := range h.Missing.Volumes {
-			volumes, names = append(volumes, withOwner(o.Name, o.Owner)), append(names, o.Name)
+		if len(what) == 0 {
+			continue
 		}
-		var what, commands []string
-		if len(ids) > 0 {
-			what, commands = append(what, "containers "+some(containers)), append(commands, "ddocker rm "+shell(ids[:min(len(ids), maxGivenUp)]...))
+		advice := "mount its disk, or undo the change of data-root, image store or userns-remap, and restart docker: all returns to its owners. If the data is gone for good"
+		if len(backups) > 0 {
+			advice += ", restore what has a backup: ddocker start --from-backup " + shell(backups[:min(len(backups), maxGivenUp)]...)
 		}
-		if len(names) > 0 {
-			what, commands = append(what, "volumes "+some(volumes)), append(commands, "ddocker volume rm "+shell(names[:min(len(names), maxGivenUp)]...))
+		if len(backups) > 0 && len(commands) > 0 {
+			advice += " ; the rest has no backup"
 		}
-		if len(what) > 0 {
-			found = append(found, complaint{
-				Host: h.Name, Problem: "its Docker Engine runs without data that it had. Missing: " + strings.Join(what, "; "),
-				Advice: fmt.Sprintf("mount its disk, or undo the change of data-root, image store or userns-remap, and restart docker: all returns to its owners. If the data is gone for good: %s", strings.Join(commands, "; ")),
-			})
+		if len(commands) > 0 {
+			advice += ": " + strings.Join(commands, "; ")
 		}
+		found = append(found, complaint{Host: h.Name, Problem: "its Docker Engine runs without data that it had. Missing: " + strings.Join(what, "; "), Advice: advice})
 	}
 	return found
 }

@@ -51,8 +51,9 @@ func ReadMakeup(inspection []byte) (Makeup, error) {
 	return has, nil
 }
 
-// UnnameVolumes returns the body of a create with an anonymous volume in place of each named one that is not kept.
-func UnnameVolumes(body []byte, kept []string) ([]byte, error) {
+// ReplaceVolumes returns the body of a create with new names for the volumes in renamed, and with an anonymous volume in place
+// of each other named one that is not kept.
+func ReplaceVolumes(body []byte, renamed map[string]string, kept []string) ([]byte, error) {
 	var top object
 	var parts struct {
 		Volumes    map[string]struct{}
@@ -70,6 +71,11 @@ func UnnameVolumes(body []byte, kept []string) ([]byte, error) {
 	if parts.Volumes == nil {
 		parts.Volumes = map[string]struct{}{}
 	}
+	for i, bind := range asked.HostConfig.Binds {
+		if name, rest, found := strings.Cut(bind, ":"); found && renamed[name] != "" {
+			asked.HostConfig.Binds[i] = renamed[name] + ":" + rest
+		}
+	}
 	binds := slices.DeleteFunc(asked.HostConfig.Binds, func(bind string) bool {
 		fields := strings.Split(bind, ":")
 		if len(fields) < 2 || strings.HasPrefix(bind, "/") || slices.Contains(kept, fields[0]) {
@@ -79,7 +85,13 @@ func UnnameVolumes(body []byte, kept []string) ([]byte, error) {
 		return true
 	})
 	for _, m := range asked.HostConfig.Mounts {
-		if string(m["Type"]) == quoted(string(mount.TypeVolume)) && !slices.ContainsFunc(kept, func(name string) bool { return string(m["Source"]) == quoted(name) }) {
+		var name string
+		json.Unmarshal(m["Source"], &name) // an anonymous volume has none
+		switch {
+		case string(m["Type"]) != quoted(string(mount.TypeVolume)):
+		case renamed[name] != "":
+			m["Source"] = encoded(renamed[name])
+		case !slices.Contains(kept, name):
 			delete(m, "Source")
 		}
 	}

@@ -41,13 +41,13 @@ func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string,
 			continue
 		}
 		if stages = append(stages, p.Backup.Copy.Stage); p.Backup.Copy.Node == n.Cfg.ID {
-			names = append(names, p.Name)
+			names = append(names, ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.CopyRef(p) }))
 		}
 	}
 	if len(names) > 0 && !force {
 		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 			`host %s has the backups of containers that no host shows (%s): wait for their hosts, or start each with "ddocker start --from-backup NAME" and move it away. `+
-				`With --force their files stay in the directories "ddocker-stages" of this engine, and cannot be started`, n.Cfg.Name, strings.Join(names, ", "))}
+				`With --force their files stay in the directories "ddocker-stages" of this engine, and cannot be started until it joins again`, n.Cfg.Name, strings.Join(names, ", "))}
 	}
 	return stages, nil
 }

@@ -215,6 +215,23 @@ func (n *Node) recordAdopt(a ledger.Adopt) error {
 	return nil
 }
 
+// adoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster, or before the
+// cluster was restored from a snapshot. After a failure the next reconciliation tries again.
+func (n *Node) adoptCopies(stages []string) {
+	var found []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if len(stages) > 0 && l.KeepsLastCopies() {
+			found = slices.DeleteFunc(l.StrayCopies(), func(stage string) bool { return !slices.Contains(stages, stage) })
+		}
+	})
+	for len(found) > 0 {
+		if _, err := n.record(ledger.Command{Adopt: &ledger.Adopt{Node: n.Cfg.ID, Copies: takeRefs(&found)}}); err != nil {
+			n.Log.Warn("this host has copies of containers that the cluster cannot use yet", "err", err)
+			return
+		}
+	}
+}
+
 // takeRefs removes at most maxRefs items from the start of the list, and returns them.
 func takeRefs[T any](list *[]T) (part []T) {
 	at := min(maxRefs, len(*list))

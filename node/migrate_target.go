@@ -213,7 +213,7 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	}
 	body, err := arrivalBody(described.Inspection, p)
 	if err == nil && p.IsReviving() {
-		body, err = engine.UnnameVolumes(body, p.Volumes)
+		body, err = engine.ReplaceVolumes(body, p.Migration.Revival.Renamed, p.Volumes)
 	}
 	if err == nil {
 		body, err = n.admit(p, body)

@@ -165,6 +165,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		}
 		stages, err = n.Cfg.Files.Stages()
 	}
+	n.adoptCopies(stages)
 	var kept []string // placements with a backup here
 	needed, arriving := map[string]bool{}, false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

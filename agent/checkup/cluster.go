@@ -106,7 +106,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 	self := &doctor.Host{ID: status.ID, Name: c.links.Cfg.Name, Speaks: ledger.Version}
 	hosts := []*doctor.Host{self} // after a start without a quorum, the ledger may know no node
 	c.links.Log.View(func(l *ledger.Ledger) {
-		missing := l.MissingByHost()
+		missing, backups := doctor.FindMissing(l), doctor.FindBackupFaults(l, time.Now())
 		for _, n := range l.Nodes() {
 			h := self
 			if n.Node != self.ID {
@@ -114,7 +114,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 				hosts = append(hosts, h)
 			}
 			h.Zone, h.Vote = n.Labels["zone"], n.Vote
-			h.Missing = missing[n.Name]
+			h.Missing, h.Backups = missing[n.Name], backups[n.Node]
 		}
 	})
 	for _, id := range status.Voters {

@@ -89,7 +89,8 @@ func (p *plan) restoreContainers(saved []ledger.Lost) {
 		}
 	}
 	for _, lost := range unseen {
-		if p.mayTurnUp(lost.Host) {
+		b := lost.Placement.Backup
+		if p.mayTurnUp(lost.Host) || b != nil && b.Copy != nil && !p.own && !p.thingsPast() { // its keeper may have the last copy
 			lost.Missing = p.nodeNamed(lost.Host) != nil
 			lost.Quiet = lost.Quiet || p.stocks[lost.Host] != nil // it was probably removed
 			p.things.Containers = append(p.things.Containers, lost)
@@ -167,7 +168,7 @@ func (p *plan) restoreObjects(saved []ledger.LostObject) {
 		p.things.Objects = append(p.things.Objects, lost)
 	}
 	p.warn(`this cluster has already given these names away: %s; the data is untouched, see "docker volume inspect" and "ddocker chown"`, taken)
-	p.warn(`their engines do not have these volumes: %s; unless they are known to be removed, the names stay reserved until they are back, or until "docker volume rm NAME"`, missing)
+	p.warn(`their engines do not have these volumes: %s; unless they are known to be removed, the names stay reserved until they are back, or until "ddocker volume rm NAME"`, missing)
 }
 
 // isLeftover reports whether the object was removed, and the node has yet to remove its instance.

@@ -26,7 +26,10 @@ func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) {
 func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []types.Thing {
 	rows, shared := []types.Thing{}, a.sharedWish()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		names := l.VolumeNames(owner)
+		names, lastCopies := l.VolumeNames(owner), map[string]bool{}
+		for _, lost := range l.LastCopies() {
+			lastCopies[lost.Placement.ID] = true
+		}
 		for _, b := range things {
 			row := types.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
 			switch p := l.Placement(b.Key); {
@@ -34,6 +37,7 @@ func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []types.Thi
 				row.Called = names[b.Name]
 			case b.Kind == ledger.KindContainer:
 				row.Ref, row.Waits = b.Container, p.Waits()
+				row.Backup = lastCopies[b.Key] || l.HasLastCopyOfVolume(p)
 			}
 			rows = append(rows, row)
 		}

@@ -134,7 +134,11 @@ func (a *Cluster) keysOf(ctx context.Context, command *ledger.Chown, from, ref s
 
 func (a *Cluster) containerKey(ctx context.Context, ref string) (string, error) {
 	t, refusal := a.Resolve(ctx, ref)
-	if lost := a.LostNamed(ref); refusal != nil && refusal.Code == ledger.Unknown && lost != nil {
+	lost := a.LostNamed(ref)
+	if copies := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Lost { return l.LastCopiesNamed(ref) }); lost == nil && len(copies) > 0 {
+		lost = copies[0]
+	}
+	if refusal != nil && refusal.Code == ledger.Unknown && lost != nil {
 		return lost.Placement.ID, nil
 	} else if refusal != nil {
 		return "", refusal

@@ -22,6 +22,11 @@ func (a *Cluster) departing(n *ledger.Node) types.Departure {
 	d := types.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []types.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		d.Containers = append(placementRows(l, n), outsiderRows(l, n)...)
+		for _, p := range l.Placed(n.Node) {
+			if c := l.CopyOf(p); c != nil && c.Node != n.Node {
+				d.Copied = append(d.Copied, p.Name)
+			}
+		}
 		for _, o := range l.SoleObjects(n.Node) {
 			switch o.Kind {
 			case ledger.Network:

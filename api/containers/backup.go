@@ -75,14 +75,14 @@ func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 	wire.Reply(w, http.StatusOK, is)
 }
 
-// setBackup begins, changes or ends a backup, or asks for a copy and waits for it.
+// setBackup begins or changes a backup, or asks for a copy and waits for it.
 func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	p, ok := a.findBackedUp(w, c)
 	if !ok {
 		return
 	}
 	query := c.URL.Query()
-	set := ledger.SetBackup{Placement: p.ID, Off: c.Method == wire.Del, Now: wire.ParseBool(query.Get("now"))}
+	set := ledger.SetBackup{Placement: p.ID, Now: wire.ParseBool(query.Get("now"))}
 	var err error
 	if query.Has("every") {
 		set.Every, err = wish.ParseBackup(query.Get("every"))
@@ -99,13 +99,11 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})
-	if err == nil && set.Now && !set.Off {
+	if err == nil && set.Now {
 		err = a.awaitCopy(c.Context(), p)
 	}
 	if now := a.placement(p.ID); err != nil {
 		wire.FailWith(w, err)
-	} else if set.Off {
-		w.WriteHeader(http.StatusNoContent)
 	} else {
 		a.replyBackup(w, cmp.Or(now, p))
 	}

@@ -6,7 +6,9 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 )
 
 // update asks the holder to change the limits of a container. Higher limits need free room on that
@@ -24,8 +26,20 @@ func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
+		var policy struct{ Name string }
+		if json.Unmarshal(fields["RestartPolicy"], &policy) == nil && policy.Name != "" && t.Placement != nil && t.Placement.Backup != nil {
+			w = &local.AfterSuccess{ResponseWriter: w, Then: func() error { return a.renewCopy(c, t.Placement) }}
+		}
 		a.Send(w, c.WithBody(fields), t.Node, t.Container)
 	}
+}
+
+// renewCopy asks for a new copy of a container whose restart policy has changed: a restore gets the policy of the copy.
+func (a *Containers) renewCopy(c *fleet.Call, p *ledger.Placement) error {
+	if _, err := a.Decide(c.Context(), ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Now: true}}); err != nil {
+		a.Log.Warn("the copy of a container keeps the old restart policy until it is renewed", "container", p.Name, "err", err)
+	}
+	return nil
 }
 
 // admitUpdate returns an error if only administrators may set one of the limits.

@@ -17,7 +17,7 @@ import (
 )
 
 // removeContainer asks the holder to remove a container. A container that was lost with its host
-// is removed from the ledger.
+// is only taken off the lists.
 func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 	if parent, alias, ok := linkNamed(c); ok {
 		a.removeLink(w, c, parent, alias)
@@ -53,8 +53,8 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 			}
 			return nil
 		}}, c)
-	} else if a.ProposeOrReply(w, c, ledger.Command{Forget: &ledger.Forget{Placement: c.Lost}}) {
-		w.WriteHeader(http.StatusNoContent)
+	} else {
+		a.forgetLost(w, c)
 	}
 }
 

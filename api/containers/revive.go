@@ -54,8 +54,17 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 		return list
 	}
 	offer := &types.Revival{
-		Name: p.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
-		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds,
+		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
+		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
+	}
+	if plan.Name != p.Name {
+		offer.Formerly = p.Name
+	}
+	if newer := plan.Newer; newer != nil {
+		if newer.AutoRemove || !newer.IsMade() { // a stop would delete the first
+			return nil, ledger.RefuseNewer(p.Name)
+		}
+		offer.Newer = newer.Container
 	}
 	if !plan.Lost && a.Cfg.SilentSince != nil {
 		offer.Since = a.Cfg.SilentSince(p.Node)
@@ -66,7 +75,7 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 // checkRevival asks the hosts what the ledger cannot know.
 func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) error {
 	p, keeper := &plan.Before.Placement, plan.Copy.Node
-	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil }) {
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s answers and has container %s, so its copy is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
 		}
@@ -107,7 +116,7 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	now, err := a.AwaitPlacement(c.Context(), p.ID, func(now *ledger.Placement) bool {
 		return !now.IsReviving() || now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node)
 	})
-	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements)
+	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).RememberedPlacements)
 	if at := slices.IndexFunc(lost, func(one ledger.Lost) bool { return one.Placement.ID == p.ID }); at >= 0 {
 		now = &lost[at].Placement
 	}

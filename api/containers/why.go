@@ -45,6 +45,9 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
+	if x.Wants == new(sched.Request).String() {
+		x.Wants = "no particular resources"
+	}
 	if p.IsMigrating() {
 		x.Says = a.explainMove(p)
 		wire.Reply(w, http.StatusOK, x)

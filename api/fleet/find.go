@@ -1,9 +1,9 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -183,16 +183,54 @@ func (a *Fleet) LostNamed(ref string) *ledger.Lost {
 // [Fleet.FindContainer] has not looked for it.
 func (a *Fleet) FindLost(c *Call) *ledger.Lost {
 	if c.Lost != "" {
-		all := ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements)
+		all := ledger.See(a.Cfg.Log, (*ledger.Ledger).RememberedPlacements)
 		if at := slices.IndexFunc(all, func(one ledger.Lost) bool { return one.Placement.ID == c.Lost }); at >= 0 {
 			return &all[at]
 		}
 	} else if a.Who(c).Admin() {
+		if lost := a.findLastCopy(c, c.Ref); lost != nil {
+			return lost
+		}
 		if _, refusal := a.Resolve(c.Context(), c.Ref); refusal != nil && refusal.Code == ledger.Unknown {
 			return a.LostNamed(c.Ref)
 		}
 	}
 	return nil
+}
+
+// findLastCopy returns the lost or removed container whose copy a request about backups means, or nil. The caller has the
+// right to it. A newer container may have its name, and then comes first if it has a backup itself.
+func (a *Fleet) findLastCopy(c *Call, ref string) *ledger.Lost {
+	if !c.Row.isAboutBackups() {
+		return nil
+	}
+	t, unknown := a.Resolve(c.Context(), ref)
+	who, copies := a.Who(c), ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Lost { return l.LastCopiesNamed(ref) })
+	owner := who.Name
+	if unknown == nil && (who.Admin() || t.Owner() == who.Name) {
+		if owner = t.Owner(); !a.meansEarlier(c, t) {
+			return nil
+		}
+	}
+	if at := slices.IndexFunc(copies, func(lost *ledger.Lost) bool { return lost.Placement.Owner == owner }); at >= 0 {
+		return copies[at]
+	}
+	if unknown != nil && who.Admin() && len(copies) > 0 {
+		return copies[0]
+	}
+	return nil
+}
+
+// meansEarlier reports whether a request about backups passes over a container, for the copy of an earlier one of its name.
+func (a *Fleet) meansEarlier(c *Call, t ledger.Target) bool {
+	p := t.Placement
+	if c.Row.Path != types.PathRevive {
+		return c.Method != wire.Post && (p == nil || p.Backup == nil)
+	}
+	needsOwnCopy := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.CopyOf(p) != nil && (p.IsReviving() || !a.Hosts.Answers(t.Node) || l.HasLastCopyOfVolume(p))
+	})
+	return !needsOwnCopy && wire.ParseBool(c.URL.Query().Get(types.QueryEarlier))
 }
 
 // AdviseCopy returns the words that name the start of a container's copy, or "" if it has none.
@@ -204,7 +242,7 @@ func (a *Fleet) AdviseCopy(name string) (words string) {
 			p = &lost.Placement
 		}
 		if c := l.CopyOf(p); c != nil && c.Node != t.Node {
-			words = fmt.Sprintf(`; "ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, p.Name, c.At.Format("2006-01-02 15:04"), l.Node(c.Node).Name)
+			words = "; " + l.AdviseRestore(p)
 		}
 	})
 	return words
@@ -223,8 +261,9 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 	if lost.Missing {
 		fate = "started its Docker Engine without it"
 	}
+	advice := cmp.Or(a.AdviseCopy(ref), ` ("ddocker rm `+ref+`" forgets it)`)
 	return &ledger.Refusal{Code: refusal.Code, Message: refusal.Message + ": it was on host " + lost.Host + ", which " + fate +
-		" at " + lost.At.UTC().Format("2006-01-02 15:04") + ` UTC ("ddocker rm ` + ref + `" forgets it)` + a.AdviseCopy(ref)}
+		" at " + lost.At.UTC().Format("2006-01-02 15:04") + " UTC" + advice}
 }
 
 // FindContainer finds a container and its owner, to check the caller's rights. It keeps the result
@@ -232,9 +271,10 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	unknown := &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + ref}
 	t, refusal := a.Resolve(c.Context(), ref)
-	lost := a.LostNamed(ref)
+	copied := a.findLastCopy(c, ref)
+	lost := cmp.Or(copied, a.LostNamed(ref))
 	switch {
-	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Method == wire.Del || c.Row.Path == types.PathBackup || c.Row.Path == types.PathRevive):
+	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Method == wire.Del || c.Row.isAboutBackups()):
 		c.Lost = lost.Placement.ID // the verb works on this one, even if another container has the name by then
 		return Thing{Name: "container " + lost.Placement.Name, Owners: []string{lost.Placement.Owner}, Unknown: unknown}, nil
 	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && a.SeesOf(c, lost.Placement.Owner):

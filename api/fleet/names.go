@@ -15,7 +15,7 @@ import (
 func (a *Fleet) CallVolumes(c *Call) VolumeNames {
 	who := a.Who(c)
 	if who.Admin() {
-		return nil
+		return ledger.See(a.Cfg.Log, (*ledger.Ledger).AdminVolumeNames)
 	}
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) VolumeNames { return l.VolumeNames(who.Name) })
 }

@@ -75,6 +75,11 @@ func (row *Route) takesAnyName() bool {
 	return strings.HasPrefix(row.Path, PathNetwork) || strings.HasPrefix(row.Path, types.PathUser)
 }
 
+// isAboutBackups reports whether {} may stand for a lost or removed container, whose copy is meant.
+func (row *Route) isAboutBackups() bool {
+	return strings.HasPrefix(row.Path, types.PathBackup) || row.Path == types.PathRevive
+}
+
 // NetworkName reports whether a path can have this name of a network. Engines accept any name, but
 // in a path it must be one element that does not lead elsewhere.
 func NetworkName(name string) bool {

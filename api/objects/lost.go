@@ -28,7 +28,7 @@ func (a *Objects) lostVolume(kind ledger.Kind, name string) *ledger.LostObject {
 // refuseLost returns a refusal if the name is that of a lost volume. A cache is simply created again.
 func (a *Objects) refuseLost(kind ledger.Kind, name string) error {
 	if lost := a.lostVolume(kind, name); lost != nil && !lost.Object.Cache {
-		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.ExplainLost(lost) })
+		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.ExplainLost(lost, lost.Object.Owner) })
 	}
 	return nil
 }
@@ -41,11 +41,19 @@ func (a *Objects) CheckNewVolume(name, user string) error {
 	}
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
 		if lost.Placement.Owner == user {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`volume %s may be lost with your container %s on host %s: wait until that is back, or give both up with "ddocker rm %s", which deletes no files`,
-				name, lost.Placement.Name, lost.Host, ledger.Short(lost.ID()))}
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`volume %s may be lost with your container %s on host %s: %swait until that is back, or give both up with "ddocker rm %s", which deletes no files`,
+				name, lost.Placement.Name, lost.Host, a.adviseRestoreFirst(&lost), ledger.Short(lost.ID()))}
 		}
 	}
 	return nil
+}
+
+// adviseRestoreFirst returns the words with which advice about a lost container begins if that has a copy, or "".
+func (a *Objects) adviseRestoreFirst(lost *ledger.Lost) string {
+	if restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(&lost.Placement) }); restore != "" {
+		return "it has a backup, and " + restore + ". Otherwise "
+	}
+	return ""
 }
 
 // checkLostUsers refuses to remove a volume that a missing container may mount. An engine with another image store
@@ -57,8 +65,12 @@ func (a *Objects) checkLostUsers(kind ledger.Kind, f Found) error {
 	host, anonymous := a.Hosts.Name(f.Node), f.Object == nil && engine.AnonymousName.MatchString(f.ID)
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
 		if lost.Host == host && (anonymous || slices.Contains(lost.Placement.Volumes, f.ID)) {
+			backup := ""
+			if a.adviseRestoreFirst(&lost) != "" { // the container may be another user's, so it is not named
+				backup = `it has a backup, see "ddocker backup". Otherwise `
+			}
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`the volume may be in use by a container that is missing on host %s: wait until that is back, or give it up first: see "ddocker ps -a"`, host)}
+				`the volume may be in use by a container that is missing on host %s: %swait until that is back, or give it up first: see "ddocker ps -a"`, host, backup)}
 		}
 	}
 	return nil

@@ -2,6 +2,8 @@ package objects
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
@@ -12,7 +14,7 @@ import (
 
 // ClusterVolumeName returns the cluster's name of the volume that the caller calls by this name: see
 // [ledger.Ledger.VolumeNames]. It returns the name unchanged if the caller has no such volume under another
-// name. For admins a name means exactly the volume that has it.
+// name. For admins, see [ledger.Ledger.AdminVolumeNames].
 func (a *Objects) ClusterVolumeName(c *fleet.Call, name string) string {
 	for volume, called := range a.CallVolumes(c) {
 		if called == name {
@@ -40,21 +42,30 @@ func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	if err == nil {
 		owner, err = a.ownerOfVolume(c.Context(), f)
 	}
-	if err != nil && !wire.IsInvalid(err) || owner == who.Name {
-		return a.ClusterVolumeName(c, name) // the name is free, or the caller's; the ledger may be newer by now
+	// A volume that a restore has replaced is the caller's, but no longer the one that the name means.
+	names := a.CallVolumes(c)
+	isReplaced := func(volume string) bool { return names[volume] != "" && names[volume] != name }
+	isFree := err != nil && !wire.IsInvalid(err) && !a.isAdminAlias(name)
+	if isFree || owner == who.Name && !isReplaced(name) {
+		return a.ClusterVolumeName(c, name) // the ledger may be newer by now
 	}
 	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.
 	for try := 1; ; try++ {
 		private := ledger.PrivateVolume(name, who.Name, try)
-		if has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) }); has == nil || has.Owner == "" || has.Owner == who.Name || try == maxPrivateTries {
+		if has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) }); has == nil || has.Owner == "" || has.Owner == who.Name && !isReplaced(private) || try == maxPrivateTries {
 			return private
 		}
 	}
 }
 
+// isAdminAlias reports whether admins call a restored volume by the name. A new volume of that name would take its place.
+func (a *Objects) isAdminAlias(name string) bool {
+	return slices.Contains(slices.Collect(maps.Values(ledger.See(a.Cfg.Log, (*ledger.Ledger).AdminVolumeNames))), name)
+}
+
 // UseClusterVolumeNames replaces the volume names in the body of a container's create by the cluster's names.
 func (a *Objects) UseClusterVolumeNames(c *fleet.Call, body map[string]json.RawMessage) error {
-	if a.Who(c).Admin() {
+	if a.Who(c).Admin() && len(a.CallVolumes(c)) == 0 {
 		return nil
 	}
 	return wish.RenameSources(body, func(source string) string { return a.volumeToCreate(c, source) })

@@ -2,10 +2,10 @@ package types
 
 import "time"
 
-// The paths of a container's backup. They also take the name of a lost container.
+// The paths of a container's backup. They also take the name of a lost container, and of a removed one that has a copy.
 const (
 	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, and "now", which waits for a new
-	// copy. A DELETE ends the backup.
+	// copy. A DELETE ends the backup; it needs the query "force" if the copy may be the last one of the container's files.
 	PathBackup = "/ddocker/containers/{}/backup"
 	// PathRevive answers with a [Revival]. A POST with its Copy as the query "copy" carries that out, and returns when the
 	// new container is there. It does not start it.
@@ -43,4 +43,10 @@ type Revival struct {
 	// Empty are the shared volumes that are not in the copy, and Unnamed those that are. The container gets anonymous volumes
 	// in their place. Binds are the paths at which it mounts directories of its host.
 	Empty, Unnamed, Binds []string `json:",omitempty"`
+	// Formerly is the old name, if another user's container has that by now. Newer is the ID of the owner's own container that
+	// has the name by now, which the client must stop and rename first.
+	Formerly, Newer string `json:",omitempty"`
+	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
+	// volumes that cannot have their old ones. Both are by the old names.
+	Replaced, Beside map[string]string `json:",omitempty"`
 }

@@ -98,6 +98,7 @@ var all = []any{
 	types.Trial{},
 	types.Backup{},
 	types.Revival{},
+	types.ListedBackup{},
 	types.GPURequest{},
 	types.MovePlan{},
 	types.MoveRequest{},

@@ -48,5 +48,6 @@ type Departure struct {
 	Volumes    []string          // likewise, with their data
 	Images     []string          // names of images that no other host has
 	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
+	Copied     []string          `json:",omitempty"` // names of those of its containers that have a copy on another host
 	Warnings   []string          `json:",omitempty"`
 }

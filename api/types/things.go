@@ -17,4 +17,5 @@ type Thing struct {
 	Waits         bool // it stands in line
 	Shared        bool // additional_options give it to the containers of all users
 	Lost          bool // a removal only gives it up
+	Backup        bool `json:",omitempty"` // it has a copy, which a removal may leave
 }

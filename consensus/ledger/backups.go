@@ -17,6 +17,8 @@ const retryBackup = 15 * time.Minute
 // Backup is what the ledger knows about the copies of a container. It is never modified.
 type Backup struct {
 	Every time.Duration `json:"every"`
+	// Began is the leader's time when a user began it for an existing container. It is not recorded below level 16.
+	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
 	// Keeper is where the next copy goes. Copy is the last complete one, which may be elsewhere.
@@ -102,6 +104,15 @@ func newBackup(every time.Duration) *Backup {
 		return nil
 	}
 	return &Backup{Every: every}
+}
+
+// BackupBegan returns since when the placement's present container should have a copy. It must have a Backup.
+func (p *Placement) BackupBegan() time.Time {
+	times := []time.Time{p.Created.Add(p.Waited), p.Backup.Began}
+	if p.Migrated != nil { // a restore uses the copy up
+		times = append(times, p.Migrated.At)
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }
 
 // BackedUp returns the placements that have a Backup, sorted by ID.
@@ -204,6 +215,9 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 		return refuse(Conflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, old.Name, old.Name)
 	}
 	p, b := old.withBackup()
+	if old.Backup == nil && l.level >= level16 {
+		b.Began = l.at.UTC()
+	}
 	if c.Every > 0 {
 		b.Every = c.Every
 	}

@@ -57,6 +57,8 @@ type Adopt struct {
 	Node       string     `json:"node"`
 	Objects    []LostRef  `json:"objects,omitempty"`
 	Containers []Returned `json:"containers,omitempty"`
+	// Copies are stages of backups that the node has: see [Ledger.StrayCopies].
+	Copies []string `json:"copies,omitempty"`
 }
 
 // Returned is the container of a lost placement, as an engine has it.
@@ -87,4 +89,9 @@ type ForgetVolume struct {
 // ofLost reports whether the command is about things that were lost and may come back.
 func (c *Command) ofLost() bool {
 	return c.Miss != nil || c.Adopt != nil || c.SettleLostImages != nil || c.ForgetVolume != nil || c.Release != nil && c.Release.Unseen
+}
+
+// ofLastCopies reports whether the command is about copies that outlive their containers or keepers.
+func (c *Command) ofLastCopies() bool {
+	return c.Adopt != nil && len(c.Adopt.Copies) > 0 || c.Forget != nil && c.Forget.Backup
 }

@@ -88,9 +88,11 @@ type Remove struct {
 	Force bool `json:"force,omitempty"`
 }
 
-// Forget deletes the record of a lost placement. It is no error if there is none.
+// Forget takes a lost placement off the lists. It is no error if there is none. Below level 16, that removes its copy.
 type Forget struct {
 	Placement string `json:"placement"`
+	// Backup removes only the placement's backup, with the copy.
+	Backup bool `json:"backup,omitempty"`
 }
 
 // Lost is a placement whose node was removed from the cluster, or whose container has vanished from

@@ -1,11 +1,128 @@
 package ledger
 
 import (
+	"fmt"
 	"slices"
 )
 
 // The copy of a lost container may be all that is left of its files. So it outlives the container's removal, in a [Lost]
 // record that is not listed, until its owner starts it or removes it.
+
+// KeepsLastCopies reports whether a copy outlives the removal of its lost container.
+func (l *Ledger) KeepsLastCopies() bool { return l.level >= level16 }
+
+// keepsCopy reports whether the record must stay because of its copy, whose keeper may be out of the cluster for now.
+func (l *Ledger) keepsCopy(lost *Lost) bool {
+	b := lost.Placement.Backup
+	return l.KeepsLastCopies() && b != nil && b.Copy != nil
+}
+
+// LastCopies returns the lost placements that have a copy, also the removed ones, newest first.
+func (l *Ledger) LastCopies() (list []*Lost) {
+	for i := len(l.lost) - 1; i >= 0; i-- {
+		if l.CopyOf(&l.lost[i].Placement) != nil {
+			list = append(list, &l.lost[i])
+		}
+	}
+	return list
+}
+
+// LastCopiesNamed returns those of [Ledger.LastCopies] that have the name or the ID.
+func (l *Ledger) LastCopiesNamed(ref string) []*Lost {
+	return slices.DeleteFunc(l.LastCopies(), func(lost *Lost) bool { return !lost.isNamed(ref) })
+}
+
+// CopyRef returns what selects the copy of a placement, which may be lost, in a command: the name, or the ID if the name
+// may mean another container.
+func (l *Ledger) CopyRef(p *Placement) string {
+	isNamesake := func(other *Lost) bool { return other.Placement.ID != p.ID }
+	if l.names[p.Name] == p.ID || !l.NameHeld(p.Name) && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
+		return p.Name
+	}
+	return Short(p.Container)
+}
+
+// AdviseRestore returns the words that name the start of a placement's copy, or "" if it has none. P may be lost or nil.
+func (l *Ledger) AdviseRestore(p *Placement) string {
+	c := l.CopyOf(p)
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf(`"ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, l.CopyRef(p), c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
+}
+
+// CopiesByVolume returns the placements, also lost ones, whose copies have the files of volumes that are lost or given up.
+func (l *Ledger) CopiesByVolume() map[*Object]*Placement {
+	all := l.BackedUp()
+	for _, lost := range slices.Backward(l.LastCopies()) { // the newest one counts
+		all = append(all, &lost.Placement)
+	}
+	copies := map[*Object]*Placement{}
+	for _, p := range all {
+		for _, o := range l.listLostVolumesIn(p) {
+			copies[o] = p
+		}
+	}
+	return copies
+}
+
+// listLostVolumesIn returns the volumes in a placement's copy that are lost or given up.
+func (l *Ledger) listLostVolumesIn(p *Placement) (list []*Object) {
+	c := l.CopyOf(p)
+	if c == nil {
+		return nil
+	}
+	for _, v := range c.Volumes {
+		if o := l.copiedVolume(p, c, v.Name); o != nil && o != l.Object(Volume, v.Name) {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// HasLastCopyOfVolume reports whether a placement's copy has a volume that is lost, although the container may not be.
+func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostVolumesIn(p)) > 0 }
+
+// StrayCopies returns the stages of the copies whose keepers are not in the cluster. A host that joins again is another
+// node, so it must [Adopt] them.
+func (l *Ledger) StrayCopies() (stages []string) {
+	all := l.BackedUp()
+	for i := range l.lost {
+		all = append(all, &l.lost[i].Placement)
+	}
+	for _, p := range all {
+		if l.isStray(p.Backup) {
+			stages = append(stages, p.Backup.Copy.Stage)
+		}
+	}
+	return stages
+}
+
+func (l *Ledger) isStray(b *Backup) bool {
+	return b != nil && b.Copy != nil && l.nodes[b.Copy.Node] == nil
+}
+
+// adoptCopies makes the node the keeper of the stray copies in these stages.
+func (l *Ledger) adoptCopies(node string, stages []string) {
+	adopt := func(old *Placement) *Placement {
+		if !l.isStray(old.Backup) || !slices.Contains(stages, old.Backup.Copy.Stage) {
+			return old
+		}
+		p, b := old.withBackup()
+		c := *b.Copy
+		c.Node, b.Copy = node, &c
+		return p
+	}
+	for _, old := range l.BackedUp() {
+		if p := adopt(old); p != old {
+			l.replace(p)
+		}
+	}
+	l.lost = slices.Clone(l.lost)
+	for i := range l.lost {
+		l.lost[i].Placement = *adopt(&l.lost[i].Placement)
+	}
+}
 
 // OwnVolumesIn returns the volumes in a placement's copy that the placement's owner may read. A volume or the container
 // may have gone to another user since the copy was made.

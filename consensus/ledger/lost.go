@@ -61,16 +61,35 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		return Result{}
 	case p == nil && !c.Unseen && !c.Expired: // the holder has seen the removal after all
 		l.dropLost(func(p *Lost) bool {
-			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade()
+			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement)
 		})
+	case p.IsMade() && p.Node == c.Node && !c.Expired && !p.IsMigrating() && l.outlivesRemoval(p):
+		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
+		removed.Placement.Turn = nil
+		defer l.addLost(removed)
 	}
 	return l.release(c)
 }
 
+// outlivesRemoval reports whether the copy of a container stays although its engine has removed the container.
+func (l *Ledger) outlivesRemoval(p *Placement) bool {
+	return l.KeepsLastCopies() && l.HasLastCopyOfVolume(p)
+}
+
+// addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten.
 func (l *Ledger) addLost(lost ...Lost) {
-	if len(lost) > 0 {
-		l.lost = bounded(slices.Concat(l.lost, lost), maxLost, func(p *Lost) bool { return p.Quiet })
+	if len(lost) == 0 {
+		return
 	}
+	l.lost = slices.Concat(l.lost, lost)
+	if len(l.lost) <= maxLost {
+		return
+	}
+	kept := map[string]bool{}
+	for _, p := range bounded(slices.Clone(except(l.lost, l.keepsCopy)), maxLost, func(p *Lost) bool { return p.Quiet }) {
+		kept[p.Placement.ID] = true
+	}
+	l.dropLost(func(p *Lost) bool { return !kept[p.Placement.ID] && !l.keepsCopy(p) })
 }
 
 func (l *Ledger) dropLost(drop func(*Lost) bool) { l.lost = except(l.lost, drop) }
@@ -133,6 +152,9 @@ func (l *Ledger) adopt(c *Adopt) Result {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
 	}
 	l.adoptObjects(c.Node, c.Objects)
+	if len(c.Copies) > 0 {
+		l.adoptCopies(c.Node, c.Copies)
+	}
 	lost := make(map[string]*Placement, len(l.lost))
 	for i := range l.lost {
 		lost[l.lost[i].Placement.ID] = &l.lost[i].Placement

@@ -81,16 +81,22 @@ func (l *Ledger) VolumeMissing(name, user string) *Refusal {
 	if lost == nil || lost.Object.Cache && lost.Object.Owner == user {
 		return nil
 	}
-	return l.ExplainLost(lost)
+	return l.ExplainLost(lost, user)
 }
 
-// ExplainLost returns the refusal that says where a lost volume is, and what can be done.
-func (l *Ledger) ExplainLost(o *LostObject) *Refusal {
-	where := "is missing on host " + o.Host + `, whose Docker Engine runs without it: wait until an admin has brought it back (see "ddocker doctor")`
+// ExplainLost returns the refusal that tells a user where a lost volume is, and what can be done.
+func (l *Ledger) ExplainLost(o *LostObject, user string) *Refusal {
+	where, wait := "is missing on host "+o.Host+", whose Docker Engine runs without it", `wait until an admin has brought it back (see "ddocker doctor")`
 	if l.NodeNamed(o.Host) == nil {
-		where = "is on host " + o.Host + ", which is no longer in the cluster: wait until that host has joined again"
+		where, wait = "is on host "+o.Host+", which is no longer in the cluster", "wait until that host has joined again"
 	}
-	return &Refusal{Code: Conflict, Message: fmt.Sprintf(`volume %s %s, or give the volume up with "ddocker volume rm %s", which deletes no files`, o.Object.Name, where, o.Object.Name)}
+	backup := ""
+	if p := l.CopiesByVolume()[&o.Object]; p != nil && (p.Owner == user || l.RoleOf(user) == Admin) {
+		backup = fmt.Sprintf("the backup of container %s has its files, and %s. Otherwise ", p.Name, l.AdviseRestore(p))
+	} else if p != nil {
+		backup = "another user's backup has its files: ask an admin. Otherwise "
+	}
+	return refuse(Conflict, `volume %s %s: %s%s, or give the volume up with "ddocker volume rm %s", which deletes no files`, o.Object.Name, where, backup, wait, o.Object.Name).Refusal
 }
 
 // volumesMissing is VolumeMissing for the volumes of a reservation. Any container may create a cache anew:

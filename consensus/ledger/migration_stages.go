@@ -82,6 +82,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	case MigrationDone:
 		if m.Revival != nil {
 			l.displace(p)
+			l.setAliases(m.Revival.Aliases)
 		} else {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}

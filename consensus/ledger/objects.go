@@ -46,6 +46,8 @@ type Object struct {
 	Stays bool `json:"stays,omitempty"`
 	// Alias is what the owner calls a volume that was given to it, if the name does not tell: see VolumeNames.
 	Alias string `json:"alias,omitempty"`
+	// Restored says that a restore has made it, because the name of the original was in use.
+	Restored bool `json:"restored,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`
@@ -125,7 +127,7 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 		return Result{Refusal: r}
 	}
 	if n := l.uses.count(key); n > 0 {
-		return refuse(Conflict, "%s %s was removed, but %d containers still use it: remove them first", c.Kind, c.Name, n)
+		return refuse(Conflict, "%s %s was removed, but %d containers still use it: choose another name, or remove those containers if they are no longer needed", c.Kind, c.Name, n)
 	}
 	if len(l.objects) >= maxObjects {
 		return refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects)

@@ -93,13 +93,13 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	case n == nil:
 		return &Refusal{Code: Unknown, Message: fmt.Sprintf("node %s is not in the cluster", c.Node)}
 	case len(l.nodes) == 1:
-		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent and remove its data directory", n.Name)}
+		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent and move the agent's data directory away; Docker keeps the containers and volumes", n.Name)}
 	case c.Left && !c.Force && len(n.held) > 0:
 		var names []string
 		for _, p := range n.held {
 			names = append(names, p.Name)
 		}
-		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: remove them, move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
+		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
 	}
 	return nil
 }
@@ -145,11 +145,18 @@ func (l *Ledger) forgetFound(c *Observe) {
 }
 
 func (l *Ledger) forget(c *Forget) Result {
-	if l.level >= level12 { // if it comes back, it has its owner, and does not start
-		l.changeLost(c.Placement, func(p *Lost) { p.Quiet, p.Placement.Turn, p.Placement.Backup = true, nil, nil })
-		return Result{}
+	switch {
+	case c.Backup:
+		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Backup = nil })
+	case l.level >= level12: // if it comes back, it has its owner, and does not start
+		l.changeLost(c.Placement, func(p *Lost) {
+			if p.Quiet, p.Placement.Turn = true, nil; !l.keepsCopy(p) {
+				p.Placement.Backup = nil
+			}
+		})
+	default:
+		l.lost = slices.DeleteFunc(slices.Clone(l.lost), func(p Lost) bool { return p.Placement.ID == c.Placement })
 	}
-	l.lost = slices.DeleteFunc(slices.Clone(l.lost), func(p Lost) bool { return p.Placement.ID == c.Placement })
 	return Result{}
 }
 
@@ -186,10 +193,13 @@ func (p *Lost) ID() string { return cmp.Or(p.Placement.Container, p.Placement.ID
 // digits of the ID are enough.
 func (l *Ledger) LostNamed(ref string) *Lost {
 	for i := len(l.lost) - 1; i >= 0; i-- {
-		p := &l.lost[i]
-		if !p.Quiet && (p.Placement.Name == ref || len(ref) >= shortestID && strings.HasPrefix(p.ID(), ref)) {
+		if p := &l.lost[i]; !p.Quiet && p.isNamed(ref) {
 			return p
 		}
 	}
 	return nil
+}
+
+func (p *Lost) isNamed(ref string) bool {
+	return p.Placement.Name == ref || len(ref) >= shortestID && strings.HasPrefix(p.ID(), ref)
 }

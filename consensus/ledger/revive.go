@@ -26,6 +26,10 @@ type Revival struct {
 	Lost   bool `json:"lost,omitempty"`
 	// Objects are the lost networks and volumes that it has brought back.
 	Objects []ObjectRef `json:"objects,omitempty"`
+	// Renamed has the engines' new names of the volumes whose names are in use, by their names in the copy. Aliases has what
+	// owners call volumes once the revival is done, by the engines' names.
+	Renamed map[string]string `json:"renamed,omitempty"`
+	Aliases map[string]string `json:"aliases,omitempty"`
 }
 
 // IsReviving reports whether the placement, which may be nil, has a Migration that revives its copy.
@@ -35,15 +39,53 @@ func (p *Placement) IsReviving() bool { return p.IsMigrating() && p.Migration.Re
 type RevivalPlan struct {
 	Revival
 	Copy *Copy
-	// Moved are the volumes that keep their names. The container gets anonymous ones in place of those in Unnamed, which have
-	// their files, and of those in Empty.
+	// Name is that of the new container. It is not the old one if another user's container has that.
+	Name string
+	// Newer is a container of the same owner that has the name by now. It must be renamed before the Revive.
+	Newer *Placement
+	// Moved are the named volumes of the new container. It gets anonymous ones in place of those in Empty, and below level 16
+	// of those in Unnamed, which have their files.
 	Moved, Unnamed, Empty []MountedVolume
-	place                 sched.Grant
+	// Replaced has the new names of newer volumes that give their names to restored ones. Beside has the names of restored
+	// volumes whose originals keep theirs. Both are by the owner's old names.
+	Replaced, Beside map[string]string
+	volumes          []Object // those of Moved, from level 16 on
+	place            sched.Grant
 }
 
-// PlanRevival returns what a Revive of the placement would do now, or its refusal.
+// PlanRevival returns what a Revive of the placement would do now, or its refusal. It also refuses what the ledger must let
+// pass below level 16, where replicas of an older release apply the same entries.
 func (l *Ledger) PlanRevival(placement string) (*RevivalPlan, *Refusal) {
-	var plan RevivalPlan
+	plan, refusal := l.planRevival(placement)
+	if refusal != nil {
+		return nil, refusal
+	}
+	p := &plan.Before.Placement
+	for _, v := range plan.Unnamed {
+		if o := l.VolumeNamed(v.Name); o != nil && o != l.copiedVolume(p, plan.Copy, v.Name) {
+			return nil, refuse(Conflict, `another volume has the name %s by now, so the restore of container %s needs the newest ddocker on all hosts: `+
+				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
+		}
+	}
+	if refusal := l.checkCopyOwner(p, plan.Copy); refusal != nil {
+		return nil, refusal
+	}
+	return plan, nil
+}
+
+// checkCopyOwner refuses to restore a copy that has another user's volume. Leaving that out could destroy its last copy.
+func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
+	own := l.OwnVolumesIn(p, c)
+	if at := slices.IndexFunc(c.Volumes, func(v MountedVolume) bool { return !slices.Contains(own, v) }); at >= 0 {
+		return refuse(Conflict, `the copy of container %s has volume %s, which belongs to another user by now: "ddocker cp --from-backup" reads the other files, `+
+			`and an admin can give both to one user with "ddocker chown". The copy stays`, p.Name, c.Volumes[at].Name).Refusal
+	}
+	return nil
+}
+
+func (l *Ledger) planRevival(placement string) (*RevivalPlan, *Refusal) {
+	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
+	plan.Renamed, plan.Aliases = map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
 		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
 	} else if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
@@ -55,7 +97,14 @@ func (l *Ledger) PlanRevival(placement string) (*RevivalPlan, *Refusal) {
 	if plan.Lost {
 		p.Migration = nil
 	}
-	plan.Copy = l.CopyOf(p)
+	plan.Copy, plan.Name = l.CopyOf(p), p.Name
+	if plan.Lost && l.KeepsLastCopies() && l.NameTaken(p.Name) != nil {
+		if newer := l.placements[l.names[p.Name]]; newer != nil && newer.Owner == p.Owner {
+			plan.Newer = newer
+		} else {
+			plan.Name += "-" + Short(p.Container)
+		}
+	}
 	if refusal := l.checkRevival(p, &plan); refusal != nil {
 		return nil, refusal
 	}
@@ -67,6 +116,8 @@ func (l *Ledger) PlanRevival(placement string) (*RevivalPlan, *Refusal) {
 	plan.place, plan.Empty = *place, plan.Copy.Shared
 	for _, v := range plan.Copy.Volumes {
 		switch {
+		case l.KeepsLastCopies() && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
+			l.planVolume(&plan, v)
 		case !slices.Contains(p.Volumes, v.Name):
 		case l.isStillOwn(&plan, v.Name):
 			plan.Moved = append(plan.Moved, v)
@@ -85,8 +136,8 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 		return refuse(Conflict, "no other host has a copy of container %s", p.Name).Refusal
 	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
 		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
-	case plan.Lost && l.names[p.Name] != "":
-		return refuse(Conflict, `another container has the name %s by now: rename that one with "ddocker rename"`, p.Name).Refusal
+	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:
+		return RefuseNewer(plan.Name)
 	}
 	for _, name := range p.Networks {
 		if o := l.Object(Network, name); o != nil && plan.Lost && o.Index > plan.Copy.Index && o.Owner != p.Owner {
@@ -94,6 +145,11 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 		}
 	}
 	return nil
+}
+
+// RefuseNewer returns the refusal of a restore whose name another container has.
+func RefuseNewer(name string) *Refusal {
+	return refuse(Conflict, `another container has the name %s by now: rename that one with "ddocker rename"`, name).Refusal
 }
 
 // findRevivalPlace returns what a revived placement had, as far as a resting one knows. If a port that the cluster has chosen
@@ -139,11 +195,18 @@ func (l *Ledger) findLostObject(key objectKey, host string) *LostObject {
 }
 
 func (l *Ledger) revive(c *Revive) Result {
-	plan, refusal := l.PlanRevival(c.Placement)
+	makePlan := l.PlanRevival
+	if !l.KeepsLastCopies() {
+		makePlan = l.planRevival
+	}
+	plan, refusal := makePlan(c.Placement)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	old := &plan.Before.Placement
+	if plan.Newer != nil {
+		return Result{Refusal: RefuseNewer(old.Name)}
+	}
 	if plan.Copy.Index != c.Copy {
 		return refuse(Conflict, "container %s has got a newer copy meanwhile: try again", old.Name)
 	}
@@ -153,6 +216,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		l.lift(old)
 	}
 	p := plan.newPlacement()
+	l.addRestoredVolumes(plan)
 	for _, key := range p.objectKeys() {
 		if l.objects[key] == nil {
 			l.bringBack(key, p, plan)
@@ -178,9 +242,15 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
 	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
+	p.Name = plan.Name
 	p.Volumes = except(p.Volumes, func(name *string) bool {
-		return slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
+		return plan.Renamed[*name] != "" || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
 	})
+	for _, o := range plan.volumes {
+		if !slices.Contains(p.Volumes, o.Name) {
+			p.Volumes = append(slices.Clip(p.Volumes), o.Name)
+		}
+	}
 	return p.resting()
 }
 
@@ -224,7 +294,9 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 		p.Turn = &Turn{Since: p.Turn.Since, Rank: p.Turn.Rank, Stays: true}
 	}
 	if !m.Revival.Lost {
-		l.lift(now)
+		if l.lift(now); l.KeepsLastCopies() {
+			l.dropUnused(m.Revival.Objects)
+		}
 		l.settleDown(p, now.Node)
 		return
 	}
@@ -233,13 +305,18 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	l.replace(&gone)
 	l.releaseLost(&gone)
 	l.addLost(before)
-	for _, ref := range m.Revival.Objects {
+	l.dropUnused(m.Revival.Objects)
+	if l.nodes[p.Node] != nil {
+		l.moveHomes(p, now.Node)
+	}
+}
+
+// dropUnused deletes those of the objects that no placement uses.
+func (l *Ledger) dropUnused(refs []ObjectRef) {
+	for _, ref := range refs {
 		if o := l.Object(ref.Kind, ref.Name); o != nil && l.uses.count(o.key()) == 0 {
 			l.addLeftovers(o, nil)
 			delete(l.objects, o.key())
 		}
-	}
-	if l.nodes[p.Node] != nil {
-		l.moveHomes(p, now.Node)
 	}
 }

@@ -70,6 +70,11 @@ func backupState(b *strings.Builder, l *Ledger) {
 		}
 		b.WriteString("\n")
 	}
+	for _, o := range l.Objects(Volume) {
+		if called := l.volumeNamesFor(o.Owner)[o.Name]; called != "" && l.KeepsLastCopies() {
+			fmt.Fprintf(b, "%s calls volume %s %s\n", o.Owner, o.Name, called)
+		}
+	}
 	for _, d := range l.displaced {
 		fmt.Fprintf(b, "container %s of %s on %s is displaced with %v, shelved: %t\n", d.Container, cmp.Or(l.given[d.Container], "no user"), d.Host, d.Volumes, !d.Shelved.IsZero())
 	}

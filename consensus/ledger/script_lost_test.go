@@ -33,6 +33,9 @@ func (s *script) lostCommand(verb string, a args) Command {
 		return Command{Miss: m}
 	}
 	adopt := &Adopt{Node: node}
+	if a.has("copies") {
+		adopt.Copies = l.StrayCopies()
+	}
 	for _, word := range a.words[1:] {
 		if f := strings.Split(word, ":"); len(f) == 3 {
 			adopt.Containers = append(adopt.Containers, Returned{ContainerRef{f[0], f[1]}, f[2], a.has("running"), a.has("fresh")})

@@ -286,7 +286,7 @@ func (a args) command(verb string) Command {
 	case "raise":
 		c.Raise = &Raise{To: int(a.number(a.word(0)))}
 	case "forget":
-		c.Forget = &Forget{a.word(0)}
+		c.Forget = &Forget{Placement: a.word(0), Backup: a.has("backup")}
 	case "revoke":
 		c.Revoke = &Revoke{a.word(0)}
 	case "token":

@@ -44,7 +44,8 @@ func (l *Ledger) things() iter.Seq[Belonging] {
 		}
 		for i := range l.lost {
 			p := &l.lost[i].Placement
-			if l.placements[p.ID] == nil && !l.lost[i].Quiet && !yield(Belonging{Kind: KindContainer, Key: p.ID, Container: l.lost[i].ID(), Name: p.Name, Owner: p.Owner, Host: l.lost[i].Host, Lost: true}) {
+			listed := !l.lost[i].Quiet || l.keepsCopy(&l.lost[i])
+			if l.placements[p.ID] == nil && listed && !yield(Belonging{Kind: KindContainer, Key: p.ID, Container: l.lost[i].ID(), Name: p.Name, Owner: p.Owner, Host: l.lost[i].Host, Lost: true}) {
 				return
 			}
 		}

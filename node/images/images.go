@@ -92,7 +92,7 @@ func (n *Images) LimitReported(s *Stock) {
 		})
 	}
 	if left > n.LeftOut {
-		n.Log.Warn("this host has more images than the cluster can list: remove those without a name with \"docker image prune\"", "left out", left)
+		n.Log.Warn("this host has more images than the cluster can list: remove those without a name with \"ddocker image prune\"", "left out", left)
 	}
 	n.LeftOut = left
 }

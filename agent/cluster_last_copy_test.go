@@ -1,0 +1,132 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/types"
+)
+
+// loseDisk starts nb's engine on an empty disk.
+func (s *saved) loseDisk() {
+	s.far.twin.SwapDisk(nil)
+	s.eventually("nb and its volume are lost", func() bool {
+		_, err := s.entry.dockerOf("kim").VolumeInspect(s.soon(), "data")
+		return s.entry.placement("nb") == nil && strings.Contains(fmt.Sprint(err), `"ddocker start --from-backup nb"`)
+	})
+}
+
+// listBackups returns the names and states of the backups that a user sees.
+func (s *saved) listBackups(user string) (rows []string) {
+	s.t.Helper()
+	var list []types.ListedBackup
+	s.must(s.entry.send(s.soon(), user, http.MethodGet, types.PathBackups, nil, &list))
+	for _, b := range list {
+		rows = append(rows, b.Name+" "+string(b.State))
+	}
+	return rows
+}
+
+func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.split(s.far)
+		s.wantError(s.call(http.MethodDelete, types.PathBackup, "", nil), "ddocker backup nb off --force")
+		s.net.Heal()
+		s.whole()
+
+		s.loseDisk()
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true, RemoveVolumes: true}))
+		s.wantError(s.call(http.MethodDelete, types.PathBackup, "", nil), "ddocker backup nb off --force")
+		s.wantError(s.entry.send(s.soon(), "bob", http.MethodDelete, types.FillPath(types.PathBackup, "nb")+"?force=1", nil, nil), "No such container")
+		time.Sleep(sweptWithin)
+		s.wantStages(keeper)
+		if kims, bobs := s.listBackups("kim"), s.listBackups("bob"); !slices.Equal(kims, []string{"nb removed"}) || len(bobs) > 0 {
+			t.Errorf("kim sees %q, and bob %q", kims, bobs)
+		}
+		s.must(s.call(http.MethodDelete, types.PathBackup, "force=1", nil))
+		s.wantStages()
+	})
+}
+
+func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper, kim := s.keeper(), s.entry.dockerOf("kim")
+		s.loseDisk()
+		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		s.must(kim.VolumeRemove(s.soon(), "data", true))
+		create := func(name string, labels map[string]string) string {
+			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, name)
+			s.must(err)
+			return made.ID
+		}
+		newer := create("nb", map[string]string{types.LabelNode: keeper.name, types.LabelBackup: "1h"})
+		s.write(keeper, newer, "newer")
+		s.copyNow()
+
+		var offer types.Revival
+		s.wantError(s.call(http.MethodGet, types.PathRevive, "", nil), "answers and has container nb")
+		if s.must(s.call(http.MethodGet, types.PathRevive, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
+			t.Fatalf("the offer is %+v", offer)
+		}
+		s.wantError(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
+		s.must(kim.ContainerRename(s.soon(), newer, "nb-replaced"))
+		_, err := s.revive()
+		s.must(err)
+		s.must(s.start())
+		restored := s.entry.placement("nb").Container
+		s.wantFiles(keeper, restored, "first")
+		s.wantFiles(keeper, newer, "newer")
+
+		mounted := func(id string) (called, directory string) {
+			in, err := kim.ContainerInspect(s.soon(), id)
+			s.must(err)
+			at := slices.IndexFunc(in.Mounts, func(m container.MountPoint) bool { return m.Destination == "/data" })
+			return in.Mounts[at].Name, s.paths(keeper, id)[1]
+		}
+		_, want := mounted(restored)
+		if called, directory := mounted(create("next", nil)); called != "data" || directory != want {
+			t.Errorf("a new container mounts %s at %s, want data at %s", called, directory, want)
+		}
+		if called, _ := mounted(newer); called != "data-replaced" {
+			t.Errorf("the newer container mounts %s", called)
+		}
+	})
+}
+
+func TestARestoreHandsOutNoVolumeOfAnotherUser(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.loseDisk()
+		s.entry.mustPost(types.PathChown + "?to=bob&kind=volume&names=data")
+		s.wantError(s.call(http.MethodGet, types.PathRevive, "", nil), "volume data, which belongs to another user")
+		s.entry.mustPost(types.PathChown + "?to=kim&kind=volume&names=data")
+		_, err := s.revive()
+		s.must(err)
+		s.wantRevived(keeper, "first")
+	})
+}
+
+func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper, before := s.keeper(), s.backup().At
+		time.Sleep(time.Second)
+		_, err := s.entry.dockerOf("kim").ContainerUpdate(s.soon(), "nb", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "unless-stopped"}})
+		s.must(err)
+		s.eventually("the copy is renewed", func() bool { return s.backup().At.After(before) })
+		s.loseDisk()
+		_, err = s.revive()
+		s.must(err)
+		s.must(s.start())
+		in, err := keeper.engine().ContainerInspect(s.soon(), "nb")
+		if s.must(err); in.HostConfig.RestartPolicy.Name != "unless-stopped" {
+			t.Errorf("nb has the policy %+v", in.HostConfig.RestartPolicy)
+		}
+	})
+}

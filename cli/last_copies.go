@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"ddocker/api/types"
+)
+
+// backupRow is a row of "ddocker backup".
+type backupRow struct{ Name, ID, Owner, State, Every, Host, Age, Size, Note string }
+
+func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) error {
+	var list []types.ListedBackup
+	if err := cluster.get(ctx, types.PathBackups, nil, &list); err != nil {
+		return err
+	}
+	rows := make([]backupRow, len(list))
+	for i, b := range list {
+		rows[i] = backupRow{Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-"}
+		if b.Host != "" {
+			rows[i].Host, rows[i].Age, rows[i].Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), diskSize(b.Bytes)
+		}
+		rows[i].Note = strings.Join(noteBackup(&types.ContainerExtra{Backup: &b.Backup}, time.Now()), ", ")
+	}
+	return write(a.Stdout, table{
+		columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",
+		titles:  titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": "CONTAINER", "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
+	}, l, rows)
+}
+
+// tellLastCopies names the copies of the lost and removed containers that have a name or ID. A newer container of that name
+// would hide them.
+func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref string) {
+	var list []types.ListedBackup
+	cluster.get(ctx, types.PathBackups, nil, &list) // an older agent has no such list
+	for _, b := range list {
+		isGone := b.State == types.BackupLost || b.State == types.BackupRemoved
+		if isGone && (b.Name == ref || len(ref) >= 12 && strings.HasPrefix(b.ID, ref)) {
+			fmt.Fprintln(a.Stderr, plain(fmt.Sprintf(`The %s container %s (%.12s) has %s on %s, which is not renewed: "ddocker start --from-backup %.12s" starts it.`,
+				b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, b.ID)))
+		}
+	}
+}
+
+// endBackup ends a backup. On a terminal it asks before it removes what may be the last copy.
+func (a *app) endBackup(ctx context.Context, cluster *connection, name string, force bool) error {
+	path := types.FillPath(types.PathBackup, name)
+	err := cluster.delete(ctx, path, forced(force))
+	if refusalKind(err) == types.KindLastCopy && isTerminal(a.Stdin) {
+		fmt.Fprintf(a.Stderr, "WARNING! This deletes what may be the last copy of the files of %s.\n", name)
+		if yes, _ := a.askToContinue(ctx, "--force"); yes {
+			err = cluster.delete(ctx, path, forced(true))
+		}
+	}
+	if err == nil {
+		fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
+	}
+	return err
+}

@@ -1,0 +1,158 @@
+package ledger
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strconv"
+)
+
+// By the time of a restore, the name of a volume in the copy may be in use: compose has created an empty volume, another
+// user has taken the name, or other containers mount the original. An engine cannot rename a volume. So the restored one
+// gets a private name on the engines, and aliases decide which of the two the owner's name means. No files are touched.
+
+// planVolume decides under which names a named volume of the copy is restored.
+func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
+	p := &plan.Before.Placement
+	was := cmp.Or(l.copiedVolume(p, plan.Copy, v.Name), &Object{Kind: Volume, Name: v.Name, ID: v.Name, Owner: p.Owner, Index: l.index})
+	owner := cmp.Or(was.Owner, p.Owner)
+	names := l.volumeNamesFor(owner)
+	called := cmp.Or(names[was.Name], was.Name)
+	if l.VolumeNamed(was.Name) != was && (was.Restored || l.RoleOf(owner) != Admin) { // it was given up
+		called = was.wantedName(volumeSuffix(owner))
+	}
+	o := *was
+	o.Home, o.On, o.Users = plan.Copy.Node, nil, max(1, o.Users)
+	if l.isNameInUse(plan, was) {
+		o.Name, o.Owner = l.findPrivateName(called, owner), owner
+		o.ID, o.Index, o.Spec, o.Stays, o.Restored = o.Name, l.index, renameSpec(o.Spec, o.Name), false, true
+		plan.Renamed[v.Name], plan.Aliases[o.Name] = o.Name, called
+	}
+	switch rival := l.findVolumeCalled(called, owner, names); {
+	case rival == nil || rival.Name == o.Name:
+	case rival.Index > plan.Copy.Index:
+		plan.Aliases[o.Name], plan.Aliases[rival.Name] = called, l.findAlias(called+"-replaced", names)
+		plan.Replaced[called] = plan.Aliases[rival.Name]
+	case o.Name != v.Name: // the original stays in use
+		plan.Aliases[o.Name] = l.findAlias(called+"-restored", names)
+		plan.Beside[called] = plan.Aliases[o.Name]
+	}
+	if holder := l.VolumeNamed(called); o.Name != v.Name && holder != nil && holder.Owner != owner && l.RoleOf(owner) == Admin {
+		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
+	}
+	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{o.Name, v.At}), append(plan.volumes, o)
+}
+
+// isNameInUse reports whether the engines' name of a copied volume belongs to another volume, or other containers mount it.
+func (l *Ledger) isNameInUse(plan *RevivalPlan, was *Object) bool {
+	p := &plan.Before.Placement
+	users := l.uses.count(was.key())
+	if !plan.Lost && slices.Contains(p.Volumes, was.Name) {
+		users--
+	}
+	if o := l.objects[was.key()]; o != nil && o.Home != p.Node {
+		return true
+	}
+	holder := l.VolumeNamed(was.Name)
+	return users > 0 || holder != nil && holder != was
+}
+
+// findPrivateName returns an engines' name for an owner's volume that no volume has, not even one that may come back.
+func (l *Ledger) findPrivateName(called, owner string) string {
+	for try := 1; ; try++ {
+		key := objectKey{Volume, PrivateVolume(called, owner, try)}
+		if l.objects[key] == nil && !slices.ContainsFunc(l.lostObjects, func(o LostObject) bool { return o.Object.key() == key }) {
+			return key.name
+		}
+	}
+}
+
+// findAlias returns the wanted alias, with a number if a volume has that name or alias.
+func (l *Ledger) findAlias(wanted string, names map[string]string) string {
+	taken := map[string]bool{}
+	for _, called := range names {
+		taken[called] = true
+	}
+	alias := wanted
+	for try := 2; taken[alias] || l.VolumeNamed(alias) != nil; try++ {
+		alias = wanted + "-" + strconv.Itoa(try)
+	}
+	return alias
+}
+
+// findVolumeCalled returns the owner's volume, which may be lost, that the owner calls by a name, or nil.
+func (l *Ledger) findVolumeCalled(called, owner string, names map[string]string) (found *Object) {
+	for _, o := range l.volumesOf(owner) {
+		if cmp.Or(names[o.Name], o.Name) == called && (found == nil || o.Name < found.Name) {
+			found = o
+		}
+	}
+	return found
+}
+
+// renameSpec returns the body of a volume's create with another name.
+func renameSpec(spec json.RawMessage, name string) json.RawMessage {
+	var top map[string]json.RawMessage
+	if json.Unmarshal(spec, &top) != nil || top == nil {
+		return spec
+	}
+	top["Name"], _ = json.Marshal(name) // these types always encode
+	spec, _ = json.Marshal(top)
+	return spec
+}
+
+// addRestoredVolumes adds the volumes of a revival that the ledger does not have. An abort deletes them again.
+func (l *Ledger) addRestoredVolumes(plan *RevivalPlan) {
+	for _, o := range plan.volumes {
+		if l.objects[o.key()] == nil {
+			l.objects[o.key()] = &o
+			plan.Objects = append(plan.Objects, ObjectRef{o.Kind, o.Name, o.ID})
+		}
+	}
+}
+
+// setAliases changes what owners call volumes, also lost ones. Aliases has the new names by the engines' names.
+func (l *Ledger) setAliases(aliases map[string]string) {
+	for name, alias := range aliases {
+		if old := l.Object(Volume, name); old != nil {
+			o := *old
+			o.Alias = alias
+			l.objects[o.key()] = &o
+		} else if at, held := l.lostVolumes[name]; held {
+			l.lostObjects = slices.Clone(l.lostObjects)
+			l.lostObjects[at].Object.Alias = alias
+		}
+	}
+}
+
+// volumeNamesFor returns what an owner, who may be an admin, calls volumes.
+func (l *Ledger) volumeNamesFor(owner string) map[string]string {
+	if l.RoleOf(owner) == Admin {
+		return l.AdminVolumeNames()
+	}
+	return l.VolumeNames(owner)
+}
+
+// AdminVolumeNames is [Ledger.VolumeNames] for admins. They call volumes as the engines do, except for an admin's volume that
+// was restored under a private name, and the one that it has replaced.
+func (l *Ledger) AdminVolumeNames() map[string]string {
+	names := map[string]string{}
+	add := func(o *Object) {
+		if !o.Restored || o.Alias == "" || l.RoleOf(o.Owner) != Admin {
+			return
+		}
+		switch holder := l.VolumeNamed(o.Alias); {
+		case holder == nil:
+			names[o.Name] = o.Alias
+		case holder.Owner == o.Owner && holder.Alias != "" && holder.Alias != holder.Name:
+			names[o.Name], names[holder.Name] = o.Alias, holder.Alias
+		}
+	}
+	for _, o := range l.objects {
+		add(o)
+	}
+	for _, lost := range l.LostVolumes() {
+		add(&lost.Object)
+	}
+	return names
+}

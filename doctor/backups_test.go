@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// backedUp is a ledger in which kim has containers on gpu1, whose backups go to gpu2.
+type backedUp struct {
+	*ledger.Ledger
+	t   *testing.T
+	now time.Time
+}
+
+func newBackedUp(t *testing.T) *backedUp {
+	l := &backedUp{ledger.New(), t, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	l.do(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	for _, name := range []string{"gpu1", "gpu2"} {
+		l.do(ledger.Command{Register: &ledger.Register{Node: name, Name: name, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 64 << 30}}})
+	}
+	return l
+}
+
+func (l *backedUp) do(c ledger.Command) {
+	l.t.Helper()
+	data, _ := ledger.Encode(c)
+	if refusal := l.Apply(l.Index()+1, l.now, data).Refusal; refusal != nil {
+		l.t.Fatal(refusal)
+	}
+}
+
+// add makes a container with the volume NAME-data.
+func (l *backedUp) add(name string) {
+	l.do(ledger.Command{Reserve: &ledger.Reserve{Placement: name, Name: name, Owner: "kim", Candidates: []string{"gpu1"}, Volumes: []string{name + "-data"}}})
+	l.do(ledger.Command{Confirm: &ledger.Confirm{Placement: name, Container: "id-" + name}})
+	l.do(ledger.Command{Made: &ledger.Made{Kind: ledger.Volume, Name: name + "-data", Node: "gpu1", ID: name + "-data"}})
+}
+
+func (l *backedUp) begin(name string) {
+	l.do(ledger.Command{SetBackup: &ledger.SetBackup{Placement: name, Every: 6 * time.Hour}})
+	l.do(ledger.Command{Entrust: &ledger.Entrust{Placement: name, Node: "gpu1", Keeper: "gpu2"}})
+}
+
+// deposit records a copy, or with why a failure.
+func (l *backedUp) deposit(name, why string) {
+	d := ledger.Deposit{Placement: name, Keeper: l.Placement(name).Backup.Keeper, Why: why}
+	if why == "" {
+		d.Copy = &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}}
+	}
+	l.do(ledger.Command{Deposit: &d})
+}
+
+func (l *backedUp) judge() []complaint {
+	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: FindBackupFaults(l.Ledger, l.now)["gpu1"]}
+	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true}).Complaints
+}
+
+func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
+	l := newBackedUp(t)
+	l.add("db")
+	l.add("nb")
+	l.now = l.now.Add(24 * time.Hour)
+	l.begin("db")
+	l.begin("nb")
+	l.deposit("db", "")
+	expect(t, "the first copy is being made", l.judge(), "")
+	l.now = l.now.Add(6*time.Hour + time.Minute)
+	expect(t, "no first copy", l.judge(), "gpu1 backups: the backup of nb (kim) is overdue, and has no copy $")
+	l.deposit("nb", "no room")
+	l.now = l.now.Add(time.Hour)
+	expect(t, "stale and failing", l.judge(), "gpu1 backups: the backup of db (kim) is overdue, and its copy is from 2026-01-02 00:00 UTC $\n"+
+		"gpu1 backups: the backup of nb (kim) has been failing since 2026-01-02 06:01 UTC, and has no copy: no room $")
+	l.deposit("db", "")
+	l.deposit("nb", "")
+	expect(t, "renewed", l.judge(), "")
+}
+
+func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
+	l, miss := newBackedUp(t), ledger.Miss{Node: "gpu1"}
+	for _, name := range []string{"db", "web"} {
+		l.add(name)
+		miss.Containers = append(miss.Containers, ledger.ContainerRef{Placement: name, Container: "id-" + name})
+		miss.Objects = append(miss.Objects, ledger.ObjectRef{Kind: ledger.Volume, Name: name + "-data", ID: name + "-data"})
+	}
+	l.begin("db")
+	l.deposit("db", "")
+	l.do(ledger.Command{Miss: &miss})
+	const want = "ddocker start --from-backup id-db ; the rest has no backup: ddocker rm id-web; ddocker volume rm web-data"
+	if found := l.judge(); len(found) != 1 || !strings.HasSuffix(found[0].Advice, want) {
+		t.Errorf("the complaints are %+v", found)
+	}
+}
