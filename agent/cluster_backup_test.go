@@ -126,7 +126,7 @@ func (s *saved) wantStages(on ...*member) {
 	s.t.Helper()
 	s.eventually("the stages are where they belong", func() bool {
 		return !slices.ContainsFunc(s.up(), func(h *member) bool {
-			stages, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+h.name, "ddocker-stages", "*"))
+			stages := s.stagesOn(h)
 			return len(stages) > 1 || len(stages) == 1 != slices.Contains(on, h)
 		})
 	})
@@ -302,14 +302,10 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 
 func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		stagesOf := func(h *member) []string {
-			stages, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+h.name, "ddocker-stages", "*"))
-			return stages
-		}
 		first := s.keeper()
 		first.mustPost("/ddocker/leave")
-		if s.must(s.awaitEnd(first)); len(stagesOf(first)) > 0 {
-			t.Errorf("it keeps %v", stagesOf(first))
+		if s.must(s.awaitEnd(first)); len(s.stagesOn(first)) > 0 {
+			t.Errorf("it keeps %v", s.stagesOn(first))
 		}
 		s.rejoin(first, s.entry, s.entry.token())
 		s.whole()

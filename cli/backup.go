@@ -26,7 +26,8 @@ func newBackup(a *app) *cobra.Command {
 		Use:   "backup [NAME [TIME | now | off]]",
 		Short: "List backups, or show, begin, renew or end the backup of a container",
 		Long: "With a TIME from 10m to 366d, another host keeps a copy of the container's files and own volumes, and renews it that often. " +
-			"The container is not paused, so the copy is as after a power cut. \"now\" renews it at once and waits for that; \"off\" removes it.\n\n" +
+			"\"now\" renews it at once and waits for that; \"off\" removes it. \"ddocker cp --from-backup\" reads files from it.\n\n" +
+			"The container is not paused. If its files keep changing, the copy is called inconsistent, and the last consistent one stays beside it.\n\n" +
 			"Without a NAME it lists your backups, also those of lost containers. Their copies stay after \"ddocker rm\", until \"off\".\n\n" +
 			"When the container's host is dead, \"ddocker start\" offers the copy. For the cluster's own state, see \"ddocker raft snapshot\".",
 		Example:           "  ddocker backup nb 24h\n  ddocker backup nb now\n  ddocker backup nb",
@@ -95,12 +96,46 @@ func writeBackup(w io.Writer, name string, is *types.Backup, now time.Time) {
 		state = fmt.Sprintf("%s has %s, %s.", is.Host, describeCopy(is.At, now), diskSize(is.Bytes))
 	}
 	fmt.Fprintln(w, plain(fmt.Sprintf("%s is copied every %s. %s", name, is.Every, state)))
-	if len(is.Lacks) > 0 {
+	for _, line := range judgeCopy(name, is, now) {
+		fmt.Fprintln(w, plain(line))
+	}
+	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
 		fmt.Fprintln(w, plain("Not in the copy, because they are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
+	}
+	for _, o := range is.Omitted {
+		fmt.Fprintln(w, plain("Not in the copy: "+o.String()))
 	}
 	if !is.Failing.IsZero() {
 		fmt.Fprintln(w, plain("It fails since "+turns.FormatClock(is.Failing, now)+": "+is.Why))
 	}
+}
+
+// judgeCopy returns the lines that say how far the newest copy can be trusted.
+func judgeCopy(name string, is *types.Backup, now time.Time) (lines []string) {
+	if is.Damaged {
+		lines = append(lines, "The copy is damaged: "+is.Host+" has lost some of its files.")
+	}
+	switch {
+	case is.Host == "":
+	case is.Consistency == "":
+		lines = append(lines, "The copy is unverified: an older ddocker did not check whether files changed while they were copied.")
+	case is.Consistency == types.Inconsistent:
+		kept := "There is no consistent copy."
+		if c := is.Sound; c != nil {
+			kept = fmt.Sprintf("%s also keeps %s, %s, which is %s.", c.Host, describeCopy(c.At, now), diskSize(c.Bytes), rateCopy(c.Consistency, c.Damaged))
+		}
+		lines = append(lines, "The copy is inconsistent: "+is.Changed+" changed during the copy, so a database in it may be corrupt.", kept,
+			fmt.Sprintf(`For a consistent copy, run "ddocker backup %s now" while its programs write nothing, or while it is stopped.`, name))
+	}
+	return lines
+}
+
+// rateCopy returns one word for a copy.
+func rateCopy(consistency types.Consistency, damaged bool) string {
+	if damaged {
+		return "damaged"
+	}
+	return firstOf(string(consistency), "unverified")
 }
 
 // describeCopy returns "the copy of 03:10 (6 hours old)".
@@ -116,6 +151,8 @@ func noteBackup(x *types.ContainerExtra, now time.Time) []string {
 		return []string{"copy of " + turns.FormatClock(b.At, now) + " on " + b.Host}
 	case !b.Failing.IsZero():
 		return []string{"backup fails"}
+	case b.Consistency == types.Inconsistent:
+		return []string{"backup inconsistent"}
 	}
 	return nil
 }

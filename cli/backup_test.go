@@ -12,7 +12,7 @@ import (
 
 func TestBackupShowsChangesAndEnds(t *testing.T) {
 	g := newAgent(t)
-	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Host: "gpu3", At: longAgo, Bytes: 12e8, Lacks: []string{"/sets"}}))
+	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, Lacks: []string{"/sets"}}))
 	g.answers("/ddocker/containers/full/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Failing: longAgo, Why: "no room"}))
 	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
 		wantWords(t, g.runs(t, "", args...).stdout, "nb is copied every 24h. gpu3 has the copy of 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
@@ -71,7 +71,7 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 }
 
 func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
-	g, old := newAgent(t), types.Backup{Every: "24h", Host: "gpu3", At: longAgo, Bytes: 12e8}
+	g, old := newAgent(t), types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}}
 	g.answers(types.PathBackups, http.StatusOK, asJSON([]types.ListedBackup{
 		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: types.BackupPresent, Backup: types.Backup{Every: "24h"}},
 		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: types.BackupRemoved, Backup: old},
@@ -112,5 +112,38 @@ func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	}
 	if got := g.changes(); !slices.Equal(got, want) {
 		t.Errorf("the agent got %q", got)
+	}
+}
+
+func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
+	serve := func() (*agent, *atomic.Value) {
+		g, taken := newAgent(t), &atomic.Value{}
+		g.answers("POST /containers/nb/start", http.StatusNoContent, "")
+		g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
+			older := &types.Copy{Host: "gpu3", At: longAgo, Consistency: types.Consistent}
+			offer := types.Revival{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: longAgo, Consistency: types.Inconsistent, Other: older}
+			if r.FormValue(types.QueryConsistent) == "true" {
+				offer.Copy, offer.Consistency = 7, types.Consistent
+			}
+			taken.Store(r.FormValue("copy"))
+			io.WriteString(w, asJSON(offer))
+		})
+		return g, taken
+	}
+	for answer, want := range map[string]string{"\n": "8", "y\n": "7"} {
+		g, taken := serve()
+		u := g.sitsDown(t, "start", "--from-backup", "nb")
+		u.waitsFor("Use the older copy? (default: no): ")
+		u.types(answer)
+		if u.leavesWith(0); taken.Load() != want {
+			t.Errorf("after %q the copy %v was started", answer, taken.Load())
+		}
+	}
+	g, taken := serve()
+	if g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "--consistent starts it", "This copy is inconsistent"); taken.Load() != "8" {
+		t.Errorf("a script got the copy %v", taken.Load())
+	}
+	if g.runs(t, "", "start", "--from-backup", "--consistent", "nb").wants(t, 0, "nb\n", "nb is on gpu3 now"); taken.Load() != "7" {
+		t.Errorf("--consistent got the copy %v", taken.Load())
 	}
 }

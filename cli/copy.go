@@ -28,19 +28,26 @@ func (a *app) extendCopy(docker command.Cli, c *cobra.Command) {
 		"        ddocker cp [OPTIONS] CONTAINER:SRC_PATH CONTAINER:DEST_PATH"
 	c.Short = "Copy files/folders between containers, or between a container and this machine"
 	c.Long = strings.Replace(c.Long, "Copy files/folders between a container and the local filesystem", c.Short, 1)
+	var backup backupSource
+	backup.addFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		from, isFrom := parsePlace(args[0], a.System)
 		to, isTo := parsePlace(args[1], a.System)
+		reading, err := backup.reading(c.Context(), from.container)
+		if err != nil {
+			return err
+		}
 		if !isFrom || !isTo {
-			return toOrFrom(c, args)
+			c.SetContext(reading)
+			return backup.explain(toOrFrom(c, args))
 		}
 		flag := func(name string) bool { return c.Flag(name).Value.String() == "true" }
 		o := copyOptions{followLink: flag("follow-link"), owners: flag("archive")}
-		written, err := copyAcross(c.Context(), docker.Client(), from, to, o)
+		written, err := copyAcross(c.Context(), reading, docker.Client(), from, to, o)
 		if err == nil && !flag("quiet") && docker.Err().IsTerminal() {
 			fmt.Fprintf(docker.Err(), "Successfully copied %s to %s\n", units.HumanSizeWithPrecision(float64(written), 3), args[1])
 		}
-		return err
+		return backup.explain(err)
 	}
 }
 
@@ -60,19 +67,19 @@ func parsePlace(text string, system platform.System) (place, bool) {
 type copyOptions struct{ followLink, owners bool }
 
 // copyAcross copies with the semantics of docker's cp and returns the size of the archive in bytes.
-// It streams: at most one buffer is held in memory.
-func copyAcross(ctx context.Context, engines client.APIClient, from, to place, o copyOptions) (int64, error) {
+// It streams: at most one buffer is held in memory. Reading is the context for the requests about the source.
+func copyAcross(ctx, reading context.Context, engines client.APIClient, from, to place, o copyOptions) (int64, error) {
 	if from.path == "" || to.path == "" {
 		return 0, errors.New("copy: the source and the destination both need a path: write CONTAINER:PATH")
 	}
 	source := archive.CopyInfo{Path: from.path, Exists: true}
 	if o.followLink {
-		stat, err := engines.ContainerStatPath(ctx, from.container, client.ContainerStatPathOptions{Path: from.path})
+		stat, err := engines.ContainerStatPath(reading, from.container, client.ContainerStatPathOptions{Path: from.path})
 		if err == nil && stat.Stat.Mode&fs.ModeSymlink != 0 {
 			source.Path, source.RebaseName = archive.GetRebaseName(from.path, linkTarget(from.path, stat.Stat.LinkTarget))
 		}
 	}
-	read, err := engines.CopyFromContainer(ctx, from.container, client.CopyFromContainerOptions{SourcePath: source.Path})
+	read, err := engines.CopyFromContainer(reading, from.container, client.CopyFromContainerOptions{SourcePath: source.Path})
 	if err != nil {
 		return 0, err
 	}

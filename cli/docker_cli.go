@@ -55,6 +55,7 @@ func (a *app) dockerClient(*command.DockerCli) (client.APIClient, error) {
 			if isCreate(r) {
 				r.Header.Set(types.HeaderStarts, strconv.FormatBool(!a.leavesInLine))
 			}
+			redirectToBackup(r)
 			return nil
 		}))
 	return &lineClient{APIClient: docker, a: a}, err

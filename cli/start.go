@@ -12,6 +12,7 @@ import (
 type startOptions struct {
 	attach, interactive bool
 	fromBackup          bool
+	consistent, discard bool // which copy of a backup is started, and whether the other one goes
 	detachKeys          string
 	move                bool
 	patience
@@ -27,6 +28,9 @@ func newStart(a *app) *cobra.Command {
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, stoppedNames),
 		RunE: func(c *cobra.Command, args []string) error {
+			if (o.consistent || o.discard) && !o.fromBackup {
+				return errors.New("--consistent and --discard-other-copy need --from-backup")
+			}
 			if o.attach || o.interactive {
 				if len(args) > 1 {
 					return errors.New("cannot attach to several containers at once: start them without -a and -i")
@@ -44,6 +48,8 @@ func newStart(a *app) *cobra.Command {
 	c.Flags().BoolVar(&o.move, "move", false, "If its host is full or drained, move it with its files to one that has room. With --wait: to the first that gets room")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
+	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
+	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: if the backup has two copies, delete the one that is not started")
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	return c
 }

@@ -34,10 +34,22 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		path, offer := types.FillPath(types.PathRevive, name), types.Revival{}
 		query := url.Values{types.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
+		query.Set(types.QueryConsistent, strconv.FormatBool(o.consistent))
+		query.Set(types.QueryDiscard, strconv.FormatBool(o.discard))
 		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 			return cmp.Or(failed, err)
 		}
-		if err := a.agreeToCopy(ctx, o, &offer); err != nil {
+		p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}
+		if older, err := a.prefersConsistent(ctx, p, &offer); err != nil {
+			return err
+		} else if older {
+			query.Set(types.QueryConsistent, "true")
+			offer = types.Revival{}
+			if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
+				return err
+			}
+		}
+		if err := a.agreeToCopy(ctx, p, o, &offer); err != nil {
 			return err
 		}
 		if offer.Newer != "" {
@@ -73,8 +85,24 @@ func (c *connection) setAside(ctx context.Context, id, name string) error {
 	return c.docker.ContainerRename(ctx, id, name)
 }
 
+// prefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
+func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *types.Revival) (bool, error) {
+	older := offer.Other
+	if offer.Consistency != types.Inconsistent || older == nil {
+		return false, nil
+	}
+	now := time.Now()
+	fmt.Fprintf(a.Stderr, "The backup of %s has two copies:\n", offer.Name)
+	fmt.Fprintf(a.Stderr, "  %s on %s is inconsistent\n", describeCopy(offer.At, now), offer.To)
+	fmt.Fprintf(a.Stderr, "  %s on %s is %s, %s; --consistent starts it\n", describeCopy(older.At, now), older.Host, rateCopy(older.Consistency, older.Damaged), diskSize(older.Bytes))
+	if !isTerminal(a.Stdin) {
+		return false, nil
+	}
+	return ask(ctx, p, question{"Use the older copy? (default: no): ", "--consistent"}, yesOr(false))
+}
+
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
-func (a *app) agreeToCopy(ctx context.Context, o *startOptions, offer *types.Revival) error {
+func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer *types.Revival) error {
 	now := time.Now()
 	fate, what := plain(describeFate(offer, now)), plain(describeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !isTerminal(a.Stdin) {
@@ -87,7 +115,6 @@ func (a *app) agreeToCopy(ctx context.Context, o *startOptions, offer *types.Rev
 		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)
 		return nil
 	}
-	p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}
 	yes, err := ask(ctx, p, question{fate + ". Start " + what + "? (default: no): ", "--from-backup"}, yesOr(false))
 	if err == nil && !yes {
 		err = errors.New("nothing was started")
@@ -108,6 +135,15 @@ func describeFate(offer *types.Revival, now time.Time) string {
 
 // listGaps says in which ways the new container differs from the old one, apart from its age.
 func listGaps(offer *types.Revival) (gaps []string) {
+	if offer.Consistency == types.Inconsistent {
+		gaps = append(gaps, "This copy is inconsistent: files changed while they were copied. Check the data before you rely on it.")
+	}
+	if offer.Damaged {
+		gaps = append(gaps, "This copy is damaged: "+offer.To+" has lost some of its files.")
+	}
+	for _, o := range offer.Omitted {
+		gaps = append(gaps, "Not in the copy: "+o.String())
+	}
 	if offer.Newer != "" {
 		gaps = append(gaps, "A newer container has the name "+offer.Name+": it is stopped, and kept as "+nameNewer(offer)+".")
 	}

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
+
+	"ddocker/api/types"
 )
 
 // Makeup is what a container has besides its writable layer, as far as a copy of it must know.
@@ -18,6 +21,8 @@ type Makeup struct {
 	// which the container itself names a device. Binds are the paths of directories of the host, sorted.
 	Volumes map[string]string
 	Binds   []string
+	// Omitted is what else no copy has: other mounts, and a log that the engine does not keep.
+	Omitted []types.Omission
 	Restart string // see Container
 	// AutoRemove is as in Fixed. Joins says that it has a namespace, a link or the volumes of another container.
 	AutoRemove, Joins bool
@@ -35,17 +40,35 @@ func ReadMakeup(inspection []byte) (Makeup, error) {
 	h := &in.HostConfig
 	has := Makeup{Volumes: map[string]string{}, Restart: restartPolicy(h.RestartPolicy), AutoRemove: h.AutoRemove}
 	has.Joins = h.NetworkMode.IsContainer() || h.PidMode.IsContainer() || h.IpcMode.IsContainer() || len(h.VolumesFrom)+len(h.Links) > 0
+	omitted := map[string]types.OmissionReason{}
+	for at := range h.Tmpfs {
+		omitted[at] = types.OmitMemory
+	}
 	for _, m := range in.Mounts {
-		if m.Type == mount.TypeBind {
+		switch {
+		case m.Type == mount.TypeBind:
 			has.Binds = append(has.Binds, m.Destination)
-		} else if m.Type == mount.TypeVolume && cmp.Or(m.Driver, "local") == "local" {
+		case m.Type == mount.TypeTmpfs:
+			omitted[m.Destination] = types.OmitMemory
+		case m.Type == mount.TypeImage:
+			omitted[m.Destination] = types.OmitImage
+		case m.Type == mount.TypeVolume && cmp.Or(m.Driver, "local") == "local":
 			has.Volumes[m.Destination] = m.Name
+		default:
+			omitted[m.Destination] = types.OmitRemote
 		}
 	}
 	for _, m := range h.Mounts {
 		if o := m.VolumeOptions; o != nil && o.DriverConfig != nil && o.DriverConfig.Options["device"] != "" {
 			delete(has.Volumes, m.Target)
+			omitted[m.Target] = types.OmitRemote
 		}
+	}
+	for _, at := range slices.Sorted(maps.Keys(omitted)) {
+		has.Omitted = append(has.Omitted, types.Omission{Path: at, Why: omitted[at]})
+	}
+	if IsLogExternal(h.LogConfig) {
+		has.Omitted = append(has.Omitted, types.Omission{Why: types.OmitLog})
 	}
 	slices.Sort(has.Binds)
 	return has, nil

@@ -20,7 +20,7 @@ const (
 
 var (
 	errStalled = fmt.Errorf("nothing has arrived for %v", stallTimeout)
-	errOldNode = &kindError{"the other host has a ddocker that cannot move the files of containers: upgrade it", ErrUnsupported}
+	errOldNode = &kindError{"the other host has a ddocker that cannot do this with the files of containers: upgrade it", ErrUnsupported}
 )
 
 func (s *Store) call(ctx context.Context, node, path string, timeout time.Duration, message, reply any) error {
@@ -110,16 +110,23 @@ func (s *Store) connectThere(st *stream, node string, q question) error {
 		return err
 	}
 	req.Close = true
-	resp, err := s.cfg.Peer(node).RoundTrip(req)
+	header, err := st.open(s.cfg.Peer(node), req)
+	st.Writer, st.logDriver = requests, header.Get(headerLogDriver)
+	return err
+}
+
+// open sends a request, and makes the stream read the body of its reply.
+func (st *stream) open(peer http.RoundTripper, req *http.Request) (http.Header, error) {
+	resp, err := peer.RoundTrip(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	context.AfterFunc(st.ctx, func() { resp.Body.Close() })
 	if resp.StatusCode != http.StatusOK {
-		return readFailure(resp)
+		return nil, readFailure(resp)
 	}
-	st.in, st.Writer, st.logDriver = resp.Body, requests, resp.Header.Get(headerLogDriver)
-	return nil
+	st.in = resp.Body
+	return resp.Header, nil
 }
 
 func (st *stream) Read(p []byte) (int, error) {

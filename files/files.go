@@ -29,6 +29,8 @@ type Size struct {
 	Layer   int64 `json:"layer"`   // bytes of the writable layer and the log
 	Volumes int64 `json:"volumes"` // bytes
 	Files   int64 `json:"files"`
+	// Mounts are paths in the container at which the host has mounted something inside these parts. No pass enters them.
+	Mounts []string `json:"mounts,omitempty"`
 }
 
 // Bytes returns the size of all parts.
@@ -43,10 +45,22 @@ type Pull struct {
 	// Final makes the pass fail unless the container was stopped from before its beginning until after its end.
 	// Otherwise files may change and vanish while they are read.
 	Final bool
-	// Atomic keeps the stage's last complete pass as it is until this one is complete.
+	// Atomic keeps the stage's last complete pass as it is until this one is complete. The pass is repeated to find out
+	// whether the files fit each other.
 	Atomic bool
+	// Basis, unless it is empty, is another stage of this host with an earlier atomic pass. It stays as it is, and shares its
+	// unchanged files with this one.
+	Basis string
 	// Report, unless it is nil, is called with the bytes of files that this pass has received so far.
 	Report func(bytes int64)
+}
+
+// Pulled is the result of a [Pull].
+type Pulled struct {
+	// Bytes are those of files that were received, also before an error.
+	Bytes int64
+	// Change is nil if an atomic pass has left a state that the source had at one moment.
+	Change *Change
 }
 
 // ErrNoRoom means that the disk of this host is too full for a stage.
@@ -60,6 +74,9 @@ var ErrRunning = errors.New("the container was not stopped all the time")
 
 // ErrIncomplete means that a stage does not exist, or has no complete pass.
 var ErrIncomplete = errors.New("there is no complete copy of the files")
+
+// ErrDamaged means that files of a stage were removed or changed.
+var ErrDamaged = errors.New("the copy is damaged")
 
 // ErrMounted means that a volume is a mount point, or has one.
 var ErrMounted = errors.New("something of the host is mounted in it")

@@ -155,9 +155,9 @@ func TestAContainerMovesBetweenRealEngines(t *testing.T) {
 				pass := files.Pull{Stage: stage, From: files.Source{Node: from.id, Container: id}, Parts: files.Parts{Volumes: []string{"/data"}}, Final: true}
 				size, err := to.Measure(ctx, pass.From, pass.Parts)
 				must(t, err, from.CheckRoomOn(ctx, to.id, size))
-				bytes, err := to.Pull(ctx, pass)
+				pulled, err := to.Pull(ctx, pass)
 				must(t, err)
-				if bytes > size.Bytes() || bytes < size.Bytes()*9/10 {
+				if bytes := pulled.Bytes; bytes > size.Bytes() || bytes < size.Bytes()*9/10 {
 					t.Errorf("measured %+v, received %d bytes", size, bytes)
 				}
 				id, dirs = to.create(t, logDriver)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -13,24 +14,19 @@ import (
 	"ddocker/files/tree"
 )
 
-// Pull makes a stage equal to the files of a container. It returns when the pass is on the disk, with the bytes of files
-// that it has received, also after an error. What a failed pass has received is not sent again, unless it was atomic and has
-// filled the disk.
-func (s *Store) Pull(ctx context.Context, pass Pull) (bytes int64, err error) {
+// Pull makes a stage equal to the files of a container. It returns when the pass is on the disk. What a failed pass has
+// received is not sent again, unless it was atomic and has filled the disk.
+func (s *Store) Pull(ctx context.Context, pass Pull) (pulled Pulled, err error) {
 	done, err := s.takeTurn(ctx, pass.Stage)
 	if err != nil {
-		return 0, err
+		return pulled, err
 	}
 	defer done()
-	err = s.pull(ctx, pass, func(n int64) {
-		if bytes += n; pass.Report != nil {
-			pass.Report(bytes)
-		}
-	})
-	return bytes, s.classify(err)
+	err = s.pull(ctx, pass, &pulled)
+	return pulled, s.classify(err)
 }
 
-func (s *Store) pull(ctx context.Context, pass Pull, report func(int64)) error {
+func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 	r, err := s.readRecord(pass.Stage)
 	if err != nil {
 		return err
@@ -47,7 +43,8 @@ func (s *Store) pull(ctx context.Context, pass Pull, report func(int64)) error {
 	if err != nil {
 		return err
 	}
-	logDriver, err := s.receive(ctx, r, generation, pass, report)
+	into := &intake{Store: s, r: r, generation: generation, pass: pass, pulled: pulled}
+	err = into.fill(ctx)
 	if generation != r.Generation && errors.Is(s.classify(err), ErrNoRoom) { // otherwise the disk would stay full, also for the next pass
 		err = errors.Join(err, r.prune(ctx))
 	}
@@ -66,7 +63,8 @@ func (s *Store) pull(ctx context.Context, pass Pull, report func(int64)) error {
 	if err := s.reach(ctx, crash.MigrateReceived); err != nil {
 		return err
 	}
-	r.Generation, r.Volumes, r.LogDriver, r.Description, r.Whole = generation, pass.Parts.Volumes, logDriver, &description, true
+	r.Generation, r.Volumes, r.LogDriver, r.Description, r.Whole = generation, pass.Parts.Volumes, into.logDriver, &description, true
+	r.Count = into.count
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
@@ -137,21 +135,70 @@ func (s *Store) beginPass(ctx context.Context, r *record, pass Pull) (generation
 	return generation, nil
 }
 
-func (s *Store) receive(ctx context.Context, r *record, generation int, pass Pull, report func(int64)) (logDriver string, err error) {
-	from, err := s.connect(ctx, pass.From.Node, question{pass.From.Container, pass.Parts, r.Storage.Remap})
+// intake writes one generation of a stage.
+type intake struct {
+	*Store
+	r          *record
+	generation int
+	pass       Pull
+	pulled     *Pulled
+
+	logDriver string
+	count     *tree.Count // nil unless the pass is atomic
+}
+
+// fill receives the files, for an atomic pass repeatedly.
+func (in *intake) fill(ctx context.Context) error {
+	began := time.Now()
+	first, err := in.receive(ctx, in.findBasis())
+	if err != nil || !in.pass.Atomic {
+		return err
+	}
+	repeat := func() (outcomes, error) { return in.receive(ctx, nil) }
+	if in.pulled.Change, err = repeatUntilUnchanged(ctx, in.pass.Parts.Volumes, first, time.Since(began), repeat); err != nil {
+		return err
+	}
+	count, err := in.r.count(ctx, in.generation, in.pass.Parts.Volumes)
+	in.count = &count
+	return err
+}
+
+// findBasis returns the record whose generation lends its unchanged files, or nil.
+func (in *intake) findBasis() *record {
+	if in.generation != in.r.Generation {
+		return in.r
+	}
+	if basis, err := in.readWhole(in.pass.Basis); err == nil && basis.Storage == in.r.Storage {
+		return basis
+	}
+	return nil // all files are sent
+}
+
+// receive is one pass over all parts. Basis may be nil.
+func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) {
+	container, parts := in.pass.From.Container, partsOf(in.pass.Parts.Volumes)
+	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.Parts, in.r.Storage.Remap})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer from.Close()
-	for _, p := range partsOf(pass.Parts.Volumes) {
-		target := tree.Target{Dir: r.path(generation, p), Index: r.index(generation, p), Origin: pass.From.Container, Report: report}
-		target.CheckRoom = s.watchRoom(target.Dir)
-		if generation != r.Generation {
-			target.Basis, target.BasisIndex = r.path(r.Generation, p), r.index(r.Generation, p)
+	seen := make(outcomes, len(parts))
+	for i, p := range parts {
+		target := tree.Target{Dir: in.r.path(in.generation, p), Index: in.r.index(in.generation, p), Origin: container, Report: in.report, Outcome: &seen[i]}
+		target.CheckRoom = in.watchRoom(target.Dir)
+		if basis != nil {
+			target.Basis, target.BasisIndex = basis.path(basis.Generation, p), basis.index(basis.Generation, p)
 		}
 		if err := tree.Receive(ctx, from, target); err != nil {
-			return "", fmt.Errorf("copy the files of container %.12s to %s: %w", pass.From.Container, s.cfg.Name, p.explain(err))
+			return nil, fmt.Errorf("copy the files of container %.12s to %s: %w", container, in.cfg.Name, p.explain(err))
 		}
 	}
-	return from.logDriver, nil
+	in.logDriver = from.logDriver
+	return seen, nil
+}
+
+func (in *intake) report(bytes int64) {
+	if in.pulled.Bytes += bytes; in.pass.Report != nil {
+		in.pass.Report(in.pulled.Bytes)
+	}
 }

@@ -47,10 +47,10 @@ func (s *Store) CheckRoom(ctx context.Context, stage string, size Size) error {
 		return err
 	}
 	for _, p := range partsOf(r.Volumes) {
-		bytes, files, _ := tree.Measure(ctx, tree.Source{Dir: r.path(r.Generation, p)}) // a part may be missing
-		size.add(p, -bytes, -files)
+		has, _ := tree.Measure(ctx, tree.Source{Dir: r.path(r.Generation, p), Shared: true}) // a part may be missing
+		size.add(p, -has.Bytes, -has.Files)
 	}
-	return check(Size{max(size.Layer, 0), max(size.Volumes, 0), max(size.Files, 0)})
+	return check(Size{Layer: max(size.Layer, 0), Volumes: max(size.Volumes, 0), Files: max(size.Files, 0)})
 }
 
 // CheckRoomOn is [Store.CheckRoom] for a new stage on any node.

@@ -16,6 +16,7 @@ const (
 	pathMeasure  = "/rpc/files/measure"
 	pathRoom     = "/rpc/files/room"
 	pathSend     = "/rpc/files/send"
+	pathRead     = "/rpc/files/read"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
 	headerLogDriver = "Ddocker-Log-Driver"
@@ -41,7 +42,7 @@ type failure struct {
 const kindOther = "other"
 
 // kinds are the errors that callers on other nodes can tell apart.
-var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound}
+var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound, "incomplete": ErrIncomplete}
 
 // Handler serves the paths below /rpc/files/. It hands out the files and secrets of all containers, so only nodes of the
 // cluster may reach it.
@@ -57,6 +58,7 @@ func (s *Store) Handler() http.Handler {
 		return struct{}{}, s.CheckRoom(ctx, "", size)
 	}))
 	mux.HandleFunc("POST "+pathSend, s.serveFiles)
+	mux.HandleFunc("POST "+pathRead, s.serveExcerpt)
 	return mux
 }
 

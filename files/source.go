@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 
 	"ddocker/engine"
 	"ddocker/files/tree"
@@ -37,11 +38,16 @@ func (s *Store) Measure(ctx context.Context, from Source, parts Parts) (size Siz
 		return Size{}, s.classify(err)
 	}
 	for _, p := range partsOf(parts.Volumes) {
-		bytes, files, err := tree.Measure(ctx, sourceOf(dirs, p))
+		has, err := tree.Measure(ctx, sourceOf(dirs, p))
 		if err != nil {
 			return Size{}, s.classify(p.explain(err))
 		}
-		size.add(p, bytes, files)
+		size.add(p, has.Bytes, has.Files)
+		for _, at := range has.Mounts {
+			if p.name != partLog {
+				size.Mounts = append(size.Mounts, path.Join("/", p.volume, at))
+			}
+		}
 	}
 	return size, nil
 }

@@ -38,6 +38,8 @@ type record struct {
 	Description  *Description  `json:"description,omitempty"`
 	Whole        bool          `json:"whole,omitempty"`
 	Installation *installation `json:"installation,omitempty"`
+	// Count is what an atomic pass has left in the directories. It is nil if that is not known.
+	Count *tree.Count `json:"count,omitempty"`
 }
 
 // part is one tree of a stage.

@@ -38,6 +38,14 @@ type host struct {
 	storage func(*engine.Storage) // may change it
 	step    crash.Point
 	synced  []string // directories
+	located func()   // is called when the directories of a container are looked up
+}
+
+func (h *host) Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error) {
+	if h.located != nil {
+		h.located()
+	}
+	return h.Disks.Directories(ctx, container, volumes)
 }
 
 func (h *host) Sync(ctx context.Context, dir string) error {
@@ -114,9 +122,9 @@ func (h *host) create() (id string, dirs []string) {
 
 func (h *host) pull(pass files.Pull) int64 {
 	h.t.Helper()
-	bytes, err := h.Pull(h.t.Context(), pass)
+	pulled, err := h.Pull(h.t.Context(), pass)
 	must(h.t, err)
-	return bytes
+	return pulled.Bytes
 }
 
 // checkStage installs a stage, compares, and takes it back.

@@ -24,6 +24,8 @@ type backups struct {
 	// looked and displaced belong to watchBackups.
 	looked    time.Time
 	displaced string // the newest displaced container
+	// checks belongs to verifyCopies. It says by stage when the files of a copy are counted next.
+	checks map[string]time.Time
 
 	mu     sync.Mutex
 	silent map[string]time.Time // since when other nodes have not answered
@@ -144,8 +146,7 @@ func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool
 	rules.Host = ""
 	cost := func(n *ledger.Node) []int {
 		_, admitted := rules.Admits(l.Host(n.Node))
-		has := l.CopyOf(p)
-		return []int{unless(admitted), unless(has != nil && has.Node == n.Node), kept[n.Node]}
+		return []int{unless(admitted), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
 	}
 	return slices.MinFunc(nodes, func(a, b *ledger.Node) int { return slices.Compare(cost(a), cost(b)) }).Node
 }
@@ -194,7 +195,7 @@ var errOvertaken = errors.New("the backup was overtaken")
 
 // mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
 func (n *Node) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
-	return now != nil && now.Backup != nil && now.Backup.Keeper.Node == n.Cfg.ID && now.Backup.Keeper == began.Backup.Keeper &&
+	return now != nil && now.Backup != nil && now.Backup.Keeper.Node == n.Cfg.ID && l.NextStage(now.Backup) == l.NextStage(began.Backup) &&
 		now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen() && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
 }
 
@@ -203,11 +204,11 @@ func neededStages(l *ledger.Ledger, node string) []string {
 	stages := []string{}
 	for _, p := range l.KeptOn(node) {
 		if p.Backup.Keeper.Node == node {
-			stages = append(stages, p.Backup.Keeper.Stage)
+			stages = append(stages, l.NextStage(p.Backup).Stage)
 		}
 	}
-	for _, p := range listCopied(l, node) {
-		stages = append(stages, p.Backup.Copy.Stage)
+	for _, c := range listCopies(l, node) {
+		stages = append(stages, c.Stage)
 	}
 	for _, r := range l.Remnants(node) {
 		stages = append(stages, r.Stage)
@@ -215,12 +216,20 @@ func neededStages(l *ledger.Ledger, node string) []string {
 	return slices.Compact(stages)
 }
 
-// listCopied returns the placements, also the lost ones, whose last copy may be on a node. A host that has joined again is
-// another node, so a copy on one that has gone counts for all.
-func listCopied(l *ledger.Ledger, node string) (list []*ledger.Placement) {
+// keptCopy is a copy with its placement, which may be lost.
+type keptCopy struct {
+	*ledger.Copy
+	of *ledger.Placement
+}
+
+// listCopies returns the copies that may be on a node. A host that has joined again is another node, so a copy on one that
+// has gone counts for all.
+func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
 	look := func(p *ledger.Placement) {
-		if b := p.Backup; b != nil && b.Copy != nil && (b.Copy.Node == node || l.Node(b.Copy.Node) == nil) {
-			list = append(list, p)
+		for _, c := range p.Backup.Recorded() {
+			if c.Node == node || l.Node(c.Node) == nil {
+				list = append(list, keptCopy{c, p})
+			}
 		}
 	}
 	for _, p := range l.BackedUp() {

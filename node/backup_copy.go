@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
 	"ddocker/engine"
@@ -26,11 +27,12 @@ func (n *Node) backUp(due *ledger.Placement) error {
 	if p == nil {
 		return nil
 	}
-	made, err := n.copyFiles(ctx, p)
+	next := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(p.Backup) })
+	made, err := n.copyFiles(ctx, p, next)
 	n.backups.mu.Lock()
 	n.backups.pass, n.backups.swept = nil, nil
 	n.backups.mu.Unlock()
-	deposit := ledger.Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Asked: p.Backup.Asked, Copy: made}
+	deposit := ledger.Deposit{Placement: p.ID, Keeper: next, Asked: p.Backup.Asked, Copy: made}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	} else if err != nil {
@@ -54,9 +56,9 @@ func (n *Node) beginPass(due *ledger.Placement, cancel context.CancelCauseFunc) 
 	return all.pass
 }
 
-// copyFiles makes the stage of a backup equal to its container. Until that is done, the stage is as it was.
-func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy, error) {
-	began, stage, from := time.Now(), p.Backup.Keeper.Stage, files.Source{Node: p.Node, Container: p.Container}
+// copyFiles makes a stage equal to a container. The copies that the ledger has stay as they are meanwhile.
+func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement, next ledger.Keeper) (*ledger.Copy, error) {
+	began, from := time.Now(), files.Source{Node: p.Node, Container: p.Container}
 	described, err := n.Cfg.Files.Describe(ctx, from)
 	if err != nil {
 		return nil, err
@@ -66,7 +68,14 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy
 		return nil, err
 	}
 	var made *ledger.Copy
-	if n.Cfg.Log.View(func(l *ledger.Ledger) { made, err = PlanCopy(l, p, &has) }); err != nil {
+	basis := next.Stage
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if last := l.CopyOn(p, n.Cfg.ID); last != nil {
+			basis = last.Stage
+		}
+		made, err = PlanCopy(l, p, &has)
+	})
+	if err != nil {
 		return nil, err
 	}
 	if _, err := n.checkNoNamesakes(made.Volumes); err != nil { // the start of the copy asks again
@@ -77,14 +86,14 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Cfg.Files.CheckRoom(ctx, stage, size); err != nil {
+	if err := n.Cfg.Files.CheckRoom(ctx, basis, size); err != nil {
 		return nil, err
 	}
 	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil {
 		return nil, err
 	}
 	n.Cfg.Crash.At(crash.BackupBegun)
-	sent, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: stage, From: from, Parts: parts, Atomic: true})
+	pulled, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: next.Stage, Basis: basis, From: from, Parts: parts, Atomic: true})
 	if err != nil {
 		return nil, err
 	}
@@ -92,13 +101,23 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement) (*ledger.Copy
 		return nil, err
 	}
 	n.Cfg.Crash.At(crash.BackupCopied)
-	n.Log.Info("backup made", "container", p.Name, "bytes", size.Bytes(), "received", sent)
+	n.Log.Info("backup made", "container", p.Name, "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
 	made.Took, made.Bytes, made.Image = time.Since(began), size.Bytes(), described.Image
+	if next == p.Backup.Keeper { // the ledger keeps no verdict yet
+		made.Omitted = nil
+		return made, nil
+	}
+	for _, at := range size.Mounts {
+		made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: types.OmitMounted})
+	}
+	if made.Consistency = types.Consistent; pulled.Change != nil {
+		made.Consistency, made.Changed = types.Inconsistent, pulled.Change.String()
+	}
 	return made, nil
 }
 
 // PlanCopy decides which volumes go into the copy of a container. One that is in the last copy stays there, even if another
-// container has mounted it since.
+// container has mounted it since, but not if it was given to another user.
 func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
 	switch {
 	case has.AutoRemove:
@@ -106,15 +125,21 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 	case has.Joins:
 		return nil, errors.New("it has the network, the processes, the volumes or a link of another container, so a copy could not start")
 	}
-	made, last := &ledger.Copy{Restart: has.Restart, Binds: has.Binds}, p.Backup.Copy
+	made := &ledger.Copy{Restart: has.Restart, Binds: has.Binds, Omitted: slices.Clone(has.Omitted)}
 	for _, at := range slices.Sorted(maps.Keys(has.Volumes)) {
 		v := ledger.MountedVolume{Name: has.Volumes[at], At: at}
-		o, named := l.Object(ledger.Volume, v.Name), slices.Contains(p.Volumes, v.Name)
+		o, named, why := l.Object(ledger.Volume, v.Name), slices.Contains(p.Volumes, v.Name), l.WhyOmitted(p, v.Name)
+		if why == "" && !named && !engine.AnonymousName.MatchString(v.Name) { // the ledger does not know who else uses it
+			why = types.OmitShared
+		}
 		switch {
 		case named && o == nil:
 			return nil, fmt.Errorf(`volume %s is missing on its host: see "ddocker doctor"`, v.Name)
-		case named && (o.Cache || hasDevice(o)): // each host has its own, or mounts the same
-		case named && len(l.UsersOf(o)) == 1, !named && engine.AnonymousName.MatchString(v.Name), last != nil && slices.Contains(last.Volumes, v):
+		case named && hasDevice(o):
+			made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: types.OmitRemote})
+		case why == types.OmitCache:
+			made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: why})
+		case why == "", why == types.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
 			made.Volumes = append(made.Volumes, v)
 		default:
 			made.Shared = append(made.Shared, v)

@@ -25,23 +25,24 @@ func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string,
 	if err != nil {
 		return nil, err
 	}
-	copied := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return listCopied(l, n.Cfg.ID) })
-	copied = slices.DeleteFunc(copied, func(p *ledger.Placement) bool { return !slices.Contains(has, p.Backup.Copy.Stage) })
+	copied := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) })
+	copied = slices.DeleteFunc(copied, func(c keptCopy) bool { return !slices.Contains(has, c.Stage) })
 	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
 	defer cancel()
 	shown := make([]bool, len(copied))
 	var asking sync.WaitGroup
-	for i, p := range copied {
-		asking.Go(func() { shown[i] = n.isShown(ctx, p) })
+	for i, c := range copied {
+		asking.Go(func() { shown[i] = n.isShown(ctx, c.of) })
 	}
 	asking.Wait()
 	var names []string
-	for i, p := range copied {
+	for i, c := range copied {
 		if shown[i] {
 			continue
 		}
-		if stages = append(stages, p.Backup.Copy.Stage); p.Backup.Copy.Node == n.Cfg.ID {
-			names = append(names, ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.CopyRef(p) }))
+		ref := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.CopyRef(c.of) })
+		if stages = append(stages, c.Stage); c.Node == n.Cfg.ID && !slices.Contains(names, ref) {
+			names = append(names, ref)
 		}
 	}
 	if len(names) > 0 && !force {

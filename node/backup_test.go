@@ -43,7 +43,7 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 		}
 	}
 	deposit := func(d ledger.Deposit) {
-		d.Placement, d.Keeper = "p", l.Placement("p").Backup.Keeper
+		d.Placement, d.Keeper = "p", l.NextStage(l.Placement("p").Backup)
 		do(ledger.Command{Deposit: &d})
 	}
 	wantKeeper(0, "c")

@@ -40,6 +40,9 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 	if err != nil {
 		return err
 	}
+	if len(size.Mounts) > 0 { // it was mounted after the move was planned
+		return finalError{fmt.Errorf("its host has mounted a file system at %s, whose files would stay behind", size.Mounts[0])}
+	}
 	m.expected.Store(size.Bytes())
 	described, err := n.Cfg.Files.Describe(m.ctx, from)
 	if err != nil {
@@ -78,10 +81,11 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 // pull is one pass over the files of a placement that is still its source's.
 func (n *Node) pull(p *ledger.Placement, m *migration, final bool) (sent int64, err error) {
 	before := m.received.Load()
-	return n.Cfg.Files.Pull(m.ctx, files.Pull{
+	pulled, err := n.Cfg.Files.Pull(m.ctx, files.Pull{
 		Stage: stageName(m.id), From: files.Source{Node: p.Node, Container: p.Container}, Parts: partsOf(p.Migration), Final: final,
 		Report: func(bytes int64) { m.received.Store(before + bytes) },
 	})
+	return pulled.Bytes, err
 }
 
 // checkVolumesAbsent returns an error if this engine has a volume with the name of one that travels. It would be overwritten.
@@ -196,6 +200,9 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	n, p, m := old.n, old.p, old.m
 	described, err := n.Cfg.Files.Staged(stageOf(p))
 	if err != nil {
+		return nil, err
+	}
+	if err := n.keepOtherCopy(m.ctx, p); err != nil {
 		return nil, err
 	}
 	image, err := n.Images.ProvideFrom(m.ctx, p, described.Image, p.Source())

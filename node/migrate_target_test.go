@@ -33,19 +33,21 @@ func (f *noFiles) Describe(ctx context.Context, from files.Source) (d files.Desc
 	return d, err
 }
 
-func (f *noFiles) Pull(ctx context.Context, pass files.Pull) (_ int64, err error) {
+func (f *noFiles) Pull(ctx context.Context, pass files.Pull) (_ files.Pulled, err error) {
 	if f.fault != nil {
 		pass.Report(100)
-		return 100, f.fault
+		return files.Pulled{Bytes: 100}, f.fault
 	}
 	f.staged, err = f.Describe(ctx, pass.From)
-	return 0, err
+	return files.Pulled{}, err
 }
 
 func (*noFiles) Measure(context.Context, files.Source, files.Parts) (files.Size, error) {
 	return files.Size{}, nil
 }
 func (*noFiles) CheckRoom(context.Context, string, files.Size) error { return nil }
+func (*noFiles) Verify(context.Context, string) error                { return nil }
+func (*noFiles) Unshare(context.Context, string) error               { return nil }
 func (f *noFiles) Staged(string) (files.Description, error)          { return f.staged, nil }
 func (f *noFiles) Install(context.Context, string, string) error     { return f.install() }
 func (*noFiles) Retract(context.Context, string) error               { return nil }

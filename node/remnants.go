@@ -155,7 +155,7 @@ func (n *Node) removeVolumes(r ledger.Remnant) error {
 }
 
 // sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. It also
-// renews the ballast. The ledger must have been read.
+// renews the ballast, and verifies backups. The ledger must have been read.
 func (n *Node) sweepFiles(ctx context.Context) {
 	var stages []string // listed first: a stage is made after its migration is in the ledger
 	var err error
@@ -164,6 +164,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 			n.Log.Debug("no room held on the engine's disk", "err", err)
 		}
 		stages, err = n.Cfg.Files.Stages()
+		n.inBackground("verify backups", n.verifyCopies)
 	}
 	n.adoptCopies(stages)
 	var kept []string // placements with a backup here

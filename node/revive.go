@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -14,6 +15,17 @@ func (n *Node) revive(p *ledger.Placement, m *migration) error {
 	m.switched = !m.tried && !n.hasUnconfirmed(p)
 	m.tried = true
 	return n.makeArrival(p, m)
+}
+
+// keepOtherCopy separates the copy that a restore does not take from the one that it does.
+func (n *Node) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
+	if !p.IsReviving() || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+		return nil
+	}
+	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
+		return fmt.Errorf("keep the backup's other copy (make room, or give that copy up with --discard-other-copy): %w", err)
+	}
+	return nil
 }
 
 // unfitInName matches what the name of a container cannot have.

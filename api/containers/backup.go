@@ -39,22 +39,60 @@ func (a *Containers) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledg
 	return cmp.Or(p, t.Placement), ok
 }
 
-// describeBackup returns the state of a placement's backup without the reason of a failure, or nil.
+// describeBackup returns the state of a placement's backup as far as other users may see it, or nil.
 func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
 	if p.Backup == nil {
 		return nil
 	}
 	is := &types.Backup{Every: wish.FormatBackup(p.Backup.Every)}
-	if c := l.CopyOf(p); c != nil {
-		is.Host, is.At, is.Bytes, is.Lacks = l.Node(c.Node).Name, c.At, c.Bytes, slices.Clone(c.Binds)
-		for _, v := range c.Shared {
+	if all := l.CopiesOf(p); len(all) > 0 {
+		is.Copy, is.Lacks = describeCopy(l, all[0]), slices.Clone(all[0].Binds)
+		for _, v := range all[0].Shared {
 			is.Lacks = append(is.Lacks, v.At)
+		}
+		if len(all) > 1 {
+			is.Sound = new(describeCopy(l, all[1]))
 		}
 	}
 	if f := p.Backup.Failure; f != nil {
 		is.Failing = f.Since
 	}
 	return is
+}
+
+func describeCopy(l *ledger.Ledger, c *ledger.Copy) types.Copy {
+	return types.Copy{Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged}
+}
+
+// listOmitted returns all that a placement's owner does not get from a copy.
+func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []types.Omission) {
+	for _, v := range c.Shared {
+		list = append(list, types.Omission{Path: v.At, Why: cmp.Or(l.WhyOmitted(p, v.Name), types.OmitShared)})
+	}
+	own := l.OwnVolumesIn(p, c)
+	for _, v := range c.Volumes {
+		if !slices.Contains(own, v) {
+			list = append(list, types.Omission{Path: v.At, Why: types.OmitOthers})
+		}
+	}
+	for _, at := range c.Binds {
+		list = append(list, types.Omission{Path: at, Why: types.OmitBind})
+	}
+	if list = append(list, c.Omitted...); len(l.ImageHolders(c.Image)) == 0 {
+		list = append(list, types.Omission{Why: types.OmitImage})
+	}
+	return list
+}
+
+// chooseCopy returns the copy of a placement that a call asks for.
+func (a *Containers) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger.Copy, err error) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		var refusal *ledger.Refusal
+		if has, refusal = l.ChooseCopy(p, wire.ParseBool(c.URL.Query().Get(types.QueryConsistent))); refusal != nil {
+			err = refusal
+		}
+	})
+	return has, err
 }
 
 func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
@@ -64,7 +102,13 @@ func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
 }
 
 func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
-	is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *types.Backup { return describeBackup(l, p) })
+	var is *types.Backup
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		is = describeBackup(l, p)
+		if c := l.CopyOf(p); c != nil {
+			is.Changed, is.Omitted = c.Changed, listOmitted(l, p, c)
+		}
+	})
 	if is == nil {
 		wire.Fail(w, http.StatusConflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, p.Name, p.Name)
 		return
@@ -139,6 +183,8 @@ func (a *Containers) explainBackup(p *ledger.Placement) string {
 		return ""
 	case !is.Failing.IsZero():
 		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
+	case is.Consistency == types.Inconsistent:
+		return fmt.Sprintf(` Host %s has an inconsistent copy of it: see "ddocker backup %s".`, is.Host, p.Name)
 	case is.Host != "":
 		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
 	}

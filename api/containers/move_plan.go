@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
@@ -52,6 +54,8 @@ type planner struct {
 
 	// Ties keep the container on its host. Bars forbid another size there, too. Each has its way out.
 	ties, bars []string
+	// unshared are the mounted paths that are on no network file system, and tie nothing.
+	unshared []string
 	// passed says why hosts are no candidates, besides what the ledger says.
 	passed []string
 }
@@ -273,7 +277,31 @@ func (m *planner) complete() {
 	for _, v := range m.Migrate.Volumes {
 		m.Volumes = append(m.Volumes, v.Name)
 	}
+	for _, o := range m.listOmitted() {
+		m.Warnings = append(m.Warnings, "not moved: "+o.String())
+	}
 	if m.wish.HostConfig.NetworkMode == "host" {
 		m.Warnings = append(m.Warnings, m.Name+" has the network of its host, so it will not answer at the address of "+m.From+" any more")
 	}
+}
+
+// listOmitted returns the mounts whose files the container will not find on another host.
+func (m *planner) listOmitted() (list []types.Omission) {
+	var tmpfs map[string]string
+	json.Unmarshal(m.inspection.HostConfig["Tmpfs"], &tmpfs) // most have none
+	for _, at := range slices.Sorted(maps.Keys(tmpfs)) {
+		list = append(list, types.Omission{Path: at, Why: types.OmitMemory})
+	}
+	for _, mounted := range m.inspection.Mounts {
+		o := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, mounted.Name) })
+		switch {
+		case mounted.Type == mount.TypeTmpfs:
+			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitMemory})
+		case mounted.Type == mount.TypeVolume && o != nil && o.Cache:
+			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitCache})
+		case mounted.Type == mount.TypeBind && slices.Contains(m.unshared, mounted.Source):
+			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitBind})
+		}
+	}
+	return list
 }

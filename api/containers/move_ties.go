@@ -80,6 +80,9 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
 		return err
 	}
+	if err := m.examineMountPoints(ctx); err != nil {
+		return err
+	}
 	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyTied(m.p) }); why != "" && len(m.ties) == 0 {
 		m.addTie("%s (make them anew together on the other host)", why)
 	}
@@ -260,6 +263,9 @@ func (m *planner) examinePaths(ctx context.Context) error {
 		if reach.Tie != fleet.Untied {
 			m.addTie("it mounts %s, whose files only that host has (keep them in a volume or on a network file system, and make it anew with that)", source)
 		}
+		if reach.Tie == fleet.Untied && len(reach.Rules) == 0 { // every host has this path, but perhaps with files of its own
+			m.unshared = append(m.unshared, source)
+		}
 		addRules(r, reach.Rules)
 	}
 	return nil
@@ -304,6 +310,20 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		}
 	}
 	slices.SortFunc(m.Migrate.Volumes, func(x, y ledger.MountedVolume) int { return strings.Compare(x.At, y.At) })
+	return nil
+}
+
+// examineMountPoints finds the file systems that the host has mounted inside the volumes that travel.
+func (m *planner) examineMountPoints(ctx context.Context) error {
+	if len(m.Migrate.Volumes) == 0 || len(m.bars)+len(m.ties) > 0 {
+		return nil
+	}
+	if err := m.measure(ctx); err != nil {
+		return err
+	}
+	for _, at := range m.size.Mounts {
+		m.addTie("that host has mounted a file system at %s, whose files would stay behind (ask an admin to copy them into the volume and unmount it)", at)
+	}
 	return nil
 }
 

@@ -38,9 +38,17 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 		has := p.Backup.Copy
 		return &types.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
 	}
+	has, err := a.chooseCopy(c, p)
+	if err != nil {
+		return nil, err
+	}
+	index := has.Index
+	if agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64); err == nil {
+		index = agreed
+	}
 	var plan *ledger.RevivalPlan
 	var refusal *ledger.Refusal
-	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID) }); refusal != nil {
+	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID, index) }); refusal != nil {
 		return nil, refusal
 	}
 	if err := a.checkRevival(c.Context(), plan); err != nil {
@@ -57,6 +65,14 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
 		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
 	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
+		for _, other := range l.CopiesOf(p) {
+			if other.Index != plan.Copy.Index {
+				offer.Other = new(describeCopy(l, other))
+			}
+		}
+	})
 	if plan.Name != p.Name {
 		offer.Formerly = p.Name
 	}
@@ -109,7 +125,9 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 		return wire.Invalid(`the query "copy" must have the number of the copy, as a GET of this path tells it`)
 	}
 	if !p.IsReviving() {
-		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}}); err != nil {
+		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}
+		revive.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(types.QueryDiscard))
+		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &revive}); err != nil {
 			return err
 		}
 	}

@@ -41,6 +41,8 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Get, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.inspectBackup},
 		{Method: wire.Post, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.setBackup},
 		{Method: wire.Del, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.endBackup},
+		{Method: wire.Head, Path: types.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
+		{Method: wire.Get, Path: types.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
 		{Method: wire.Get, Path: types.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
 		{Method: wire.Post, Path: types.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
 		{Method: wire.Get, Path: types.PathJobs, May: fleet.Lists, Verb: a.listJobs},

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"time"
 
@@ -41,6 +42,7 @@ type Members interface {
 type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	CheckRoomOn(ctx context.Context, node string, size files.Size) error
+	Read(ctx context.Context, node string, x files.Excerpt) (io.ReadCloser, error)
 }
 
 // Config has everything that the API works with. A field is required unless its comment says

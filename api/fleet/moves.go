@@ -17,9 +17,9 @@ func IsCopiedAhead(p *ledger.Placement, e *ledger.Evacuation, now time.Time) boo
 	return p.Migration.Early && !p.IsFrozen() && !e.IsDue(now)
 }
 
-// ListCopiesOn returns the placements, also the lost ones, whose one complete copy is on the node.
+// ListCopiesOn returns the placements, also the lost ones, of which the node has a copy.
 func ListCopiesOn(l *ledger.Ledger, node string) []*ledger.Placement {
-	return slices.DeleteFunc(l.KeptOn(node), func(p *ledger.Placement) bool { c := l.CopyOf(p); return c == nil || c.Node != node })
+	return slices.DeleteFunc(l.KeptOn(node), func(p *ledger.Placement) bool { return l.CopyOn(p, node) == nil })
 }
 
 // AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.

@@ -108,7 +108,7 @@ func (r *Route) Audited() bool {
 	switch r.Path {
 	case PathWait, "/containers/{}/resize", "/exec/{}/resize", types.PathWhyNew:
 		return false
-	case PathLogs, "/containers/{}/export", "/containers/{}/archive", "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
+	case PathLogs, "/containers/{}/export", "/containers/{}/archive", types.PathBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
 	}
 	return r.Method != wire.Get && r.Method != wire.Head

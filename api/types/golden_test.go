@@ -97,6 +97,8 @@ var all = []any{
 	types.Touched{},
 	types.Trial{},
 	types.Backup{},
+	types.Copy{},
+	types.Omission{},
 	types.Revival{},
 	types.ListedBackup{},
 	types.GPURequest{},

@@ -21,9 +21,13 @@ type Backup struct {
 	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
-	// Keeper is where the next copy goes. Copy is the last complete one, which may be elsewhere.
+	// Keeper makes the next copy: see [Ledger.NextStage]. Copy is the last complete one, which may be elsewhere. While that
+	// is inconsistent, Sound is the last one that was not.
 	Keeper Keeper `json:"keeper,omitzero"`
 	Copy   *Copy  `json:"copy,omitempty"`
+	Sound  *Copy  `json:"sound,omitempty"`
+	// Unused says that a restore has taken the container's other copy: see [Ledger.keepUnusedCopy].
+	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
 	Failure *BackupFailure `json:"failure,omitempty"`
 	Unfit   []string       `json:"unfit,omitempty"`
@@ -37,24 +41,6 @@ type Keeper struct {
 
 // BackupStages begins the names of those stages.
 const BackupStages = "backup-"
-
-// Copy is a complete copy of a container's files.
-type Copy struct {
-	Keeper
-	// At is the leader's time when the copying began, and Index the log index at which it had ended.
-	At    time.Time     `json:"at,omitzero"`
-	Index uint64        `json:"index,omitempty"`
-	Took  time.Duration `json:"took,omitempty"`
-	Bytes int64         `json:"bytes"`
-	// Image is the ID of the image below the files, which the keeper has, too. Restart is the container's restart policy.
-	Image   string `json:"image"`
-	Restart string `json:"restart,omitempty"`
-	// Volumes are in the copy. Shared are those that are not, because others use them. Binds are the paths at which the
-	// container mounts directories of its host.
-	Volumes []MountedVolume `json:"volumes,omitempty"`
-	Shared  []MountedVolume `json:"shared,omitempty"`
-	Binds   []string        `json:"binds,omitempty"`
-}
 
 // BackupFailure says why the last try has failed. Since is the first of the failures in a row, At the last.
 type BackupFailure struct {
@@ -118,17 +104,9 @@ func (p *Placement) BackupBegan() time.Time {
 // BackedUp returns the placements that have a Backup, sorted by ID.
 func (l *Ledger) BackedUp() []*Placement { return l.listIndexed(l.backedUp) }
 
-// CopyOf returns the copy of a placement, which may be lost or nil. It returns nil if no host of the cluster has one.
-func (l *Ledger) CopyOf(p *Placement) *Copy {
-	if p == nil || p.Backup == nil || p.Backup.Copy == nil || l.nodes[p.Backup.Copy.Node] == nil {
-		return nil
-	}
-	return p.Backup.Copy
-}
-
 // KeptOn returns the placements, also the lost ones, of which the node has a copy or is to make one.
 func (l *Ledger) KeptOn(node string) []*Placement {
-	has := func(p *Placement) bool { c := l.CopyOf(p); return c != nil && c.Node == node }
+	has := func(p *Placement) bool { return l.CopyOn(p, node) != nil }
 	list := slices.DeleteFunc(l.BackedUp(), func(p *Placement) bool { return !has(p) && p.Backup.Keeper.Node != node })
 	for i := range l.lost {
 		if p := &l.lost[i].Placement; has(p) {
@@ -141,8 +119,10 @@ func (l *Ledger) KeptOn(node string) []*Placement {
 // CopyOnImage returns a placement whose copy on the node needs the image, or nil.
 func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
 	look := func(p *Placement) {
-		if c := l.CopyOf(p); c != nil && c.Node == node && c.Image == image && (first == nil || p.ID < first.ID) {
-			first = p
+		for _, c := range l.CopiesOf(p) {
+			if c.Node == node && c.Image == image && (first == nil || p.ID < first.ID) {
+				first = p
+			}
 		}
 	}
 	for id := range l.backedUp {
@@ -165,9 +145,11 @@ func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
 		return true
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
+	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
+		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
 		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere
-	case c.Keeper != b.Keeper:
+	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c):
 		return true
 	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
 		return now.Sub(c.At) >= max(pause, 2*c.Took)
@@ -242,7 +224,7 @@ func (l *Ledger) entrust(c *Entrust) Result {
 		b.noteFailure(c.Why, l.at)
 	case c.Keeper == p.Node || l.nodes[c.Keeper] == nil:
 		return refuse(Invalid, "node %s cannot keep a copy of container %s", l.nodeName(c.Keeper), p.Name)
-	case has != nil && has.Node == c.Keeper:
+	case has != nil && has.Node == c.Keeper && !l.ChecksCopies():
 		b.Keeper = has.Keeper
 	case c.Keeper != b.Keeper.Node:
 		b.Keeper = Keeper{c.Keeper, fmt.Sprint(BackupStages, p.ID, "-", l.index)}
@@ -252,7 +234,7 @@ func (l *Ledger) entrust(c *Entrust) Result {
 
 func (l *Ledger) deposit(c *Deposit) Result {
 	old := l.placements[c.Placement]
-	if old == nil || old.Backup == nil || old.Backup.Keeper != c.Keeper || old.IsReviving() {
+	if old == nil || old.Backup == nil || l.NextStage(old.Backup) != c.Keeper || old.IsReviving() {
 		return Result{}
 	}
 	p, b := old.withBackup()
@@ -262,7 +244,7 @@ func (l *Ledger) deposit(c *Deposit) Result {
 	if c.Copy != nil {
 		made := *c.Copy
 		made.Keeper, made.At, made.Index = c.Keeper, l.at.UTC().Add(-made.Took), l.index
-		b.Copy, b.Failure, b.Unfit = &made, nil, nil
+		b.addCopy(&made)
 	} else if b.noteFailure(c.Why, l.at); c.Unfit {
 		b.Keeper, b.Unfit = Keeper{}, append(slices.Clip(b.Unfit), c.Node)
 	} else {

@@ -73,6 +73,7 @@ type Command struct {
 	SetBackup *SetBackup `json:"setBackup,omitempty"`
 	Entrust   *Entrust   `json:"entrust,omitempty"`
 	Deposit   *Deposit   `json:"deposit,omitempty"`
+	Verify    *Verify    `json:"verify,omitempty"`
 	Revive    *Revive    `json:"revive,omitempty"`
 	Shelve    *Shelve    `json:"shelve,omitempty"`
 
@@ -109,7 +110,7 @@ func (c *Command) Overrides() bool {
 	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.Detain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
-		c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil ||
+		c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }

@@ -36,7 +36,7 @@ func (l *Ledger) LastCopiesNamed(ref string) []*Lost {
 // may mean another container.
 func (l *Ledger) CopyRef(p *Placement) string {
 	isNamesake := func(other *Lost) bool { return other.Placement.ID != p.ID }
-	if l.names[p.Name] == p.ID || !l.NameHeld(p.Name) && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
+	if l.names[p.Name] == p.ID || !l.NameHeld(p.Name) && !p.isUnusedCopy() && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
 		return p.Name
 	}
 	return Short(p.Container)
@@ -91,26 +91,23 @@ func (l *Ledger) StrayCopies() (stages []string) {
 		all = append(all, &l.lost[i].Placement)
 	}
 	for _, p := range all {
-		if l.isStray(p.Backup) {
-			stages = append(stages, p.Backup.Copy.Stage)
+		for _, c := range p.Backup.Recorded() {
+			if l.nodes[c.Node] == nil {
+				stages = append(stages, c.Stage)
+			}
 		}
 	}
 	return stages
 }
 
-func (l *Ledger) isStray(b *Backup) bool {
-	return b != nil && b.Copy != nil && l.nodes[b.Copy.Node] == nil
-}
-
 // adoptCopies makes the node the keeper of the stray copies in these stages.
 func (l *Ledger) adoptCopies(node string, stages []string) {
-	adopt := func(old *Placement) *Placement {
-		if !l.isStray(old.Backup) || !slices.Contains(stages, old.Backup.Copy.Stage) {
-			return old
+	adopt := func(p *Placement) *Placement {
+		for _, c := range p.Backup.Recorded() {
+			if l.nodes[c.Node] == nil && slices.Contains(stages, c.Stage) {
+				p = p.withCopy(c.Stage, func(_ *Backup, c *Copy) { c.Node = node })
+			}
 		}
-		p, b := old.withBackup()
-		c := *b.Copy
-		c.Node, b.Copy = node, &c
 		return p
 	}
 	for _, old := range l.BackedUp() {

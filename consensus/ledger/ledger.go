@@ -325,6 +325,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.entrust(c.Entrust)
 	case c.Deposit != nil:
 		return l.deposit(c.Deposit)
+	case c.Verify != nil:
+		return l.verify(c.Verify)
 	case c.Revive != nil:
 		return l.revive(c.Revive)
 	case c.Shelve != nil:

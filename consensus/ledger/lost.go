@@ -67,6 +67,8 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.Turn = nil
 		defer l.addLost(removed)
+	case p.IsMade() && p.Node == c.Node && !c.Expired:
+		l.passBackupOn(p)
 	}
 	return l.release(c)
 }

@@ -81,6 +81,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		p.Container, p.Written = c.Container, p.Written || m.Started != ""
 	case MigrationDone:
 		if m.Revival != nil {
+			l.keepUnusedCopy(p)
 			l.displace(p)
 			l.setAliases(m.Revival.Aliases)
 		} else {

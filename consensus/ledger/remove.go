@@ -201,5 +201,5 @@ func (l *Ledger) LostNamed(ref string) *Lost {
 }
 
 func (p *Lost) isNamed(ref string) bool {
-	return p.Placement.Name == ref || len(ref) >= shortestID && strings.HasPrefix(p.ID(), ref)
+	return p.Placement.Name == ref && !p.Placement.isUnusedCopy() || len(ref) >= shortestID && strings.HasPrefix(p.ID(), ref)
 }

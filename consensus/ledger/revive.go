@@ -17,6 +17,8 @@ type Revive struct {
 	// Copy is the Index of the copy that the user has agreed to.
 	Copy uint64 `json:"copy"`
 	By   string `json:"by,omitempty"`
+	// Discard gives up the placement's other copy, if it has two.
+	Discard bool `json:"discard,omitempty"`
 }
 
 // Revival is what a Migration needs that revives a copy.
@@ -54,9 +56,10 @@ type RevivalPlan struct {
 }
 
 // PlanRevival returns what a Revive of the placement would do now, or its refusal. It also refuses what the ledger must let
-// pass below level 16, where replicas of an older release apply the same entries.
-func (l *Ledger) PlanRevival(placement string) (*RevivalPlan, *Refusal) {
-	plan, refusal := l.planRevival(placement)
+// pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of one of its copies;
+// any other number means the newest.
+func (l *Ledger) PlanRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
+	plan, refusal := l.planRevival(placement, copy)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -83,7 +86,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string) (*RevivalPlan, *Refusal) {
+func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases = map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
@@ -98,6 +101,11 @@ func (l *Ledger) planRevival(placement string) (*RevivalPlan, *Refusal) {
 		p.Migration = nil
 	}
 	plan.Copy, plan.Name = l.CopyOf(p), p.Name
+	for _, c := range l.CopiesOf(p) {
+		if c.Index == copy {
+			plan.Copy = c
+		}
+	}
 	if plan.Lost && l.KeepsLastCopies() && l.NameTaken(p.Name) != nil {
 		if newer := l.placements[l.names[p.Name]]; newer != nil && newer.Owner == p.Owner {
 			plan.Newer = newer
@@ -199,7 +207,7 @@ func (l *Ledger) revive(c *Revive) Result {
 	if !l.KeepsLastCopies() {
 		makePlan = l.planRevival
 	}
-	plan, refusal := makePlan(c.Placement)
+	plan, refusal := makePlan(c.Placement, c.Copy)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -216,6 +224,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		l.lift(old)
 	}
 	p := plan.newPlacement()
+	p.Backup = p.Backup.restoring(plan.Copy, c.Discard)
 	l.addRestoredVolumes(plan)
 	for _, key := range p.objectKeys() {
 		if l.objects[key] == nil {

@@ -30,7 +30,7 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	}
 	switch rival := l.findVolumeCalled(called, owner, names); {
 	case rival == nil || rival.Name == o.Name:
-	case rival.Index > plan.Copy.Index:
+	case rival.Index > plan.Copy.Index, p.isUnusedCopy():
 		plan.Aliases[o.Name], plan.Aliases[rival.Name] = called, l.findAlias(called+"-replaced", names)
 		plan.Replaced[called] = plan.Aliases[rival.Name]
 	case o.Name != v.Name: // the original stays in use

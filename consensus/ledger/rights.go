@@ -122,10 +122,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if d := c.Deposit; d != nil {
 		says(d.Node)
 	}
+	if v := c.Verify; v != nil {
+		says(v.Node)
+	}
 	if s := c.Shelve; s != nil {
 		says(s.Node)
 	}
-	c.Entrust, c.Deposit, c.Shelve = nil, nil, nil
+	c.Entrust, c.Deposit, c.Verify, c.Shelve = nil, nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

@@ -47,6 +47,7 @@ var rights = []struct {
 	{"it is to have a backup", Command{SetBackup: &SetBackup{Placement: "p"}}, true, true},
 	{"a has chosen its keeper", Command{Entrust: &Entrust{Placement: "p", Node: "a"}}, true, false},
 	{"a has a copy", Command{Deposit: &Deposit{Placement: "p", Keeper: Keeper{Node: "a"}}}, true, false},
+	{"a has lost a copy", Command{Verify: &Verify{Placement: "p", Keeper: Keeper{Node: "a"}}}, true, false},
 	{"its copy is to start", Command{Revive: &Revive{Placement: "p"}}, true, true},
 	{"a has stopped the old one", Command{Shelve: &Shelve{Node: "a"}}, true, false},
 	{"it cannot be called", Command{Arrange: &Arrange{Placement: "p"}}, true, true},

@@ -32,7 +32,7 @@ func (s *script) runBackup(verb string, a args) string {
 	case "entrust":
 		c.Entrust = &Entrust{Placement: p.ID, Node: p.Node, Keeper: a.key("to"), Why: a.key("why")}
 	case "deposit":
-		c.Deposit = &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Asked: p.Backup.Asked, Why: a.key("why"), Unfit: a.has("unfit")}
+		c.Deposit = &Deposit{Placement: p.ID, Keeper: s.ledger.NextStage(p.Backup), Asked: p.Backup.Asked, Why: a.key("why"), Unfit: a.has("unfit")}
 		if c.Deposit.Why == "" {
 			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared")}
 		}
@@ -101,7 +101,7 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 			list := rapid.SampledFrom([]*[]MountedVolume{&made.Volumes, &made.Shared}).Draw(t, "copied or shared")
 			*list = append(*list, MountedVolume{name, "/" + name})
 		}
-		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: p.Backup.Keeper, Copy: made}}
+		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: l.NextStage(p.Backup), Copy: made}}
 	}
 	return Command{Revive: &Revive{Placement: p.ID, Copy: p.Backup.Copy.Index}}
 }

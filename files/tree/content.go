@@ -18,6 +18,7 @@ type want struct {
 	old     int           // its former content: none, fd itself, or a file that other names still need
 	oldSize int64         // bytes
 	compare int64         // how many of them may be of use
+	data    int64         // how many of those are in no hole; valid once summed is closed
 	summed  chan struct{} // closed when the sums of old are written
 }
 
@@ -83,6 +84,7 @@ func sendRequests(ctx context.Context, conn io.Writer, requests <-chan request) 
 				buf = make([]byte, chunkSize)
 			}
 			readChunks(w.old, w.compare, buf, func(offset int64, chunk []byte) error {
+				w.data += int64(len(chunk))
 				for at, block := range blocksOf(offset, chunk) {
 					if _, err := out.Write(appendSum(out.AvailableBuffer(), sum{len(block), at, xxhash.Sum64(block)})); err != nil {
 						return err
@@ -106,7 +108,7 @@ const writeBack = 4 << 20
 func (r *receiver) fill(w *want) error {
 	e, settled := r.in.entry(), r.in.number(1) == 1
 	r.in.require(e.is(unix.S_IFREG) && e.name == "", "a head of no regular file")
-	var end, dirty int64
+	var end, dirty, same int64
 	for kind := r.in.record(); kind != sayTail; kind = r.in.record() {
 		offset, run := r.in.offset(), r.buf[:r.in.number(chunkSize)]
 		length := int64(len(run))
@@ -114,6 +116,9 @@ func (r *receiver) fill(w *want) error {
 		r.in.require(offset >= end && offset <= e.size-length, "bytes out of order")
 		if kind == sayData {
 			r.in.fill(run)
+			r.outcome.Rewritten = w.name
+		} else {
+			same += length
 		}
 		if r.in.err != nil {
 			return r.in.err
@@ -135,6 +140,9 @@ func (r *receiver) fill(w *want) error {
 	case <-w.summed:
 	case <-r.ctx.Done():
 		return r.ctx.Err()
+	}
+	if same != w.data || size != w.oldSize {
+		r.outcome.Rewritten = w.name
 	}
 	if dirty >= chunkSize {
 		unix.SyncFileRange(w.fd, 0, end, unix.SYNC_FILE_RANGE_WRITE)

@@ -29,6 +29,8 @@ type Target struct {
 	// with the number of bytes of files that have just arrived. Both may be nil.
 	CheckRoom func() error
 	Report    func(bytes int64)
+	// Outcome, unless it is nil, gets what a successful pass has seen.
+	Outcome *Outcome
 
 	spillNames bool // for tests: as if the memory for names were full
 }
@@ -48,7 +50,9 @@ func Receive(ctx context.Context, conn io.ReadWriteCloser, target Target) (err e
 	var asking sync.WaitGroup
 	asking.Go(func() { sendRequests(ctx, conn, r.requests) })
 	if err = r.receive(); err == nil {
-		stop()
+		if stop(); target.Outcome != nil {
+			*target.Outcome = r.outcome
+		}
 	} else if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -74,6 +78,8 @@ type receiver struct {
 	buf   []byte
 	stack []*directory
 	links *links
+
+	outcome Outcome
 
 	oldIndex, index *table // the stamp of each file, by its inode number here; one table unless there is a basis
 
@@ -197,10 +203,10 @@ func (r *receiver) takeEntry() error {
 	e, isRoot := r.in.entry(), len(r.stack) == 0
 	r.in.require(isRoot == (e.name == "") && (!isRoot || e.is(unix.S_IFDIR)), "a misplaced root")
 	r.in.require(len(r.stack) <= maxDepth+1 && len(r.wants) <= window*batch, "more than was asked for")
-	switch {
-	case r.in.err != nil:
+	if r.in.err != nil {
 		return r.in.err
-	case isRoot:
+	}
+	if r.outcome.noteEntry(e, r.buf); isRoot {
 		return r.enterRoot(e)
 	}
 	return r.explain(e.name, r.put(r.stack[len(r.stack)-1], e))

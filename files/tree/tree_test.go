@@ -152,8 +152,8 @@ func TestEveryKindOfFileArrivesAndIsNotReadAgain(t *testing.T) {
 	settle(t)
 	before := countDescriptors(t)
 	received, _ := p.pass(t)
-	if bytes, _, err := Measure(t.Context(), p.Source); err != nil || bytes != received {
-		t.Errorf("measured %d bytes, received %d: %v", bytes, received, err)
+	if size, err := Measure(t.Context(), p.Source); err != nil || size.Bytes != received {
+		t.Errorf("measured %d bytes, received %d: %v", size.Bytes, received, err)
 	}
 	if received, asked := p.pass(t); received != 0 || asked != window+1 {
 		t.Errorf("without a change: %d bytes of requests, %d received", asked, received)
@@ -241,7 +241,7 @@ func TestALayerKeepsWhiteoutsAndLosesWhatIsOfItsHost(t *testing.T) {
 	}
 	for name, key := range map[string]string{"opaque": "redirect", "libcudart.so.12.2.1": "metacopy"} {
 		must(t, unix.Setxattr(p.at(name), "trusted.overlay."+key, nil, 0))
-		_, _, measured := Measure(t.Context(), p.Source)
+		_, measured := Measure(t.Context(), p.Source)
 		for _, err := range []error{measured, Copy(t.Context(), p.Source, p.target)} {
 			if _, ok := errors.AsType[*UnsupportedError](err); !ok || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), key) {
 				t.Errorf("%s: %v", key, err)
@@ -287,8 +287,8 @@ func TestNoMountIsEntered(t *testing.T) {
 				err = unix.Mount(m.from, m.at, "", m.flags, "")
 			}
 		}
-		if bytes, files, failed := Measure(t.Context(), p.Source); err == nil && (failed != nil || bytes != 0 || files != 1) {
-			err = fmt.Errorf("%d files with %d bytes: %v", files, bytes, failed)
+		if size, failed := Measure(t.Context(), p.Source); err == nil && (failed != nil || size.Bytes != 0 || size.Files != 1 || !slices.Contains(size.Mounts, "dir")) {
+			err = fmt.Errorf("measured %+v: %v", size, failed)
 		}
 		if failed := Remove(t.Context(), p.at("dir")); err == nil && !errors.Is(failed, unix.EBUSY) {
 			err = fmt.Errorf("the removal of a mount point: %v", failed)

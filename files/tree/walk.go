@@ -18,6 +18,8 @@ type Source struct {
 	Dir string
 	// Layer says that it is the upper directory of a container's overlay.
 	Layer bool
+	// Shared says that its files may have names in other trees, so that [Measure] counts each name in full.
+	Shared bool
 	// Prefix, unless it is empty, selects the files in Dir whose names begin with it. They get As in its place.
 	Prefix, As string
 }
@@ -29,7 +31,12 @@ type walker struct {
 	mount uint64
 	stack []visit
 	buf   []byte
+	// mounts are the paths of the first mount points that it has not entered.
+	mounts []string
 }
+
+// maxMounts is how many mount points a walker remembers.
+const maxMounts = 16
 
 // visit is a directory that is being read.
 type visit struct {
@@ -62,8 +69,7 @@ func (w *walker) next() (e *entry, handle int, err error) {
 			}
 		}
 		if len(top.names) == 0 {
-			closeAll(top.fd)
-			w.stack = w.stack[:len(w.stack)-1]
+			w.leave()
 			return nil, none, nil
 		}
 		name, as := top.names[0], top.names[0]
@@ -90,6 +96,12 @@ func (w *walker) next() (e *entry, handle int, err error) {
 		}
 	}
 	return nil, none, io.EOF
+}
+
+// leave ends the visit of the present directory.
+func (w *walker) leave() {
+	closeAll(w.stack[len(w.stack)-1].fd)
+	w.stack = w.stack[:len(w.stack)-1]
 }
 
 func (w *walker) enterRoot() (*entry, error) {
@@ -120,7 +132,9 @@ func (w *walker) describe(dir, handle int, name string) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.name = name
+	if e.name = name; e.mount != w.mount && len(w.mounts) < maxMounts {
+		w.mounts = append(w.mounts, path.Join(append(w.names(), name)...))
+	}
 	switch {
 	case e.is(unix.S_IFDIR) && len(w.stack) > maxDepth:
 		return nil, &UnsupportedError{fmt.Sprintf("it is more than %d directories deep", maxDepth)}
@@ -166,11 +180,15 @@ func (w *walker) explain(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	var names []string
+	return explain("read", append(w.names(), name), err)
+}
+
+// names returns those of the directories that lead to the present one.
+func (w *walker) names() (names []string) {
 	for _, v := range w.stack {
 		names = append(names, v.name)
 	}
-	return explain("read", append(names, name), err)
+	return names
 }
 
 // explain adds the end of a path to an error.
@@ -183,30 +201,48 @@ func explain(verb string, names []string, err error) error {
 	return fmt.Errorf("%s %q: %w", verb, at, err)
 }
 
-// Measure returns the bytes that a copy of a tree sends, and the number of its files. It fails for a tree that [Send]
-// would refuse.
-func Measure(ctx context.Context, s Source) (bytes, files int64, err error) {
+// Count is the number of files in a tree, of all types, and the sum of the lengths of the regular ones.
+type Count struct {
+	Files  int64 `json:"files"`
+	Length int64 `json:"length"`
+}
+
+// Size describes a tree.
+type Size struct {
+	Count
+	// Bytes are those that a copy sends: no holes, and the content of a file with several names once.
+	Bytes int64
+	// Mounts are the paths of some of the mount points in it. A copy lacks what is mounted there.
+	Mounts []string
+}
+
+// Measure looks at each file of a tree. It fails for a tree that [Send] would refuse.
+func Measure(ctx context.Context, s Source) (size Size, err error) {
 	w := newWalker(s)
 	defer w.close()
 	total := 0.0
-	for files = -1; ctx.Err() == nil; { // the root does not count
+	for size.Files = -1; ctx.Err() == nil; { // the root does not count
 		e, handle, err := w.next()
 		if err == io.EOF {
-			return int64(math.Round(total)), files, nil
+			size.Bytes, size.Mounts = int64(math.Round(total)), w.mounts
+			return size, nil
 		} else if err != nil {
-			return 0, 0, err
+			return Size{}, err
 		}
 		if e != nil {
-			files++
+			size.Files++
 		}
 		if handle == none {
 			continue
 		}
+		if size.Length += e.size; s.Shared {
+			e.links = 1
+		}
 		total += float64(min(e.size, e.allocated)) / float64(max(e.links, 1)) // each name has its share
 		_, err = w.readXattrs(handle)
 		if closeAll(handle); err != nil {
-			return 0, 0, w.explain(e.name, err)
+			return Size{}, w.explain(e.name, err)
 		}
 	}
-	return 0, 0, context.Cause(ctx)
+	return Size{}, context.Cause(ctx)
 }

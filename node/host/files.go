@@ -14,8 +14,12 @@ type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	// CheckRoom returns an error unless this host can install files, and has room for a stage of that size.
 	CheckRoom(ctx context.Context, stage string, size files.Size) error
-	// Pull returns when the pass is on the disk, with the bytes of files that it has received.
-	Pull(ctx context.Context, pass files.Pull) (bytes int64, err error)
+	// Pull returns when the pass is on the disk.
+	Pull(ctx context.Context, pass files.Pull) (files.Pulled, error)
+	// Verify returns files.ErrIncomplete or files.ErrDamaged if a stage has lost all or some of its files.
+	Verify(ctx context.Context, stage string) error
+	// Unshare gives a stage files of its own, so that it can stay when another copy of its container is installed.
+	Unshare(ctx context.Context, stage string) error
 	// Staged returns the container's description at the end of the stage's last complete pass.
 	Staged(stage string) (files.Description, error)
 	// Install makes the files of a stage those of a container that has never run, and returns when that is on the disk.

@@ -1,0 +1,302 @@
+package agent
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/clock"
+)
+
+// readBackup returns a file from the backup of a container, as a user gets it. The query begins with its path.
+func (s *saved) readBackup(user, name, query string) (string, error) {
+	s.t.Helper()
+	url := "http://" + net.JoinHostPort(s.entry.ip, socketPort) + types.FillPath(types.PathBackupArchive, name) + "?path=" + query
+	req, err := http.NewRequestWithContext(s.soon(), http.MethodGet, url, nil)
+	s.must(err)
+	resp, err := s.entry.dockerOf(user).HTTPClient().Transport.RoundTrip(req)
+	s.must(err)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(resp.Body)
+		return "", errors.New(string(text))
+	}
+	archive := tar.NewReader(resp.Body)
+	_, err = archive.Next()
+	s.must(err)
+	text, err := io.ReadAll(archive)
+	return string(text), err
+}
+
+func (s *saved) wantInBackup(name, query, want string) {
+	s.t.Helper()
+	if got, err := s.readBackup("kim", name, query); got != want {
+		s.t.Errorf("the backup of %s has %q at %s, want %q: %v", name, got, query, want, err)
+	}
+}
+
+// whileBusy calls a function while a file in a container's volume keeps changing.
+func (s *saved) whileBusy(h *member, id string, do func()) {
+	path := filepath.Join(filepath.Dir(s.paths(h, id)[1]), "counter")
+	ctx, stop := context.WithCancel(s.t.Context())
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for n := 0; clock.Sleep(ctx, 10*time.Millisecond); n++ {
+			if err := os.WriteFile(path, fmt.Append(nil, n), 0o600); err != nil {
+				s.t.Error(err)
+			}
+		}
+	})
+	defer writing.Wait()
+	defer stop()
+	do()
+}
+
+func (s *saved) stagesOn(h *member) []string {
+	stages, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+h.name, "ddocker-stages", "*"))
+	return stages
+}
+
+func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		first, keeper := s.backup(), s.keeper()
+		if first.Consistency != types.Consistent || first.Sound != nil {
+			t.Fatalf("the copy of an idle container is %+v", first)
+		}
+		wantBoth := func(newest string) {
+			t.Helper()
+			is := s.backup()
+			if is.Consistency != types.Inconsistent || is.Changed != "counter in /data" || is.Sound == nil || *is.Sound != first.Copy {
+				t.Fatalf("the backup is %+v with %+v", is, is.Sound)
+			}
+			s.wantInBackup("nb", "/data/work", newest)
+			s.wantInBackup("nb", "/data/work&consistent=1", "first")
+		}
+		s.whileBusy(s.far, s.old, func() {
+			for _, text := range []string{"second", "third"} {
+				s.write(s.far, s.old, text)
+				s.copyNow()
+				wantBoth(text)
+			}
+			s.entry.mustPost("/ddocker/nodes/" + keeper.name + "/drain")
+			s.eventually("another host has the newest copy", func() bool { return s.keeper() != keeper })
+		})
+		s.wantStages(keeper, s.keeper())
+		wantBoth("third")
+
+		s.copyNow()
+		if is := s.backup(); is.Consistency != types.Consistent || is.Sound != nil {
+			t.Errorf("after the container has come to rest: %+v", is)
+		}
+		s.wantStages(s.keeper())
+	})
+}
+
+func TestARestoreKeepsTheCopyThatItDoesNotTake(t *testing.T) {
+	t.Run("the newest", func(t *testing.T) { restoreBothCopies(t, false) })
+	t.Run("the consistent one", func(t *testing.T) { restoreBothCopies(t, true) })
+}
+
+func restoreBothCopies(t *testing.T, consistent bool) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper, taken, other := s.keeper(), "second", "first"
+		if consistent {
+			taken, other = other, taken
+		}
+		shared := filepath.Join(filepath.Dir(s.paths(s.far, s.old)[1]), "unchanged")
+		s.must(os.WriteFile(shared, []byte("in both"), 0o600))
+		time.Sleep(time.Second)
+		s.copyNow()
+		s.write(s.far, s.old, "second")
+		s.whileBusy(s.far, s.old, s.copyNow)
+		s.loseDisk()
+
+		var offer types.Revival
+		s.must(s.call(http.MethodGet, types.PathRevive, fmt.Sprint("consistent=", consistent), &offer))
+		if offer.Other == nil || (offer.Consistency == types.Consistent) != consistent || offer.Other.Consistency == offer.Consistency {
+			t.Fatalf("the offer is %+v with %+v", offer, offer.Other)
+		}
+		s.must(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil))
+		s.wantRevived(keeper, taken)
+		restored := s.entry.placement("nb").Container
+		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(keeper, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
+		time.Sleep(sweptWithin)
+
+		var list []types.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
+		at := slices.IndexFunc(list, func(b types.ListedBackup) bool { return b.State == types.BackupRemoved })
+		if len(list) != 2 || at < 0 {
+			t.Fatalf("kim has the backups %+v", list)
+		}
+		id := list[at].ID[:12]
+		s.wantInBackup(id, "/data/work", other)
+		s.wantInBackup(id, "/data/unchanged", "in both")
+		s.wantError(s.call(http.MethodGet, types.PathRevive, "earlier=1", nil), "its copy is not needed")
+
+		kim, path := s.entry.dockerOf("kim"), types.FillPath(types.PathRevive, id)
+		s.must(errors.Join(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}), kim.ContainerRename(s.soon(), "nb", "nb-replaced")))
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer)); offer.Replaced["data"] != "data-replaced" {
+			t.Errorf("the second offer is %+v", offer)
+		}
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
+		s.must(kim.ContainerStart(s.soon(), id, container.StartOptions{}))
+		s.wantFiles(keeper, s.entry.placement("nb").Container, other)
+		s.wantFiles(keeper, restored, taken)
+	})
+}
+
+func TestARestoreWithoutRoomForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.write(s.far, s.old, "second")
+		s.whileBusy(s.far, s.old, s.copyNow)
+		s.loseDisk()
+		keeper.disks.SetFull(true)
+		offer, err := s.revive()
+		s.wantError(err, "--discard-other-copy")
+		s.wantInBackup("nb", "/data/work&consistent=1", "first")
+		s.eventually("the restore succeeds", func() bool {
+			return s.call(http.MethodPost, types.PathRevive, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
+		})
+		s.wantRevived(keeper, "second")
+		s.wantStages(s.hosts[3-slices.Index(s.hosts, keeper)])
+	})
+}
+
+func TestAKeeperNoticesWhatItHasLost(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.wantStages(keeper)
+		s.must(os.RemoveAll(s.stagesOn(keeper)[0]))
+		time.Sleep(sweptWithin)
+		s.wantInBackup("nb", "/data/work", "first") // a new copy
+		s.wantStages(keeper)
+
+		s.loseDisk()
+		stage := s.stagesOn(keeper)[0]
+		s.must(os.Rename(stage, filepath.Join(s.dir, "unplugged")))
+		time.Sleep(sweptWithin)
+		if is := s.backup(); is.Host != "" || !strings.Contains(is.Why, "the copy on host "+keeper.name+" is missing") {
+			t.Errorf("without its files: %+v", is)
+		}
+		s.must(os.Rename(filepath.Join(s.dir, "unplugged"), stage))
+		files, _ := filepath.Glob(filepath.Join(stage, "*", "volume-*", "work"))
+		s.must(os.Remove(files[0]))
+		time.Sleep(sweptWithin)
+		if is := s.backup(); is.Host != keeper.name || !is.Damaged {
+			t.Errorf("with most of its files back: %+v", is)
+		}
+		s.wantInBackup("nb", "/work", "first")
+	})
+}
+
+func TestACopyIsReadWithoutItsHostAndImageButOnlyByItsOwner(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		s.loseDisk()
+		for _, h := range s.hosts {
+			h.engine().ImageRemove(s.soon(), busybox, image.RemoveOptions{Force: true}) // most have it
+		}
+		s.eventually("the backup names its image", func() bool { return slices.Contains(s.backup().Omitted, types.Omission{Why: types.OmitImage}) })
+		s.wantInBackup("nb", "/data/work", "first")
+		s.wantInBackup("nb", "work", "first")
+		for path, words := range map[string]string{"/sets/file": "lacks /sets (a volume that is shared", "/bin/sh": "not the files of the image", "": "the path is missing"} {
+			_, err := s.readBackup("kim", "nb", path)
+			s.wantError(err, words)
+		}
+		_, err := s.readBackup("bob", "nb", "/data/work")
+		s.wantError(err, "belongs to kim")
+	})
+}
+
+func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		s.entry.mustPost(types.PathChown + "?to=bob&kind=volume&names=data")
+		s.write(s.far, s.old, "written by bob")
+		for range 2 { // the old copy, and a new one
+			if is := s.backup(); !slices.Contains(is.Omitted, types.Omission{Path: "/data", Why: types.OmitOthers}) {
+				t.Errorf("the copy lacks %v", is.Omitted)
+			}
+			_, err := s.readBackup("kim", "nb", "/data/work")
+			s.wantError(err, "a volume of another user")
+			s.copyNow()
+		}
+		s.wantStages(s.keeper())
+		if volumes, _ := filepath.Glob(filepath.Join(s.stagesOn(s.keeper())[0], "*", "volume-*")); len(volumes) > 0 {
+			t.Errorf("the copy has %q", volumes)
+		}
+		s.entry.mustPost(types.PathChown + "?to=kim&kind=volume&names=data")
+		s.eventually("the volume is copied again", func() bool { return len(s.backup().Omitted) == 1 })
+	})
+}
+
+func TestABackupNamesAllThatItLacks(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		kim := s.entry.dockerOf("kim")
+		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		hc := &container.HostConfig{Binds: []string{"sets:/sets"}, Tmpfs: map[string]string{"/scratch": ""}, LogConfig: container.LogConfig{Type: "journald"}}
+		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelBackup: "1h"}}, hc, nil, nil, "nb")
+		s.must(err)
+		var is types.Backup
+		s.must(s.entry.ask(http.MethodPost, types.FillPath(types.PathBackup, "nb")+"?now=1", &is))
+		want := []types.Omission{{Path: "/sets", Why: types.OmitShared}, {Path: "/scratch", Why: types.OmitMemory}, {Why: types.OmitLog}}
+		if !slices.Equal(is.Omitted, want) {
+			t.Errorf("the copy lacks %v", is.Omitted)
+		}
+	})
+}
+
+func TestAVolumeIsCopiedAsSoonAsItHasOneUser(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "reader", container.RemoveOptions{}))
+		s.eventually("the copy lacks nothing", func() bool { return len(s.backup().Omitted) == 0 })
+	})
+}
+
+func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		kim := s.entry.dockerOf("kim")
+		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		create := func(name, replaces string) string {
+			labels := map[string]string{types.LabelBackup: "24h", wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.replace": replaces}
+			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, name)
+			s.must(err)
+			return made.ID
+		}
+		old := create("nb", "")
+		s.copyNow()
+		first := s.backup().Copy
+		next := create(old[:12]+"_nb", "nb")
+		time.Sleep(10 * time.Second) // the old container stops
+		s.whileBusy(s.far, next, func() {
+			s.must(errors.Join(kim.ContainerRemove(s.soon(), old, container.RemoveOptions{}), kim.ContainerRename(s.soon(), next, "nb")))
+			s.wantInBackup("nb", "/data/work", "first")
+			s.eventually("the new container is copied", func() bool { return s.backup().Copy != first })
+		})
+		if is := s.backup(); len(is.Omitted) > 0 || is.Sound == nil || *is.Sound != first {
+			t.Errorf("the backup is %+v with %+v", is, is.Sound)
+		}
+		s.loseDisk()
+		var offer types.Revival
+		s.must(s.call(http.MethodGet, types.PathRevive, "consistent=1", &offer))
+		s.must(errors.Join(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
+		if text, err := os.ReadFile(s.paths(s.named(offer.To), s.entry.placement("nb").Container)[1]); string(text) != "first" {
+			t.Errorf("the restored volume has %q: %v", text, err)
+		}
+	})
+}

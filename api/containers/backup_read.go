@@ -1,0 +1,124 @@
+package containers
+
+import (
+	"archive/tar"
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/fleet"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/files"
+)
+
+// readBackup answers with files of a copy. It needs only the host that keeps the copy.
+func (a *Containers) readBackup(w http.ResponseWriter, c *fleet.Call) {
+	p, ok := a.findBackedUp(w, c)
+	if !ok {
+		return
+	}
+	has, err := a.chooseCopy(c, p)
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	x := files.Excerpt{Path: c.URL.Query().Get("path")}
+	var omitted []types.Omission
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		x.Stage, omitted = has.Stage, listOmitted(l, p, has)
+		for _, v := range l.OwnVolumesIn(p, has) {
+			x.Volumes = append(x.Volumes, v.At)
+		}
+	})
+	if err := checkCopied(p.Name, x, omitted); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	archive, err := a.Cfg.Files.Read(c.Context(), has.Node, x)
+	if err != nil {
+		wire.FailWith(w, a.explainUnread(p, has, x.Path, err))
+		return
+	}
+	defer archive.Close()
+	var head bytes.Buffer
+	first, err := tar.NewReader(io.TeeReader(archive, &head)).Next()
+	if err != nil {
+		wire.FailWith(w, a.explainUnread(p, has, x.Path, err))
+		return
+	}
+	w.Header().Set("X-Docker-Container-Path-Stat", encodePathStat(x.Path, first))
+	if c.Method == wire.Head {
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-tar")
+	w.Header().Set(types.HeaderWarning, url.PathEscape(warnOfCopy(p.Name, has, x, omitted)))
+	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
+		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+	}
+}
+
+// checkCopied returns an error if the path is in a mount that the copy lacks. The layer has only the empty mount point there.
+func checkCopied(name string, x files.Excerpt, omitted []types.Omission) error {
+	if x.Path == "" {
+		return wire.Invalid("the path is missing: write %s:PATH", name)
+	}
+	at := path.Clean("/" + x.Path)
+	for _, o := range omitted {
+		isNested := func(volume string) bool {
+			return wish.BelowAny(at, []string{volume}) && wish.BelowAny(volume, []string{o.Path})
+		}
+		if o.Path != "" && wish.BelowAny(at, []string{o.Path}) && !slices.ContainsFunc(x.Volumes, isNested) {
+			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the copy of container %s lacks %s", name, o)}
+		}
+	}
+	return nil
+}
+
+func (a *Containers) explainUnread(p *ledger.Placement, has *ledger.Copy, at string, err error) error {
+	if errors.Is(err, errdefs.ErrNotFound) {
+		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
+			"the copy of container %s has no file %s: it has the volumes and what the container has written, but not the files of the image", p.Name, at)}
+	}
+	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
+		`cannot read the copy of container %s on host %s (see "ddocker nodes" and "ddocker backup %[1]s"): %[3]s`, p.Name, a.Hosts.Name(has.Node), err)}
+}
+
+func encodePathStat(at string, first *tar.Header) string {
+	stat := container.PathStat{Name: path.Base(first.Name), Size: first.Size, Mode: first.FileInfo().Mode(), Mtime: first.ModTime, LinkTarget: first.Linkname}
+	if first.Typeflag == tar.TypeSymlink && !path.IsAbs(first.Linkname) {
+		stat.LinkTarget = path.Join("/", path.Dir(at), first.Linkname)
+	}
+	return base64.StdEncoding.EncodeToString(wire.Raw(stat))
+}
+
+// warnOfCopy returns what the reader of an excerpt should know, or "".
+func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []types.Omission) string {
+	below := func(o types.Omission) bool {
+		return o.Path != "" && wish.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
+	}
+	var flaw string
+	switch {
+	case has.Loss == ledger.CopyDamaged:
+		flaw = "is damaged"
+	case has.Consistency == types.Inconsistent:
+		flaw = "is inconsistent"
+	case slices.ContainsFunc(omitted, below):
+		flaw = "lacks mounts below this path"
+	default:
+		return ""
+	}
+	return fmt.Sprintf(`the copy of %s UTC %s: see "ddocker backup %s"`, has.At.Format(time.DateTime), flaw, name)
+}

@@ -1,0 +1,244 @@
+package ledger
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/api/types"
+)
+
+// From level 16 on, each copy has a stage of its own, so the ledger alone decides which ones stay: the newest, and beside an
+// inconsistent one the last that is not.
+
+// Copy is a complete copy of a container's files.
+type Copy struct {
+	Keeper
+	// At is the leader's time when the copying began, and Index the log index at which it had ended.
+	At    time.Time     `json:"at,omitzero"`
+	Index uint64        `json:"index,omitempty"`
+	Took  time.Duration `json:"took,omitempty"`
+	Bytes int64         `json:"bytes"`
+	// Image is the ID of the image below the files, which the keeper has, too. Restart is the container's restart policy.
+	Image   string `json:"image"`
+	Restart string `json:"restart,omitempty"`
+	// Volumes are in the copy. Shared are those that are not, because others use or own them. Binds are the paths at which the
+	// container mounts directories of its host.
+	Volumes []MountedVolume `json:"volumes,omitempty"`
+	Shared  []MountedVolume `json:"shared,omitempty"`
+	Binds   []string        `json:"binds,omitempty"`
+
+	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
+	Consistency types.Consistency `json:"consistency,omitempty"`
+	Changed     string            `json:"changed,omitempty"`
+	// Omitted is what it lacks besides Shared and Binds.
+	Omitted []types.Omission `json:"omitted,omitempty"`
+	Loss    Loss             `json:"loss,omitempty"`
+}
+
+// Loss is what a keeper has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
+// come back, and a damaged copy may be all that is left.
+type Loss string
+
+// The losses.
+const (
+	CopyDamaged Loss = "damaged" // some of its files are gone or changed
+	CopyMissing Loss = "missing"
+)
+
+// Verify records what a keeper has found of a copy. Loss is empty if the copy is whole again. Only the keeper sends it.
+type Verify struct {
+	Placement string `json:"placement"`
+	Keeper
+	Loss Loss `json:"loss,omitempty"`
+}
+
+// ChecksCopies reports whether the ledger keeps the consistency, the omissions and the losses of copies.
+func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
+
+// ofCheckedCopies reports whether the command needs [Ledger.ChecksCopies].
+func (c *Command) ofCheckedCopies() bool {
+	return c.Verify != nil || c.Revive != nil && c.Revive.Discard || c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
+}
+
+// Recorded returns the copies that the backup names, newest first, also those that are missing. The backup may be nil.
+func (b *Backup) Recorded() []*Copy {
+	if b == nil {
+		return nil
+	}
+	return slices.DeleteFunc([]*Copy{b.Copy, b.Sound}, func(c *Copy) bool { return c == nil })
+}
+
+// CopiesOf returns the copies that hosts of the cluster have of a placement, newest first. The placement may be lost or nil.
+func (l *Ledger) CopiesOf(p *Placement) []*Copy {
+	if p == nil {
+		return nil
+	}
+	return slices.DeleteFunc(p.Backup.Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
+}
+
+// CopyOf returns the first of [Ledger.CopiesOf], or nil.
+func (l *Ledger) CopyOf(p *Placement) *Copy {
+	if all := l.CopiesOf(p); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// ChooseCopy returns the newest copy of a placement, or the newest that is not inconsistent.
+func (l *Ledger) ChooseCopy(p *Placement, consistent bool) (*Copy, *Refusal) {
+	all := l.CopiesOf(p)
+	if at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != types.Inconsistent }); at >= 0 {
+		return all[at], nil
+	}
+	if len(all) > 0 {
+		return nil, refuse(Conflict, "the only copy of container %s is inconsistent: leave out --consistent to use that copy", p.Name).Refusal
+	}
+	return nil, refuse(Conflict, "no other host has a copy of container %s", p.Name).Refusal
+}
+
+// CopyOn returns the newest copy that a node has of a placement, or nil.
+func (l *Ledger) CopyOn(p *Placement, node string) *Copy {
+	for _, c := range l.CopiesOf(p) {
+		if c.Node == node {
+			return c
+		}
+	}
+	return nil
+}
+
+// NextStage returns where the next copy of a backup goes. It is zero if the backup has no keeper.
+func (l *Ledger) NextStage(b *Backup) Keeper {
+	next := b.Keeper
+	if next.Node != "" && l.ChecksCopies() {
+		var last uint64
+		if b.Copy != nil {
+			last = b.Copy.Index
+		}
+		next.Stage = fmt.Sprintf("%s-%012d", next.Stage, last) // the names sort by age
+	}
+	return next
+}
+
+// addCopy makes a copy the newest. The backup must be one from withBackup.
+func (b *Backup) addCopy(made *Copy) {
+	switch {
+	case made.Consistency != types.Inconsistent:
+		b.Sound = nil
+	case b.Copy != nil && b.Copy.Consistency != types.Inconsistent:
+		b.Sound = b.Copy
+	}
+	b.Copy, b.Failure, b.Unfit = made, nil, nil
+}
+
+// withCopy returns the placement after a change of its copy in a stage, or p itself if it has none there.
+func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placement {
+	now, b := p.withBackup()
+	for _, has := range []**Copy{&b.Copy, &b.Sound} {
+		if *has != nil && (*has).Stage == stage {
+			*has = new(**has)
+			change(b, *has)
+			return now
+		}
+	}
+	return p
+}
+
+func (l *Ledger) verify(c *Verify) Result {
+	mark := func(b *Backup, has *Copy) {
+		if has.Loss = c.Loss; c.Loss != "" {
+			b.Asked = l.index
+			b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.nodeName(c.Node), c.Loss), l.at)
+		}
+	}
+	if old := l.placements[c.Placement]; old != nil && !old.IsReviving() {
+		return l.replace(old.withCopy(c.Stage, mark))
+	}
+	l.changeLost(c.Placement, func(lost *Lost) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
+	return Result{}
+}
+
+// restoring returns the backup of a placement while one of its copies is restored: that one is Copy, and the other one
+// Sound, unless it is discarded.
+func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
+	now := *b
+	now.Copy, now.Sound, now.Unused = chosen, nil, false
+	for _, c := range b.Recorded() {
+		if c != chosen && !discard {
+			now.Sound = c
+		}
+	}
+	return &now
+}
+
+// keepUnusedCopy keeps the copy that a restore has not taken, as the backup of a removed container with an ID of its own. Only
+// when the restored container runs can its owner tell whether the choice was right.
+func (l *Ledger) keepUnusedCopy(p *Placement) {
+	unused := p.Backup.Sound
+	if unused == nil {
+		return
+	}
+	kept := p.Migration.Revival.Before
+	id := fmt.Sprintf("%x", sha256.Sum256([]byte(unused.Stage)))
+	q := &kept.Placement
+	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, p.Owner, nil, nil, nil, nil
+	q.Backup = &Backup{Every: p.Backup.Every, Copy: unused, Unused: true}
+	kept.At, kept.Quiet = l.at.UTC(), true
+	l.addLost(kept)
+}
+
+// isUnusedCopy reports whether the placement only stands for a copy that a restore has not taken. Its name means another.
+func (p *Placement) isUnusedCopy() bool { return p.Backup != nil && p.Backup.Unused }
+
+// WhyOmitted returns why a new copy of a placement must leave out a volume that its container mounts, or "".
+func (l *Ledger) WhyOmitted(p *Placement, volume string) types.OmissionReason {
+	o := l.Object(Volume, volume)
+	switch {
+	case o == nil:
+	case o.Cache:
+		return types.OmitCache
+	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
+		return types.OmitOthers
+	case l.uses.count(o.key()) > 1:
+		return types.OmitShared
+	}
+	return ""
+}
+
+// lacksOwnVolume reports whether a copy has left out a volume that a new one would have.
+func (l *Ledger) lacksOwnVolume(p *Placement, c *Copy) bool {
+	return slices.ContainsFunc(c.Shared, func(v MountedVolume) bool {
+		return slices.Contains(p.Volumes, v.Name) && l.Object(Volume, v.Name) != nil && l.WhyOmitted(p, v.Name) == ""
+	})
+}
+
+const (
+	labelService = "com.docker.compose.service"
+	// recreateWithin is how long the first copy of a recreated service waits for the removal of the old container.
+	recreateWithin = 10 * time.Minute
+)
+
+// isRecreated reports whether a placement replaces an old one as the same compose service, with no volume that the old one
+// lacks. Then the old one's copies can stand in for its own.
+func (p *Placement) isRecreated(old *Placement) bool {
+	if old == nil || old.Backup == nil || p.Backup == nil || p.Backup.Copy != nil || p.Owner != old.Owner {
+		return false
+	}
+	if p.Project == "" || p.Project != old.Project || p.Labels[labelService] != old.Labels[labelService] {
+		return false
+	}
+	return !slices.ContainsFunc(p.Volumes, func(name string) bool { return !slices.Contains(old.Volumes, name) && !anonymous.MatchString(name) })
+}
+
+// passBackupOn gives the copies of a placement whose container is removed to the one that compose has made in its place. So
+// the service is never without a copy, and keeps its last consistent one.
+func (l *Ledger) passBackupOn(old *Placement) {
+	next := l.Successor(old)
+	if !l.ChecksCopies() || next == nil || !next.isRecreated(old) || old.IsMigrating() {
+		return
+	}
+	p, b := next.withBackup()
+	b.Keeper, b.Copy, b.Sound, b.Asked = old.Backup.Keeper, old.Backup.Copy, old.Backup.Sound, l.index
+	l.replace(p)
+}
