@@ -43,6 +43,7 @@ var checks = []check{
 	{"mounts", brokenMounts, differentMounts},
 	{"docker-group", dockerGroup, nil},
 	{"engine-tcp", openEngine, nil},
+	{"user-rights", nil, riskySettings},
 	{"leader", nil, noLeader},
 	{"versions", nil, mixedVersions},
 	{"zones", nil, votersInOneZone},

@@ -10,6 +10,7 @@ import (
 	"ddocker/engine/survey"
 	"ddocker/gpu"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 // Facts is what one look at a host has found. Zero values give no complaint.
@@ -170,6 +171,7 @@ type Cluster struct {
 	SpreadPort uint16
 	Plain      bool // they are not encrypted
 	Pool       Pool
+	Settings   settings.Settings
 }
 
 func (c *Cluster) reporting() []*Host {

@@ -131,6 +131,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 	}
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
 	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: status.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
 	c.links.Log.View(func(l *ledger.Ledger) { describeSpread(l, cluster) })
 	return cluster
 }
