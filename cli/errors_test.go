@@ -102,8 +102,8 @@ func TestHelpIsTheSeedsAndMore(t *testing.T) {
 Stop one or more running containers
 
 Examples:
-  ddocker stop abc def
-  ddocker stop -t 60 abc
+  ddocker stop NAME
+  ddocker stop -t 60 NAME
 
 Options:
   -t, --timeout int   Seconds to wait before killing the container (-1: no

@@ -26,7 +26,6 @@ func newLeave(a *app) *cobra.Command {
 			"takes them to other hosts. With --force they keep running outside the cluster, which\n" +
 			"lists them as lost. If the host joins again, its containers, volumes, networks and\n" +
 			"images return to their owners.",
-		Example:           "  ddocker leave\n  ddocker leave --force",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.leave(c.Context(), force) },
@@ -49,7 +48,7 @@ func (a *app) leave(ctx context.Context, force bool) error {
 		return err
 	}
 	for _, warning := range d.Warnings {
-		a.warn(plain(warning))
+		a.warn(warning)
 	}
 	fmt.Fprintln(a.Stdout, d.Node)
 	return nil
@@ -67,7 +66,7 @@ func newNodeRm(a *app) *cobra.Command {
 			"their names until \"ddocker volume rm\" gives them up.\n\n" +
 			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use\n" +
 			"--force.",
-		Example:           "  ddocker node rm gpu2",
+		Example:           "  ddocker node rm HOST",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
 		RunE:              func(c *cobra.Command, args []string) error { return a.nodeRm(c.Context(), force, args) },
@@ -108,14 +107,14 @@ func (a *app) printDeparture(d types.Departure) {
 		}
 	}
 	if len(d.Copied) > 0 {
-		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, plain(strings.Join(d.Copied, ", ")))
+		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, strings.Join(d.Copied, ", "))
 	}
 	for _, of := range []struct {
 		what  string
 		names []string
 	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", d.Volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
 		if len(of.names) > 0 {
-			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, plain(strings.Join(of.names, ", ")))
+			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, strings.Join(of.names, ", "))
 		}
 	}
 }

@@ -17,7 +17,7 @@ func newStop(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "stop [OPTIONS] CONTAINER [CONTAINER...]",
 		Short:             "Stop one or more running containers",
-		Example:           "  ddocker stop abc def\n  ddocker stop -t 60 abc",
+		Example:           "  ddocker stop NAME\n  ddocker stop -t 60 NAME",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, runningNames),
 	}
@@ -63,7 +63,7 @@ func newRm(a *app) *cobra.Command {
 		Long: "Remove one or more containers.\n\n" +
 			"A running container is stopped first; with --force it is killed. Its backup goes with it,\n" +
 			"unless the container is lost: then the copy stays, and \"ddocker backup\" lists it.",
-		Example:           "  ddocker rm abc def\n  ddocker rm -f abc",
+		Example:           "  ddocker rm NAME\n  ddocker rm -f NAME",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, containerNames),
 		RunE:              func(c *cobra.Command, args []string) error { return a.rm(c.Context(), o, args) },
@@ -89,7 +89,7 @@ func (a *app) rm(ctx context.Context, o *rmOptions, names []string) error {
 		var head answerHead
 		err := cluster.remove(head.record(ctx), name, o)
 		if warning, _ := url.PathUnescape(head.header.Get(types.HeaderWarning)); warning != "" {
-			a.warn(plain(warning))
+			a.warn(warning)
 		}
 		if job := cluster.gangNamed(ctx, name, err); job != nil {
 			err = cluster.removeJob(ctx, job, o)

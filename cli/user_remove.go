@@ -31,7 +31,7 @@ func newUserRemove(a *app) *cobra.Command {
 			"Running containers keep running. What the users own stays theirs and is listed, unless\n" +
 			"--to or --purge is given. That also works later, and for users who were never added.\n\n" +
 			"An account on a host can use the cluster as long as it is in the group ddocker there.",
-		Example: "  ddocker user rm alice\n  ddocker user rm alice --to bob",
+		Example: "  ddocker user rm NAME\n  ddocker user rm NAME --to OTHER",
 		Args:    arguments(1, -1), ValidArgsFunction: a.completeNames(0, userNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
@@ -160,7 +160,7 @@ func (a *app) printThings(title string, all []types.Thing) {
 func listThings(all []types.Thing) string {
 	var names []string
 	for _, t := range all[:min(len(all), maxNamed)] {
-		names = append(names, strings.TrimSuffix(plain(t.Name)+" on "+t.Host, " on "))
+		names = append(names, strings.TrimSuffix(t.Name+" on "+t.Host, " on "))
 	}
 	if len(all) > maxNamed {
 		names = append(names, fmt.Sprintf("and %d more", len(all)-maxNamed))
