@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -140,7 +141,7 @@ func (a *Images) Copies(found ledger.FoundImage, ref string) ([]imageCopy, error
 			away = append(away, one)
 		}
 	}
-	slices.SortStableFunc(list, func(x, y imageCopy) int { return a.copyRank(found, x) - a.copyRank(found, y) })
+	slices.SortStableFunc(list, func(x, y imageCopy) int { return copyRank(found, x, a.Cfg.Self) - copyRank(found, y, a.Cfg.Self) })
 	switch {
 	case len(list) > 0:
 		return list, nil
@@ -177,25 +178,35 @@ func refOn(n *ledger.Node, id string, found ledger.FoundImage) string {
 	return found.ID
 }
 
-// copyRank sorts copies: the lowest is best. A copy without the name counts more than one on another
-// host.
-func (a *Images) copyRank(found ledger.FoundImage, c imageCopy) (rank int) {
+// copyRank sorts copies: the lowest is best. A copy without the name counts more than one that is not on the
+// preferred node.
+func copyRank(found ledger.FoundImage, c imageCopy, preferred string) (rank int) {
 	if c.Ref != found.Name {
 		rank += 2
 	}
-	if c.ID != a.Cfg.Self {
+	if c.ID != preferred {
 		rank++
 	}
 	return rank
 }
 
 // copyOf returns a copy that its host has just confirmed, because the ledger's knowledge of a host is
-// some seconds old.
+// some seconds old. All nodes choose the same copy, since engines differ in sizes and digests. They prefer
+// the host that made or pulled the image, which knows the registry's digest.
 func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string) (imageCopy, error) {
 	list, err := a.awaitCopies(ctx, found, ref)
 	if err != nil {
 		return imageCopy{}, err
 	}
+	maker := ""
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if names := l.ImageNames(found.ID); len(names) > 0 {
+			maker = l.Image(names[0]).Node
+		}
+	})
+	slices.SortFunc(list, func(x, y imageCopy) int {
+		return cmp.Or(copyRank(found, x, maker)-copyRank(found, y, maker), strings.Compare(x.Name, y.Name))
+	})
 	for i, c := range list {
 		_, err := a.Hosts.GetOf(ctx, c.ID, "/images/"+c.Ref+"/json", len(list)-i-1)
 		var refused *wire.StatusError

@@ -17,43 +17,26 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// findCopy returns the ID of the request's image, and an engine that has it.
-func (a *Images) findCopy(c *fleet.Call) (id string, at imageCopy, err error) {
+// describeImage passes the request to an engine that has the image. It removes from the answer what depends on
+// that engine's store, and the names and variables that the caller may not see.
+func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) {
+	var at imageCopy
 	found, err := a.FindImage(c.Context(), c.Ref)
 	if err == nil {
 		at, err = a.copyOf(c.Context(), found, c.Ref)
 	}
-	return found.ID, at, err
-}
-
-// imageHolder passes the request to an engine that has the image.
-func (a *Images) imageHolder(w http.ResponseWriter, c *fleet.Call) {
-	_, at, err := a.findCopy(c)
-	if err != nil {
-		wire.FailWith(w, err)
-		return
-	}
-	a.Send(w, c, at.ID, at.Ref)
-}
-
-// describeImage is imageHolder for answers that contain names, containers and variables. It removes what
-// the caller may not see.
-func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) {
-	if a.Who(c).Admin() {
-		a.imageHolder(w, c)
-		return
-	}
-	id, at, err := a.findCopy(c)
 	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 	if a.Send(answer, c, at.ID, at.Ref); answer.Status == http.StatusOK {
-		told, err := a.hideValues(c, id, at, answer.Body.Bytes())
-		if err != nil {
-			wire.FailWith(w, err)
-			return
+		told := withoutManifests(answer.Body.Bytes())
+		if !a.Who(c).Admin() {
+			if told, err = a.hideValues(c, found.ID, at, told); err != nil {
+				wire.FailWith(w, err)
+				return
+			}
 		}
 		if a.OnlyOwn(c) {
 			told = a.ownImage(c, told)
@@ -61,6 +44,27 @@ func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) {
 		answer.Body = *bytes.NewBuffer(told)
 	}
 	answer.CopyTo(w)
+}
+
+// isManifestField reports whether a field of an image's description is about its manifests. Each copy of an image has
+// its own manifest, or none, and compose recreates a container when the manifest of its image changes. So the cluster
+// describes images without them, as an engine with the classic store does.
+func isManifestField(name string) bool { return name == "Descriptor" || name == "Manifests" }
+
+// withoutManifests removes those fields from an inspection. It returns other answers unchanged.
+func withoutManifests(told []byte) []byte {
+	if !json.Valid(told) || told[0] != '{' {
+		return told
+	}
+	var out wire.Joined
+	out.WriteByte('{')
+	for parts := wire.Members(told); len(parts) > 1; parts = parts[2:] {
+		if !isManifestField(strings.Trim(string(parts[0]), `"`)) {
+			out.Add(parts[0], []byte{':'}, parts[1])
+		}
+	}
+	out.WriteString("}\n")
+	return out.Bytes()
 }
 
 // imageConfig is the part of an image's configuration that matters for containers made from it.

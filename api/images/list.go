@@ -154,6 +154,7 @@ func MergeImage(byID map[string]*ListedImage, r wire.Row, on fleet.Host) {
 	json.Unmarshal(r["Id"], &id)
 	i := byID[id]
 	if i == nil {
+		maps.DeleteFunc(r, func(name string, _ json.RawMessage) bool { return isManifestField(name) })
 		i = &ListedImage{Row: r, ID: id, extra: types.ImageExtra{Hosts: []string{}, Away: []string{}}}
 		json.Unmarshal(r["Created"], &i.created)
 		byID[id] = i

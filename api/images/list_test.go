@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -206,5 +207,34 @@ func TestPruneOfAllTakesTheNamesThatNoContainerUses(t *testing.T) {
 			t.Errorf("got %s", fmt.Sprintf("%+v", done))
 		}
 		h.Want(http.StatusBadRequest, "invalid filter: until=x", wire.Post, "/images/prune?filters="+url.QueryEscape(`{"dangling":["false"],"until":["x"]}`), "")
+	})
+}
+
+// Compose recreates a container when the manifest of its image changes.
+func TestAllNodesDescribeAnImageAlikeAndWithoutManifests(t *testing.T) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		id := w.Hosts[0].ImageID("busybox")
+		for i, h := range w.Hosts {
+			own := fmt.Sprintf(`{"Id":%q,"Descriptor":{"digest":"sha256:%d"},"Size":%[2]d,"Manifests":[{"ID":"sha256:%[2]d"}]}`, id, i)
+			h.ReplaceAnswer("/images/busybox:latest/json", own)
+			h.ReplaceAnswer("/images/json", "["+own+"]")
+		}
+		describe := func(h *apitest.Host) (all string) {
+			for _, path := range []string{"/images/busybox/json", "/images/json"} {
+				all += h.Want(http.StatusOK, id, wire.Get, path+"?manifests=1", "").Body
+			}
+			if strings.Contains(all, "Descriptor") || strings.Contains(all, "Manifests") {
+				t.Errorf("%s tells of manifests: %s", h.ID, all)
+			}
+			return all
+		}
+		for down, h := range w.Hosts[:2] {
+			for _, other := range w.Hosts[down+1:] {
+				if first, second := describe(h), describe(other); first != second {
+					t.Errorf("%s says %s\n%s says %s", h.ID, first, other.ID, second)
+				}
+			}
+			h.FailAndSettle()
+		}
 	})
 }

@@ -117,7 +117,6 @@ func (a *Images) VisibleImages(c *fleet.Call, list []*ListedImage) []*ListedImag
 		list = slices.DeleteFunc(list, func(i *ListedImage) bool {
 			all := len(i.tags)
 			i.tags = visibleTags(l, sees, i.tags)
-			ownManifests(l, sees, i.Row)
 			maps.DeleteFunc(i.extra.Owners, func(name, _ string) bool { return !slices.Contains(i.tags, name) })
 			if len(i.tags) < all {
 				i.Row["RepoDigests"] = wire.Raw([]string{}) // digests contain names, too
@@ -159,26 +158,7 @@ func VisibleNames(l *ledger.Ledger, sees func(owner string) bool, names []string
 	return names
 }
 
-// ownManifests removes the containers that the user may not see from an image's manifests.
-func ownManifests(l *ledger.Ledger, sees func(owner string) bool, image wire.Row) {
-	var list []wire.Row
-	if json.Unmarshal(image["Manifests"], &list) != nil || list == nil {
-		return
-	}
-	for _, m := range list {
-		var data wire.Row
-		var boxes []string
-		if json.Unmarshal(m["ImageData"], &data) != nil || data == nil {
-			continue
-		}
-		json.Unmarshal(data["Containers"], &boxes) // if it is not a list, no container is shown
-		data["Containers"] = wire.Raw(slices.DeleteFunc(append([]string{}, boxes...), func(id string) bool { return !fleet.SeesContainer(l, sees, id) }))
-		m["ImageData"] = wire.Raw(data)
-	}
-	image["Manifests"] = wire.Raw(list)
-}
-
-// ownImage removes the names and containers that the caller may not see from an engine's description
+// ownImage removes the names that the caller may not see from an engine's description
 // of an image or of its history.
 func (a *Images) ownImage(c *fleet.Call, told []byte) []byte {
 	var list []wire.Row
@@ -192,7 +172,6 @@ func (a *Images) ownImage(c *fleet.Call, told []byte) []byte {
 	sees := a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, r := range list {
-			ownManifests(l, sees, r)
 			for _, key := range []string{"RepoTags", "Tags"} {
 				var all []string
 				if json.Unmarshal(r[key], &all) != nil || all == nil {
