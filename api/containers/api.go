@@ -16,9 +16,13 @@ type Containers struct {
 	// Relocating is a lock: it is full while this node moves a project to another host.
 	Relocating chan struct{}
 	guard      guard
+	guesses    guesses
 }
 
 // New returns a Containers that uses the other packages' parts of the same API.
 func New(f *fleet.Fleet, c *cards.Cards, i *images.Images, o *objects.Objects) *Containers {
-	return &Containers{Fleet: f, cards: c, images: i, objects: o, Relocating: make(chan struct{}, 1), guard: guard{again: make(chan struct{}, 1)}}
+	return &Containers{
+		Fleet: f, cards: c, images: i, objects: o, Relocating: make(chan struct{}, 1),
+		guard: guard{again: make(chan struct{}, 1)}, guesses: guesses{byID: map[string]guess{}},
+	}
 }

@@ -226,6 +226,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Backup, err = w.Backup(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	volumesHost, err := a.checkRecreate(c, w, o.Reserve.Name)
+	if err != nil {
+		return nil, err
+	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))
@@ -249,6 +253,11 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	if err := a.chooseHosts(c, rules, w, overlay, o); err != nil {
 		return nil, err
+	}
+	if volumesHost != "" { // if that host is late now, another one would create empty volumes
+		if err := wish.RestrictToHost(&o.Reserve.Request, volumesHost, "the anonymous volumes of the old container are there"); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.orderJob(c, w, o); err != nil || !o.Reserve.Wait {
 		return o, err

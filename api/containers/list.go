@@ -29,6 +29,8 @@ type containerRow struct {
 	Owner     string
 	created   int64 // in seconds since 1970
 	stamp     int64 // when it was placed, in nanoseconds: orders containers of the same second
+	// fromEngine is false for a row that the ledger alone has filled.
+	fromEngine bool
 }
 
 // newestFirst orders rows as an engine does. Rows of the same second without placements keep the
@@ -91,6 +93,9 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	if len(ages) == 0 && q.all {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
+	rows = hideEmptyLeftovers(rows, f)
+	a.guesses.note(rows)
+	a.Cfg.Log.View(func(l *ledger.Ledger) { showComposeImages(l, rows) })
 	slices.SortStableFunc(rows, newestFirst)
 	if limit > 0 {
 		rows = rows[:min(limit, len(rows))]
@@ -235,7 +240,7 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFig
 // CompleteRow adds what the cluster knows to one row of a host that answered. held has the grants of
 // containers made outside the cluster, by their IDs.
 func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sched.Grant) containerRow {
-	var done containerRow
+	done := containerRow{fromEngine: true}
 	var out wire.Joined
 	out.Grow(len(r) + 128)
 	out.WriteByte('{')
@@ -345,11 +350,15 @@ func factsOf(p *ledger.Placement, id string) *wire.Facts {
 func bareRow(is *wire.Facts, image string, created int64, x types.ContainerExtra) wire.Row {
 	labels := wire.WithOwner(is.Labels, x.Owner)
 	labels[types.LabelNode] = x.Node
+	mounts := []map[string]string{} // compose recreates a container that seems to lack a named volume
+	for _, name := range is.Volumes {
+		mounts = append(mounts, map[string]string{"Type": "volume", "Name": name})
+	}
 	return wire.Row{
 		"Id": wire.Raw(is.ID), "Names": wire.Raw([]string{"/" + is.Name}), "Image": wire.Raw(image), "ImageID": wire.Raw(is.ImageID), "Command": wire.Raw(""),
 		"Created": wire.Raw(created), "Ports": wire.Raw([]string{}), "Labels": wire.Raw(labels),
 		"State": wire.Raw("unreachable"), "Status": wire.Raw("Host down"), "HostConfig": wire.Raw(map[string]string{}),
-		"NetworkSettings": wire.Raw(map[string]any{"Networks": map[string]any{}}), "Mounts": wire.Raw([]string{}), "Ddocker": wire.Raw(x),
+		"NetworkSettings": wire.Raw(map[string]any{"Networks": map[string]any{}}), "Mounts": wire.Raw(mounts), "Ddocker": wire.Raw(x),
 	}
 }
 

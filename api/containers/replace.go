@@ -32,9 +32,8 @@ var shortID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 // replaced returns the ID of the placement that a new container of Compose's takes over, or "" if
 // there is none. The old container must have the same owner and belong to the same project.
 func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner string) (placement string) {
-	short, _, _ := strings.Cut(name, "_")
-	called := w.Labels[LabelReplace] != "" && shortID.MatchString(short)
-	project := w.Labels[wire.LabelProject]
+	short, project := recreatedID(name), w.Labels[wire.LabelProject]
+	called := short != "" && (w.Labels[LabelReplace] != "" || project != "") // --renew-anon-volumes may omit the label
 	var old []*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if !called {

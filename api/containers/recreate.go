@@ -1,0 +1,185 @@
+package containers
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+)
+
+// Compose reads from the list of containers whether to recreate one, and which anonymous volumes the new one inherits. A
+// row that comes from the ledger lacks those volumes. A recreate that is based on such a row would start empty.
+
+// guessLife is how long compose may take from its list to its last create.
+const guessLife = 10 * time.Minute
+
+// guesses remembers the containers of compose that this node has lately listed from the ledger.
+type guesses struct {
+	mu   sync.Mutex
+	byID map[string]guess // by short ID
+}
+
+type guess struct {
+	at         time.Time
+	superseded bool // a later list had the engine's row, perhaps for another client
+}
+
+// note records the rows of a list.
+func (g *guesses) note(rows []containerRow) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	maps.DeleteFunc(g.byID, func(_ string, one guess) bool { return time.Since(one.at) > guessLife })
+	for _, r := range rows {
+		short := ledger.Short(r.id)
+		if known, ok := g.byID[short]; ok && r.fromEngine {
+			g.byID[short] = guess{at: known.at, superseded: true}
+		} else if !r.fromEngine && wire.Label(wire.Field(r.Data, "Labels"), wire.LabelProject) != "" {
+			g.byID[short] = guess{at: time.Now()}
+		}
+	}
+}
+
+// take returns and forgets what is known of a container, so that the user's next try is judged by its own list.
+func (g *guesses) take(short string) (one guess, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	one, ok = g.byID[short]
+	delete(g.byID, short)
+	return one, ok
+}
+
+// recreatedID returns the short ID of the container that compose recreates under this temporary name, or "".
+func recreatedID(name string) string {
+	if short, _, found := strings.Cut(name, "_"); found && shortID.MatchString(short) {
+		return short
+	}
+	return ""
+}
+
+// checkRecreate refuses a recreate by compose that could lose files. It returns the name of the old container's host if
+// the new container inherits anonymous volumes there.
+func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (host string, err error) {
+	short := recreatedID(name)
+	if short == "" || w.Labels[wire.LabelProject] == "" {
+		return "", nil
+	}
+	old, refusal := a.Resolve(c.Context(), short)
+	if refusal != nil {
+		if lost := a.LostNamed(short); lost != nil && a.SeesOf(c, lost.Placement.Owner) {
+			return "", a.refuseRecreate(http.StatusConflict, lost.Placement.Name, "it was lost with its files on host "+lost.Host,
+				fmt.Sprintf(`after "ddocker rm %s", compose creates an empty one`, lost.Placement.Name))
+		}
+		return "", nil
+	}
+	if !a.SeesOf(c, old.Owner()) {
+		return "", nil
+	}
+	const repeat = "repeat the command"
+	listed, guessed := a.guesses.take(short)
+	if old.Placement.IsFrozen() || !strings.HasPrefix(old.Container, short) { // a move gives its anonymous volumes new names
+		return "", a.refuseRecreate(http.StatusConflict, old.Name, "it is moving, or has just moved", repeat+" in a moment")
+	}
+	host = a.Hosts.Name(old.Node)
+	var in struct{ Mounts []container.MountPoint }
+	if err := a.readInspection(c.Context(), old.Node, old.Container, &in); err != nil {
+		return "", a.refuseRecreate(http.StatusServiceUnavailable, old.Name, "its files are on host "+host+", which does not answer",
+			repeat+` when "ddocker nodes" shows that the host is back`)
+	}
+	inherits, drops := false, false
+	for _, m := range in.Mounts {
+		if engine.AnonymousName.MatchString(m.Name) {
+			kept := slices.Contains(w.Volumes(), m.Name)
+			inherits, drops = inherits || kept, drops || !kept
+		}
+	}
+	// Newer versions of compose omit the label with --renew-anon-volumes.
+	if guessed && (!listed.superseded || drops && w.Labels[LabelReplace] != "") {
+		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			"cannot recreate container %s: host %s had not reported its volumes when compose listed it: %s", old.Name, host, repeat)}
+	}
+	if !inherits {
+		return "", nil
+	}
+	return host, nil
+}
+
+// refuseRecreate names a container's backup before any other advice.
+func (a *Containers) refuseRecreate(status int, name, why, advice string) error {
+	return &wire.StatusError{Status: status, Message: "cannot recreate container " + name + ": " + why + a.AdviseCopy(name) + "; " + advice}
+}
+
+// labelConfigHash is the label by which compose filters the lists on which it acts.
+const labelConfigHash = "com.docker.compose.config-hash"
+
+// hideEmptyLeftovers removes from a list for compose what a failed recreate has left without the old container's anonymous
+// volumes. Compose would keep that container, which has never run, and remove the old one as a surplus replica.
+func hideEmptyLeftovers(rows []containerRow, f wire.Filters) []containerRow {
+	if !slices.Contains(f["label"], labelConfigHash) {
+		return rows
+	}
+	byID := map[string]containerRow{}
+	for _, r := range rows {
+		byID[ledger.Short(r.id)] = r
+	}
+	return slices.DeleteFunc(rows, func(r containerRow) bool {
+		var name string
+		json.Unmarshal(wire.Field(r.Data, "Names/*"), &name) // it stays empty
+		old, found := byID[recreatedID(strings.TrimPrefix(name, "/"))]
+		switch {
+		case !found, r.fromEngine && readState(r.Data) != container.StateCreated:
+			return false
+		case !r.fromEngine, !old.fromEngine:
+			return true
+		}
+		has := anonymousVolumes(r.Data)
+		for at, volume := range anonymousVolumes(old.Data) {
+			if has[at] != "" && has[at] != volume {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// anonymousVolumes returns the names of those in a row, by the paths at which they are mounted.
+func anonymousVolumes(row []byte) map[string]string {
+	var mounts []container.MountPoint
+	json.Unmarshal(wire.Field(row, "Mounts"), &mounts) // none, if it fails
+	volumes := map[string]string{}
+	for _, m := range mounts {
+		if engine.AnonymousName.MatchString(m.Name) {
+			volumes[m.Destination] = m.Name
+		}
+	}
+	return volumes
+}
+
+// labelImage is compose's record of a container's image. Compose recreates the container if the image's inspection differs.
+const labelImage = "com.docker.compose.image"
+
+// showComposeImages puts the cluster's ID of each container's image into labelImage. Compose may have got the digest of a
+// manifest instead: from a builder, from a plain engine, or from an older agent. Images without a name are skipped, because
+// such an image may only hold the files of a container that was recreated with other GPUs.
+func showComposeImages(l *ledger.Ledger, rows []containerRow) {
+	for i, r := range rows {
+		rows[i].Data = wire.EditString(r.Data, "Labels/"+labelImage, func(recorded string) string {
+			var id string
+			if json.Unmarshal(wire.Field(r.Data, "ImageID"), &id) != nil || len(l.ImageNames(id)) == 0 {
+				return recorded
+			}
+			return id
+		})
+	}
+}
