@@ -202,7 +202,11 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 				news = "cannot go: " + c.Why
 			}
 		}
-		if key := e.Host + "/" + c.Name; news != "" && news != said[key] {
+		key := e.Host + "/" + c.Name
+		if c.State == types.EvacueeMoves && said[key] == "has moved to "+c.To { // its start is being watched
+			continue
+		}
+		if news != "" && news != said[key] {
 			said[key] = news
 			fmt.Fprintln(a.Stdout, plain(turns.NameContainer(c.Name, c.User)+" "+news))
 		}

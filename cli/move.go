@@ -24,6 +24,8 @@ const (
 	moveOutage = 5 * time.Second
 	// movePause is the least time between two looks at a move that has not changed its stage.
 	movePause = 100 * time.Millisecond
+	// watchPause is the time between two looks at a container that its move has just started.
+	watchPause = 500 * time.Millisecond
 )
 
 type moveOptions struct {
@@ -270,12 +272,27 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 		}
 	}
 	bar.End()
-	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
-		return errors.New(plain(failure))
-	}
 	pause := time.Duration(0)
 	if ran {
 		pause = time.Since(stopped)
+	}
+	for now.Watched && now.Stage == types.MoveDone {
+		select {
+		case <-time.After(watchPause):
+		case <-ctx.Done():
+			return m.interrupt(ctx, true)
+		}
+		next, err := m.look(ctx, "")
+		if err != nil {
+			return fmt.Errorf(`%s has arrived on %s, but whether it keeps running is unknown: %s`, m.name, plain(to), describe(err))
+		}
+		if next.ID != id {
+			break
+		}
+		now = next
+	}
+	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
+		return errors.New(plain(failure))
 	}
 	if !m.startsNext {
 		m.say(moves.DescribeArrival(m.name, &now, pause))

@@ -200,3 +200,12 @@ func TestStartOnADrainedHostAsksOnlyAPerson(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestMoveFailsIfTheContainerExitsWhileItIsWatched(t *testing.T) {
+	watched, dead := nbArrived, nbArrived
+	watched.Watched = true
+	dead.Runs, dead.Unstarted = false, "it exited with code 3"
+	g := newAgent(t)
+	g.showsMoves(nbCopying, watched, dead)
+	g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", "it exited with code 3")
+}

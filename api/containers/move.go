@@ -249,6 +249,8 @@ func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) type
 			m.Received, m.Bytes = progress.Received, progress.Bytes
 		}
 	case m.Stage.IsUnderWay():
+	case p.WasResumed() && !p.Waits() && p.Why == "":
+		a.describeRun(ctx, p, &m)
 	case !p.Rests():
 		m.Runs = slices.Contains([]string{"running", "paused", "restarting"}, a.StateOf(ctx, p))
 	case p.WasResumed():

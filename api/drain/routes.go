@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
@@ -23,6 +25,8 @@ const (
 	maxTyped = 64
 	// sweepPatience is how long a host may take to remove an old container. A million files take minutes.
 	sweepPatience = 15 * time.Minute
+	// maxAsked is how many moved containers are inspected at a time.
+	maxAsked = 16
 )
 
 // Drains serves and carries out evacuations.
@@ -75,14 +79,24 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		wire.Reply(w, http.StatusOK, e)
 		return
 	}
-	var unstarted map[int]*ledger.Placement
-	a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers, unstarted = listEvacuees(l, n, time.Now()) })
-	for i, p := range unstarted {
-		m := a.Containers.DescribeMove(c.Context(), p)
-		if e.Containers[i].Why = m.Unstarted; m.Stage.IsUnderWay() {
-			e.Containers[i].State = types.EvacueeMoves
+	var resumed map[int]*ledger.Placement
+	a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers, resumed = listEvacuees(l, n, time.Now()) })
+	isOver := !slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay)
+	var asking errgroup.Group
+	asking.SetLimit(maxAsked)
+	for i, p := range resumed {
+		if !isOver && !p.Called() && p.Why == "" {
+			continue // its engine is asked at the end, and not every second of a drain that takes hours
 		}
+		asking.Go(func() error {
+			m := a.Containers.DescribeMove(c.Context(), p)
+			if e.Containers[i].Why = m.Unstarted; m.Stage.IsUnderWay() || m.Watched {
+				e.Containers[i].State = types.EvacueeMoves
+			}
+			return nil
+		})
 	}
+	asking.Wait()
 	slices.SortFunc(e.Containers, func(a, b types.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
 	if !slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay) {
 		e.Volumes, e.Backups = a.listRest(c.Context(), n.Node)
@@ -117,10 +131,10 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 	return volumes, backups
 }
 
-// listEvacuees returns what is on a node, comes to it, or has left it since the order. Unstarted has those that have left it
-// and have not been started again as they should, by their indexes.
-func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types.Evacuee, unstarted map[int]*ledger.Placement) {
-	list, unstarted = []types.Evacuee{}, map[int]*ledger.Placement{}
+// listEvacuees returns what is on a node, comes to it, or has left it since the order. Resumed has those that have left it
+// and should run again, by their indexes.
+func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types.Evacuee, resumed map[int]*ledger.Placement) {
+	list, resumed = []types.Evacuee{}, map[int]*ledger.Placement{}
 	unswept := map[string]bool{}
 	for _, r := range l.Remnants(n.Node) {
 		unswept[r.Placement] = true
@@ -146,8 +160,8 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types
 				one.State = types.EvacueeStays
 				one.Why = "it is on host " + m.To + ", but host " + n.Name + ` has not removed the old container yet: "journalctl -u ddocker" there says why`
 			default:
-				if one.State, one.To = types.EvacueeMoved, m.To; p.WasResumed() && (p.Called() || p.Rests() && p.Why != "") {
-					unstarted[len(list)] = p
+				if one.State, one.To = types.EvacueeMoved, m.To; p.WasResumed() {
+					resumed[len(list)] = p
 				}
 			}
 			list = append(list, one)
@@ -156,7 +170,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types
 	for _, t := range l.Outsiders(n.Node) {
 		list = append(list, types.Evacuee{Name: t.Name, User: t.GivenTo, State: types.EvacueeStays, Why: "it was made outside the cluster"})
 	}
-	return list, unstarted
+	return list, resumed
 }
 
 func describeHoldup(h *ledger.Holdup) (types.EvacueeState, string) {

@@ -56,6 +56,34 @@ func TestADrainTellsOfAFailedStart(t *testing.T) {
 	})
 }
 
+func TestADrainWatchesWhatItHasStarted(t *testing.T) {
+	for want, after := range map[string]func(h *apitest.Host, id string){
+		"exited with code 3": func(h *apitest.Host, id string) { h.Twin.Exit(id, 3) },
+		"":                   func(h *apitest.Host, id string) { h.Twin.Exit(id, 0) },
+		"restart policy": func(h *apitest.Host, id string) {
+			h.ReplaceAnswer("/containers/"+id+"/json", fmt.Sprintf(`{"RestartCount":2,"State":{"Running":true,"StartedAt":%s}}`, wire.Raw(time.Now())))
+		},
+		"does not tell whether it runs": func(h *apitest.Host, _ string) { h.KillEngine() },
+	} {
+		withDrain(t, func(w *apitest.World) { w.Hosts[0].Start("nb", "n1") }, func(w *apitest.World, show func() types.Evacuation) {
+			for p := w.Placement("nb"); !p.WasResumed() || p.Called(); p = w.Placement("nb") {
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(3 * time.Second)
+			w.Hosts[0].Want(http.StatusOK, `"State":"moves"`, wire.Get, path, "")
+			after(w.Hosts[1], w.Placement("nb").Container)
+			c := show().Containers[0]
+			if w.WantWords(c.Why, want); c.State != types.EvacueeMoved || want == "" && c.Why != "" {
+				t.Errorf("%+v", c)
+			}
+			move := apitest.Read[types.Move](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/containers/nb/move", ""))
+			if move.Unstarted != c.Why {
+				t.Errorf("the move says %q, the drain %q", move.Unstarted, c.Why)
+			}
+		})
+	}
+}
+
 func TestADrainListsAnOldContainerThatCannotBeRemoved(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Start("nb", "n1")

@@ -105,6 +105,8 @@ type Move struct {
 	Waits     bool        `json:"waits,omitempty"`
 	Unstarted string      `json:"unstarted,omitempty"`
 	GPUs      []NamedCard `json:"gpus,omitempty"`
+	// Watched says that the move has started the container only a moment ago. If it fails soon, Unstarted will say so.
+	Watched bool `json:"watched,omitempty"`
 }
 
 // NamedCard is a card as people know it.

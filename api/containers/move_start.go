@@ -1,0 +1,44 @@
+package containers
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/types"
+	"ddocker/consensus/ledger"
+)
+
+const (
+	// startWatch is how long a container must run after its move before the move counts as a success.
+	startWatch = 5 * time.Second
+	// shortRun is how long a run may last whose failure is still blamed on the move.
+	shortRun = time.Minute
+)
+
+// describeRun adds what has become of a container that its move has started.
+func (a *Containers) describeRun(ctx context.Context, p *ledger.Placement, m *types.Move) {
+	var in struct {
+		State        container.State
+		RestartCount int
+	}
+	if err := a.readInspection(ctx, p.Node, p.Container, &in); err != nil {
+		m.Unstarted = "host " + m.Host + " does not tell whether it runs"
+		return
+	}
+	started, _ := time.Parse(time.RFC3339Nano, in.State.StartedAt) // engines write the zero time if there is none
+	finished, _ := time.Parse(time.RFC3339Nano, in.State.FinishedAt)
+	age := min(time.Since(started), time.Since(m.Ended)) // the host's clock may be behind
+	logs := fmt.Sprintf(` (see "ddocker logs %s")`, p.Name)
+	switch m.Runs = in.State.Running; {
+	case p.Stopped, p.WasPreempted():
+	case in.State.Restarting, m.Runs && in.RestartCount > 0 && age < shortRun:
+		m.Unstarted = "it exits, and its restart policy starts it again" + logs
+	case m.Runs:
+		m.Watched = age < startWatch && time.Since(m.Ended) < startPatience
+	case in.State.ExitCode != 0 && finished.Sub(started) < shortRun:
+		m.Unstarted = fmt.Sprintf("it exited with code %d right after its start%s", in.State.ExitCode, logs)
+	}
+}
