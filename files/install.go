@@ -101,6 +101,9 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 			return err
 		}
 	}
+	if err := tree.ResetLinker(dirs.Layer); err != nil {
+		return err
+	}
 	// The engine does not sync all that it has written for the container and its image, and the old one is removed next.
 	return errors.Join(s.cfg.Disks.Sync(ctx, r.Storage.Layers), s.cfg.Disks.Sync(ctx, r.Storage.Data))
 }
@@ -134,6 +137,10 @@ func (r *record) plan(container string, dirs engine.Directories) (logs []string,
 }
 
 func (s *Store) swapIn(ctx context.Context, w swap) error {
+	// An engine labels an image's volume only when it creates the container.
+	if err := tree.CopyLabel(w.Target, w.Staged); err != nil {
+		return err
+	}
 	err := w.exchange()
 	// Another file system or project quota, a mount point, or a file system that cannot exchange.
 	if !errors.Is(err, unix.EXDEV) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.EINVAL) {
@@ -162,6 +169,16 @@ func (s *Store) copyTree(ctx context.Context, w swap, from, to string) error {
 		return err
 	}
 	return s.cfg.Disks.Sync(ctx, to)
+}
+
+// ForgetDriver removes what NVIDIA's toolkit has written for this host's driver from a container that cannot start meanwhile.
+// Once that is in an image, no move can leave it out.
+func (s *Store) ForgetDriver(ctx context.Context, container string) error {
+	dirs, err := s.cfg.Disks.Directories(ctx, container, nil)
+	if err != nil {
+		return s.classify(err)
+	}
+	return errors.Join(tree.RemoveDriverStubs(dirs.Layer), tree.ResetLinker(dirs.Layer))
 }
 
 // PassLog gives a container that has never run the log of another one of this host, which has the same log driver. They share

@@ -130,6 +130,11 @@ func (n *Node) bodyAnew(p *ledger.Placement, old *engine.Container) ([]byte, err
 	}
 	image := ""
 	if !old.Fresh || p.Written {
+		if n.Cfg.Files != nil && !old.Running {
+			if err := n.Cfg.Files.ForgetDriver(n.Life, old.ID); err != nil { // it only matters after a move
+				n.Log.Info("a container keeps its settings for this host's GPU driver", "container", p.Name, "err", err)
+			}
+		}
 		if image, err = n.Images.SaveFiles(old); err != nil {
 			return nil, err
 		}

@@ -20,8 +20,11 @@ func checkOverlay(xattrs []xattr) error {
 	return nil
 }
 
-// driverLibrary matches the libraries of NVIDIA's driver, whose names end with its version.
-var driverLibrary = regexp.MustCompile(`^lib(cuda|cudadebugger|nvcuvid|nvoptix|nvidia-[\w-]+|\w+_nvidia)\.so\.\d{3,}\.\d+(\.\d+)?$`)
+// driverName matches the names of the libraries of NVIDIA's driver, up to ".so".
+const driverName = `lib(cuda|cudadebugger|nvcuvid|nvoptix|nvidia-[\w-]+|\w+_nvidia)`
+
+// driverLibrary matches their files, whose names end with the driver's version.
+var driverLibrary = regexp.MustCompile(`^` + driverName + `\.so\.\d{3,}\.\d+(\.\d+)?$`)
 
 // driverFile matches its programs, firmware and settings, each after the name of its directory.
 var driverFile = regexp.MustCompile(`^(s?bin/(nvidia-(smi|debugdump|persistenced|cuda-mps-(control|server)|imex(-ctl)?)|nv-fabricmanager)` +

@@ -29,6 +29,8 @@ type Files interface {
 	// Stages lists the stages, also incomplete ones. Drop removes one, but nothing that is installed.
 	Stages() ([]string, error)
 	Drop(ctx context.Context, stage string) error
+	// ForgetDriver removes what NVIDIA's toolkit has written into a container that cannot start meanwhile.
+	ForgetDriver(ctx context.Context, container string) error
 	// PassLog gives a new container the log of another one of this host.
 	PassLog(ctx context.Context, from, to string) error
 	// EmptyVolume removes the files of a volume that no container has.
