@@ -454,3 +454,28 @@ func TestAContainerInLineIsCalledToAnotherHostWithItsAddress(t *testing.T) {
 		w.judgeNetworks()
 	})
 }
+
+func TestAContainerSearchesItsNetworksInTheEnginesOrder(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.hosts[0]
+		w.found()
+		a.mustCreateNetwork("shared", network.CreateOptions{})
+		a.mustRun(wanted{name: "app", on: "n1", network: "shared"})
+		a.mustRun(wanted{name: "theirs", on: "n2", network: "shared"})
+		a.mustCreateNetwork("a-internal", network.CreateOptions{Internal: true})
+		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
+		a.mustCreateNetwork("y-ipv6", network.CreateOptions{EnableIPv6: new(true)})
+		a.mustCreateNetwork("z-priority", network.CreateOptions{})
+		w.must(a.engine().NetworkCreate(w.soon(), "plain", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "172.20.0.0/16"}}}}))
+		a.mustRun(wanted{name: "mine", on: "n1", network: "confined"})
+		for name, priority := range map[string]int{"a-internal": 0, "confined": 0, "plain": 0, "y-ipv6": 0, "z-priority": 1} {
+			w.must(nil, a.docker().NetworkConnect(w.soon(), name, "app", &network.EndpointSettings{GwPriority: priority}))
+		}
+		time.Sleep(2 * time.Second)
+		_, table := a.kernel.state()
+		w.want("the order", fmt.Sprint(table.Clients[0].Networks), "[z-priority y-ipv6 confined plain shared a-internal]")
+		if !slices.ContainsFunc(table.Networks, func(n names.Network) bool { return n.Name == "confined" && slices.Contains(n.Local, "all") }) {
+			t.Errorf("the alias of mine is not left to the engine: %+v", table.Networks)
+		}
+	})
+}

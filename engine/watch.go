@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/docker/docker/api/types/events"
@@ -20,7 +21,7 @@ type Event struct {
 }
 
 // Watch calls each for the engine's events from now on, in order: for all events of containers and
-// images, and when a network or volume is created or removed. It returns when ctx ends or the
+// images, when a network or volume is created or removed, and when a network is joined or left. It returns when ctx ends or the
 // connection fails, and always returns an error. To continue, the caller has to call Watch again
 // and then list everything once, as events between two calls are lost. While each runs, no further
 // event is read, and an engine drops events if its client is too slow.
@@ -52,8 +53,8 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 				e.inspected.drop(m.Actor.ID)
 			}
 			if m.Type == events.NetworkEventType || m.Type == events.VolumeEventType {
-				if m.Action != events.ActionCreate && m.Action != events.ActionDestroy {
-					continue // each start of a container causes events for its networks and volumes
+				if !slices.Contains([]events.Action{events.ActionCreate, events.ActionDestroy, events.ActionConnect, events.ActionDisconnect}, m.Action) {
+					continue // each start of a container causes events for its volumes
 				}
 			}
 			each(Event{Kind: string(m.Type), Action: string(m.Action), ID: m.Actor.ID, Name: m.Actor.Attributes["name"], Signal: m.Actor.Attributes["signal"]})

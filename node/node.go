@@ -187,7 +187,7 @@ func (n *Node) destroyed(container string) {
 // foreign reports whether the event may change what the ledger should know.
 func (n *Node) foreign(e engine.Event) bool {
 	if e.Kind != "container" {
-		return true
+		return e.Action != "connect" && e.Action != "disconnect" // each start and stop has those
 	}
 	switch e.Action {
 	case "create", "start", "die", "destroy", "rename", "update", "stop", "kill":

@@ -282,7 +282,7 @@ func (t *Twin) endpoints(b *box) map[string]*network.EndpointSettings {
 		if n := t.objects.networks[id]; n != nil && connected {
 			on[n.Name] = &network.EndpointSettings{NetworkID: id, Aliases: []string{b.id[:12]}}
 			if asked := b.asked[n.Name]; asked != nil {
-				on[n.Name].Links = asked.Links
+				on[n.Name].Links, on[n.Name].GwPriority = asked.Links, asked.GwPriority
 				on[n.Name].IPAMConfig, on[n.Name].Aliases = asked.IPAMConfig, slices.Concat(asked.Aliases, on[n.Name].Aliases)
 			}
 		}

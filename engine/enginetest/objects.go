@@ -3,10 +3,12 @@ package enginetest
 import (
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/volume"
@@ -34,6 +36,7 @@ func (o *objects) add(req network.CreateRequest) *network.Inspect {
 		Name: req.Name, ID: newID(), Created: time.Now(), Scope: "local", Driver: req.Driver,
 		Labels: req.Labels, Options: req.Options, Internal: req.Internal, Containers: map[string]network.EndpointResource{},
 	}
+	n.EnableIPv6 = req.EnableIPv6 != nil && *req.EnableIPv6
 	if req.IPAM != nil {
 		n.IPAM = *req.IPAM
 	}
@@ -153,6 +156,10 @@ func (t *Twin) connectNetwork(c call) reply {
 		return refuse(http.StatusForbidden, "endpoint with name %s already exists in network %s", b.name, n.Name)
 	}
 	b.on[n.ID], b.asked[n.Name] = on, req.EndpointConfig
+	if b.running {
+		about := events.Actor{ID: n.ID, Attributes: map[string]string{"container": b.id, "name": n.Name}}
+		t.bus.publish(events.Message{Type: events.NetworkEventType, Action: events.Action(path.Base(c.URL.Path)), Actor: about})
+	}
 	return reply{http.StatusOK, nil}
 }
 

@@ -20,7 +20,7 @@ const (
 // zone is a network, prepared for look-ups. It does not change.
 type zone struct {
 	name    string
-	records map[string][]record // by name in lower case
+	records map[string][]record // by name in lower case; nil for a name that is left to the engine
 	reverse map[string]string   // from the name in a PTR query to its answer
 }
 
@@ -31,6 +31,9 @@ type record struct {
 
 func newZone(n Network) *zone {
 	z := &zone{name: n.Name, records: map[string][]record{}, reverse: map[string]string{}}
+	for _, name := range n.Local {
+		z.records[name] = nil
+	}
 	for _, m := range n.Members {
 		var names []string
 		for _, name := range m.Names {
@@ -135,7 +138,7 @@ func (v *view) find(name string) []record {
 	for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '.') {
 		for _, z := range v.zones {
 			if end == len(name) || strings.EqualFold(name[end+1:], z.name) {
-				if records := z.records[name[:end]]; records != nil {
+				if records, known := z.records[name[:end]]; known {
 					return records
 				}
 			}

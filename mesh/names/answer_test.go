@@ -25,7 +25,7 @@ func sampleView() *view {
 		crowd.Members = append(crowd.Members, member("up", fmt.Sprint("w", i, " worker"), fmt.Sprint("10.3.0.", i+1)))
 	}
 	return &view{alive: func(node string) bool { return node != "down" }, zones: []*zone{
-		newZone(Network{"shop", []Member{
+		newZone(Network{Name: "shop", Local: []string{"db"}, Members: []Member{
 			member("up", "Db db sql", "10.1.0.2", "fd00::2"),
 			member("up", "web1 web", "10.1.0.3"),
 			member("up", "web2 web", "10.1.0.4"),
@@ -34,7 +34,8 @@ func sampleView() *view {
 			member("up", strings.Repeat("x", 64), "10.1.0.7"),
 			member("up", "", "10.1.0.8"),
 		}}),
-		newZone(Network{"my.net", []Member{member("up", "db", "10.2.0.2"), member("up", "cache", "10.2.0.3")}}),
+		newZone(Network{Name: "my.net", Members: []Member{member("up", "db", "10.2.0.2"), member("up", "cache", "10.2.0.3")}}),
+		newZone(Network{Name: "confined", Local: []string{"web", "w7"}}),
 		newZone(crowd),
 	}}
 }
@@ -95,6 +96,8 @@ func TestAnswers(t *testing.T) {
 		"A web.my.net.":              "engine",
 		"A db.search.example.":       "engine",
 		`A db\.shop.`:                "engine",
+		"A w7.":                      "engine", // an earlier network has it
+		"A w7.crowd.":                "10.3.0.8",
 		"A shop.":                    "engine",
 		"A .":                        "engine",
 		"PTR 2.0.1.10.IN-ADDR.arpa.": "Db.shop.",

@@ -12,6 +12,9 @@ type Table struct {
 type Network struct {
 	Name    string   `json:"name"`
 	Members []Member `json:"members"`
+	// Local are the names that containers of this host have on it, in lower case. The engine answers for those that
+	// no member has.
+	Local []string `json:"local,omitempty"`
 }
 
 // Member is a container on a network.

@@ -83,7 +83,7 @@ func newTestServer(find func(context.Context, string) (Container, error)) *Serve
 
 // tableOf puts containers on the network shop.
 func tableOf(ids ...string) Table {
-	t := Table{Networks: []Network{{"shop", []Member{member("far", "db", remote)}}, {"other", []Member{member("far", "secret", "10.2.0.2")}}}}
+	t := Table{Networks: []Network{{Name: "shop", Members: []Member{member("far", "db", remote)}}, {Name: "other", Members: []Member{member("far", "secret", "10.2.0.2")}}}}
 	for _, id := range ids {
 		t.Clients = append(t.Clients, Client{Container: id, Networks: []string{"shop"}})
 	}

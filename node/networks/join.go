@@ -121,6 +121,7 @@ func checkAble(l *ledger.Ledger, networks []string) error {
 // tell makes this host and the live hosts of the networks follow this replica of the ledger. It returns an
 // error if packets of the probed networks do not reach one of them.
 func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
+	n.attachmentsStale.Store(true) // the engine's events may come too late for a first look-up
 	failed := n.Sync(ctx)
 	var index uint64
 	current, probes := n.current.Load(), map[string]bool{}

@@ -34,6 +34,9 @@ type Networks struct {
 	current atomic.Pointer[plan] // the stored plan, for readers
 	stale   atomic.Bool          // the engine may have made its bridges anew
 	wake    chan struct{}
+	resync  chan struct{}
+	// attachmentsStale says that the engine may have other attachments than the stored ones.
+	attachmentsStale atomic.Bool
 
 	mu     sync.Mutex           // guards the fields below
 	awake  map[string]bool      // containers that were started and have not ended, although they may rest
@@ -45,12 +48,16 @@ type Networks struct {
 type stored struct {
 	Node  string `json:"node"`
 	Index uint64 `json:"index"` // of the ledger from which it was made
+	// Attached is what the engine has last said about the networks of its containers, by ID.
+	Attached map[string]engine.Attachments `json:"attached,omitempty"`
 	plan
 }
 
 // New returns a Networks that does nothing in the background until [Networks.Run] is called.
 func New(h *host.Host) *Networks {
 	n := &Networks{Host: h, syncing: make(host.Mutex, 1), wake: make(chan struct{}, 1), awake: map[string]bool{}, idle: map[string]time.Time{}}
+	n.resync = make(chan struct{}, 1)
+	n.attachmentsStale.Store(true)
 	n.current.Store(&plan{})
 	return n
 }
@@ -92,6 +99,7 @@ func (n *Networks) Run(ctx context.Context) {
 		again := time.NewTimer(next)
 		select {
 		case <-changed:
+		case <-n.resync:
 		case <-again.C:
 		case <-ctx.Done():
 		}
@@ -118,9 +126,15 @@ func (n *Networks) Sync(ctx context.Context) error {
 	next := n.stored
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if l.Index() >= next.Index && l.Node(n.Cfg.ID) != nil {
-			next = &stored{n.Cfg.ID, l.Index(), makePlan(l, n.Cfg.ID, awake)}
+			next = &stored{Node: n.Cfg.ID, Index: l.Index(), plan: makePlan(l, n.Cfg.ID, awake)}
 		}
 	})
+	var engineFault error
+	if next != n.stored && len(next.Names.Clients) > 0 {
+		next.Attached, engineFault = n.readAttachments(n.stored.Attached)
+		followEngine(&next.Names, next.Attached)
+		n.stored.Attached = next.Attached // also if the plan stays the same
+	}
 	was := n.stored.plan
 	due := n.stale.Swap(false) || time.Since(n.applied) >= host.ReconcileEvery
 	newMesh, newNames := !reflect.DeepEqual(was.Mesh, next.Mesh), !reflect.DeepEqual(was.Names, next.Names)
@@ -147,7 +161,7 @@ func (n *Networks) Sync(ctx context.Context) error {
 	if n.meshFault != nil {
 		return errors.Join(fmt.Errorf("%w: %w", errDevices, n.meshFault), n.namesFault)
 	}
-	return n.namesFault
+	return errors.Join(n.namesFault, engineFault)
 }
 
 var errDevices = errors.New("set up the devices")
@@ -179,6 +193,10 @@ func (n *Networks) save(s *stored) error {
 
 // Notice handles an event of the engine. It does not block.
 func (n *Networks) Notice(e engine.Event) {
+	switch e.Action {
+	case "create", "destroy", "rename", "connect", "disconnect":
+		n.lookAtAttachments()
+	}
 	if n.Cfg.Mesh == nil || e.Kind != "container" || e.Action != "start" && e.Action != "die" && e.Action != "destroy" {
 		return
 	}
@@ -199,6 +217,7 @@ func (n *Networks) Notice(e engine.Event) {
 
 // NoticeGap looks at devices and clients again, because events of the engine may have been missed. It does not block.
 func (n *Networks) NoticeGap() {
+	n.lookAtAttachments()
 	if n.Cfg.Mesh == nil || len(n.current.Load().Mesh.Networks) == 0 {
 		return
 	}
