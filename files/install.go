@@ -273,7 +273,7 @@ func (s *Store) retract(ctx context.Context, r *record) error {
 			return err
 		}
 	}
-	r.Installation = nil
+	r.Installation, r.Count = nil, nil // the layer may have lost the old driver's settings
 	return s.writeRecord(r)
 }
 

@@ -130,11 +130,7 @@ func RemoveDriverStubs(layer string) error {
 	var stubs []string // a link is known by its library, so nothing is removed during the walk
 	err = walkAll(layer, func(w *walker, e *entry) error {
 		if top := w.stack[len(w.stack)-1]; !e.is(unix.S_IFDIR) && isDriverStub(top.fd, top.name, e) {
-			name := ""
-			for _, v := range w.stack {
-				name = path.Join(name, v.name)
-			}
-			stubs = append(stubs, path.Join(name, e.name))
+			stubs = append(stubs, path.Join(append(w.names(), e.name)...))
 		}
 		return nil
 	})
