@@ -34,8 +34,12 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		path, offer := types.FillPath(types.PathRevive, name), types.Revival{}
 		query := url.Values{types.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
-		query.Set(types.QueryConsistent, strconv.FormatBool(o.consistent))
-		query.Set(types.QueryDiscard, strconv.FormatBool(o.discard))
+		if o.consistent {
+			query.Set(types.QueryConsistent, "true")
+		}
+		if o.discard {
+			query.Set(types.QueryDiscard, "true")
+		}
 		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 			return cmp.Or(failed, err)
 		}

@@ -93,7 +93,7 @@ func (a *Containers) explainUnread(p *ledger.Placement, has *ledger.Copy, at str
 			"the copy of container %s has no file %s: it has the volumes and what the container has written, but not the files of the image", p.Name, at)}
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
-		`cannot read the copy of container %s on host %s (see "ddocker nodes" and "ddocker backup %[1]s"): %[3]s`, p.Name, a.Hosts.Name(has.Node), err)}
+		`cannot read the copy of container %s on host %s (see "ddocker nodes" and "ddocker backup %s"): %s`, p.Name, a.Hosts.Name(has.Node), p.Name, err)}
 }
 
 func encodePathStat(at string, first *tar.Header) string {
