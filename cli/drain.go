@@ -44,7 +44,7 @@ func newNodeDrain(a *app) *cobra.Command {
 			"fails with a list of what cannot go, or has not started again.\n\n" +
 			"The cluster goes on without the command, until \"ddocker node activate\" or --cancel. Typed\n" +
 			"again, the command keeps the time, and what has failed or was cancelled is tried anew.",
-		Example:           "  ddocker node drain gpu2\n  ddocker node drain gpu2 --move --by 18:00",
+		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
 		RunE: func(c *cobra.Command, hosts []string) error {
@@ -208,7 +208,7 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 		}
 		if news != "" && news != said[key] {
 			said[key] = news
-			fmt.Fprintln(a.Stdout, plain(turns.NameContainer(c.Name, c.User)+" "+news))
+			fmt.Fprintln(a.Stdout, turns.NameContainer(c.Name, c.User)+" "+news)
 		}
 	}
 }
@@ -222,9 +222,9 @@ func (a *app) concludeDrains(all []types.Evacuation) error {
 		before := len(rows)
 		for _, c := range e.Containers {
 			if c.State == types.EvacueeStays {
-				rows = append(rows, row{plain(c.Name), dash(plain(c.User)), e.Host, plain(c.Why)})
+				rows = append(rows, row{c.Name, dash(c.User), e.Host, c.Why})
 			} else if c.Why != "" {
-				unstarted = append(unstarted, plain(c.Name))
+				unstarted = append(unstarted, c.Name)
 			}
 		}
 		if len(rows) == before {
@@ -258,7 +258,7 @@ func (a *app) printBelongings(list []types.Belonging, before, after string) {
 		names = append(names, turns.NameContainer(moves.ShortenVolume(one.Name), one.User))
 	}
 	if len(names) > 0 {
-		fmt.Fprintln(a.Stdout, plain(before+": "+joinFew(names)+". "+after))
+		fmt.Fprintln(a.Stdout, before+": "+joinFew(names)+". "+after)
 	}
 }
 

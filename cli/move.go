@@ -46,7 +46,7 @@ func newMove(a *app) *cobra.Command {
 			"A running container goes on while most files are copied. Then it is stopped, and started again on the new host: " +
 			"its programs begin anew, because memory does not travel.\n\n" +
 			"Ctrl-C cancels the move, and leaves the container where it was. A lost connection does not: type the command again to follow it.",
-		Example: "  ddocker move nb gpu3\n  ddocker move --gpus 1:A100 nb\n  ddocker move --gpus 0 nb\n  ddocker move --dry-run nb",
+		Example: "  ddocker move NAME HOST\n  ddocker move --gpus 1:A100 NAME\n  ddocker move --gpus 0 NAME\n  ddocker move --dry-run NAME",
 		Args:    named(1, 2, 1),
 		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
@@ -129,7 +129,7 @@ type mover struct {
 	startsNext bool
 }
 
-func (m *mover) say(sentence string) { fmt.Fprintln(m.out, plain(sentence)) }
+func (m *mover) say(sentence string) { fmt.Fprintln(m.out, sentence) }
 
 func (m *mover) path() string { return types.FillPath(types.PathMove, m.name) }
 
@@ -222,7 +222,7 @@ func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) erro
 		m.say(line)
 	}
 	for _, warning := range plan.Warnings {
-		m.a.warn(plain(warning))
+		m.a.warn(warning)
 	}
 	if plan.ID == 0 {
 		return nil
@@ -234,7 +234,7 @@ func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) erro
 // container has run then.
 func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran bool) error {
 	id, to := now.ID, now.To
-	bar := moves.NewProgress(m.a.Stderr, isTerminal(m.a.Stderr), m.name, bytes, ran)
+	bar := moves.NewProgress(raw(m.a.Stderr), isTerminal(m.a.Stderr), m.name, bytes, ran)
 	var stopped time.Time
 	for answered := time.Now(); now.Stage.IsUnderWay(); {
 		asked := time.Now()
@@ -252,7 +252,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 			return fmt.Errorf(`%s. The move goes on without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
 		case err == nil && next.ID > id && next.From != to:
 			bar.End()
-			return fmt.Errorf(`%s was not moved to %s, and another move has followed: see "ddocker why %[1]s"`, m.name, plain(to))
+			return fmt.Errorf(`%s was not moved to %s, and another move has followed: see "ddocker why %[1]s"`, m.name, to)
 		case err == nil && next.ID >= id: // otherwise another agent has answered, and is behind
 			if answered = time.Now(); stopped.IsZero() && next.Stage != types.MoveCopying {
 				stopped = answered
@@ -261,7 +261,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 			now, id, to = next, next.ID, cmp.Or(next.To, to) // another move may take it on from there
 			if bar.Show(&now, answered); bar.IsStalled(answered) {
 				bar.End()
-				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, plain(moves.DescribeSilence(&now)), plain(to))
+				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, moves.DescribeSilence(&now), to)
 			} else if changed {
 				continue
 			}
@@ -284,7 +284,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 		}
 		next, err := m.look(ctx, "")
 		if err != nil {
-			return fmt.Errorf(`%s has arrived on %s, but whether it keeps running is unknown: %s`, m.name, plain(to), describe(err))
+			return fmt.Errorf(`%s has arrived on %s, but whether it keeps running is unknown: %s`, m.name, to, describe(err))
 		}
 		if next.ID != id {
 			break
@@ -292,7 +292,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 		now = next
 	}
 	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
-		return errors.New(plain(failure))
+		return errors.New(failure)
 	}
 	if !m.startsNext {
 		m.say(moves.DescribeArrival(m.name, &now, pause))
@@ -328,7 +328,7 @@ func (m *mover) cancel(ctx context.Context) error {
 	case !cancelled:
 		m.say(moves.DescribePlace(m.name, &now) + ", and is not moving")
 	case now.Stage != types.MoveFailed || now.Unstarted != "":
-		return errors.New(plain(moves.DescribeCancelled(m.name, &now)))
+		return errors.New(moves.DescribeCancelled(m.name, &now))
 	default:
 		m.say(moves.DescribeCancelled(m.name, &now))
 	}
