@@ -3,14 +3,18 @@ package agent
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
 
 	"ddocker/api/types"
+	"ddocker/consensus"
 )
 
 // loseDisk starts nb's engine on an empty disk.
@@ -57,12 +61,15 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 
 func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, kim := s.keeper(), s.entry.dockerOf("kim")
+		keeper, kim, had := s.keeper(), s.entry.dockerOf("kim"), s.entry.placement("nb").Endpoint("front").Addresses[0]
 		s.loseDisk()
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		s.must(kim.VolumeRemove(s.soon(), "data", true))
+		s.must(kim.NetworkRemove(s.soon(), "front"))
+		_, err := kim.NetworkCreate(s.soon(), "front", network.CreateOptions{})
+		s.must(err)
 		create := func(name string, labels map[string]string) string {
-			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, name)
+			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}, NetworkMode: "front"}, nil, nil, name)
 			s.must(err)
 			return made.ID
 		}
@@ -77,12 +84,17 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 		}
 		s.wantError(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
 		s.must(kim.ContainerRename(s.soon(), newer, "nb-replaced"))
-		_, err := s.revive()
+		_, err = s.revive()
 		s.must(err)
 		s.must(s.start())
 		restored := s.entry.placement("nb").Container
 		s.wantFiles(keeper, restored, "first")
 		s.wantFiles(keeper, newer, "newer")
+		in, err := keeper.engine().ContainerInspect(s.soon(), restored)
+		s.must(err)
+		if has := in.NetworkSettings.Networks["front"].IPAMConfig; has == nil || has.IPv4Address == had.String() {
+			t.Errorf("nb has the address %+v on the recreated network, and had %v", has, had)
+		}
 
 		mounted := func(id string) (called, directory string) {
 			in, err := kim.ContainerInspect(s.soon(), id)
@@ -127,6 +139,29 @@ func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
 		in, err := keeper.engine().ContainerInspect(s.soon(), "nb")
 		if s.must(err); in.HostConfig.RestartPolicy.Name != "unless-stopped" {
 			t.Errorf("nb has the policy %+v", in.HostConfig.RestartPolicy)
+		}
+	})
+}
+
+func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.loseDisk()
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		snapshot := s.entry.save()
+		for _, h := range s.hosts {
+			h.stop()
+		}
+		s.must(os.RemoveAll(keeper.data))
+		s.hosts, keeper.stores = []*member{keeper}, consensus.NewStoresOn(&consensus.Disk{})
+		keeper.start()
+		time.Sleep(sweptWithin)
+		keeper.restore(snapshot)
+		time.Sleep(2 * sweptWithin)
+
+		s.wantError(keeper.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil), "No such container") // its record is lost
+		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
+			t.Errorf("the keeper has %q", copies)
 		}
 	})
 }

@@ -66,6 +66,19 @@ func TestUserRmDoesNotCallDeletedWhatIsLost(t *testing.T) {
 	g.runs(t, "", "user", "rm", "--purge", "kim").wants(t, 0, "kim\n", "Not deleted, because", "again:\n  1 volume: data on gpu1\n")
 }
 
+func TestUserRmPurgesTheCopyOfALostContainer(t *testing.T) {
+	g := newAgent(t)
+	g.answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"container","Name":"nb","Ref":"c1","Lost":true,"Backup":true}]}`)
+	g.answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
+	g.answers("DELETE /ddocker/containers/c1/backup", http.StatusNoContent, "")
+	if g.runs(t, "", "user", "rm", "kim").wants(t, 0, "kim\n", "1 container: nb"); len(g.changes()) > 1 {
+		t.Errorf("without --purge it has asked for %v", g.changes())
+	}
+	if g.runs(t, "", "user", "rm", "--purge", "kim"); !g.received("DELETE /ddocker/containers/c1/backup?force=1") {
+		t.Errorf("it has asked for %v", g.changes())
+	}
+}
+
 func TestChownListsWhatItHasGiven(t *testing.T) {
 	g := newAgent(t)
 	g.answers("POST /ddocker/chown", http.StatusOK, `{"Things":[{"Kind":"volume","Name":"data--lee","Called":"data"}],"Warnings":["job cannot start"]}`)

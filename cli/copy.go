@@ -37,9 +37,17 @@ func (a *app) extendCopy(docker command.Cli, c *cobra.Command) {
 		if err != nil {
 			return err
 		}
+		explain := func(failed error) error {
+			if failed != nil && backup.fromBackup { // the file may be in the copy of an earlier container of that name
+				if cluster, err := a.connect(); err == nil {
+					a.tellLastCopies(c.Context(), cluster, from.container)
+				}
+			}
+			return backup.explain(failed)
+		}
 		if !isFrom || !isTo {
 			c.SetContext(reading)
-			return backup.explain(toOrFrom(c, args))
+			return explain(toOrFrom(c, args))
 		}
 		flag := func(name string) bool { return c.Flag(name).Value.String() == "true" }
 		o := copyOptions{followLink: flag("follow-link"), owners: flag("archive")}
@@ -47,7 +55,7 @@ func (a *app) extendCopy(docker command.Cli, c *cobra.Command) {
 		if err == nil && !flag("quiet") && docker.Err().IsTerminal() {
 			fmt.Fprintf(docker.Err(), "Successfully copied %s to %s\n", units.HumanSizeWithPrecision(float64(written), 3), args[1])
 		}
-		return backup.explain(err)
+		return explain(err)
 	}
 }
 

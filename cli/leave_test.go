@@ -47,3 +47,9 @@ func TestInspectSaysWhatBecameOfALostContainer(t *testing.T) {
 	g.answers("/", http.StatusNotFound, `{"message":"No such image: web"}`)
 	g.runs(t, "", "inspect", "web").wants(t, 1, "[]\n", "Error: No such object: web: it was on host gpu2, which left at 2026-01-02 03:04 UTC\n")
 }
+
+func TestNodeRmSaysWhichContainersHaveCopies(t *testing.T) {
+	g := newAgent(t)
+	g.answers("DELETE /ddocker/nodes/gpu2", http.StatusOK, `{"Node":"gpu2","Containers":[{"Name":"web"},{"Name":"db"}],"Copied":["db"]}`)
+	g.runs(t, "", "node", "rm", "gpu2").wants(t, 0, "gpu2\n", `"ddocker start --from-backup NAME": db`, "Containers on gpu2 only: web\n")
+}

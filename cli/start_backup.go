@@ -63,6 +63,9 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
 		if err := cluster.awaitAnswer(ctx, path, query, nil, &offer); err != nil {
+			if offer.Newer != "" {
+				a.warn(plain("the newer container stays stopped, as " + nameNewer(&offer)))
+			}
 			return err
 		}
 		if offer.Formerly != "" {

@@ -105,6 +105,31 @@ func WriteAddresses(body []byte, addresses map[string][]netip.Addr) ([]byte, err
 	return json.Marshal(top)
 }
 
+// DropAddresses returns the body of a create without these fixed addresses, by network.
+func DropAddresses(body []byte, addresses map[string][]netip.Addr) ([]byte, error) {
+	var top object
+	var parts struct {
+		NetworkingConfig struct{ EndpointsConfig map[string]object }
+	}
+	if err := errors.Join(json.Unmarshal(body, &top), json.Unmarshal(body, &parts)); err != nil {
+		return nil, err
+	}
+	for name, endpoint := range parts.NetworkingConfig.EndpointsConfig {
+		var fixed object
+		if json.Unmarshal(endpoint["IPAMConfig"], &fixed) != nil { // it has none
+			continue
+		}
+		for _, a := range addresses[name] {
+			delete(fixed, AddressField(a))
+		}
+		if endpoint["IPAMConfig"] = encoded(fixed); len(fixed) == 0 {
+			delete(endpoint, "IPAMConfig")
+		}
+	}
+	top["NetworkingConfig"] = encoded(parts.NetworkingConfig)
+	return json.Marshal(top)
+}
+
 // WithAddresses returns the settings of an endpoint, which may be empty, with fixed addresses.
 func WithAddresses(endpoint json.RawMessage, addresses []netip.Addr) (json.RawMessage, error) {
 	if len(addresses) == 0 {

@@ -215,8 +215,8 @@ func (n *Node) recordAdopt(a ledger.Adopt) error {
 	return nil
 }
 
-// adoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster, or before the
-// cluster was restored from a snapshot. After a failure the next reconciliation tries again.
+// adoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster. One whose record
+// was lost with the data directory cannot be started, and stays as it is. After a failure the next reconciliation tries again.
 func (n *Node) adoptCopies(stages []string) {
 	var found []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -224,6 +224,7 @@ func (n *Node) adoptCopies(stages []string) {
 			found = slices.DeleteFunc(l.StrayCopies(), func(stage string) bool { return !slices.Contains(stages, stage) })
 		}
 	})
+	found = slices.DeleteFunc(found, func(stage string) bool { _, err := n.Cfg.Files.Staged(stage); return err != nil })
 	for len(found) > 0 {
 		if _, err := n.record(ledger.Command{Adopt: &ledger.Adopt{Node: n.Cfg.ID, Copies: takeRefs(&found)}}); err != nil {
 			n.Log.Warn("this host has copies of containers that the cluster cannot use yet", "err", err)

@@ -222,6 +222,9 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	if err == nil && p.IsReviving() {
 		body, err = engine.ReplaceVolumes(body, p.Migration.Revival.Renamed, p.Volumes)
 	}
+	if err == nil && p.IsReviving() { // its networks may have been recreated; completeBody writes the present addresses
+		body, err = engine.DropAddresses(body, p.Migration.Revival.Before.Placement.ChosenAddresses())
+	}
 	if err == nil {
 		body, err = n.admit(p, body)
 	}

@@ -89,8 +89,7 @@ func (p *plan) restoreContainers(saved []ledger.Lost) {
 		}
 	}
 	for _, lost := range unseen {
-		b := lost.Placement.Backup
-		if p.mayTurnUp(lost.Host) || b != nil && b.Copy != nil && !p.own && !p.thingsPast() { // its keeper may have the last copy
+		if p.mayTurnUp(lost.Host) {
 			lost.Missing = p.nodeNamed(lost.Host) != nil
 			lost.Quiet = lost.Quiet || p.stocks[lost.Host] != nil // it was probably removed
 			p.things.Containers = append(p.things.Containers, lost)

@@ -76,3 +76,10 @@ func TestWhySaysThatNoHostCanHoldAWaitingContainerAnyMore(t *testing.T) {
 		h.Want(http.StatusOK, "cannot run until the hosts or the settings change", wire.Get, "/ddocker/why/late", "")
 	})
 }
+
+func TestWhySaysThatAContainerWithoutLimitsWantsNothingInParticular(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Hosts[0].Start("db", "n1")
+		w.Hosts[0].Want(http.StatusOK, `"Wants":"no particular resources"`, wire.Get, "/ddocker/why/db", "")
+	})
+}

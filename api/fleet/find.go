@@ -211,6 +211,9 @@ func (a *Fleet) findLastCopy(c *Call, ref string) *ledger.Lost {
 		if owner = t.Owner(); !a.meansEarlier(c, t) {
 			return nil
 		}
+		if p := t.Placement; p != nil && c.Row.Path == types.PathRevive { // a repeated restore must not replace what it has restored
+			copies = slices.DeleteFunc(copies, func(lost *ledger.Lost) bool { return lost.At.After(p.Created) })
+		}
 	}
 	if at := slices.IndexFunc(copies, func(lost *ledger.Lost) bool { return lost.Placement.Owner == owner }); at >= 0 {
 		return copies[at]
@@ -261,7 +264,13 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 	if lost.Missing {
 		fate = "started its Docker Engine without it"
 	}
-	advice := cmp.Or(a.AdviseCopy(ref), ` ("ddocker rm `+ref+`" forgets it)`)
+	forget := ` ("ddocker rm ` + ref + `" forgets it)`
+	a.Cfg.Log.View(func(l *ledger.Ledger) { // compose shows only its first error
+		if mate := l.FindCopyInProject(&lost.Placement); mate != nil {
+			forget = "; container " + mate.Name + " of its project has a backup: " + l.AdviseRestore(mate) + `. This one has none: "ddocker rm ` + ref + `" forgets it`
+		}
+	})
+	advice := cmp.Or(a.AdviseCopy(ref), forget)
 	return &ledger.Refusal{Code: refusal.Code, Message: refusal.Message + ": it was on host " + lost.Host + ", which " + fate +
 		" at " + lost.At.UTC().Format("2006-01-02 15:04") + " UTC" + advice}
 }

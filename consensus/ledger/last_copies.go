@@ -51,6 +51,16 @@ func (l *Ledger) AdviseRestore(p *Placement) string {
 	return fmt.Sprintf(`"ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, l.CopyRef(p), c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
 }
 
+// FindCopyInProject returns a lost placement with a copy that is listed, and in the same compose project as p, or nil.
+func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
+	for _, lost := range l.LastCopies() {
+		if mate := &lost.Placement; !lost.Quiet && p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner {
+			return mate
+		}
+	}
+	return nil
+}
+
 // CopiesByVolume returns the placements, also lost ones, whose copies have the files of volumes that are lost or given up.
 func (l *Ledger) CopiesByVolume() map[*Object]*Placement {
 	all := l.BackedUp()

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"ddocker/sched"
@@ -234,6 +235,9 @@ func (l *Ledger) revive(c *Revive) Result {
 			p.Apart = true // it gets an instance of its own
 		}
 	}
+	if l.KeepsLastCopies() {
+		p.Endpoints = l.renewEndpoints(p)
+	}
 	p.Migration = &Migration{
 		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Revival: &plan.Revival,
 		Other: Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !plan.Lost && !old.Rests()},
@@ -243,6 +247,18 @@ func (l *Ledger) revive(c *Revive) Result {
 	}
 	l.settleDown(p, old.Node)
 	return Result{Placement: p}
+}
+
+// renewEndpoints returns the endpoints of a revived placement. It gets other addresses if its networks were recreated, or if
+// other containers have got its own.
+func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
+	for _, name := range p.Networks {
+		wish := *cmp.Or(p.Endpoint(name), &Endpoint{Network: name})
+		wish.Addresses = except(wish.Addresses, func(a *netip.Addr) bool { return l.addressHome(name, *a) != "" })
+		granted, _ := l.grantEndpoint(wish, p.Node) // after a refusal its engine chooses, and its files matter more
+		list = append(list, granted...)
+	}
+	return list
 }
 
 // newPlacement returns the placement as it rests on its keeper, without a container.

@@ -1,0 +1,54 @@
+package containers_test
+
+import (
+	"net/http"
+	"testing"
+
+	"ddocker/api/apitest"
+	"ddocker/api/types"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// loseWithCopy makes bob's containers db and web of one project on n2, gives db a copy on n1, and removes n2.
+func loseWithCopy(w *apitest.World) {
+	w.As("bob", ledger.Member)
+	for _, name := range []string{"db", "web"} {
+		w.Hosts[0].Create(name, `{"Image":"busybox","Labels":{"ddocker.node":"n2","com.docker.compose.project":"wiki"},"HostConfig":{"Binds":["`+name+`:/data"]}}`)
+	}
+	p := w.Placement("db")
+	w.Propose(ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Every: 1 << 50}})
+	w.Hosts[1].Replica.Propose(w.Context(), ledger.Command{Entrust: &ledger.Entrust{Placement: p.ID, Node: p.Node, Keeper: w.Hosts[0].API.Cfg.Self}})
+	stage := ledger.See(w.Hosts[1].Replica, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(l.Placement(p.ID).Backup) })
+	w.Propose(ledger.Command{Deposit: &ledger.Deposit{Placement: p.ID, Keeper: stage, Copy: &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: "db", At: "/data"}}}}})
+	w.Hosts[1].Fail()
+	w.Propose(ledger.Command{Remove: &ledger.Remove{Node: p.Node}})
+}
+
+func TestRefusalsAboutWhatIsLostNameTheBackupFirst(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		loseWithCopy(w)
+		h := w.Hosts[0]
+		h.Want(http.StatusNotFound, "UTC; \\\"ddocker start --from-backup db", wire.Post, "/containers/db/start", "")
+		h.Want(http.StatusNotFound, "UTC; container db of its project has a backup", wire.Post, "/containers/web/start", "")
+		h.Want(http.StatusConflict, "in the cluster: the backup of container db has its files", wire.Post, "/volumes/create", `{"Name":"db"}`)
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/db?force=1", "")
+		h.Want(http.StatusConflict, "in the cluster: the backup of container db has its files", wire.Post, "/volumes/create", `{"Name":"db"}`)
+		w.As("alice", ledger.Admin)
+		h.Want(http.StatusOK, `"Lost":true,"Backup":true`, wire.Get, types.FillPath(types.PathUserThings, "bob"), "")
+	})
+}
+
+func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 15}})
+		loseWithCopy(w)
+		h := w.Hosts[0]
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/web?force=1", "")
+		h.Want(http.StatusConflict, "would delete that copy", wire.Del, "/containers/db?force=1", "")
+		h.Want(http.StatusOK, `"State":"lost"`, wire.Get, types.PathBackups, "")
+		h.Want(http.StatusNoContent, "", wire.Del, types.FillPath(types.PathBackup, "db")+"?force=1", "")
+		h.Want(http.StatusNotFound, "", wire.Get, types.FillPath(types.PathBackup, "db"), "")
+	})
+}
