@@ -143,14 +143,3 @@ func auditRequest(d *types.AuditEntry) string {
 	}
 	return text
 }
-
-// plain replaces every character that could control the terminal: clients choose the names in the
-// log.
-func plain(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !strconv.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, text)
-}

@@ -58,20 +58,20 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		if offer.Newer != "" {
 			if err := cluster.setAside(ctx, offer.Newer, nameNewer(&offer)); err != nil {
-				return fmt.Errorf("the copy was not started, because the newer container %s is in the way: %w", plain(offer.Name), err)
+				return fmt.Errorf("the copy was not started, because the newer container %s is in the way: %w", offer.Name, err)
 			}
 		}
 		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
 		if err := cluster.awaitAnswer(ctx, path, query, nil, &offer); err != nil {
 			if offer.Newer != "" {
-				a.warn(plain("the newer container stays stopped, as " + nameNewer(&offer)))
+				a.warn("the newer container stays stopped, as " + nameNewer(&offer))
 			}
 			return err
 		}
 		if offer.Formerly != "" {
 			name = offer.Name
 		}
-		fmt.Fprintln(a.Stderr, plain(fmt.Sprintf("%s is on %s now. If %s comes back, the old container is stopped and kept under another name.", offer.Name, offer.To, offer.From)))
+		fmt.Fprintln(a.Stderr, fmt.Sprintf("%s is on %s now. If %s comes back, the old container is stopped and kept under another name.", offer.Name, offer.To, offer.From))
 		a.tellLastCopies(ctx, cluster, offer.Name)
 		return start(name)
 	}
@@ -111,12 +111,12 @@ func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *types.Rev
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
 func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer *types.Revival) error {
 	now := time.Now()
-	fate, what := plain(describeFate(offer, now)), plain(describeCopy(offer.At, now)+" on "+offer.To)
+	fate, what := describeFate(offer, now), describeCopy(offer.At, now)+" on "+offer.To
 	if !o.fromBackup && !isTerminal(a.Stdin) {
-		return fmt.Errorf(`%s: "ddocker start --from-backup %s" starts %s`, fate, plain(offer.Name), what)
+		return fmt.Errorf(`%s: "ddocker start --from-backup %s" starts %s`, fate, offer.Name, what)
 	}
 	for _, gap := range listGaps(offer) {
-		fmt.Fprintln(a.Stderr, plain(gap))
+		fmt.Fprintln(a.Stderr, gap)
 	}
 	if o.fromBackup && (offer.Newer == "" || !isTerminal(a.Stdin)) {
 		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)
