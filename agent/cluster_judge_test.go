@@ -263,7 +263,7 @@ func (w *world) mismatches(placed []*ledger.Placement, excused map[string]bool) 
 			id := r.Labels["ddocker.placement"]
 			switch p := byContainer[r.ID]; {
 			case id == "" || excused[r.ID]:
-			case p == nil || p.ID != id:
+			case p == nil || p.ID != id && p.Given.IsZero(): // the label of an enlisted container names another placement
 				if at := slices.IndexFunc(placed, func(p *ledger.Placement) bool { return p.ID == id }); at >= 0 {
 					id = fmt.Sprintf("%s of %s, which has %.12s and had %v, %v", id, placed[at].Node, placed[at].Container, placed[at].Was, placed[at].Tried)
 				}

@@ -20,6 +20,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/gpu"
+	"ddocker/node/nodetest"
 )
 
 // engineWire is an engine that keeps the last request, as a server reads it.
@@ -55,6 +56,7 @@ func beforeWire(t testing.TB, e *engineWire) *api.API {
 	a.Local = &local.Local{
 		Cfg: local.Config{
 			Node: forgetful{},
+			Log:  nodetest.NewLog().Replica(),
 			GPUs: func() gpu.State { return gpu.State{} },
 		},
 		Proxy:  wire.Forward(e, "the engine", quiet, new(wire.Buffers)),

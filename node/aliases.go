@@ -22,6 +22,11 @@ import (
 // place: a host has thousands that wait or have ended, and the engine reads all aliases again after each change.
 func needsAlias(p *ledger.Placement) bool { return p.Job == nil || !p.Rests() }
 
+// hasOthersAlias reports whether an enlisted container still has the alias of its successor, which may come to this host.
+func hasOthersAlias(has engine.Fixed, p *ledger.Placement) bool {
+	return has.Alias != "" && has.Alias != p.ID
+}
+
 // makeAlias gives the cards of a new container an alias, and reports whether it did. Body is that of the
 // create.
 func (n *Node) makeAlias(p *ledger.Placement, body []byte) bool {

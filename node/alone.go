@@ -29,7 +29,7 @@ func (n *Node) wakeAlone(p *ledger.Placement, err error) error {
 		return err
 	}
 	has, unknown := n.Cfg.Engine.Fixed(n.Life, p.Container)
-	if unknown != nil || !hasCards(has, grant) {
+	if unknown != nil || !hasCards(has, grant) || hasOthersAlias(has, p) {
 		return err
 	}
 	if !has.Running {
@@ -143,6 +143,7 @@ func (n *Node) checkUnused(p *ledger.Placement) error {
 		read = n.Cfg.Engine.Containers
 	}
 	list, err := read(n.Life)
+	n.Cfg.Log.View(func(l *ledger.Ledger) { relabel(l, list) })
 	for _, c := range list {
 		runs := c.Running || alone[c.Placement] != nil && starting[c.ID] != nil
 		if other := others[c.ID]; other != nil && runs && collides(&c, other, &p.Grant) {

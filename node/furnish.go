@@ -195,8 +195,9 @@ func (n *Node) settleObjects(ctx context.Context) error {
 // objectHere is an object that this node has, or should have.
 type objectHere struct {
 	*ledger.Object
-	used     bool // by a container of this node, which may be lost
-	arriving bool // containers that use it are moving to its home, which may still fail
+	used       bool // by a container of this node, which may be lost
+	arriving   bool // containers that use it are moving to its home, which may still fail
+	leftBehind bool // see [ledger.Ledger.IsLeftBehind]
 }
 
 func (n *Node) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
@@ -213,7 +214,7 @@ func (n *Node) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
 		for _, kind := range []ledger.Kind{ledger.Network, ledger.Volume} {
 			for _, o := range l.Objects(kind) {
 				if _, ok := o.Instance(n.Cfg.ID); ok || o.Home == n.Cfg.ID {
-					mine = append(mine, objectHere{o, l.UsedOn(o, n.Cfg.ID) || awaited[kind][o.Name], l.Arriving(o)})
+					mine = append(mine, objectHere{o, l.UsedOn(o, n.Cfg.ID) || awaited[kind][o.Name], l.Arriving(o), l.IsLeftBehind(o, n.Cfg.ID)})
 				}
 			}
 		}
@@ -222,7 +223,8 @@ func (n *Node) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
 }
 
 // nameless has the objects whose home is this node and that its engine lacks, by their log index,
-// with the time when that was first seen. A request that took the name may still be creating them.
+// with the time when that was first seen. A request that took the name may still be creating them. It also
+// has the volumes that a displaced container has left: see settleOldVolume.
 type nameless map[uint64]time.Time
 
 func forgetNamed(seen nameless, mine []objectHere) nameless {
@@ -247,6 +249,9 @@ func (n *Node) settleObject(ctx context.Context, o objectHere, id string) error 
 		if err := n.discard(ctx, ledger.Leftover{Kind: o.Kind, Name: o.Name, Instance: here}); err != nil {
 			n.Log.Debug("unused object not removed yet", "kind", o.Kind, "name", o.Name, "err", err)
 		}
+		return nil
+	case known && o.leftBehind:
+		n.settleOldVolume(ctx, o.Object)
 		return nil
 	case known:
 		return nil

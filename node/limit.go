@@ -42,6 +42,11 @@ func (n *Node) updateInTurn(container, version string, body []byte) (status int,
 	if p == nil && n.Cfg.Log.Read(n.Life) == nil {
 		p = n.placementOf(container)
 	}
+	if p == nil {
+		if p, err = n.placeStray(container); err != nil {
+			return 0, nil, err
+		}
+	}
 	var wanted limits
 	if err := json.Unmarshal(body, &wanted); err != nil {
 		return 0, nil, &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf("read the request to update: %v", err)}

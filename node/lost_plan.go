@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -155,12 +156,12 @@ func mayBeHere(l *ledger.Ledger, n *ledger.Node, lost *ledger.LostObject, now le
 // prove nothing, because a container of a committed image has them too. The function is valid as long as l.
 func findLost(l *ledger.Ledger, host string) func(*engine.Container) *ledger.Lost {
 	all := l.RememberedPlacements()
-	byID := make(map[string]*ledger.Lost, len(all))
+	byID, byContainer := make(map[string]*ledger.Lost, len(all)), make(map[string]*ledger.Lost, len(all))
 	for i := range all {
-		byID[all[i].Placement.ID] = &all[i]
+		byID[all[i].Placement.ID], byContainer[all[i].Placement.Container] = &all[i], &all[i]
 	}
 	return func(c *engine.Container) *ledger.Lost {
-		lost := byID[c.Placement]
+		lost := cmp.Or(byContainer[c.ID], byID[c.Placement]) // see relabel
 		if lost == nil || !l.MayAdopt(&lost.Placement, c.ID) {
 			return nil
 		}

@@ -106,7 +106,7 @@ func (n *Node) checkNoNamesakes(volumes []ledger.MountedVolume) (certain bool, e
 	}
 	has, certain, err := n.Cfg.Engine.ListVolumes(n.Life)
 	if at := slices.IndexFunc(volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
-		err = finalError{fmt.Errorf(`host %s has another volume of the name %s: see "ddocker volume ls"`, n.Cfg.Name, volumes[at].Name)}
+		err = finalError{n.refuseNamesake(volumes[at].Name)}
 	}
 	return certain, err
 }

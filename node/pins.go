@@ -37,6 +37,7 @@ func (n *Node) movePinned(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.Cfg.Log.View(func(l *ledger.Ledger) { relabel(l, list) })
 	for _, c := range list {
 		// A container of this host may not be confirmed yet in its copy of the ledger.
 		p := sharers[c.Placement]

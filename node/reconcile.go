@@ -89,6 +89,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	var returned []engine.Container
 	var displaced []ledger.Displaced
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		relabel(l, list)
 		lost := findLost(l, n.Cfg.Name)
 		list = slices.DeleteFunc(list, func(c engine.Container) bool {
 			if l.RemembersLost() && lost(&c) != nil { // it is no leftover, and counts as made outside until it is adopted
@@ -98,7 +99,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				returned = append(returned, c)
 				return true
 			}
-			if d := l.DisplacedAs(c.ID); d != nil { // it is no leftover either, and counts as made outside
+			own := l.PlacementOf(c.ID)
+			if d := l.DisplacedAs(c.ID); d != nil && (own == nil || !own.Displaced) { // it is no leftover either, and counts as made outside until it is enlisted
 				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no card
 				if returned = append(returned, c); d.Shelved.IsZero() {
 					displaced = append(displaced, *d)
@@ -135,6 +137,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			return err
 		}
 	}
+	outsiders, strayErr := n.settleStrays(ctx, outsiders)
 	if err := n.observe(ctx, list, outsiders, cards); err != nil {
 		return err
 	}
@@ -158,7 +161,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.settleAliases(ctx, list)
 	n.settleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
-	return cmp.Or(n.movePinned(ctx), lostErr, surveyErr)
+	return cmp.Or(n.movePinned(ctx), lostErr, surveyErr, strayErr)
 }
 
 // placementOrLost returns the placement with this ID, or nil. It also finds one whose host was removed:

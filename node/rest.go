@@ -338,6 +338,14 @@ func (n *Node) findPlacement(container string, behind error) (*ledger.Placement,
 	if err := cmp.Or(err, behind); err != nil {
 		return nil, err
 	}
+	if stray, err := n.isStray(n.Life, container); err != nil {
+		return nil, err
+	} else if stray {
+		return n.readyStray(container)
+	}
+	if p := n.placementOf(container); p != nil { // it was enlisted a moment ago
+		return p, nil
+	}
 	reserved := func(l *ledger.Ledger) *ledger.Placement { return l.Placement(made.Placement) }
 	holds := func(p *ledger.Placement) bool { return p.State() == ledger.StateHolding && p.Node == n.Cfg.ID }
 	if p := ledger.See(n.Cfg.Log, reserved); p == nil && !made.Waits {
@@ -472,6 +480,7 @@ func (n *Node) equip(p *ledger.Placement) (id string, err error) {
 		if anew, err = n.checkSupply(p, has); err != nil {
 			return "", err
 		}
+		anew = anew || hasOthersAlias(has, p)
 	}
 	fits := !anew && hasCards(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.numbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !anew && (fits || !has.Running) {

@@ -31,9 +31,14 @@ func (n *Node) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
 // unfitInName matches what the name of a container cannot have.
 var unfitInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 
+// nameWithHost returns the name of a container or volume of this host whose own name has gone to its successor.
+func (n *Node) nameWithHost(name string) string {
+	return name + "-on-" + unfitInName.ReplaceAllString(n.Cfg.Name, "-")
+}
+
 // shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
 func (n *Node) shelve(d ledger.Displaced) error {
-	defer n.Kick() // reports its name, or tries again
+	defer n.Kick() // enlists it, or tries again
 	if err := n.lockContainer(n.Life, d.Container); err != nil {
 		return err
 	}
@@ -41,7 +46,7 @@ func (n *Node) shelve(d ledger.Displaced) error {
 	if err := n.readLedger(); err != nil {
 		return err
 	}
-	due, owner, name := false, "", d.Name+"-on-"+unfitInName.ReplaceAllString(n.Cfg.Name, "-")
+	due, owner, name := false, "", n.nameWithHost(d.Name)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		now := l.DisplacedAs(d.Container)
 		due, owner = now != nil && now.Shelved.IsZero(), l.OutsiderOwners()[d.Container]

@@ -31,7 +31,7 @@ func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []N
 func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, d := range l.Displaced() {
 		old, refusal := l.Resolve(d.Container)
-		if d.Shelved.IsZero() || refusal != nil || old.Container != d.Container || old.Name == d.Name || !r.Gets(old.GivenTo) {
+		if d.Shelved.IsZero() || refusal != nil || l.RecordOf(old) == nil || old.Name == d.Name || !r.Gets(old.Owner()) {
 			continue
 		}
 		text := say("host %s is back with the old %s, which is stopped and called %s now", d.Host, d.Name, old.Name)
@@ -40,7 +40,7 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		}
 		text = text.then(". Nothing was overwritten. Get files with %s, and when you need nothing of the old one: %s",
 			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
-		list = append(list, Notice{Topic: string(types.NoticeBoth) + "/" + d.Container, Event: types.NoticeBoth, At: d.Shelved, User: old.GivenTo, Container: old.Name, Text: text})
+		list = append(list, Notice{Topic: string(types.NoticeBoth) + "/" + d.Container, Event: types.NoticeBoth, At: d.Shelved, User: old.Owner(), Container: old.Name, Text: text})
 	}
 	return list
 }

@@ -47,6 +47,7 @@ type World struct {
 	Hosts    []*Host
 	Raft     *fakeRaft
 	Registry enginetest.Registry
+	Led      atomic.Bool          // n1 calls containers from the queue, as a leader does
 	net      *vnet.Net            // for the relays
 	speaks   map[string][2]string // oldest and newest API version of engines, by host; 20.10's by default
 
@@ -154,6 +155,7 @@ func (w *World) Add(name string) {
 		Admit: func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
 			return h.API.Local.AdmitCreate(ctx, p, body)
 		},
+		Leads:     func() bool { return name == "n1" && w.Led.Load() },
 		Preempted: func(*ledger.Placement) {},
 		Peers:     gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})

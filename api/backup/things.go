@@ -66,6 +66,9 @@ func (p *plan) restoreContainers(saved []ledger.Lost) {
 	for host, s := range p.stocks {
 		for i := range s.containers {
 			key := [2]string{host, s.containers[i].Labels[engine.LabelPlacement]}
+			if own := p.saved.PlacementOf(s.containers[i].ID); own != nil { // the label of an enlisted container names another
+				key[1] = own.ID
+			}
 			byLabel[key] = append(byLabel[key], &s.containers[i])
 		}
 	}

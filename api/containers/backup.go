@@ -135,6 +135,9 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	case err != nil:
 		wire.FailWith(w, wire.Invalid("%s", err))
 		return
+	case set.Every > 0 && p.Displaced:
+		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because a restore has left it behind: "ddocker cp %s:PATH ." saves its files`, p.Name, p.Name)
+		return
 	case set.Every > 0 && p.AutoRemove:
 		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because it runs with --rm and goes with its files when it ends: "ddocker commit" saves them`, p.Name)
 		return

@@ -34,6 +34,9 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 		if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(types.LabelBackup))) {
 			text = showBackup(text, p)
 		}
+		if a.isDisplaced(t.Container) {
+			text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
+		}
 		if t.GivenTo != "" {
 			text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
 		}

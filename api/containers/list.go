@@ -93,7 +93,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	if len(ages) == 0 && q.all {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
-	rows = hideEmptyLeftovers(rows, f)
+	rows = hideEmptyLeftovers(a.hideFromCompose(rows, f), f)
 	a.guesses.note(rows)
 	a.Cfg.Log.View(func(l *ledger.Ledger) { showComposeImages(l, rows) })
 	slices.SortStableFunc(rows, newestFirst)

@@ -60,6 +60,10 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		m.addBar(`it is a member of job %s, which runs on several hosts at once (stop the job, and submit it again)`, m.p.Job.Name)
 		return nil
 	}
+	if m.p.Displaced {
+		m.addBar(`a restore has left it behind (save its files with "ddocker cp %s:PATH .")`, m.Name)
+		return nil
+	}
 	neighbours, err := m.listNeighbours(ctx)
 	if err != nil {
 		return err

@@ -49,9 +49,9 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
 			if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 				p := l.PlacementOf(one.Ref) // it may have joined the line since the list was made
-				return p.HasTurn() || p.IsMigrating() || p != nil && spared[p.ID]
+				return p.HasTurn() || p.IsMigrating() || p != nil && spared[p.ID] || l.IsDisplaced(one.Ref)
 			}) {
-				return 0, errors.New("it moves, stands in line or has made way, or its job is under way")
+				return 0, errors.New("it moves, stands in line or has made way, its job is under way, or a restore has left it behind")
 			}
 			query := url.Values{"all": {"1"}, "size": {"1"}, "filters": {wire.Filters{"id": {one.Ref}}.String()}}
 			var now []struct{ SizeRw int64 }
@@ -68,10 +68,13 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 }
 
 // pruneContainers removes the stopped containers of all hosts that answer. For a user who is not
-// an administrator, it removes only that user's own. Those that move, stand in line or have made way stay.
+// an administrator, it removes only that user's own. Those that move, stand in line or have made way stay,
+// and so do displaced ones.
 func (a *Containers) pruneContainers(w http.ResponseWriter, c *fleet.Call) {
 	// An engine takes a container that waits for a stopped one.
-	if a.ReadSoon(c.Context()); a.PrunesByOwner(c) || len(ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished)) > 0 {
+	a.ReadSoon(c.Context())
+	spares := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.Unfinished())+len(l.DisplacedIDs()) > 0 })
+	if spares || a.PrunesByOwner(c) {
 		a.PruneOwn(w, c, a.ownPrune())
 		return
 	}

@@ -154,11 +154,11 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 // checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means
 // that one, and would make both run.
 func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
-	if t.Placement != nil || ref == t.Name || !strings.HasPrefix(t.Container, ref) {
+	if ref == t.Name {
 		return nil
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.DisplacedAs(t.Container); d != nil && l.Placement(d.Placement) != nil {
+		if d := l.RecordOf(t); d != nil && strings.HasPrefix(d.Container, ref) && l.Placement(d.Placement) != nil {
 			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 				`container %s on host %s was replaced by its backup, and its ID starts neither: use "ddocker start %s", or for the old one "ddocker start %s" without -a and -i`,
 				t.Name, d.Host, l.Placement(d.Placement).Name, t.Name)}

@@ -49,6 +49,11 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 				return err
 			}
 		}
+		if err != nil && o.origin == "" {
+			if err := a.objects.CheckAbsent(ctx, name); err != nil {
+				return err
+			}
+		}
 		if err != nil && o.origin != "" { // its host may not answer, and another one would make an empty volume
 			if err := wish.RestrictToHost(&o.Reserve.Request, o.origin, originReason("volume "+name)); err != nil {
 				return err

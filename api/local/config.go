@@ -67,6 +67,9 @@ type Node interface {
 	EnsureNetwork(ctx context.Context, network string) error
 	// JoinNetworks lets the other hosts of a placement's networks know it, when it is connected to one.
 	JoinNetworks(ctx context.Context, placement string) error
+	// KeepAnonymous and KeepOldVolume make the volumes of removed containers ordinary ones of their owners: see node.Node.
+	KeepAnonymous(ctx context.Context, owners map[string]string) error
+	KeepOldVolume(ctx context.Context, name, owner string) error
 	// RemoveLeftover makes this node's engine remove what is left of a network or a volume that was
 	// removed from the cluster.
 	RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error

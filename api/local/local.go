@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,7 +220,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.watchUpload(r, archivePath.FindStringSubmatch(path)[1])
 		l.pass(w, r, version, path)
 	case r.Method == http.MethodPost && execPath.MatchString(path):
-		if err := l.nameCards(r, execPath.FindStringSubmatch(path)[1]); err != nil {
+		container := execPath.FindStringSubmatch(path)[1]
+		if err := cmp.Or(l.admitEntry(r.Context(), container), l.nameCards(r, container)); err != nil {
 			wire.FailWith(w, err)
 			return
 		}
@@ -291,7 +293,8 @@ func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path strin
 		}
 		l.Cfg.Crash.At(crash.RemoveBegun)
 		absent := func() error { return l.Cfg.Node.ReleaseAbsent(r.Context(), id) }
-		w = &AfterSuccess{ResponseWriter: w, Then: func() error { return l.removed(r.Context(), id) }, NotFound: absent}
+		keep := l.watchVolumes(context.WithoutCancel(r.Context()), id, wire.ParseBool(r.URL.Query().Get("v")))
+		w = &AfterSuccess{ResponseWriter: w, Then: func() error { return errors.Join(keep(), l.removed(r.Context(), id)) }, NotFound: absent}
 	}
 	if stop := stopPath.FindStringSubmatch(path); stop != nil && r.Method == http.MethodPost {
 		w = l.noteStop(r.Context(), w, stop[1])

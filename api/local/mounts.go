@@ -47,7 +47,7 @@ var (
 // mounts has the mounts of a container, as they are in the body of a create and in an inspect.
 type mounts struct {
 	Binds  []string
-	Mounts []struct{ Type, Source, Target, Destination string }
+	Mounts []struct{ Type, Name, Source, Target, Destination string }
 }
 
 // paths returns the mounted paths of the host, with their targets.
@@ -87,11 +87,28 @@ func (l *Local) AdmitCreate(ctx context.Context, p *ledger.Placement, body []byt
 	if err != nil {
 		return nil, err
 	}
-	var create struct{ HostConfig mounts }
+	var create struct {
+		HostConfig struct {
+			mounts
+			VolumesFrom []string
+			PidMode     string
+		}
+	}
 	if err := json.Unmarshal(body, &create); err != nil {
 		return nil, wire.Invalid("read the request: %s", err)
 	}
-	found, err := l.admitMounts(ctx, p, create.HostConfig.paths())
+	var lenders []string
+	for _, from := range create.HostConfig.VolumesFrom {
+		ref, _, _ := strings.Cut(from, ":")
+		lenders = append(lenders, ref)
+	}
+	if ref, joins := strings.CutPrefix(create.HostConfig.PidMode, admission.ModeContainer); joins { // /proc leads to its files
+		lenders = append(lenders, ref)
+	}
+	if err := l.admitVolumes(ctx, p, lenders...); err != nil {
+		return nil, err
+	}
+	found, err := l.admitMounts(ctx, p, &create.HostConfig.mounts)
 	if err == nil {
 		err = l.checkServers(ctx, found)
 	}
@@ -105,7 +122,10 @@ func (l *Local) AdmitStart(ctx context.Context, container string) error {
 
 // admitUse is AdmitStart, or without starts its part for a copy.
 func (l *Local) admitUse(ctx context.Context, container string, starts bool) error {
-	p := l.placementOf(container)
+	p, err := l.findRuled(ctx, container)
+	if err != nil {
+		return err
+	}
 	var has struct {
 		mounts
 		HostConfig      struct{ NetworkMode string }
@@ -122,7 +142,7 @@ func (l *Local) admitUse(ctx context.Context, container string, starts bool) err
 		}
 		p = &joining
 	}
-	found, err := l.admitMounts(ctx, p, has.paths())
+	found, err := l.admitMounts(ctx, p, &has.mounts)
 	if err != nil {
 		return err
 	}
@@ -148,54 +168,44 @@ func (l *Local) admitCopy(r *http.Request, container string) error {
 	return l.Cfg.Node.KeepHere(r.Context(), container)
 }
 
-// placementOf returns the placement of a container of this node, or nil.
-func (l *Local) placementOf(container string) *ledger.Placement {
-	return ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Placement {
-		for _, p := range lg.Placed(l.Cfg.Self) {
-			if p.Container == container {
-				return p
-			}
+// findRuled returns the placement whose rules hold for a container of this node. For a stray that has none yet (see
+// [ledger.Enlist]) it makes one up. It returns nil for a container that was made with plain docker, or has no owner.
+func (l *Local) findRuled(ctx context.Context, container string) (p *ledger.Placement, err error) {
+	owner := ""
+	l.Cfg.Log.View(func(lg *ledger.Ledger) {
+		if p, owner = lg.PlacementOf(container), lg.OutsiderOwners()[container]; p != nil && (p.Container != container || p.Node != l.Cfg.Self) {
+			p = nil
 		}
-		return nil
 	})
+	if p != nil || owner == "" {
+		return p, nil
+	}
+	if stray, err := l.Cfg.Engine.IsMadeByCluster(ctx, container); !stray {
+		return nil, err
+	}
+	return &ledger.Placement{Owner: owner, Container: container, Created: time.Now()}, nil
 }
 
 // Inspect reads the engine's description of a container. For an unknown container it returns no
 // error and leaves into as it is: the engine refuses the next request itself.
 func (l *Local) Inspect(ctx context.Context, container string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, mountsTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, wire.Get, "http://ddocker/containers/"+container+"/json", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := l.Engine.RoundTrip(req)
-	if err != nil {
-		return fmt.Errorf("ask the Docker Engine of %s about container %s: %w", l.Cfg.Name, container, err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound {
-		return nil
-	}
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask the Docker Engine of %s about container %s: %s", l.Cfg.Name, container, wire.ReadError(resp))
-	}
-	return json.NewDecoder(http.MaxBytesReader(nil, resp.Body, wire.MaxAnswer)).Decode(into)
+	return l.readEngine(ctx, "/containers/"+container+"/json", "container "+container, into)
 }
 
 // resolvedPath is a mounted path, with the path behind its links if that is known.
 type resolvedPath struct{ source, real string }
 
-// admitMounts returns an error if the owner of a placement may not mount one of the paths here, or if one cannot
+// admitMounts returns an error if the owner of a placement may not mount one of the paths or volumes here, or if a path cannot
 // be used. Administrators may mount everything. P is nil for a container that was made outside the cluster.
-func (l *Local) admitMounts(ctx context.Context, p *ledger.Placement, paths []wish.MountWish) (found []resolvedPath, err error) {
+func (l *Local) admitMounts(ctx context.Context, p *ledger.Placement, has *mounts) (found []resolvedPath, err error) {
+	paths := has.paths()
 	g, shared, err := l.rulesFor(p)
 	if err != nil {
 		return nil, err
 	}
 	var own []wish.MountWish // those that need a right
 	if g != nil {
-		if err := l.checkObjects(p, shared); err != nil {
+		if err := l.checkObjects(ctx, p, shared, has); err != nil {
 			return nil, err
 		}
 		own = l.withoutShared(paths, shared)
@@ -315,7 +325,7 @@ func (l *Local) sharedPaths(shared *wish.Wish) []wish.MountWish {
 
 // checkObjects returns an error if a network or a volume of the container belongs to another user
 // by now.
-func (l *Local) checkObjects(p *ledger.Placement, shared *wish.Wish) (err error) {
+func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
 	l.Cfg.Log.View(func(l *ledger.Ledger) {
 		for kind, names := range map[ledger.Kind][]string{ledger.Network: p.Networks, ledger.Volume: p.Volumes} {
 			for _, name := range names {
@@ -323,12 +333,20 @@ func (l *Local) checkObjects(p *ledger.Placement, shared *wish.Wish) (err error)
 				if o == nil || o.Owner == "" || o.Owner == p.Owner || slices.Contains(shared.Volumes(), name) || slices.Contains(shared.Networks(), name) {
 					continue
 				}
-				err = wire.Forbid(ledger.Sentencef("the container cannot start until an admin gives it and all that it uses one owner (see \"ddocker chown --help\"): %s belongs to %s",
-					ledger.Phrase{Words: string(kind) + " " + name, Instead: ledger.HiddenObject, Owner: o.Owner}, ledger.NameUser(o.Owner)))
+				err = refuseOthers(kind, name, o.Owner)
 			}
 		}
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return l.checkVolumes(ctx, p, shared, has)
+}
+
+// refuseOthers returns the refusal of a container that has another user's network or volume.
+func refuseOthers(kind ledger.Kind, name, owner string) error {
+	return wire.Forbid(ledger.Sentencef("the container cannot start until an admin gives it and all that it uses one owner (see \"ddocker chown --help\"): %s belongs to %s",
+		ledger.Phrase{Words: string(kind) + " " + name, Instead: ledger.HiddenObject, Owner: owner}, ledger.NameUser(owner)))
 }
 
 // RealPath returns the real path behind the links in a path of this host, or "" if it leads nowhere. An error

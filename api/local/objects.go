@@ -1,6 +1,7 @@
 package local
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -82,7 +83,11 @@ func (l *Local) written(w http.ResponseWriter, r *http.Request, depart bool) {
 // removed.
 func (l *Local) prune(w http.ResponseWriter, r *http.Request, version string) {
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
+	keep := l.watchAnonymous(context.WithoutCancel(r.Context()), nil)
 	l.pass(answer, r, version, "/containers/prune")
+	if err := keep(); err != nil {
+		l.Cfg.Logger.Warn("the anonymous volumes of pruned containers have lost their owners", "err", err)
+	}
 	var done struct{ ContainersDeleted []string }
 	if answer.Status == http.StatusOK {
 		json.Unmarshal(answer.Body.Bytes(), &done)

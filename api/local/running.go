@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
+	"time"
 
 	"ddocker/api/admission"
+	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/engine/inside"
@@ -28,11 +31,27 @@ type runningContainer struct {
 	}
 }
 
+// beganAsStray reports whether the run began before the container had its placement. It may have had another owner then.
+func (run *runningContainer) beganAsStray(p *ledger.Placement) bool {
+	started, err := time.Parse(time.RFC3339Nano, run.State.StartedAt)
+	return err == nil && started.Before(p.Created)
+}
+
+// isForbidden tells a refusal from the failure of a check.
+func isForbidden(err error) bool {
+	refused, ok := errors.AsType[*wire.StatusError](err)
+	return ok && refused.Status == http.StatusForbidden
+}
+
 // JudgeRun returns as verdict why a running container must not go on, or nil. An error means that this cannot
 // be decided now. Current says that the ledger has caught up since the agent started: only then is a run that
 // passes never judged again.
 func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (verdict, err error) {
-	p, admitted := l.placementOf(container), admittedRuns(l.Cfg.AdmittedDir)
+	p, err := l.findRuled(ctx, container)
+	if err != nil {
+		return nil, err
+	}
+	admitted := admittedRuns(l.Cfg.AdmittedDir)
 	if p == nil && (!current || admitted.has(fileComplete, "")) {
 		return nil, nil
 	}
@@ -52,8 +71,10 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 	}
 	if g != nil {
 		own := l.withoutShared(run.paths(), shared)
-		if admitted.has(fileComplete, "") && !admitted.has(container, foundRunning+run.State.StartedAt) {
-			verdict = l.checkObjects(p, shared)
+		if admitted.has(fileComplete, "") && !admitted.has(container, foundRunning+run.State.StartedAt) && !run.beganAsStray(p) {
+			if verdict = l.checkObjects(ctx, p, shared, &run.mounts); verdict != nil && !isForbidden(verdict) {
+				return nil, verdict
+			}
 		} else { // the settings of its start are not known, but a link never was a way out of the roots
 			roots := g.Settings.Roots(g.User)
 			own = slices.DeleteFunc(own, func(m wish.MountWish) bool { return !wish.BelowAny(m.Source, roots) })
@@ -151,7 +172,7 @@ func weighMounts(table []inside.Mount, all *mounts, own []wish.MountWish, roots 
 	return found
 }
 
-// RunningContainers returns the IDs of the running containers that have a placement here, and at the first check
+// RunningContainers returns the IDs of the running containers that have an owner here, and at the first check
 // also of those that had one. It forgets the runs of containers that are gone.
 func (l *Local) RunningContainers(ctx context.Context) (ids []string, err error) {
 	admitted := admittedRuns(l.Cfg.AdmittedDir)
@@ -164,9 +185,10 @@ func (l *Local) RunningContainers(ctx context.Context) (ids []string, err error)
 	for _, p := range ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) []*ledger.Placement { return lg.Placed(l.Cfg.Self) }) {
 		placed[p.Container] = true
 	}
+	given := ledger.See(l.Cfg.Log, (*ledger.Ledger).OutsiderOwners)
 	first := !admitted.has(fileComplete, "") // see foundRunning
 	for _, c := range list {
-		if exists[c.ID] = true; c.Running && (placed[c.ID] || first && c.Placement != "") {
+		if exists[c.ID] = true; c.Running && (placed[c.ID] || c.Placement != "" && (first || given[c.ID] != "")) {
 			ids = append(ids, c.ID)
 		}
 	}

@@ -60,6 +60,11 @@ func (l *Local) openWay(ctx context.Context, way, id string, query url.Values) (
 	if (way == "dial" || way == "listen") && !path.IsAbs(file) && (file != "" || err != nil) {
 		return nil, wire.Invalid("name a port up to 65535, or the absolute path of a unix socket")
 	}
+	if way == "sftp" {
+		if err := l.admitEntry(ctx, id); err != nil {
+			return nil, err
+		}
+	}
 	done, err := l.admitWay(ctx, id, file != "")
 	if err != nil {
 		return nil, err

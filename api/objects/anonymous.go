@@ -3,6 +3,9 @@ package objects
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
 	"net/url"
 
 	"ddocker/api/wire"
@@ -36,4 +39,18 @@ func (a *Objects) ownerOfVolume(ctx context.Context, f Found) (owner string, err
 		}
 	})
 	return owner, err
+}
+
+// CheckAbsent refuses to create an empty volume under the name of an anonymous one while a host cannot say whether it has that.
+func (a *Objects) CheckAbsent(ctx context.Context, name string) error {
+	if !engine.AnonymousName.MatchString(name) {
+		return nil
+	}
+	for _, one := range a.Hosts.Each(ctx, pathOf(ledger.Volume, name), nil) {
+		if refused, ok := errors.AsType[*wire.StatusError](one.Err); one.Err != nil && (!ok || refused.Status != http.StatusNotFound) {
+			return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
+				`volume %s may be on host %s, which does not answer: see "ddocker nodes", and try again`, name, one.Name)}
+		}
+	}
+	return nil
 }

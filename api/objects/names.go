@@ -10,6 +10,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/engine"
 )
 
 // ClusterVolumeName returns the cluster's name of the volume that the caller calls by this name: see
@@ -46,7 +47,8 @@ func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	names := a.CallVolumes(c)
 	isReplaced := func(volume string) bool { return names[volume] != "" && names[volume] != name }
 	isFree := err != nil && !wire.IsInvalid(err) && !a.isAdminAlias(name)
-	if isFree || owner == who.Name && !isReplaced(name) {
+	isAnonymous := engine.AnonymousName.MatchString(name) // whoever names one wants its files: better a refusal than an empty one
+	if isFree || isAnonymous || owner == who.Name && !isReplaced(name) {
 		return a.ClusterVolumeName(c, name) // the ledger may be newer by now
 	}
 	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.

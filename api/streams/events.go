@@ -41,6 +41,7 @@ type eventStream struct {
 	owners  wire.OwnerFilter
 	version string
 	filters string    // as engines read them
+	compose bool      // they select by one of compose's labels
 	nodes   []string  // names or IDs of the selected hosts; empty selects all
 	since   time.Time // zero: only new events
 	until   time.Time // zero: no end
@@ -126,7 +127,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	s.nodes = append(f.TakeLabel(types.LabelNode), f["node"]...)
 	delete(f, "node")
 	s.owners = f.TakeOwner()
-	s.filters = f.String()
+	s.filters, s.compose = f.String(), f.NamesCompose()
 	return s, nil
 }
 

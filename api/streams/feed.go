@@ -117,7 +117,7 @@ func (f *Feed) take(ctx context.Context, line local.EventLine, live bool) error 
 		return nil
 	}
 	event, owner := f.stream.to.withOwner(line.Event)
-	if !f.stream.owners.Matches(owner) {
+	if event = f.stream.hideFromCompose(event); event == nil || !f.stream.owners.Matches(owner) {
 		return nil
 	}
 	one, key, err := decorate(f.stream.to.WithUserNames(event), f.Name)

@@ -150,7 +150,12 @@ func (a *Streams) hideMove(event []byte) []byte {
 		return event
 	}
 	about := e.Actor.Attributes
-	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(about[engine.LabelPlacement]) })
+	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement {
+		if l.IsDisplaced(e.Actor.ID) { // its label names its successor
+			return nil
+		}
+		return l.Placement(about[engine.LabelPlacement])
+	})
 	if p == nil || !p.IsMigrating() && p.Migrated == nil {
 		return event
 	}
@@ -163,4 +168,19 @@ func (a *Streams) hideMove(event []byte) []byte {
 		return wire.Set(event, "Actor/Attributes/name", own)
 	}
 	return event
+}
+
+// hideFromCompose returns an event as if a displaced container had none of compose's labels, or nil if the filters then miss it.
+func (s *eventStream) hideFromCompose(event []byte) []byte {
+	var e Event
+	if !bytes.Contains(event, []byte(wire.LabelProject)) || json.Unmarshal(event, &e) != nil {
+		return event
+	}
+	switch displaced := ledger.See(s.api.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(e.Actor.ID) }); {
+	case !displaced:
+		return event
+	case s.compose:
+		return nil
+	}
+	return wire.Edit(event, "Actor/Attributes", wire.WithoutCompose)
 }

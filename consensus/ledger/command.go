@@ -76,6 +76,7 @@ type Command struct {
 	Verify    *Verify    `json:"verify,omitempty"`
 	Revive    *Revive    `json:"revive,omitempty"`
 	Shelve    *Shelve    `json:"shelve,omitempty"`
+	Enlist    *Enlist    `json:"enlist,omitempty"`
 
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`

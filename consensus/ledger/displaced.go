@@ -39,6 +39,80 @@ func (l *Ledger) DisplacedAs(container string) *Displaced {
 	return nil
 }
 
+// IsDisplaced reports whether the container with this full ID is one that a successor has replaced, with or without a
+// placement of its own.
+func (l *Ledger) IsDisplaced(container string) bool {
+	p := l.PlacementOf(container)
+	return p != nil && p.Displaced || l.DisplacedAs(container) != nil
+}
+
+// DisplacedIDs returns the containers for which IsDisplaced is true. Some may have been removed.
+func (l *Ledger) DisplacedIDs() map[string]bool {
+	ids := map[string]bool{}
+	for _, d := range l.displaced {
+		ids[d.Container] = true
+	}
+	for _, p := range l.placements {
+		if p.Displaced {
+			ids[p.Container] = true
+		}
+	}
+	return ids
+}
+
+// RecordOf returns the record of a displaced container, also if that was recreated since, or nil.
+func (l *Ledger) RecordOf(t Target) *Displaced {
+	if p := t.Placement; p != nil && p.Displaced && len(p.Was) > 0 {
+		return l.DisplacedAs(p.Was[0].ID)
+	}
+	return l.DisplacedAs(t.Container)
+}
+
+// OldVolumes returns those of a displaced container's mounted volumes whose names do not lead to them any more: their owners,
+// by name.
+func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
+	if !l.IsDisplaced(t.Container) {
+		return nil
+	}
+	owners, d := map[string]string{}, l.RecordOf(t)
+	for _, name := range mounted {
+		o := l.Object(Volume, name)
+		wasRemoved := o == nil && d != nil && slices.Contains(d.Volumes, name)
+		if wasRemoved || o != nil && o.Home != t.Node && !o.Cache {
+			owners[name] = l.VolumeOwner(t.Node, name, t.Owner())
+		}
+	}
+	return owners
+}
+
+// wentToSuccessor reports whether the name of a volume on the node has gone to the successor of a displaced container, which
+// still has it. The ledger forgets the old instance when the node loses its data or leaves.
+func (l *Ledger) wentToSuccessor(node, volume string) bool {
+	return slices.ContainsFunc(l.displaced, func(d Displaced) bool {
+		p := l.placements[d.Placement]
+		return p != nil && d.Host == l.nodeName(node) && slices.Contains(d.Volumes, volume) && slices.Contains(p.Volumes, volume)
+	})
+}
+
+// IsLeftBehind reports whether a displaced container has had the volume's instance on the node, which is not its home.
+func (l *Ledger) IsLeftBehind(o *Object, node string) bool {
+	if i, there := o.Instance(node); !there || !i.Found || o.Kind != Volume || o.Home == node || o.Cache {
+		return false
+	}
+	return slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Host == l.nodeName(node) && slices.Contains(d.Volumes, o.Name) })
+}
+
+// NameOldUser returns the name of the displaced container on the node that has the namesake of its owner's volume, or "".
+func (l *Ledger) NameOldUser(node, volume string) string {
+	o := l.Object(Volume, volume)
+	for t := range l.targets(node) {
+		if d := l.RecordOf(t); d != nil && slices.Contains(d.Volumes, volume) && o != nil && o.Owner == t.Owner() {
+			return t.Name
+		}
+	}
+	return ""
+}
+
 // displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
@@ -71,6 +145,27 @@ func (l *Ledger) give(container, owner string) {
 	}
 }
 
+// takeGiven undoes give.
+func (l *Ledger) takeGiven(container string) {
+	l.given = maps.Clone(l.given)
+	if delete(l.given, container); len(l.given) == 0 {
+		l.given = nil // as after a snapshot
+	}
+}
+
+// disown makes the ID of a container mean that container again, and not the successor that has had it.
+func (l *Ledger) disown(container, successor string) {
+	l.expired = except(l.expired, func(id *string) bool { return *id == container })
+	isOld := func(was *Instance) bool { return was.ID == container }
+	l.changeLost(successor, func(p *Lost) { p.Placement.Was = except(p.Placement.Was, isOld) })
+	if old := l.placements[successor]; old != nil {
+		p := *old
+		p.Was = except(p.Was, isOld)
+		delete(l.containers, container)
+		l.replace(&p)
+	}
+}
+
 func (l *Ledger) shelve(c *Shelve) Result {
 	at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == c.Container && d.Shelved.IsZero() })
 	if at < 0 {
@@ -79,15 +174,9 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	l.displaced = slices.Clone(l.displaced)
 	d := &l.displaced[at]
 	d.Shelved, d.Host = l.at.UTC(), l.nodeName(c.Node)
-	l.expired = except(l.expired, func(id *string) bool { return *id == d.Container })
-	isOld := func(was *Instance) bool { return was.ID == d.Container } // its ID means it again
-	l.changeLost(d.Placement, func(p *Lost) { p.Placement.Was = except(p.Placement.Was, isOld) })
-	if old := l.placements[d.Placement]; old != nil {
-		p := *old
-		p.Was = except(p.Was, isOld)
-		delete(l.containers, d.Container)
+	l.disown(d.Container, d.Placement)
+	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)
-		l.replace(&p)
 	}
 	return Result{}
 }

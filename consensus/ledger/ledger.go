@@ -188,6 +188,8 @@ type Placement struct {
 	Migrated  *Migrated  `json:"migrated,omitempty"`
 	// Backup is set if another host is to keep a copy of its files.
 	Backup *Backup `json:"backup,omitempty"`
+	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
+	Displaced bool `json:"displaced,omitempty"`
 	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].
 	Holdup *Holdup `json:"holdup,omitempty"`
 }
@@ -331,6 +333,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.revive(c.Revive)
 	case c.Shelve != nil:
 		return l.shelve(c.Shelve)
+	case c.Enlist != nil:
+		return l.enlist(c.Enlist)
 	case c.Rename != nil:
 		return l.rename(c.Rename)
 	case c.Limit != nil:

@@ -113,7 +113,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies():
+	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies(), c.Enlist != nil:
 		return level16
 	case c.ofEvacuation(), c.ofMigration(), c.ofBackups():
 		return level15

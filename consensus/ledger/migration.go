@@ -286,6 +286,8 @@ func (l *Ledger) WhyTied(p *Placement) string {
 	switch {
 	case p.Gang() != nil:
 		return "it is a member of job " + p.Job.Name + ", which runs on several hosts at once"
+	case p.Displaced:
+		return "another container has taken its place"
 	case l.placements[p.Replaces] != nil || l.Successor(p) != nil:
 		return "it replaces another container, or is being replaced"
 	}

@@ -128,7 +128,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if s := c.Shelve; s != nil {
 		says(s.Node)
 	}
-	c.Entrust, c.Deposit, c.Verify, c.Shelve = nil, nil, nil, nil
+	if e := c.Enlist; e != nil {
+		says(e.Node)
+	}
+	c.Entrust, c.Deposit, c.Verify, c.Shelve, c.Enlist = nil, nil, nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

@@ -40,12 +40,22 @@ func (s *script) runBackup(verb string, a args) string {
 		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "shelve":
 		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on")}
+	case "enlist":
+		c.Enlist = newEnlist(a.word(0), a.word(1), a.key("on"))
+		c.Enlist.Successor, c.Enlist.Volumes, c.Enlist.Running = a.key("after"), a.keys["vol"], a.has("running")
 	}
 	data, err := Encode(c)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	return s.apply(data)
+}
+
+// newEnlist returns the command for a displaced container with a little memory.
+func newEnlist(name, container, node string) *Enlist {
+	c := &Enlist{Node: node, Displaced: true}
+	c.Placement, c.Container, c.Name, c.Request.Memory, c.Place.Memory = name, container, name, 1<<20, 1<<20
+	return c
 }
 
 func backupState(b *strings.Builder, l *Ledger) {

@@ -69,6 +69,7 @@ import (
 //	deposit PLACEMENT [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit]   from its keeper
 //	revive PLACEMENT
 //	shelve CONTAINER on=NODE
+//	enlist NAME CONTAINER on=NODE [after=PLACEMENT] [vol=NAME]... [running]
 //	chown USER [from=USER] [kind=KIND] [key=KEY]… [found=NODE:ID] [rename]
 //	adduser NAME ROLE
 //	owns USER            lists the user's things, with its own names of volumes
@@ -119,7 +120,7 @@ func (s *script) run(words []string) string {
 		return s.apply(data)
 	case "migrate", "proceed", "advanceto", "abort", "sweep":
 		return s.runMigration(words[0], a)
-	case "backup", "entrust", "deposit", "revive", "shelve":
+	case "backup", "entrust", "deposit", "revive", "shelve", "enlist":
 		return s.runBackup(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()

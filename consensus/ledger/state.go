@@ -109,6 +109,9 @@ func stateTransitions() []transition[State] {
 		{"Adopt", StateNone, StateResting}, // as it was, or because others have its place
 		{"Adopt", StateNone, StateWaiting},
 
+		{"Enlist", StateNone, StateResting},
+		{"Enlist", StateNone, StateHolding}, // it runs, and nobody else has its place
+
 		{"Gang", StateCalled, StateWaiting},  // its round is called off
 		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the line
 		{"Gang", StateWaiting, StateResting}, // another member has left the line
@@ -150,6 +153,7 @@ func presenceTransitions() []transition[Presence] {
 		{"Miss", PresenceReserved, PresenceNone},
 		{"Miss", PresenceMade, PresenceNone},
 		{"Adopt", PresenceNone, PresenceMade},
+		{"Enlist", PresenceNone, PresenceMade},
 
 		{"Gang", PresenceMoving, PresenceMade},
 	}

@@ -27,6 +27,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		starts   = resting + "release filler; migrate p to=n1 start;"
 		roams    = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
 		keeper   = "register n3 gpu3 cores=0-3 memory=8;"
+		stray    = "raise 16; observe n2 outsider=c:web; chown kim kind=container key=c;"
 		copied   = "backup p 60; entrust p to=n3; deposit p; revive p;"
 		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
@@ -69,6 +70,8 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{reserved + "miss n2 root=b p", "none none"},
 		{holding + "miss n2 root=b p; adopt n2 p:c:web", "holding made"},
 		{resting + "miss n2 root=b p; adopt n2 p:c:web", "resting made"},
+		{stray + "enlist p c on=n2", "resting made"},
+		{stray + "enlist p c on=n2 running", "holding made"},
 		{resting + "miss n2 root=b p; adopt n2 p:c:web running", "holding made"},
 		{waiting + "miss n1 root=b p; adopt n1 p:c:web", "waiting made"},
 		{waiting + "miss n1 root=b p; forget p; adopt n1 p:c:web", "resting made"},

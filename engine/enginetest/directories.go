@@ -32,17 +32,21 @@ func (t *Twin) Directories(parent, container string) (Directories, bool) {
 	}
 	d := Directories{Layer: b.layerDir(), Log: b.logFile(), Volumes: map[string]string{}}
 	for _, p := range b.places {
-		if t.objects.dirs[p.volume] == "" {
-			t.objects.dirs[p.volume] = filepath.Join(parent, "volumes", newID())
-			t.objects.files[p.volume].store(t.objects.dirs[p.volume])
-		}
-		d.Volumes[p.at] = t.objects.dirs[p.volume]
+		d.Volumes[p.at] = t.volumeDir(parent, p.volume)
 	}
 	return d, true
 }
 
-// UnusedVolume returns the directory of a volume, or "" if it has none or a container mounts it.
-func (t *Twin) UnusedVolume(name string) string {
+func (t *Twin) volumeDir(parent, name string) string {
+	if t.objects.dirs[name] == "" {
+		t.objects.dirs[name] = filepath.Join(parent, "volumes", newID())
+		t.objects.files[name].store(t.objects.dirs[name])
+	}
+	return t.objects.dirs[name]
+}
+
+// UnusedVolume returns the directory of a volume, or "" if it is missing or a container mounts it. For parent, see Directories.
+func (t *Twin) UnusedVolume(parent, name string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, b := range t.containers {
@@ -50,7 +54,10 @@ func (t *Twin) UnusedVolume(name string) string {
 			return ""
 		}
 	}
-	return t.objects.dirs[name]
+	if _, has := t.objects.volumes[name]; !has {
+		return ""
+	}
+	return t.volumeDir(parent, name)
 }
 
 func (b *box) layerDir() string { return filepath.Join(b.dir, "layer") }

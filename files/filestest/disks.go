@@ -64,7 +64,7 @@ func (d *Disks) UnusedVolume(ctx context.Context, name string) (string, error) {
 	if err := ctx.Err(); err != nil {
 		return "", err
 	}
-	return d.twin.UnusedVolume(name), nil
+	return d.twin.UnusedVolume(d.dir, name), nil
 }
 
 // Space implements [files.Disks].

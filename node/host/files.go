@@ -35,6 +35,9 @@ type Files interface {
 	PassLog(ctx context.Context, from, to string) error
 	// EmptyVolume removes the files of a volume that no container has.
 	EmptyVolume(ctx context.Context, name string) error
+	// IsVolumeUnused reports whether a plain volume exists that no container has. SwapVolumes exchanges the files of two such.
+	IsVolumeUnused(ctx context.Context, name string) (bool, error)
+	SwapVolumes(ctx context.Context, a, b string) error
 	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
 	KeepBallast(ctx context.Context) error
 	FreeBallast(ctx context.Context) bool

@@ -1,0 +1,191 @@
+package local
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/engine"
+)
+
+// A placement names only the volumes that its container has asked for by name. So the holder asks its engine what a container
+// really mounts: also the volumes of other containers, and anonymous ones.
+
+// volumes returns the names of the volumes in an inspection, or in the row of a list.
+func (m *mounts) volumes() (names []string) {
+	for _, one := range m.Mounts {
+		if one.Type == "volume" && one.Name != "" { // the body of a create has no such name
+			names = append(names, one.Name)
+		}
+	}
+	return names
+}
+
+// anonymousVolumes returns those of them that the engine has named.
+func (m *mounts) anonymousVolumes() []string {
+	return slices.DeleteFunc(m.volumes(), func(name string) bool { return !engine.AnonymousName.MatchString(name) })
+}
+
+// checkVolumes returns an error if one of an inspected container's volumes belongs to another user than the owner of p by now.
+func (l *Local) checkVolumes(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
+	var makers map[string]string
+	if names := has.anonymousVolumes(); len(names) > 0 && ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) bool { return lg.HasGiven(l.Cfg.Self) }) {
+		if makers, err = l.findMakers(ctx, names); err != nil {
+			return err
+		}
+	}
+	for _, name := range has.volumes() {
+		owner := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) string { return lg.VolumeOwner(l.Cfg.Self, name, makers[name]) })
+		if owner != "" && owner != p.Owner && !slices.Contains(shared.Volumes(), name) {
+			return refuseOthers(ledger.Volume, name, owner)
+		}
+	}
+	return nil
+}
+
+// admitVolumes is checkVolumes for the containers whose volumes the owner of p, which may be nil, is about to reach.
+func (l *Local) admitVolumes(ctx context.Context, p *ledger.Placement, containers ...string) error {
+	g, shared, err := l.rulesFor(p)
+	if g == nil {
+		return err
+	}
+	for _, container := range containers {
+		var has mounts
+		if err := l.Inspect(ctx, url.PathEscape(container), &has); err != nil {
+			return err
+		}
+		if err := l.checkVolumes(ctx, p, shared, &has); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// admitEntry returns an error if no new process or session may enter a container, because a volume has changed its owner
+// since the start.
+func (l *Local) admitEntry(ctx context.Context, container string) error {
+	p, err := l.findRuled(ctx, container)
+	if err != nil {
+		return err
+	}
+	return l.admitVolumes(ctx, p, container)
+}
+
+// findMakers returns the owners of anonymous volumes, by name: that of the oldest container that mounts each. It asks for the
+// volumes with these names, or without names for all.
+func (l *Local) findMakers(ctx context.Context, names []string) (map[string]string, error) {
+	query := url.Values{"all": {"1"}}
+	if len(names) > 0 {
+		query.Set("filters", wire.Filters{"volume": names}.String())
+	}
+	var list []struct {
+		mounts
+		ID      string
+		Created int64
+	}
+	if err := l.readEngine(ctx, wire.PathContainers+"?"+query.Encode(), "its containers", &list); err != nil {
+		return nil, err
+	}
+	owners, oldest := map[string]string{}, map[string]time.Time{}
+	l.Cfg.Log.View(func(lg *ledger.Ledger) {
+		for _, c := range list { // newest first
+			owner, created := lg.OutsiderOwners()[c.ID], time.Unix(c.Created, 0)
+			if p := lg.PlacementOf(c.ID); p != nil {
+				owner, created = p.Owner, p.Created // also if it was recreated since
+			}
+			for _, name := range c.anonymousVolumes() {
+				if at, seen := oldest[name]; !seen || !created.After(at) {
+					owners[name], oldest[name] = owner, created
+				}
+			}
+		}
+	})
+	if len(names) > 0 {
+		maps.DeleteFunc(owners, func(name, _ string) bool { return !slices.Contains(names, name) })
+	}
+	return owners, nil
+}
+
+// watchAnonymous is called before containers are removed, with names as for findMakers. The caller must call keep after the
+// removal: the volumes then stay with their owners. Administrators reach all volumes without that.
+func (l *Local) watchAnonymous(ctx context.Context, names []string) (keep func() error) {
+	before, err := l.findMakers(ctx, names)
+	maps.DeleteFunc(before, func(_, owner string) bool { return l.gateFor(owner) == nil })
+	return func() error {
+		if len(before) == 0 {
+			return err
+		}
+		now, err := l.findMakers(ctx, names)
+		maps.DeleteFunc(before, func(name, owner string) bool { return now[name] == owner })
+		if err != nil || len(before) == 0 {
+			return err
+		}
+		return l.Cfg.Node.KeepAnonymous(ctx, before)
+	}
+}
+
+// watchVolumes is watchAnonymous for all volumes that only one container leads to. With remove, the user has asked that they
+// go with the container.
+func (l *Local) watchVolumes(ctx context.Context, container string, remove bool) (keep func() error) {
+	var t ledger.Target
+	displaced := false
+	l.Cfg.Log.View(func(lg *ledger.Ledger) {
+		t, _ = lg.Resolve(container)
+		displaced = lg.IsDisplaced(container)
+	})
+	var has mounts
+	if displaced || l.gateFor(t.Owner()) != nil {
+		if err := l.Inspect(ctx, container, &has); err != nil {
+			return func() error { return err }
+		}
+	}
+	keepAnonymous := func() error { return nil }
+	if names := has.anonymousVolumes(); len(names) > 0 {
+		keepAnonymous = l.watchAnonymous(ctx, names)
+	}
+	old := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) map[string]string { return lg.OldVolumes(t, has.volumes()) })
+	return func() error {
+		err := keepAnonymous()
+		for name, whose := range old {
+			var failed error
+			if remove && whose == t.Owner() {
+				_, failed = l.Cfg.Engine.RemoveVolume(ctx, name)
+			} else {
+				failed = l.Cfg.Node.KeepOldVolume(ctx, name, whose)
+			}
+			err = errors.Join(err, failed)
+		}
+		return err
+	}
+}
+
+// readEngine reads the engine's answer about something. If the engine does not know the thing, it leaves into as it is.
+func (l *Local) readEngine(ctx context.Context, path, about string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, mountsTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, wire.Get, "http://ddocker"+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := l.Engine.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("ask the Docker Engine of %s about %s: %w", l.Cfg.Name, about, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound {
+		return nil
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("ask the Docker Engine of %s about %s: %s", l.Cfg.Name, about, wire.ReadError(resp))
+	}
+	return json.NewDecoder(http.MaxBytesReader(nil, resp.Body, wire.MaxAnswer)).Decode(into)
+}

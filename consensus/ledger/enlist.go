@@ -1,0 +1,90 @@
+package ledger
+
+import (
+	"slices"
+
+	"ddocker/sched"
+)
+
+// A container that the cluster has made can have an owner and no placement: it is displaced, a restored snapshot is older than
+// the container, or an administrator has given away what a move left behind. Such a container is a stray. The users' rules
+// hang on placements, so the stray's host gives it one.
+
+// Enlist gives a stray a placement, which rests unless the container runs. Only the stray's node sends it.
+type Enlist struct {
+	Node string `json:"node"`
+	// Returned has the ID of the new placement. Successor is the one that the container's label goes on naming.
+	Returned
+	Successor string `json:"successor,omitempty"`
+	Image     string `json:"image"`
+	// Request is what the container needs at each start, and Place what it was made with.
+	Request  sched.Request `json:"request"`
+	Place    sched.Grant   `json:"place"`
+	Networks []string      `json:"networks,omitempty"`
+	Volumes  []string      `json:"volumes,omitempty"`
+	// Project is its compose project. AutoRemove and Displaced are as in Placement.
+	Project    string `json:"project,omitempty"`
+	AutoRemove bool   `json:"autoRemove,omitempty"`
+	Displaced  bool   `json:"displaced,omitempty"`
+}
+
+// MayEnlist reports whether a stray can get a placement now. It cannot before all nodes read Enlist, nor while it is about to
+// be shelved or adopted.
+func (l *Ledger) MayEnlist(container string) bool {
+	if d := l.DisplacedAs(container); d != nil && d.Shelved.IsZero() {
+		return false
+	}
+	if p := l.PlacementOf(container); p != nil && (p.Container == container || p.IsMigrating()) {
+		return false
+	}
+	isLost := slices.ContainsFunc(l.lost, func(p Lost) bool { return p.Placement.Container == container })
+	return l.level >= level16 && l.given[container] != "" && !isLost
+}
+
+func (l *Ledger) enlist(c *Enlist) Result {
+	n := l.nodes[c.Node]
+	switch {
+	case n == nil:
+		return refuse(Unknown, "node %s is not in the cluster", c.Node)
+	case c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil:
+		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
+	case c.Request.Check() != nil || len(c.Request.Ports) != len(c.Place.Ports):
+		return refuse(Invalid, "the request of a stray is invalid")
+	case !l.MayEnlist(c.Container) || l.NameHeld(c.Name) || !slices.Contains([]string{"", c.Successor}, l.containers[c.Container]):
+		return refuse(Conflict, "container %s has no place on host %s yet: try again in a moment", c.Name, n.Name)
+	}
+	p := &Placement{
+		ID: c.Placement, Node: c.Node, Image: c.Image, Owner: l.given[c.Container], Request: c.Request, Last: &c.Place,
+		Created: l.at.UTC(), Given: l.at.UTC(), Written: true, Networks: c.Networks, AutoRemove: c.AutoRemove, Displaced: c.Displaced,
+		Volumes: except(c.Volumes, func(name *string) bool { return l.Object(Volume, *name) == nil }),
+	}
+	if c.Project != "" {
+		p.Labels = map[string]string{labelProject: c.Project}
+	}
+	p.Request.Host, p.Request.HostReason = n.Name, "its files are there"
+	l.disown(c.Container, c.Successor)
+	l.takeGiven(c.Container)
+	l.adoptContainer(c.Node, p, c.Returned)
+	return Result{Placement: l.placements[p.ID]}
+}
+
+// RefuseStray refuses the start of a stray without a placement, unless the very cores, memory and GPUs that it was made with
+// are free.
+func (l *Ledger) RefuseStray(c *Enlist) *Refusal {
+	if l.nodes[c.Node] == nil {
+		return refuse(Unknown, "node %s is not in the cluster", c.Node).Refusal
+	}
+	n := *l.nodes[c.Node]
+	n.Observed.Containers = except(n.Observed.Containers, func(o *Outsider) bool { return o.ID == c.Container })
+	r := sched.Request{MilliCPU: c.Place.MilliCPU, Cores: c.Place.Cores, Memory: c.Place.Memory}
+	for _, uuid := range c.Place.GPUs {
+		r.GPUs = append(r.GPUs, sched.GPUWish{UUID: uuid})
+	}
+	lack, fits := sched.Fit(l.without(&n, ""), &r)
+	if fits {
+		return nil
+	}
+	refusal := l.cannotWake(&Placement{Name: c.Name, Node: c.Node, Request: r, Last: &c.Place}, lack)
+	refusal.Prospect = "" // it can neither wait nor move
+	return refusal
+}

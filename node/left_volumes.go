@@ -1,0 +1,109 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/host"
+)
+
+// Two kinds of volumes can only be reached through their container: anonymous ones, and those of a displaced container, whose
+// names have gone to its successor's. When the container goes, they become ordinary volumes of their owner.
+
+// KeepAnonymous records the owners of anonymous volumes, by the volumes' names. It skips those that the engine has removed.
+func (n *Node) KeepAnonymous(ctx context.Context, owners map[string]string) error {
+	has, err := n.Cfg.Engine.Volumes(ctx)
+	for _, name := range slices.Sorted(maps.Keys(owners)) {
+		if has[name] != "" && n.object(ledger.Volume, name) == nil {
+			err = errors.Join(err, n.giveVolume(name, owners[name]))
+		}
+	}
+	return err
+}
+
+// giveVolume records a volume of this engine that the ledger does not have as the owner's. It stays on this host.
+func (n *Node) giveVolume(name, owner string) error {
+	found := map[string]ledger.Instance{name: {Node: n.Cfg.ID, ID: name}}
+	_, err := n.record(ledger.Command{Chown: &ledger.Chown{To: owner, Kind: ledger.Volume, Keys: []string{name}, Found: found, Rename: true}})
+	return err
+}
+
+// KeepOldVolume gives a volume of a displaced container that is gone a name of its own.
+func (n *Node) KeepOldVolume(ctx context.Context, name, owner string) error {
+	if err := n.furnishing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.furnishing.Release()
+	return n.renameVolume(ctx, name, owner)
+}
+
+// settleOldVolume is KeepOldVolume after a crash, or a removal with plain docker. It waits a while, because a user's removal may be
+// under way that takes the volume along. The caller must hold furnishing.
+func (n *Node) settleOldVolume(ctx context.Context, o *ledger.Object) {
+	unused, err := n.Cfg.Files.IsVolumeUnused(ctx, o.Name)
+	switch since, seen := n.nameless[o.Index]; {
+	case !unused:
+		delete(n.nameless, o.Index)
+	case !seen:
+		n.nameless[o.Index] = time.Now()
+	case time.Since(since) >= host.Grace:
+		err = n.renameVolume(ctx, o.Name, o.Owner)
+	}
+	if err != nil {
+		n.Log.Warn("the volume of an old container has no name of its own yet", "volume", o.Name, "err", err)
+	}
+}
+
+// renameVolume moves the files of a volume that no container has into a new one, NAME-on-HOST, and removes the empty rest. The
+// files move in one step, so a crash leaves at most an empty volume too many. The caller must hold furnishing.
+func (n *Node) renameVolume(ctx context.Context, name, owner string) error {
+	if unused, err := n.Cfg.Files.IsVolumeUnused(ctx, name); !unused {
+		return err
+	}
+	has, err := n.Cfg.Engine.Volumes(ctx)
+	if err != nil {
+		return err
+	}
+	free := n.nameWithHost(name)
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for try := 2; has[free] != "" || l.VolumeNamed(free) != nil; try++ {
+			free = n.nameWithHost(name) + "-" + strconv.Itoa(try)
+		}
+	})
+	if owner != "" {
+		if err := n.giveVolume(free, owner); err != nil {
+			return err
+		}
+	}
+	body, _ := json.Marshal(map[string]string{"Name": free}) // cannot fail
+	status, reply, err := n.Cfg.Engine.CreateVolume(ctx, body)
+	if err == nil && status != host.StatusCreated {
+		err = fmt.Errorf("create volume %s: %s", free, reply)
+	}
+	if err == nil {
+		err = n.Cfg.Files.SwapVolumes(ctx, name, free)
+	}
+	empty := free
+	if err == nil {
+		n.Log.Info("the volume of a removed old container has a name of its own", "was", name, "volume", free)
+		empty = name
+	}
+	return errors.Join(err, n.discard(ctx, ledger.Leftover{Kind: ledger.Volume, Name: empty, Instance: ledger.Instance{ID: empty}}))
+}
+
+// refuseNamesake returns the refusal of a volume that cannot come to this host, because the engine has another one of its name.
+func (n *Node) refuseNamesake(name string) error {
+	old := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(n.Cfg.ID, name) })
+	if old == "" {
+		return fmt.Errorf(`host %s has another volume of the name %s, which only its own Docker Engine shows: an admin must save its files and remove it there, with plain docker`, n.Cfg.Name, name)
+	}
+	return fmt.Errorf(`host %s has another volume of the name %s, that of the old container %s: save that container's own files with "ddocker cp %s:PATH .", and remove it with "ddocker rm %s", which keeps the volume as %s`,
+		n.Cfg.Name, name, old, old, old, n.nameWithHost(name))
+}
