@@ -181,11 +181,12 @@ func TestARestoreWithoutRoomForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) 
 
 func TestAKeeperNoticesWhatItHasLost(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
-		s.wantStages(keeper)
-		s.must(os.RemoveAll(s.stagesOn(keeper)[0]))
+		first := s.keeper()
+		s.wantStages(first)
+		s.must(os.RemoveAll(s.stagesOn(first)[0]))
 		time.Sleep(sweptWithin)
-		s.wantInBackup("nb", "/data/work", "first") // a new copy
+		s.wantInBackup("nb", "/data/work", "first")
+		keeper := s.hosts[3-slices.Index(s.hosts, first)] // whose disk has lost nothing
 		s.wantStages(keeper)
 
 		s.loseDisk()

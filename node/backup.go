@@ -146,7 +146,8 @@ func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool
 	rules.Host = ""
 	cost := func(n *ledger.Node) []int {
 		_, admitted := rules.Admits(l.Host(n.Node))
-		return []int{unless(admitted), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
+		hasLost := slices.ContainsFunc(p.Backup.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
+		return []int{unless(admitted), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
 	}
 	return slices.MinFunc(nodes, func(a, b *ledger.Node) int { return slices.Compare(cost(a), cost(b)) }).Node
 }

@@ -147,9 +147,12 @@ func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placeme
 
 func (l *Ledger) verify(c *Verify) Result {
 	mark := func(b *Backup, has *Copy) {
-		if has.Loss = c.Loss; c.Loss != "" {
-			b.Asked = l.index
-			b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.nodeName(c.Node), c.Loss), l.at)
+		if has.Loss = c.Loss; c.Loss == "" {
+			return
+		}
+		b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.nodeName(c.Node), c.Loss), l.at)
+		if b.Asked = l.index; b.Keeper.Node == c.Node { // its disk is suspect, so the holder chooses again
+			b.Keeper = Keeper{}
 		}
 	}
 	if old := l.placements[c.Placement]; old != nil && !old.IsReviving() {

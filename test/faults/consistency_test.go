@@ -36,7 +36,7 @@ func TestEveryCopyOfABusyProgramIsSoundOrMarked(t *testing.T) {
 	if got := h.Run("sh", "-c", withSQLite); got.Code != 0 {
 		t.Fatalf("%+v", got)
 	}
-	h.DDocker(t, "commit", "base", "sqlite")
+	h.DDocker(t, "commit", "base", "sqlite:latest")
 	for _, p := range []struct {
 		name, program string
 		check         func(dir string) error
