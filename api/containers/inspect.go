@@ -46,6 +46,10 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 		if private {
 			text = hideValues(text)
 		}
+		if p := t.Placement; p != nil && p.Job != nil && p.Owner != a.Who(c).Name && strings.HasPrefix(c.UserAgent(), "ddocker/") {
+			// An older submit takes any job for its own whose members have the hash of its command.
+			text = wire.Set(text, "Config/Labels/"+types.LabelSubmit, "")
+		}
 		answer.Body.Reset()
 		answer.Body.Write(text)
 	} else if answer.Status == http.StatusOK && private {

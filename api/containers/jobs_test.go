@@ -3,6 +3,7 @@ package containers_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -167,6 +168,26 @@ func TestGangsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 		for _, path := range []string{types.PathJobs, "/ddocker/queue", "/ddocker/why/mine"} {
 			if got := h.Want(http.StatusOK, "mine", wire.Get, path, "").Body; strings.Contains(got, "secret") || strings.Contains(got, "bob") {
 				t.Errorf("%s shows %s", path, got)
+			}
+		}
+	})
+}
+
+func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		w.As("bob", "member")
+		h.Create("eval", member("eval", `,"`+types.LabelSubmit+`":"cafe1234"`, ""))
+		for user, own := range map[string]bool{"bob": true, "boss": false} {
+			w.As(user, map[bool]ledger.Role{true: ledger.Member, false: ledger.Admin}[own])
+			for _, path := range []string{types.PathJobs, types.PathJobs + "/eval"} {
+				h.Want(http.StatusOK, fmt.Sprint(`"Own":`, own), wire.Get, path, "")
+			}
+			r, got := httptest.NewRequest(wire.Get, "http://docker/containers/eval/json", nil), httptest.NewRecorder()
+			r.Header.Set("User-Agent", "ddocker/1")
+			if h.API.ServeHTTP(got, r); got.Code != http.StatusOK || strings.Contains(got.Body.String(), "cafe1234") != own {
+				t.Errorf("an older submit of %s gets %s", user, got.Body)
 			}
 		}
 	})
