@@ -199,3 +199,15 @@ func TestAnInheritedVolumeIsCheckedAtEveryUse(t *testing.T) {
 		o.wantFiles(volume)
 	})
 }
+
+func TestAMoveDoesNotCarryAnAnonymousVolumeThatWasGivenAway(t *testing.T) {
+	withAnonymous(t, func(o *owned, volume string) {
+		o.chown("to=bob&kind=volume&names=" + volume)
+		o.do(wire.Post, "/ddocker/containers/db/move", `{"host":"n1"}`)
+		time.Sleep(time.Minute)
+		o.Hosts[0].Want(http.StatusOK, "belongs to another user by now", wire.Get, "/ddocker/containers/db/move", "")
+		o.Hosts[0].Want(http.StatusForbidden, "belongs to bob", wire.Get, "/containers/db/archive?path=/data", "")
+		o.As("bob", ledger.Member)
+		o.wantFiles(volume)
+	})
+}

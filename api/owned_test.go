@@ -62,6 +62,9 @@ func containerRoutes() map[string]reach {
 		"GET " + types.PathRevive: nothing, "POST " + types.PathRevive: nothing,
 		"POST " + types.PathDial: nothing, "POST " + types.PathListen: nothing, "POST " + types.PathAccept: nothing,
 		"POST " + types.PathPorts: nothing, "POST " + types.PathSessionLogin: nothing,
+
+		// These read a copy, not the container. The tests of backups show whose volumes they hand out.
+		"HEAD " + types.PathBackupArchive: nothing, "GET " + types.PathBackupArchive: nothing,
 	}
 }
 

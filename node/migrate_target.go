@@ -80,6 +80,9 @@ func (n *Node) copyMost(p *ledger.Placement, m *migration) error {
 
 // pull is one pass over the files of a placement that is still its source's.
 func (n *Node) pull(p *ledger.Placement, m *migration, final bool) (sent int64, err error) {
+	if refusal := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseGivenAnonymous(p) }); refusal != nil {
+		return 0, finalError{refusal}
+	}
 	before := m.received.Load()
 	pulled, err := n.Cfg.Files.Pull(m.ctx, files.Pull{
 		Stage: stageName(m.id), From: files.Source{Node: p.Node, Container: p.Container}, Parts: partsOf(p.Migration), Final: final,

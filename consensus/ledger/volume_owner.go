@@ -1,5 +1,7 @@
 package ledger
 
+import "slices"
+
 // VolumeOwner returns the user for whom a volume of a node's engine takes room. The ledger does not have
 // anonymous volumes, nor those made outside the cluster: these count for mounter, the owner of a container
 // that mounts the volume.
@@ -21,4 +23,19 @@ func (l *Ledger) HasGiven(node string) bool {
 		}
 	}
 	return false
+}
+
+// RefuseGivenAnonymous refuses a migration that would carry an anonymous volume that another user has been given. On the target
+// its files would be in a new volume of the container's owner. The holder checks the volumes that the placement names.
+func (l *Ledger) RefuseGivenAnonymous(p *Placement) *Refusal {
+	now := l.placements[p.ID]
+	if now == nil || now.Owner == "" || l.RoleOf(now.Owner) == Admin {
+		return nil
+	}
+	for _, v := range p.Migration.Volumes {
+		if whose := l.VolumeOwner(p.Source(), v.Name, now.Owner); whose != "" && whose != now.Owner && !slices.Contains(p.Volumes, v.Name) {
+			return refuse(Conflict, `the volume at %s belongs to another user by now: an admin can give both to one user with "ddocker chown"`, v.At).Refusal
+		}
+	}
+	return nil
 }
