@@ -154,12 +154,12 @@ func TestAnAnonymousVolumeBelongsToTheOwnerOfItsContainer(t *testing.T) {
 		}
 		volume := volumeOf("db")
 		chown(w, http.StatusOK, "", "to=bob&kind=container&names=db")
-		for _, user := range []string{"carol", "bob"} { // as compose does when it replaces the container
-			w.As(user, ledger.Member)
-			n1.Create(user, apitest.BodyWithVolume(volume))
-			if p := w.Placement(user); (volumeOf(user) == volume && p.Node == w.Placement("db").Node) != (user == "bob") {
-				t.Errorf("%s gets the volume %s on %s", user, volumeOf(user), p.Node)
-			}
+		w.As("carol", ledger.Member)
+		n1.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/containers/create", apitest.BodyWithVolume(volume))
+		w.As("bob", ledger.Member)
+		n1.Create("new", apitest.BodyWithVolume(volume)) // as compose does when it replaces the container
+		if p := w.Placement("new"); volumeOf("new") != volume || p.Node != w.Placement("db").Node {
+			t.Errorf("bob gets the volume %s on %s", volumeOf("new"), p.Node)
 		}
 	})
 }
