@@ -152,7 +152,7 @@ func listGaps(offer *types.Revival) (gaps []string) {
 		gaps = append(gaps, "Not in the copy: "+o.String())
 	}
 	if offer.Newer != "" {
-		gaps = append(gaps, "A newer container has the name "+offer.Name+": it is stopped, and kept as "+nameNewer(offer)+".")
+		gaps = append(gaps, "A newer container has taken the place of "+offer.Name+": it is stopped, and kept as "+nameNewer(offer)+".")
 	}
 	if offer.Formerly != "" {
 		gaps = append(gaps, "Another container has the name "+offer.Formerly+": the restored one is called "+offer.Name+".")

@@ -81,6 +81,8 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 			return nil, ledger.RefuseNewer(p.Name)
 		}
 		offer.Newer = newer.Container
+	} else if twin := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.FindComposeTwin(p) }); twin != nil && plan.Lost && a.Hosts.Answers(twin.Node) {
+		offer.Newer = twin.Container
 	}
 	if !plan.Lost && a.Cfg.SilentSince != nil {
 		offer.Since = a.Cfg.SilentSince(p.Node)

@@ -129,7 +129,7 @@ type Revival struct {
 	// in their place. Binds are the paths at which it mounts directories of its host.
 	Empty, Unnamed, Binds []string `json:",omitempty"`
 	// Formerly is the old name, if another user's container has that by now. Newer is the ID of the owner's own container that
-	// has the name by now, which the client must stop and rename first.
+	// has the name or the place in a compose project by now, which the client must stop and rename first.
 	Formerly, Newer string `json:",omitempty"`
 	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
 	// volumes that cannot have their old ones. Both are by the old names.

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -117,8 +118,12 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Backup.Copy.At}
+	oldNames := map[string]string{}
+	for old, name := range m.Revival.Renamed {
+		oldNames[name] = old
+	}
 	for _, v := range m.Volumes {
-		d.Volumes = append(d.Volumes, v.Name)
+		d.Volumes = append(d.Volumes, cmp.Or(oldNames[v.Name], v.Name))
 		o := l.Object(Volume, v.Name)
 		if o == nil {
 			continue
@@ -132,6 +137,29 @@ func (l *Ledger) displace(p *Placement) {
 	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
 	l.give(d.Container, p.Owner)
 	p.Backup = newBackup(p.Backup.Every)
+	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
+		aside := *twin
+		aside.Displaced = true
+		l.replace(&aside)
+	}
+}
+
+// FindComposeTwin returns the placement that compose has created in place of p while that was lost, or nil.
+func (l *Ledger) FindComposeTwin(p *Placement) (twin *Placement) {
+	const labelNumber = "com.docker.compose.container-number"
+	if p.Displaced || p.Labels[labelNumber] == "" {
+		return nil
+	}
+	for _, q := range l.placements {
+		differs := func(label string) bool { return q.Labels[label] != p.Labels[label] }
+		if q.ID == p.ID || q.Owner != p.Owner || q.Displaced || q.AutoRemove || !q.IsMade() || slices.ContainsFunc([]string{labelProject, labelService, labelNumber}, differs) {
+			continue
+		}
+		if twin == nil || q.ID < twin.ID {
+			twin = q
+		}
+	}
+	return twin
 }
 
 // give makes a container without a placement a user's.
