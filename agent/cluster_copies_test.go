@@ -99,6 +99,7 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 		})
 		s.wantStages(keeper, s.keeper())
 		wantBoth("third")
+		s.wantError(keeper.post("/ddocker/leave", nil), "the last consistent copies of containers (nb)")
 
 		s.copyNow()
 		if is := s.backup(); is.Consistency != types.Consistent || is.Sound != nil {
@@ -204,6 +205,13 @@ func TestAKeeperNoticesWhatItHasLost(t *testing.T) {
 			t.Errorf("with most of its files back: %+v", is)
 		}
 		s.wantInBackup("nb", "/work", "first")
+
+		kim := s.entry.dockerOf("kim")
+		s.must(errors.Join(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{}), os.RemoveAll(stage)))
+		time.Sleep(sweptWithin)
+		if s.must(s.call(http.MethodDelete, types.PathBackup, "force=1", nil)); len(s.listBackups("kim")) > 0 {
+			t.Errorf("the record of a missing copy stays: %q", s.listBackups("kim"))
+		}
 	})
 }
 
@@ -274,12 +282,13 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 		kim := s.entry.dockerOf("kim")
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		create := func(name, replaces string) string {
-			labels := map[string]string{types.LabelBackup: "24h", wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.replace": replaces}
+			labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.replace": replaces}
 			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, name)
 			s.must(err)
 			return made.ID
 		}
 		old := create("nb", "")
+		s.must(s.call(http.MethodPost, types.PathBackup, "every=24h", nil))
 		s.copyNow()
 		first := s.backup().Copy
 		next := create(old[:12]+"_nb", "nb")

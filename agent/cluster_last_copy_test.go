@@ -159,7 +159,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		keeper.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(keeper.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil), "No such container") // its record is lost
+		s.wantError(keeper.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil), "no other host has a copy") // the record of its stage is lost
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
 			t.Errorf("the keeper has %q", copies)
 		}

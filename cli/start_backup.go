@@ -41,6 +41,9 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 			query.Set(types.QueryDiscard, "true")
 		}
 		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
+			if o.fromBackup {
+				a.tellLastCopies(ctx, cluster, name)
+			}
 			return cmp.Or(failed, err)
 		}
 		p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}

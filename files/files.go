@@ -78,5 +78,8 @@ var ErrIncomplete = errors.New("there is no complete copy of the files")
 // ErrDamaged means that files of a stage were removed or changed.
 var ErrDamaged = errors.New("the copy is damaged")
 
+// ErrUncounted means that a stage is there, and that it is not known how many files it should have.
+var ErrUncounted = errors.New("the files of the copy were not counted")
+
 // ErrMounted means that a volume is a mount point, or has one.
 var ErrMounted = errors.New("something of the host is mounted in it")

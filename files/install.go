@@ -141,9 +141,7 @@ func (s *Store) swapIn(ctx context.Context, w swap) error {
 	if err := tree.CopyLabel(w.Target, w.Staged); err != nil {
 		return err
 	}
-	err := w.exchange()
-	// Another file system or project quota, a mount point, or a file system that cannot exchange.
-	if !errors.Is(err, unix.EXDEV) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.EINVAL) {
+	if err := w.exchange(); !cannotExchange(err) {
 		return err
 	}
 	if err := s.copyTree(ctx, w, w.Target, w.saved()+".new"); err != nil {
@@ -153,6 +151,12 @@ func (s *Store) swapIn(ctx context.Context, w swap) error {
 		return err
 	}
 	return s.copyTree(ctx, w, w.Staged, w.Target)
+}
+
+// cannotExchange reports whether an error means another file system or project quota, a mount point, or a file system that
+// cannot exchange directories.
+func cannotExchange(err error) bool {
+	return errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EINVAL)
 }
 
 func (w swap) exchange() error {

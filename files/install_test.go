@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"testing"
+
+	"ddocker/files"
 )
 
 func TestAContainerArrivesWithoutTheOldDriversSettings(t *testing.T) {
@@ -19,6 +21,7 @@ func TestAContainerArrivesWithoutTheOldDriversSettings(t *testing.T) {
 				t.Errorf("%s has %v: %v", layer, left, err)
 			}
 		}
-		must(t, w.to.Retract(ctx, "s-1"), w.to.Verify(ctx, "s-1"))
+		must(t, w.to.Retract(ctx, "s-1"))
+		checkIs(t, w.to.Verify(ctx, "s-1"), files.ErrUncounted)
 	})
 }

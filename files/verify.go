@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ func (r *record) count(ctx context.Context, generation int, volumes []string) (s
 }
 
 // Verify checks that a stage has as many files and bytes as its last pass has left. It returns [ErrIncomplete] if the stage
-// is gone, and [ErrDamaged] if the numbers differ. Any other error is no verdict. It reads no file, but looks at each.
+// is gone, and [ErrDamaged] if the numbers differ. Other errors, such as [ErrUncounted], are no verdict. It reads no file, but looks at each.
 func (s *Store) Verify(ctx context.Context, stage string) error {
 	done, err := s.takeTurn(ctx, stage)
 	if err != nil {
@@ -36,7 +37,7 @@ func (s *Store) Verify(ctx context.Context, stage string) error {
 	}
 	r, err := s.readRecord(stage)
 	if err != nil || r.Count == nil || r.Installation != nil {
-		return err
+		return cmp.Or(err, ErrUncounted)
 	}
 	has, err := r.count(ctx, r.Generation, r.Volumes)
 	if err == nil && has != *r.Count {

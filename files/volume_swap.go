@@ -12,8 +12,8 @@ func (s *Store) IsVolumeUnused(ctx context.Context, name string) (bool, error) {
 	return dir != "", err
 }
 
-// SwapVolumes exchanges the files of two unused volumes in one step, and returns when that is on the disk. Engines cannot
-// rename a volume.
+// SwapVolumes gives the files of the unused volume a to the empty volume b, and returns when that is on the disk. Engines
+// cannot rename a volume. If the two cannot be exchanged in one step, a keeps its files.
 func (s *Store) SwapVolumes(ctx context.Context, a, b string) error {
 	first, errFirst := s.cfg.Disks.UnusedVolume(ctx, a)
 	second, errSecond := s.cfg.Disks.UnusedVolume(ctx, b)
@@ -23,5 +23,9 @@ func (s *Store) SwapVolumes(ctx context.Context, a, b string) error {
 	if first == "" || second == "" {
 		return fmt.Errorf("volume %s or %s is in use", a, b)
 	}
-	return swap{Staged: first, Target: second}.exchange()
+	w := swap{Staged: first, Target: second}
+	if err := w.exchange(); !cannotExchange(err) {
+		return err
+	}
+	return s.copyTree(ctx, w, first, second)
 }

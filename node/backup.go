@@ -246,8 +246,7 @@ func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
 // IsForeignStage reports whether a stage is the backup of a container that the cluster does not know. It may be the last copy,
 // as after the loss of all data directories.
 func (n *Node) IsForeignStage(stage string) bool {
-	name, isBackup := strings.CutPrefix(stage, ledger.BackupStages)
-	placement, _, _ := strings.Cut(name, "-")
+	placement, isBackup := ledger.StagedPlacement(stage)
 	return isBackup && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		return !l.Placement(placement).IsMade() && !slices.Contains(neededStages(l, n.Cfg.ID), stage)
 	})

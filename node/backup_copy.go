@@ -120,6 +120,8 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement, next ledger.K
 // container has mounted it since, but not if it was given to another user.
 func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
 	switch {
+	case l.HasLastCopyOfVolume(p):
+		return nil, fmt.Errorf(`one of its volumes is lost, and a new copy would replace the last one of those files: %s`, l.AdviseRestore(p))
 	case has.AutoRemove:
 		return nil, errors.New("it runs with --rm, so it goes with its files when it ends")
 	case has.Joins:

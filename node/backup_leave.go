@@ -15,7 +15,7 @@ import (
 // originalTimeout is how long a host that leaves waits for the holders of its copies.
 const originalTimeout = 5 * time.Second
 
-// FindLastCopies returns the stages that this host must keep when it leaves the cluster, because no host shows their containers.
+// FindLastCopies returns the stages that this host must keep when it leaves the cluster, because no new copy could replace them.
 // Without force it refuses if the cluster could still start one of them.
 func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string, err error) {
 	has, err := n.Cfg.Files.Stages()
@@ -35,8 +35,11 @@ func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string,
 		asking.Go(func() { shown[i] = n.isShown(ctx, c.of) })
 	}
 	asking.Wait()
-	var names []string
+	var names, busy []string
 	for i, c := range copied {
+		if shown[i] && c.Copy == c.of.Backup.Sound && c.Loss != ledger.CopyMissing && c.Node == n.Cfg.ID {
+			stages, busy = append(stages, c.Stage), append(busy, c.of.Name)
+		}
 		if shown[i] {
 			continue
 		}
@@ -50,12 +53,17 @@ func (n *Node) FindLastCopies(ctx context.Context, force bool) (stages []string,
 			`host %s has the backups of containers that no host shows (%s): wait for their hosts, or start each with "ddocker start --from-backup NAME" and move it away. `+
 				`With --force their files stay in the directories "ddocker-stages" of this engine, and cannot be started until it joins again`, n.Cfg.Name, strings.Join(names, ", "))}
 	}
+	if len(busy) > 0 && !force {
+		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`host %s has the last consistent copies of containers (%s): drain it, and run "ddocker backup NAME now" while each is stopped or writes nothing. `+
+				`With --force these copies stay in the directories "ddocker-stages" of this engine`, n.Cfg.Name, strings.Join(busy, ", "))}
+	}
 	return stages, nil
 }
 
-// isShown reports whether the holder of a placement, which may be lost, has its container now.
+// isShown reports whether the holder of a placement, which may be lost, has its container and its volumes now.
 func (n *Node) isShown(ctx context.Context, p *ledger.Placement) bool {
-	if !p.IsMade() || p.IsReviving() {
+	if !p.IsMade() || p.IsReviving() || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasLastCopyOfVolume(p) }) {
 		return false
 	}
 	_, err := n.Cfg.Files.Describe(ctx, files.Source{Node: p.Node, Container: p.Container})

@@ -46,18 +46,25 @@ func (n *Node) recordLoss(c keptCopy, found error) error {
 		loss = ledger.CopyMissing
 	case errors.Is(found, files.ErrDamaged):
 		loss = ledger.CopyDamaged
+	case errors.Is(found, files.ErrUncounted):
+		if c.Loss == ledger.CopyDamaged {
+			return nil
+		}
 	case found != nil:
 		return found
 	}
 	if loss == c.Loss {
 		return nil
 	}
-	if loss != "" {
-		n.Log.Warn("this host has lost files of a backup", "container", c.of.Name, "err", found)
-	}
 	command := ledger.Command{Verify: &ledger.Verify{Placement: c.of.ID, Keeper: c.Keeper, Loss: loss}}
 	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) { // all that can be done is a new copy
+		if b := c.of.Backup; n.placement(c.of.ID) == nil || b.Asked != 0 || b.Failure != nil {
+			return nil
+		}
 		command = ledger.Command{SetBackup: &ledger.SetBackup{Placement: c.of.ID, Now: true}}
+	}
+	if loss != "" {
+		n.Log.Warn("this host has lost files of a backup", "container", c.of.Name, "err", found)
 	}
 	_, err := n.record(command)
 	return err

@@ -55,6 +55,7 @@ func (n *Node) settleOldVolume(ctx context.Context, o *ledger.Object) {
 		n.nameless[o.Index] = time.Now()
 	case time.Since(since) >= host.Grace:
 		err = n.renameVolume(ctx, o.Name, o.Owner)
+		n.nameless[o.Index] = time.Now() // a failure is not repeated at once
 	}
 	if err != nil {
 		n.Log.Warn("the volume of an old container has no name of its own yet", "volume", o.Name, "err", err)

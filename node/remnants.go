@@ -167,11 +167,15 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		n.inBackground("verify backups", n.verifyCopies)
 	}
 	n.adoptCopies(stages)
-	var kept []string // placements with a backup here
+	var kept []string // placements with a backup here, and those from which its copies were made
 	needed, arriving := map[string]bool{}, false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.Migrating() {
 			needed[stageName(p.Migration.ID)], arriving = true, arriving || p.Target() == n.Cfg.ID
+		}
+		for _, stage := range neededStages(l, n.Cfg.ID) {
+			placement, _ := ledger.StagedPlacement(stage)
+			kept = append(kept, placement)
 		}
 		for _, p := range l.KeptOn(n.Cfg.ID) {
 			kept = append(kept, p.ID)

@@ -40,7 +40,7 @@ func (p *plan) restoreThings() {
 	p.restoreObjects(all.Objects)
 	p.restoreImages(all.Images)
 	for id, owner := range all.Given {
-		if !p.own && p.now.OutsiderOwners()[id] == "" {
+		if !p.own && p.now.OutsiderOwners()[id] == "" && p.now.PlacementOf(id) == nil {
 			p.things.Given[id] = owner
 		}
 	}
@@ -216,7 +216,7 @@ func (p *plan) trustLabels() {
 		s, users := p.stocks[host], map[ledger.ObjectRef]string{}
 		for i := range s.containers {
 			c := &s.containers[i]
-			now := p.now.Placement(c.Labels[engine.LabelPlacement])
+			now := cmp.Or(p.now.PlacementOf(c.ID), p.now.Placement(c.Labels[engine.LabelPlacement]))
 			owner := owners[c.ID]
 			switch label := c.Labels[types.LabelOwner]; {
 			case owner != "" || label == "" || ours[c.ID] || now != nil && (now.Container == c.ID || !now.IsMade() || now.Had(c.ID)):

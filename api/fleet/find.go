@@ -212,7 +212,7 @@ func (a *Fleet) findLastCopy(c *Call, ref string) *ledger.Lost {
 			return nil
 		}
 		if p := t.Placement; p != nil && c.Row.Path == types.PathRevive { // a repeated restore must not replace what it has restored
-			copies = slices.DeleteFunc(copies, func(lost *ledger.Lost) bool { return lost.At.After(p.Created) })
+			copies = slices.DeleteFunc(copies, func(lost *ledger.Lost) bool { return p.Migrated != nil || lost.At.After(p.Created) })
 		}
 	}
 	if at := slices.IndexFunc(copies, func(lost *ledger.Lost) bool { return lost.Placement.Owner == owner }); at >= 0 {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ddocker/sched"
@@ -227,9 +228,20 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	case has != nil && has.Node == c.Keeper && !l.ChecksCopies():
 		b.Keeper = has.Keeper
 	case c.Keeper != b.Keeper.Node:
-		b.Keeper = Keeper{c.Keeper, fmt.Sprint(BackupStages, p.ID, "-", l.index)}
+		b.Keeper = l.newKeeper(c.Keeper, p)
 	}
 	return l.replace(p)
+}
+
+func (l *Ledger) newKeeper(node string, p *Placement) Keeper {
+	return Keeper{node, fmt.Sprint(BackupStages, p.ID, "-", l.index)}
+}
+
+// StagedPlacement returns the ID of the placement from which the stage of a backup was copied, or false for another stage.
+func StagedPlacement(stage string) (id string, isBackup bool) {
+	name, isBackup := strings.CutPrefix(stage, BackupStages)
+	id, _, _ = strings.Cut(name, "-")
+	return id, isBackup
 }
 
 func (l *Ledger) deposit(c *Deposit) Result {

@@ -225,7 +225,7 @@ const (
 // isRecreated reports whether a placement replaces an old one as the same compose service, with no volume that the old one
 // lacks. Then the old one's copies can stand in for its own.
 func (p *Placement) isRecreated(old *Placement) bool {
-	if old == nil || old.Backup == nil || p.Backup == nil || p.Backup.Copy != nil || p.Owner != old.Owner {
+	if old == nil || old.Backup == nil || len(p.Backup.Recorded()) > 0 || p.Owner != old.Owner {
 		return false
 	}
 	if p.Project == "" || p.Project != old.Project || p.Labels[labelService] != old.Labels[labelService] {
@@ -242,6 +242,15 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		return
 	}
 	p, b := next.withBackup()
-	b.Keeper, b.Copy, b.Sound, b.Asked = old.Backup.Keeper, old.Backup.Copy, old.Backup.Sound, l.index
+	if next.Backup == nil {
+		if old.Backup.Began.IsZero() { // the label has left the compose file
+			return
+		}
+		b.Every, b.Began = old.Backup.Every, old.Backup.Began
+	}
+	if node := old.Backup.Keeper.Node; node != "" {
+		b.Keeper = l.newKeeper(node, p)
+	}
+	b.Copy, b.Sound, b.Asked = old.Backup.Copy, old.Backup.Sound, l.index
 	l.replace(p)
 }

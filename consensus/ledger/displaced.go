@@ -136,7 +136,7 @@ func (l *Ledger) displace(p *Placement) {
 	}
 	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
 	l.give(d.Container, p.Owner)
-	p.Backup = newBackup(p.Backup.Every)
+	p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
 		aside := *twin
 		aside.Displaced = true

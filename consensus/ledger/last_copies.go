@@ -17,10 +17,10 @@ func (l *Ledger) keepsCopy(lost *Lost) bool {
 	return l.KeepsLastCopies() && b != nil && b.Copy != nil
 }
 
-// LastCopies returns the lost placements that have a copy, also the removed ones, newest first.
+// LastCopies returns the lost placements that have a copy, also the removed ones, newest first. No host may have the copy now.
 func (l *Ledger) LastCopies() (list []*Lost) {
 	for i := len(l.lost) - 1; i >= 0; i-- {
-		if l.CopyOf(&l.lost[i].Placement) != nil {
+		if len(l.lost[i].Placement.Backup.Recorded()) > 0 {
 			list = append(list, &l.lost[i])
 		}
 	}
@@ -54,7 +54,8 @@ func (l *Ledger) AdviseRestore(p *Placement) string {
 // FindCopyInProject returns a lost placement with a copy that is listed, and in the same compose project as p, or nil.
 func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 	for _, lost := range l.LastCopies() {
-		if mate := &lost.Placement; !lost.Quiet && p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner {
+		mate := &lost.Placement
+		if isMate := p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner; isMate && !lost.Quiet && l.CopyOf(mate) != nil {
 			return mate
 		}
 	}
@@ -146,15 +147,18 @@ func (l *Ledger) OwnVolumesIn(p *Placement, c *Copy) []MountedVolume {
 // copiedVolume returns the volume whose files a placement's copy has under a name. It may be lost or given up, and a newer
 // volume may have the name. The result is nil if the ledger does not know it, like most anonymous volumes.
 func (l *Ledger) copiedVolume(p *Placement, c *Copy, name string) (found *Object) {
-	isMounted := l.placements[p.ID] != nil && slices.Contains(p.Volumes, name)
-	if o := l.Object(Volume, name); o != nil && (o.Index < c.Index || isMounted) {
-		return o
+	present := l.Object(Volume, name)
+	if present != nil && present.Index < c.Index {
+		return present
 	}
 	for i := range l.lostObjects {
 		o := &l.lostObjects[i].Object
 		if o.Kind == Volume && o.Name == name && o.Index < c.Index && (found == nil || o.Index >= found.Index) {
 			found = o
 		}
+	}
+	if found == nil && l.placements[p.ID] != nil && slices.Contains(p.Volumes, name) { // the ledger has learnt of it since
+		return present
 	}
 	return found
 }
