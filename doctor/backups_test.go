@@ -47,7 +47,7 @@ func (l *backedUp) begin(name string) {
 
 // deposit records a copy, or with why a failure.
 func (l *backedUp) deposit(name, why string) {
-	d := ledger.Deposit{Placement: name, Keeper: l.Placement(name).Backup.Keeper, Why: why}
+	d := ledger.Deposit{Placement: name, Keeper: l.NextStage(l.Placement(name).Backup), Why: why}
 	if why == "" {
 		d.Copy = &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}}
 	}
