@@ -479,3 +479,22 @@ func TestAContainerSearchesItsNetworksInTheEnginesOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestTheEnginesOrderHoldsWhenANetworkSpreadsAgain(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.hosts[0]
+		w.found()
+		a.mustCreateNetwork("shared", network.CreateOptions{})
+		a.mustRun(wanted{name: "app", on: "n1", network: "shared"})
+		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
+		w.must(nil, a.docker().NetworkConnect(w.soon(), "confined", "app", nil))
+		for _, name := range []string{"first", "second"} {
+			w.hosts[1].mustRun(wanted{name: name, on: "n2", network: "shared"})
+			time.Sleep(2 * time.Second)
+			_, table := a.kernel.state()
+			w.want("the order beside "+name, fmt.Sprint(table.Clients[0].Networks), "[confined shared]")
+			w.must(nil, a.docker().ContainerRemove(w.soon(), name, container.RemoveOptions{Force: true}))
+			time.Sleep(2 * time.Second)
+		}
+	})
+}

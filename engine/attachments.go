@@ -7,9 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
+	"golang.org/x/sync/errgroup"
 )
 
 // Attachments is what the engine's resolver goes by, for one container.
@@ -27,18 +29,22 @@ type Attachment struct {
 	Links   map[string]string `json:"links,omitempty"` // names of others, by the aliases under which only it knows them
 }
 
+// parallelInspections lets the other containers be read while the inspection of some hangs.
+const parallelInspections = 8
+
 // ListAttachments returns, by ID, the containers that have several networks with names, and all others on those networks.
-// It inspects only containers that have changed since known, an earlier result.
+// It inspects only containers that have changed since known, an earlier result. With an error it returns what it has
+// read, and the known attachments of the rest.
 func (e *Engine) ListAttachments(ctx context.Context, known map[string]Attachments) (map[string]Attachments, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
-		return nil, err
+		return known, err
 	}
 	list, err := c.ContainerList(ctx, container.ListOptions{All: true})
 	if err != nil {
-		return nil, fmt.Errorf("list containers: %w", err)
+		return known, fmt.Errorf("list containers: %w", err)
 	}
 	list = slices.DeleteFunc(list, func(s container.Summary) bool { return s.NetworkSettings == nil })
 	contested := map[string]bool{}
@@ -54,13 +60,14 @@ func (e *Engine) ListAttachments(ctx context.Context, known map[string]Attachmen
 	}
 	networks, err := c.NetworkList(ctx, network.ListOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("list networks: %w", err)
+		return known, fmt.Errorf("list networks: %w", err)
 	}
 	byName := map[string]network.Summary{}
 	for _, n := range networks {
 		byName[n.Name] = n
 	}
 	all := map[string]Attachments{}
+	changed := map[string]string{} // the new stamps, by ID
 	for _, s := range list {
 		stamp, matters := fmt.Sprint(s.Names), false
 		for _, name := range namedNetworks(s.NetworkSettings.Networks) {
@@ -70,19 +77,34 @@ func (e *Engine) ListAttachments(ctx context.Context, known map[string]Attachmen
 		if !matters {
 			continue
 		}
-		if known[s.ID].Stamp == stamp {
-			all[s.ID] = known[s.ID]
-			continue
+		if was, ok := known[s.ID]; ok {
+			all[s.ID] = was
 		}
-		in, err := c.ContainerInspect(ctx, s.ID)
-		if IsNotFound(err) {
-			continue
-		} else if err != nil {
-			return nil, fmt.Errorf("inspect container %s: %w", s.ID, err)
+		if known[s.ID].Stamp != stamp {
+			changed[s.ID] = stamp
 		}
-		all[s.ID] = Attachments{Networks: readAttachments(&in, byName), Stamp: stamp}
 	}
-	return all, nil
+	var mu sync.Mutex // guards all
+	var inspections errgroup.Group
+	inspections.SetLimit(parallelInspections)
+	for id, stamp := range changed {
+		inspections.Go(func() error {
+			in, err := c.ContainerInspect(ctx, id)
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case IsNotFound(err):
+				delete(all, id)
+			case err != nil:
+				return fmt.Errorf("inspect container %s: %w", id, err)
+			default:
+				all[id] = Attachments{Networks: readAttachments(&in, byName), Stamp: stamp}
+			}
+			return nil
+		})
+	}
+	err = inspections.Wait()
+	return all, err
 }
 
 // namedNetworks returns the sorted names of those networks on which engines resolve names.

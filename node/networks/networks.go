@@ -130,7 +130,9 @@ func (n *Networks) Sync(ctx context.Context) error {
 		}
 	})
 	var engineFault error
-	if next != n.stored && len(next.Names.Clients) > 0 {
+	if len(next.Names.Clients) == 0 {
+		n.attachmentsStale.Store(true) // a plan without clients is stored without them
+	} else if next != n.stored {
 		next.Attached, engineFault = n.readAttachments(n.stored.Attached)
 		followEngine(&next.Names, next.Attached)
 		n.stored.Attached = next.Attached // also if the plan stays the same

@@ -27,7 +27,7 @@ func (n *Networks) lookAtAttachments() {
 	}
 }
 
-// readAttachments returns the engine's attachments. They are the known ones if nothing has changed, or with an error.
+// readAttachments returns the engine's attachments. With an error they are partly the known ones, and the next call reads the rest.
 func (n *Networks) readAttachments(known map[string]engine.Attachments) (map[string]engine.Attachments, error) {
 	if !n.attachmentsStale.Swap(false) {
 		return known, nil
@@ -37,9 +37,8 @@ func (n *Networks) readAttachments(known map[string]engine.Attachments) (map[str
 	now, err := n.Cfg.Engine.ListAttachments(ctx, known)
 	if err != nil {
 		n.attachmentsStale.Store(true)
-		return known, err
 	}
-	return now, nil
+	return now, err
 }
 
 // followEngine gives the clients of a new table the engine's order of networks, and adds the names that only the engine has.
