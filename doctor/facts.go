@@ -78,6 +78,8 @@ type Traits struct {
 	Replaced  bool   // the agent's program file was replaced since it started
 	// GuardsRelays says that its agent follows and tells DOCKER-USER rules.
 	GuardsRelays bool
+	// DataDirs are the directories in which its engine and its agent keep their data.
+	DataDirs []string `json:",omitempty"`
 }
 
 // Disk is a file system on which the engine or the agent keeps its data.

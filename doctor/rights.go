@@ -69,15 +69,24 @@ func riskySettings(c *Cluster) (found []complaint) {
 		x.Problem = fmt.Sprintf("%q in the setting %s %s", what, field, x.Problem)
 		found = append(found, x)
 	}
+	reportPath := func(field, name string, writable bool) {
+		is := judgePath(name, writable)
+		if where := findDataDir(c, name); where != "" && is != exposesRoot {
+			report(field, name, exposesRoot, writable)
+			found[len(found)-1].Problem += ": " + where
+			return
+		}
+		report(field, name, is, writable)
+	}
 	for _, word := range c.Settings.Allowed() {
 		report("allow", word, judgeWord(word), true)
 	}
 	for _, root := range c.Settings.BindRoots {
-		report("bind_roots", root, judgePath(root, true), true)
+		reportPath("bind_roots", root, true)
 	}
 	given := readOptions(c.Settings.Options)
 	for _, m := range given.listMounts() {
-		report("additional_options", m.source, judgePath(m.source, m.writable), m.writable)
+		reportPath("additional_options", m.source, m.writable)
 	}
 	for _, r := range given.listRights() {
 		report("additional_options", r.flag, judgeWord(r.word), true)
@@ -125,6 +134,19 @@ func judgePath(name string, writable bool) exposure {
 		return exposesShared
 	}
 	return exposesNothing
+}
+
+// findDataDir names a directory of an engine or an agent that a path overlaps. It returns "" if no host reports one.
+func findDataDir(c *Cluster, name string) string {
+	name = path.Clean(name)
+	for _, h := range c.reporting() {
+		for _, dir := range h.DataDirs {
+			if dir = path.Clean(dir); isWithin(name, dir) || isWithin(dir, name) {
+				return fmt.Sprintf("host %s keeps the data of Docker or ddocker in %s", h.Name, dir)
+			}
+		}
+	}
+	return ""
 }
 
 // isWithin reports whether a clean path is dir or lies below it.

@@ -46,6 +46,19 @@ func TestSettingsThatGiveRootOrTheFilesOfOthersAreNamed(t *testing.T) {
 	}
 }
 
+func TestAPathIsJudgedByTheDataDirectoriesOfEachHost(t *testing.T) {
+	hosts := []*Host{{Name: "silent"}, {Name: "old", Report: &Report{}}, {Name: "gpu2", Report: &Report{Traits: Traits{DataDirs: []string{"/data/docker"}}}}}
+	for path, exposes := range map[string]bool{"/data": true, "/data/docker/volumes/": true, "/data/docker-files": false, "/data/{user}": false} {
+		for _, s := range []settings.Settings{{BindRoots: []string{path}}, {Options: []string{"-v " + strings.Replace(path, "{user}", "$USER", 1) + ":/d:ro"}}} {
+			found := riskySettings(&Cluster{Hosts: hosts, Settings: s})
+			named := len(found) == 1 && !found[0].Note && strings.Contains(found[0].Problem, "as good as root") && strings.Contains(found[0].Problem, "host gpu2")
+			if named != exposes {
+				t.Errorf("the roots %q and the options %q give %+v", s.BindRoots, s.Options, found)
+			}
+		}
+	}
+}
+
 func TestTheTemplateAndTheManualGiveUsersNothingOfTheHosts(t *testing.T) {
 	for _, file := range []string{"../info_template.json", "../docs/using.md", "../docs/users.md", "../docs/start.md", "../docs/turns.md"} {
 		text, err := os.ReadFile(file)

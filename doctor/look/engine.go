@@ -50,7 +50,8 @@ func (m *Machine) disks(engineAnswers bool) part {
 		defer cancel()
 		var disks []doctor.Disk
 		seen := map[uint64]bool{}
-		for i, dir := range slices.Concat(m.engineDirs, []string{m.DataDir}) {
+		dirs := slices.Concat(m.engineDirs, []string{m.DataDir})
+		for i, dir := range dirs {
 			var file unix.Stat_t
 			var s unix.Statfs_t
 			switch fault := errors.Join(unix.Stat(dir, &file), unix.Statfs(dir, &s)); {
@@ -69,7 +70,7 @@ func (m *Machine) disks(engineAnswers bool) part {
 				disks = append(disks, d)
 			}
 		}
-		return func(f *doctor.Facts) { f.Disks = disks }, err
+		return func(f *doctor.Facts) { f.Disks, f.DataDirs = disks, dirs }, err
 	}
 }
 
