@@ -38,7 +38,8 @@ func (a *Containers) describeRun(ctx context.Context, p *ledger.Placement, m *ty
 		m.Unstarted = "it exits, and its restart policy starts it again" + logs
 	case m.Runs:
 		m.Watched = age < startWatch && time.Since(m.Ended) < startPatience
-	case in.State.ExitCode != 0 && finished.Sub(started) < shortRun:
+	case p.Job != nil && in.State.ExitCode == 0: // only a job is meant to end
+	case finished.Sub(started) < shortRun:
 		m.Unstarted = fmt.Sprintf("it exited with code %d right after its start%s", in.State.ExitCode, logs)
 	}
 }

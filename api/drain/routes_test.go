@@ -59,7 +59,8 @@ func TestADrainTellsOfAFailedStart(t *testing.T) {
 func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 	for want, after := range map[string]func(h *apitest.Host, id string){
 		"exited with code 3": func(h *apitest.Host, id string) { h.Twin.Exit(id, 3) },
-		"":                   func(h *apitest.Host, id string) { h.Twin.Exit(id, 0) },
+		"exited with code 0": func(h *apitest.Host, id string) { h.Twin.Exit(id, 0) },
+		"":                   func(*apitest.Host, string) {},
 		"restart policy": func(h *apitest.Host, id string) {
 			h.ReplaceAnswer("/containers/"+id+"/json", fmt.Sprintf(`{"RestartCount":2,"State":{"Running":true,"StartedAt":%s}}`, wire.Raw(time.Now())))
 		},
@@ -82,6 +83,23 @@ func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAJobMayFinishRightAfterItsMove(t *testing.T) {
+	withDrain(t, func(w *apitest.World) {
+		w.Hosts[0].Create("train", `{"Image":"busybox","Labels":{"ddocker.job":"train","ddocker.node":"n1"}}`)
+		w.Settle()
+	}, func(w *apitest.World, show func() types.Evacuation) {
+		for deadline := time.Now().Add(time.Minute); !w.Placement("train").WasResumed() || w.Placement("train").Called(); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("it was not started again: %+v", show())
+			}
+		}
+		w.Hosts[1].Twin.Exit(w.Placement("train").Container, 0)
+		if c := show().Containers[0]; c.State != types.EvacueeMoved || c.Why != "" {
+			t.Errorf("%+v", c)
+		}
+	})
 }
 
 func TestADrainListsAnOldContainerThatCannotBeRemoved(t *testing.T) {
