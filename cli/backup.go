@@ -64,7 +64,7 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
 	case "now":
 		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, nil, &is); err == nil && is.Why != "" {
-			err = errors.New("no new copy of " + name + ": " + is.Why)
+			err = errors.New("no new copy of " + name + ": " + oneLine(is.Why))
 		}
 	default:
 		err = cluster.decode(ctx, http.MethodPost, path, url.Values{"every": {what}}, &is)
@@ -95,18 +95,18 @@ func writeBackup(w io.Writer, name string, is *types.Backup, now time.Time) {
 	if is.Host != "" {
 		state = fmt.Sprintf("%s has %s, %s.", is.Host, describeCopy(is.At, now), diskSize(is.Bytes))
 	}
-	fmt.Fprintln(w, fmt.Sprintf("%s is copied every %s. %s", name, is.Every, state))
+	fmt.Fprintln(w, oneLine(fmt.Sprintf("%s is copied every %s. %s", name, is.Every, state)))
 	for _, line := range judgeCopy(name, is, now) {
-		fmt.Fprintln(w, line)
+		fmt.Fprintln(w, oneLine(line))
 	}
 	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
-		fmt.Fprintln(w, "Not in the copy, because they are shared or belong to the host: "+strings.Join(is.Lacks, ", "))
+		fmt.Fprintln(w, oneLine("Not in the copy, because they are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
 	}
 	for _, o := range is.Omitted {
-		fmt.Fprintln(w, "Not in the copy: "+o.String())
+		fmt.Fprintln(w, "Not in the copy: "+oneLine(o.String()))
 	}
 	if !is.Failing.IsZero() {
-		fmt.Fprintln(w, "It fails since "+turns.FormatClock(is.Failing, now)+": "+is.Why)
+		fmt.Fprintln(w, oneLine("It fails since "+turns.FormatClock(is.Failing, now)+": "+is.Why))
 	}
 }
 

@@ -62,7 +62,7 @@ func newChown(a *app) *cobra.Command {
 			}
 			given, err := a.chown(c.Context(), cluster, query)
 			for _, t := range given {
-				fmt.Fprintln(a.Stdout, t.Kind, t.Name)
+				fmt.Fprintln(a.Stdout, t.Kind, oneLine(t.Name))
 			}
 			if err == nil && len(given) == 0 {
 				fmt.Fprintf(a.Stderr, "Nothing was changed: there is nothing to give, or %s has it already.\n", args[0])
@@ -92,7 +92,7 @@ func (a *app) chown(ctx context.Context, cluster *connection, query url.Values) 
 		}
 	}
 	for _, warning := range given.Warnings {
-		a.warn(warning)
+		a.warn(oneLine(warning))
 	}
 	return given.Things, nil
 }

@@ -58,7 +58,7 @@ func (a *app) diskUsage(ctx context.Context, verbose bool, format string, by []s
 	switch {
 	case owned != nil:
 		for _, m := range owned.Missing {
-			fmt.Fprintf(a.Stderr, "WARNING: sums may be too small: host %s %s\n", m.Host, m.Why)
+			fmt.Fprintf(a.Stderr, "WARNING: sums may be too small: host %s %s\n", oneLine(m.Host), oneLine(m.Why))
 		}
 	case len(by) > 0:
 		return fmt.Errorf("--by: %s", older)
@@ -159,7 +159,7 @@ func (a *app) writeDisks(all []types.DiskRow, by []string, format string) error 
 	var rows []diskRow
 	for _, s := range sumDisks(all, by) {
 		rows = append(rows, diskRow{
-			s.Host, s.Owner,
+			oneLine(s.Host), oneLine(s.Owner),
 			diskSize(s.Containers), diskSize(s.Logs), diskSize(s.Volumes), diskSize(s.Images), diskSize(s.BuildCache), diskSize(s.Backups), diskSize(s.Total()),
 			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(),
 		})
@@ -187,7 +187,7 @@ func (a *app) writeLogSizes(owned *types.Disks) error {
 	type row struct{ Container, Host, Owner, Size string }
 	var rows []row
 	for _, l := range owned.Logs {
-		rows = append(rows, row{l.Container, l.Host, firstOf(l.Owner, "-"), diskSize(l.Size)})
+		rows = append(rows, row{oneLine(l.Container), oneLine(l.Host), firstOf(oneLine(l.Owner), "-"), diskSize(l.Size)})
 	}
 	return write(a.Stdout, table{
 		columns: "{{.Container}}\t{{.Host}}\t{{.Owner}}\t{{.Size}}",

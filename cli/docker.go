@@ -13,6 +13,7 @@ import (
 	_ "github.com/docker/cli/cli/command/registry"
 	_ "github.com/docker/cli/cli/command/system"
 	_ "github.com/docker/cli/cli/command/volume"
+	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 )
 
@@ -114,7 +115,17 @@ func (a *app) extend(docker command.Cli, cp, container, image *cobra.Command) {
 }
 
 // rawCommands are those of docker's that print a container's output or an archive, or draw on the terminal.
-var rawCommands = []string{"attach", "build", "cp", "create", "dial-stdio", "exec", "export", "import", "load", "login", "logs", "pull", "push", "run", "save", "start"}
+var rawCommands = []string{"attach", "build", "cp", "create", "dial-stdio", "exec", "export", "import", "load", "login", "logs", "pull", "push", "run", "save"}
+
+// printsRaw reports whether a command of docker's needs streams that do not escape.
+func printsRaw(c *cobra.Command) bool {
+	if c.Name() == "start" { // unless it attaches, it prints the engine's errors itself
+		attach, _ := c.Flags().GetBool("attach")
+		interactive, _ := c.Flags().GetBool("interactive")
+		return attach || interactive
+	}
+	return slices.Contains(rawCommands, c.Name())
+}
 
 // ready runs before each of docker's commands. It fails if the command cannot work: the host is
 // invalid, docker's configuration cannot be read, or the engines are too old.
@@ -122,11 +133,16 @@ func (a *app) ready(c *cobra.Command, docker *command.DockerCli, prepare func() 
 	if _, err := a.hosts(); err != nil {
 		return err
 	}
-	if slices.Contains(rawCommands, c.Name()) {
+	if printsRaw(c) {
 		// These options cannot fail.
 		command.WithOutputStream(raw(a.Stdout))(docker)
 		command.WithErrorStream(raw(a.Stderr))(docker)
 	}
+	if c.Name() == "cp" { // its summary names the target of a link in the container
+		command.WithErrorStream(lineEscaper{a.Stderr})(docker)
+	}
+	// Docker's commands log the error of a wait. Without colours, the logger quotes it.
+	logrus.SetFormatter(&logrus.TextFormatter{DisableColors: true, DisableTimestamp: true})
 	if err := prepare(); err != nil {
 		return err
 	}

@@ -208,7 +208,7 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 		}
 		if news != "" && news != said[key] {
 			said[key] = news
-			fmt.Fprintln(a.Stdout, turns.NameContainer(c.Name, c.User)+" "+news)
+			fmt.Fprintln(a.Stdout, oneLine(turns.NameContainer(c.Name, c.User)+" "+news))
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (a *app) printBelongings(list []types.Belonging, before, after string) {
 		names = append(names, turns.NameContainer(moves.ShortenVolume(one.Name), one.User))
 	}
 	if len(names) > 0 {
-		fmt.Fprintln(a.Stdout, before+": "+joinFew(names)+". "+after)
+		fmt.Fprintln(a.Stdout, oneLine(before+": "+joinFew(names)+". "+after))
 	}
 }
 

@@ -24,9 +24,9 @@ db          eve    h1     it is ?tied
 func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 	g := newAgent(t)
 	g.answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Volumes":[{"Name":"sets","User":"bob"},{"Name":"plain"}],"Backups":[{"Name":"db","User":"eve"}],
-		"Containers":[{"Name":"nb","User":"bob","State":"moved","To":"h2","Why":"no such device"}]}`)
+		"Containers":[{"Name":"nb","User":"bob","State":"moved","To":"h2","Why":"no such device\nh2 has no containers left."}]}`)
 	g.runs(t, "", "node", "drain", "h1", "--move").wants(t, 1, `h1 is drained, and its containers move when they have stopped.
-nb (bob) has moved to h2, but did not start again: no such device
+nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
 h1 has no containers left.
 Unused volumes stay on h1: sets (bob), plain. They keep their files.
 Backups are still on h1: db (eve). Other hosts take them over if they can: see "ddocker backup NAME".

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"unicode"
@@ -17,28 +19,44 @@ import (
 // escaper replaces the characters that control a terminal, except line feeds and tabs. It is safe for concurrent use.
 type escaper struct {
 	out io.Writer
-	// colours are the sequences that pass, because the user has written them into a template.
-	colours []string
+	// own are the sequences that pass, because the user has written them into a template.
+	own []string
 
 	mu      sync.Mutex
 	partial []byte // the start of a character that the next write completes
 }
 
-// colour matches a sequence that sets a colour, as shells and Go's templates spell it.
-var colour = regexp.MustCompile(`(?i:\x1b|\\033|\\x1b|\\u001b)(\[[0-9;]*m)`)
+var (
+	// spelling matches a character that a string of a Go template spells with a backslash.
+	spelling = regexp.MustCompile(`\\(x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|[0-7]{3}|.)`)
+	colour   = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+	// control matches a whole sequence first, so that a colour does not let all other sequences pass.
+	control = regexp.MustCompile(`\x1b\[[0-9;?]*[@-~]|\p{Cc}`)
+)
 
 // newEscaper returns an escaper for the command with these arguments.
 func newEscaper(out io.Writer, args []string) *escaper {
-	e := &escaper{out: out}
+	return &escaper{out: out, own: findOwnControls(args, isTerminal(out))}
+}
+
+// findOwnControls returns what the templates among args spell and may print: colours on a terminal, and elsewhere also
+// control characters, which scripts use as separators.
+func findOwnControls(args []string, terminal bool) (own []string) {
+	passes := control
+	if terminal {
+		passes = colour
+	}
 	for _, arg := range args {
 		if !strings.Contains(arg, "{{") {
 			continue
 		}
-		for _, found := range colour.FindAllStringSubmatch(arg, -1) {
-			e.colours = append(e.colours, "\x1b"+found[1])
-		}
+		text := spelling.ReplaceAllStringFunc(arg, func(spelled string) string {
+			character, _ := strconv.Unquote(`"` + spelled + `"`) // a template with an invalid one prints nothing
+			return character
+		})
+		own = append(own, passes.FindAllString(text, -1)...)
 	}
-	return e
+	return own
 }
 
 func (e *escaper) Write(p []byte) (int, error) {
@@ -63,10 +81,10 @@ func (e *escaper) escape(text string) string {
 	var safe strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		own := slices.IndexFunc(e.colours, func(c string) bool { return strings.HasPrefix(text, c) })
+		own := slices.IndexFunc(e.own, func(c string) bool { return strings.HasPrefix(text, c) })
 		switch {
 		case own >= 0:
-			size = len(e.colours[own])
+			size = len(e.own[own])
 			safe.WriteString(text[:size])
 		case r == '\n', r == '\t':
 			safe.WriteRune(r)
@@ -99,6 +117,16 @@ func raw(w io.Writer) io.Writer {
 		return lockedWriter{raw(w.out), w.mu}
 	}
 	return w
+}
+
+// lineEscaper escapes whole lines, and lets a progress display pass, which ends no line.
+type lineEscaper struct{ escaped io.Writer }
+
+func (w lineEscaper) Write(p []byte) (int, error) {
+	if bytes.HasSuffix(p, []byte("\n")) {
+		return w.escaped.Write(p)
+	}
+	return raw(w.escaped).Write(p)
 }
 
 // oneLine keeps text from starting a line or a column of its own.

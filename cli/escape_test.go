@@ -29,7 +29,12 @@ func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
 	answer("/volumes", http.StatusOK, object{"Volumes": []object{{"Name": "v", "Labels": labels}}})
 	answer("/ddocker/why/nb", http.StatusOK, types.Explanation{Says: hostile + "\nforged"})
 	answer(types.PathQueue, http.StatusOK, []types.Waiting{{Name: "nb", Why: hostile}})
+	refusal, _ := json.Marshal(object{"message": hostile})
+	g.answers("POST /containers/nb/start", http.StatusInternalServerError, string(refusal))
+	created, _ := json.Marshal(object{"Id": "1", "Warnings": []string{hostile}})
+	g.answers("POST /containers/create", http.StatusCreated, string(created))
 	for _, line := range []string{
+		"container start nb", "container create busybox",
 		"ps -a", "ps --format {{.Labels}}", "ps --format json", "inspect nb", "inspect -f {{.Config.Labels}} nb", "inspect bad", "why nb", "queue", "events",
 		"top nb", "diff nb", "container inspect -f {{.Config.Labels}} nb", "container ls --format {{.Labels}}", "volume ls --format {{.Labels}}",
 	} {
@@ -46,6 +51,29 @@ func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
 		t.Errorf("the JSON has %+v, %v", inspected, err)
 	}
 	g.runs(t, "", "ps", "--format", `{{"\033[32m"}}{{.Label "note"}}`+"\x1b[0m").wants(t, 0, "\x1b[32ma?[2J?\\u009b\\u202ez\x1b[0m\n")
+}
+
+func TestAPipeGetsTheSeparatorsOfTheUsersTemplate(t *testing.T) {
+	g := newAgent(t)
+	g.answers("GET /containers/json", http.StatusOK, `[{"Id":"1","Names":["/nb"],"Labels":{"note":"\u001b[2J\u0007"}}]`)
+	for spelled, want := range map[string]string{`{{"\x00"}}`: "\x00", `{{"\037"}}`: "\x1f", "\x1f": "\x1f", `{{"\r"}}\n`: "\r\n", `{{"\\a"}}`: `\a`} {
+		format := `{{.Label "note"}}` + spelled
+		g.runs(t, "", "ps", "--format", format).wants(t, 0, "?[2J?"+want+"\n")
+		g.runs(t, "", "container", "ls", "--format", format).wants(t, 0, "?[2J?"+want+"\n")
+		if own := findOwnControls([]string{format}, true); len(own) > 0 {
+			t.Errorf("%q reaches a terminal", own)
+		}
+	}
+}
+
+func TestTheSummaryOfACopyIsEscapedAndItsProgressIsNot(t *testing.T) {
+	var out strings.Builder
+	w := lineEscaper{newEscaper(&out, nil)}
+	w.Write([]byte("\x1b[2K1kB"))
+	w.Write([]byte(" to nb:/\x1b[2J\n"))
+	if want := "\x1b[2K1kB to nb:/?[2J\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
 }
 
 func TestTheOutputOfAContainerStaysRaw(t *testing.T) {

@@ -97,7 +97,7 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	}
 	rows := make([]memberRow, len(job.Members))
 	for i, m := range job.Members {
-		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(m.Values),
+		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(oneLine(m.Values)),
 			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-"}
 		switch m.State {
 		case types.JobWaits:
@@ -129,7 +129,7 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 
 // joinNotes returns the notes that are not empty as one cell of a table.
 func joinNotes(notes ...string) string {
-	return dash(strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), ", "))
+	return dash(oneLine(strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), ", ")))
 }
 
 // jobs returns the jobs that the caller may see, without their members.

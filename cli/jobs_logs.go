@@ -72,7 +72,7 @@ func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job
 		failed := a.mergeRun(ctx, cluster, job, o, stamped, shown)
 		now, err := cluster.job(ctx, job.Name)
 		if err == nil && now.FailedFirst != "" {
-			fmt.Fprintln(a.Stderr, jobs.DescribeEnd(&now))
+			fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(&now)))
 		}
 		if failed != nil || err != nil || !o.Follow || o.Until != "" || !isAway(&now) {
 			return failed

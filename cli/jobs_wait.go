@@ -71,7 +71,7 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(shared.Stderr, jobs.DescribeEnd(job))
+		fmt.Fprintln(shared.Stderr, oneLine(jobs.DescribeEnd(job)))
 		code = cmp.Or(code, cluster.findExitCode(ctx, job))
 	}
 	return exitWith(code)
@@ -125,12 +125,12 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 		case err == nil:
 			if answered = time.Now(); job.Runs+job.Failed == 0 && job.Note != "" && job.Note != told {
 				told = job.Note // the job before it may have failed
-				fmt.Fprintln(a.Stderr, name+": "+told)
+				fmt.Fprintln(a.Stderr, name+": "+oneLine(told))
 			}
 			for _, one := range listStops(&job) {
 				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != types.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
 					toldStops[one.StopOf] = *stop
-					fmt.Fprintln(a.Stderr, name+": "+turns.DescribeJob(&one, answered))
+					fmt.Fprintln(a.Stderr, name+": "+oneLine(turns.DescribeJob(&one, answered)))
 				}
 			}
 		case isRefusal && refusal.status < http.StatusInternalServerError, time.Since(answered) > jobOutage:
@@ -162,7 +162,7 @@ func (a *app) followJob(ctx context.Context, name string) error {
 		return err
 	}
 	if job.Done < job.Size() || job.Size() > 1 {
-		fmt.Fprintln(a.Stderr, jobs.DescribeEnd(job))
+		fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(job)))
 	}
 	return exitWith(cluster.findExitCode(ctx, job))
 }

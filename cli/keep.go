@@ -65,7 +65,7 @@ func (a *app) keep(ctx context.Context, cluster *connection, name string, query 
 	if says += ". " + turns.ExplainOutlook(&s, name, now); s.Exempt != "" {
 		says = name + " needs no keeping, and is never stopped for others: " + turns.DescribeExemption(s.Exempt) + "."
 	}
-	fmt.Fprintln(a.Stdout, strings.TrimSpace(says))
+	fmt.Fprintln(a.Stdout, oneLine(strings.TrimSpace(says)))
 	return nil
 }
 

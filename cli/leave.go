@@ -48,7 +48,7 @@ func (a *app) leave(ctx context.Context, force bool) error {
 		return err
 	}
 	for _, warning := range d.Warnings {
-		a.warn(warning)
+		a.warn(oneLine(warning))
 	}
 	fmt.Fprintln(a.Stdout, d.Node)
 	return nil
@@ -114,7 +114,7 @@ func (a *app) printDeparture(d types.Departure) {
 		names []string
 	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", d.Volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
 		if len(of.names) > 0 {
-			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, strings.Join(of.names, ", "))
+			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, oneLine(strings.Join(of.names, ", ")))
 		}
 	}
 }

@@ -129,7 +129,7 @@ type mover struct {
 	startsNext bool
 }
 
-func (m *mover) say(sentence string) { fmt.Fprintln(m.out, sentence) }
+func (m *mover) say(sentence string) { fmt.Fprintln(m.out, oneLine(sentence)) }
 
 func (m *mover) path() string { return types.FillPath(types.PathMove, m.name) }
 
@@ -222,7 +222,7 @@ func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) erro
 		m.say(line)
 	}
 	for _, warning := range plan.Warnings {
-		m.a.warn(warning)
+		m.a.warn(oneLine(warning))
 	}
 	if plan.ID == 0 {
 		return nil
@@ -261,7 +261,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 			now, id, to = next, next.ID, cmp.Or(next.To, to) // another move may take it on from there
 			if bar.Show(&now, answered); bar.IsStalled(answered) {
 				bar.End()
-				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, moves.DescribeSilence(&now), to)
+				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, oneLine(moves.DescribeSilence(&now)), oneLine(to))
 			} else if changed {
 				continue
 			}
@@ -292,7 +292,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 		now = next
 	}
 	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
-		return errors.New(failure)
+		return errors.New(oneLine(failure))
 	}
 	if !m.startsNext {
 		m.say(moves.DescribeArrival(m.name, &now, pause))
@@ -328,7 +328,7 @@ func (m *mover) cancel(ctx context.Context) error {
 	case !cancelled:
 		m.say(moves.DescribePlace(m.name, &now) + ", and is not moving")
 	case now.Stage != types.MoveFailed || now.Unstarted != "":
-		return errors.New(moves.DescribeCancelled(m.name, &now))
+		return errors.New(oneLine(moves.DescribeCancelled(m.name, &now)))
 	default:
 		m.say(moves.DescribeCancelled(m.name, &now))
 	}

@@ -174,7 +174,7 @@ func (r *router) search(ctx context.Context, a *app, login *sshLogin, config *tl
 		if try.ssh != "" {
 			t, err := r.openTunnel(ctx, a, login, try.ssh)
 			if err != nil {
-				down.reasons = append(down.reasons, fmt.Sprintf("cannot reach %s through ssh: %s", strings.TrimPrefix(try.ssh, "ssh://"), err.Error()))
+				down.reasons = append(down.reasons, fmt.Sprintf("cannot reach %s through ssh: %s", strings.TrimPrefix(try.ssh, "ssh://"), oneLine(err.Error())))
 				continue
 			}
 			through = t.DialContext

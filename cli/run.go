@@ -78,6 +78,9 @@ func (c *lineClient) ContainerCreate(ctx context.Context, request client.Contain
 		return created, adviseWait{err}
 	}
 	c.left = c.a.leavesInLine && head.waits(created.Warnings)
+	for i, warning := range created.Warnings { // docker's code prints them on the raw stream
+		created.Warnings[i] = escapeFor(c.a.Stderr, warning)
+	}
 	return created, err
 }
 

@@ -80,7 +80,7 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 		a.warn("the file has no GPU-hours, because the agent is too old to save them: " + adviseUpgrade)
 	}
 	for _, missing := range answer.Header.Values(types.HeaderMissing) {
-		a.warn("hours may be missing: host " + missing)
+		a.warn("hours may be missing: host " + oneLine(missing))
 	}
 	fmt.Fprintf(a.Stdout, "%s has the ledger, %d bytes: look at it with \"ddocker raft snapshot inspect %s\"\n", path, len(text), path)
 	return nil
@@ -139,10 +139,10 @@ func (a *app) restoreSnapshot(ctx context.Context, path string, yes bool) error 
 		err = understand(types.PathSnapshot, text, &report)
 	}
 	for _, line := range report.Restored {
-		fmt.Fprintf(a.Stdout, "%-15s %s\n", line.What+":", line.How)
+		fmt.Fprintf(a.Stdout, "%-15s %s\n", oneLine(line.What)+":", oneLine(line.How))
 	}
 	for _, warning := range report.Warnings {
-		a.warn(warning)
+		a.warn(oneLine(warning))
 	}
 	return err
 }

@@ -114,12 +114,12 @@ func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *types.Rev
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
 func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer *types.Revival) error {
 	now := time.Now()
-	fate, what := describeFate(offer, now), describeCopy(offer.At, now)+" on "+offer.To
+	fate, what := oneLine(describeFate(offer, now)), oneLine(describeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !isTerminal(a.Stdin) {
 		return fmt.Errorf(`%s: "ddocker start --from-backup %s" starts %s`, fate, offer.Name, what)
 	}
 	for _, gap := range listGaps(offer) {
-		fmt.Fprintln(a.Stderr, gap)
+		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	if o.fromBackup && (offer.Newer == "" || !isTerminal(a.Stdin)) {
 		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)

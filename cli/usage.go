@@ -66,7 +66,7 @@ func (a *app) gpuHours(ctx context.Context, r *hours.Request, o listing) error {
 		return err
 	}
 	for _, m := range answer.Missing {
-		fmt.Fprintf(a.Stderr, "WARNING: hours may be missing: host %s %s\n", m.Host, m.Why)
+		fmt.Fprintf(a.Stderr, "WARNING: hours may be missing: host %s %s\n", oneLine(m.Host), oneLine(m.Why))
 	}
 	rows := hours.Table(&answer, groups)
 	if len(rows) == 0 && len(answer.Missing) == 0 {

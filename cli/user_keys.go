@@ -53,7 +53,7 @@ func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) err
 	own := readSSHLogin(a.ownDir())
 	rows := make([]userKeyRow, len(keys))
 	for i, k := range keys {
-		rows[i] = userKeyRow{"in " + units.HumanDuration(time.Until(k.Expires)), firstOf(k.Host, "-"), k.ID, firstOf(k.Machine, "-"), k.User}
+		rows[i] = userKeyRow{"in " + units.HumanDuration(time.Until(k.Expires)), firstOf(k.Host, "-"), oneLine(k.ID), firstOf(oneLine(k.Machine), "-"), oneLine(k.User)}
 		if k.Host == "" {
 			rows[i].Machine = "(a file)"
 		} else if own != nil && strings.HasPrefix(own.Key, k.ID) {

@@ -160,7 +160,7 @@ func (a *app) printThings(title string, all []types.Thing) {
 func listThings(all []types.Thing) string {
 	var names []string
 	for _, t := range all[:min(len(all), maxNamed)] {
-		names = append(names, strings.TrimSuffix(t.Name+" on "+t.Host, " on "))
+		names = append(names, strings.TrimSuffix(oneLine(t.Name)+" on "+t.Host, " on "))
 	}
 	if len(all) > maxNamed {
 		names = append(names, fmt.Sprintf("and %d more", len(all)-maxNamed))
