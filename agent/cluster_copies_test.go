@@ -281,17 +281,17 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		kim := s.entry.dockerOf("kim")
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
-		create := func(name, replaces string) string {
+		create := func(name, replaces string, binds ...string) string {
 			labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.replace": replaces}
-			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, name)
+			made, err := kim.ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: binds}, nil, nil, name)
 			s.must(err)
 			return made.ID
 		}
-		old := create("nb", "")
+		old := create("nb", "", "data:/data")
 		s.must(s.call(http.MethodPost, types.PathBackup, "every=24h", nil))
 		s.copyNow()
 		first := s.backup().Copy
-		next := create(old[:12]+"_nb", "nb")
+		next := create(old[:12]+"_nb", "nb", "data:/data", "logs:/logs")
 		time.Sleep(10 * time.Second) // the old container stops
 		s.whileBusy(s.far, next, func() {
 			s.must(errors.Join(kim.ContainerRemove(s.soon(), old, container.RemoveOptions{}), kim.ContainerRename(s.soon(), next, "nb")))
@@ -302,11 +302,32 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 			t.Errorf("the backup is %+v with %+v", is, is.Sound)
 		}
 		s.loseDisk()
+		s.must(errors.Join(kim.ContainerStop(s.soon(), next, container.StopOptions{}), kim.ContainerRemove(s.soon(), next, container.RemoveOptions{Force: true}))) // compose down
 		var offer types.Revival
 		s.must(s.call(http.MethodGet, types.PathRevive, "consistent=1", &offer))
 		s.must(errors.Join(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
 		if text, err := os.ReadFile(s.paths(s.named(offer.To), s.entry.placement("nb").Container)[1]); string(text) != "first" {
 			t.Errorf("the restored volume has %q: %v", text, err)
 		}
+		if has := s.entry.placement("nb").Volumes; !slices.Equal(has, []string{"data"}) {
+			t.Errorf("the restored container has the volumes %q", has)
+		}
+	})
+}
+
+func TestOnlyAnAdminRestoresRightsThatUsersLack(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		labels := map[string]string{types.LabelBackup: "1h", types.LabelNode: s.far.name}
+		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Privileged: true}, nil, nil, "nb")
+		s.must(err)
+		s.entry.mustPost(types.PathChown + "?to=kim&kind=container&names=nb")
+		s.copyNow()
+		s.far.twin.SwapDisk(nil)
+		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
+		var offer types.Revival
+		s.must(s.entry.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), &offer))
+		s.wantError(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can start the copy of container nb")
+		s.entry.mustPost(fmt.Sprint(types.FillPath(types.PathRevive, "nb"), "?copy=", offer.Copy))
 	})
 }

@@ -123,6 +123,9 @@ func judgeCopy(name string, is *types.Backup, now time.Time) (lines []string) {
 		kept := "There is no consistent copy."
 		if c := is.Sound; c != nil {
 			kept = fmt.Sprintf("%s also keeps %s, %s, which is %s.", c.Host, describeCopy(c.At, now), diskSize(c.Bytes), rateCopy(c.Consistency, c.Damaged))
+			if c.AtHome {
+				kept += " " + name + " is on that host, too, so a dead disk would take both."
+			}
 		}
 		lines = append(lines, "The copy is inconsistent: "+is.Changed+" changed during the copy, so a database in it may be corrupt.", kept,
 			fmt.Sprintf(`For a consistent copy, run "ddocker backup %s now" while its programs write nothing, or while it is stopped.`, name))

@@ -147,3 +147,13 @@ func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
 		t.Errorf("--consistent got the copy %v", taken.Load())
 	}
 }
+
+func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/containers/db/backup", http.StatusOK, asJSON(types.Backup{
+		Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Consistency: types.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
+		Sound: &types.Copy{Host: "gpu2", At: longAgo, Consistency: types.Consistent, AtHome: true}, Omitted: []types.Omission{{Path: "/hf", Why: types.OmitCache}},
+	}))
+	wantWords(t, g.runs(t, "", "backup", "db").stdout, "The copy is damaged", "The copy is inconsistent: bank.db in /data changed", "gpu2 also keeps the copy",
+		"db is on that host, too", "Not in the copy: /hf (a cache")
+}

@@ -16,6 +16,7 @@ const (
 	pathMeasure  = "/rpc/files/measure"
 	pathRoom     = "/rpc/files/room"
 	pathSend     = "/rpc/files/send"
+	pathStaged   = "/rpc/files/staged"
 	pathRead     = "/rpc/files/read"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
@@ -57,6 +58,7 @@ func (s *Store) Handler() http.Handler {
 	mux.Handle("POST "+pathRoom, serveJSON(func(ctx context.Context, size Size) (any, error) {
 		return struct{}{}, s.CheckRoom(ctx, "", size)
 	}))
+	mux.Handle("POST "+pathStaged, serveJSON(func(_ context.Context, stage string) (any, error) { return s.Staged(stage) }))
 	mux.HandleFunc("POST "+pathSend, s.serveFiles)
 	mux.HandleFunc("POST "+pathRead, s.serveExcerpt)
 	return mux

@@ -180,6 +180,15 @@ func (s *Store) Staged(stage string) (Description, error) {
 	return *r.Description, nil
 }
 
+// StagedOn is [Store.Staged] on any node.
+func (s *Store) StagedOn(ctx context.Context, node, stage string) (d Description, err error) {
+	if node == s.cfg.Self {
+		return s.Staged(stage)
+	}
+	err = s.call(ctx, node, pathStaged, callTimeout, stage, &d)
+	return d, err
+}
+
 func (s *Store) incomplete(stage string) error {
 	return fmt.Errorf("stage %s on %s: %w", stage, s.cfg.Name, ErrIncomplete)
 }

@@ -46,12 +46,12 @@ func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
 	}
 	is := &types.Backup{Every: wish.FormatBackup(p.Backup.Every)}
 	if all := l.CopiesOf(p); len(all) > 0 {
-		is.Copy, is.Lacks = describeCopy(l, all[0]), slices.Clone(all[0].Binds)
+		is.Copy, is.Lacks = describeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
 		for _, v := range all[0].Shared {
 			is.Lacks = append(is.Lacks, v.At)
 		}
 		if len(all) > 1 {
-			is.Sound = new(describeCopy(l, all[1]))
+			is.Sound = new(describeCopy(l, p, all[1]))
 		}
 	}
 	if f := p.Backup.Failure; f != nil {
@@ -60,8 +60,11 @@ func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
 	return is
 }
 
-func describeCopy(l *ledger.Ledger, c *ledger.Copy) types.Copy {
-	return types.Copy{Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged}
+func describeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) types.Copy {
+	return types.Copy{
+		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
+		AtHome: c.Node == p.Node && l.Placement(p.ID) != nil,
+	}
 }
 
 // listOmitted returns all that a placement's owner does not get from a copy.
@@ -74,6 +77,9 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 		if !slices.Contains(own, v) {
 			list = append(list, types.Omission{Path: v.At, Why: types.OmitOthers})
 		}
+	}
+	for _, name := range c.Added {
+		list = append(list, types.Omission{Path: name, Why: types.OmitAdded})
 	}
 	for _, at := range c.Binds {
 		list = append(list, types.Omission{Path: at, Why: types.OmitBind})

@@ -22,6 +22,10 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.holder(w, c)
 		return
 	}
+	if lost := a.LostNamed(c.Ref); lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil { // it does not run
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
 	if t, ok := a.Lookup(w, c, c.Ref); ok {
 		a.haltTarget(w, c, t)
 	}

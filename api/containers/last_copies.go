@@ -64,7 +64,7 @@ func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if restore != "" {
-		w.Header().Set(types.HeaderWarning, url.PathEscape(fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off" deletes it`, ref, restore)))
+		w.Header().Set(types.HeaderWarning, url.PathEscape(fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, ref, restore)))
 	}
 	w.WriteHeader(http.StatusNoContent)
 }

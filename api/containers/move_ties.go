@@ -333,24 +333,32 @@ func (m *planner) examineMountPoints(ctx context.Context) error {
 
 // examineRights finds the powers over its host that the container has, and that the one who asks could not give a new one.
 func (m *planner) examineRights() error {
-	asker := &fleet.Call{Caller: m.by}
-	if m.by.Admin() {
-		return nil
+	refused, err := m.findRefusedRights(m.by, m.owner, m.inspection.HostConfig)
+	for _, why := range refused {
+		m.addTie("only an admin can move it, because %s", why)
 	}
-	overlay, err := m.Overlay(m.owner)
+	return err
+}
+
+// findRefusedRights returns why a user could not give a new container of the owner the powers in a HostConfig.
+func (a *Containers) findRefusedRights(by fleet.Caller, owner *fleet.Call, hostConfig map[string]json.RawMessage) (refused []error, err error) {
+	if by.Admin() {
+		return nil, nil
+	}
+	overlay, err := a.Overlay(owner)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	body, given := map[string]json.RawMessage{}, map[string]json.RawMessage{}
 	if err := errors.Join(overlay.Apply(body), wish.DecodeField(body, "HostConfig", &given)); err != nil {
-		return err
+		return nil, err
 	}
 	for _, key := range []string{"Privileged", "CapAdd", "Devices", "NetworkMode", "PidMode", "IpcMode", "UTSMode", "UsernsMode"} {
-		if has := m.inspection.HostConfig[key]; has != nil && given[key] == nil {
-			if err := m.Admits(asker, admission.HostRules(), map[string]json.RawMessage{key: has}); err != nil {
-				m.addTie("only an admin can move it, because %s", err)
+		if has := hostConfig[key]; has != nil && given[key] == nil {
+			if err := a.Admits(&fleet.Call{Caller: by}, admission.HostRules(), map[string]json.RawMessage{key: has}); err != nil {
+				refused = append(refused, err)
 			}
 		}
 	}
-	return nil
+	return refused, nil
 }

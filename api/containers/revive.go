@@ -2,6 +2,7 @@ package containers
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/files"
 )
 
 // revive offers to replace a container by its copy, and with a POST does so.
@@ -54,6 +56,9 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 	if err := a.checkRevival(c.Context(), plan); err != nil {
 		return nil, err
 	}
+	if err := a.checkRestoredRights(c, plan); err != nil {
+		return nil, err
+	}
 	called := a.CallVolumes(c)
 	names := func(volumes []ledger.MountedVolume) (list []string) {
 		for _, v := range volumes {
@@ -68,8 +73,8 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
 		for _, other := range l.CopiesOf(p) {
-			if other.Index != plan.Copy.Index {
-				offer.Other = new(describeCopy(l, other))
+			if is := describeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
+				offer.Other = &is
 			}
 		}
 	})
@@ -111,6 +116,30 @@ func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan)
 		}
 	}
 	return nil
+}
+
+// checkRestoredRights refuses to take powers over a host to another one, if the caller could not give them to a new container.
+func (a *Containers) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) error {
+	if a.Who(c).Admin() {
+		return nil
+	}
+	name := plan.Before.Placement.Name
+	described, err := a.Cfg.Files.StagedOn(c.Context(), plan.Copy.Node, plan.Copy.Stage)
+	if errors.Is(err, files.ErrUnsupported) { // the keeper is older, and checks no rights anyway
+		return nil
+	}
+	var in struct{ HostConfig map[string]json.RawMessage }
+	if err == nil {
+		err = json.Unmarshal(described.Inspection, &in)
+	}
+	if err != nil {
+		return a.explainUnread(&plan.Before.Placement, plan.Copy, "/", err)
+	}
+	refused, err := a.findRefusedRights(c.Caller, c, in.HostConfig)
+	if len(refused) > 0 {
+		return wire.Forbidden(`only an admin can start the copy of container %s, because %s; "ddocker cp --from-backup" reads its files`, name, refused[0])
+	}
+	return err
 }
 
 func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) error {

@@ -21,7 +21,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Put, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Post, Path: fleet.PathStart, May: fleet.OwnContainer, Verb: a.start},
-		{Method: wire.Post, Path: "/containers/{}/stop", May: fleet.OwnContainer, Verb: a.halt},
+		{Method: wire.Post, Path: fleet.PathStop, May: fleet.OwnContainer, Verb: a.halt},
 		{Method: wire.Post, Path: "/containers/{}/restart", May: fleet.OwnContainer, Verb: a.start},
 		{Method: wire.Post, Path: fleet.PathKill, May: fleet.OwnContainer, Verb: a.halt},
 		{Method: wire.Post, Path: "/containers/{}/pause", May: fleet.OwnContainer, Verb: a.pause},

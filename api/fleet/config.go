@@ -42,6 +42,7 @@ type Members interface {
 type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	CheckRoomOn(ctx context.Context, node string, size files.Size) error
+	StagedOn(ctx context.Context, node, stage string) (files.Description, error)
 	Read(ctx context.Context, node string, x files.Excerpt) (io.ReadCloser, error)
 }
 

@@ -245,7 +245,10 @@ func (a *Fleet) AdviseCopy(name string) (words string) {
 			p = &lost.Placement
 		}
 		if c := l.CopyOf(p); c != nil && c.Node != t.Node {
-			words = "; " + l.AdviseRestore(p)
+			if words = "; "; p.IsMigrating() && !p.IsReviving() {
+				words += `after "ddocker move --cancel ` + p.Name + `", `
+			}
+			words += l.AdviseRestore(p)
 		}
 	})
 	return words
@@ -283,7 +286,7 @@ func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	copied := a.findLastCopy(c, ref)
 	lost := cmp.Or(copied, a.LostNamed(ref))
 	switch {
-	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Method == wire.Del || c.Row.isAboutBackups()):
+	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && c.Row.Takes(lost):
 		c.Lost = lost.Placement.ID // the verb works on this one, even if another container has the name by then
 		return Thing{Name: "container " + lost.Placement.Name, Owners: []string{lost.Placement.Owner}, Unknown: unknown}, nil
 	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && a.SeesOf(c, lost.Placement.Owner):

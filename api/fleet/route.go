@@ -9,6 +9,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 )
 
 // Route is one row of the table of routes: a method, and a path in which {} stands for a container,
@@ -27,6 +28,7 @@ const (
 	PathAttach    = "/containers/{}/attach"
 	PathStart     = "/containers/{}/start"
 	PathLogs      = "/containers/{}/logs"
+	PathStop      = "/containers/{}/stop"
 	PathKill      = "/containers/{}/kill"
 	PathWait      = "/containers/{}/wait"
 	PathExec      = "/exec/{}/json"
@@ -78,6 +80,11 @@ func (row *Route) takesAnyName() bool {
 // isAboutBackups reports whether {} may stand for a lost or removed container, whose copy is meant.
 func (row *Route) isAboutBackups() bool {
 	return strings.HasPrefix(row.Path, types.PathBackup) || row.Path == types.PathRevive
+}
+
+// Takes reports whether the route serves a lost container. Compose removes a container only after its stop has found it.
+func (row *Route) Takes(lost *ledger.Lost) bool {
+	return row.Method == wire.Del || row.isAboutBackups() || row.Path == PathStop && lost.Placement.Project != ""
 }
 
 // NetworkName reports whether a path can have this name of a network. Engines accept any name, but

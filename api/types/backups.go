@@ -56,6 +56,8 @@ type Copy struct {
 	// Consistency is empty if it was not checked. Damaged says that the host has lost some of the copy's files.
 	Consistency Consistency `json:",omitempty"`
 	Damaged     bool        `json:",omitempty"`
+	// AtHome says that the container has moved to that host, so that one dead disk would take both.
+	AtHome bool `json:",omitempty"`
 }
 
 // Omission is something of a container that a backup or a move does not copy. The ledger stores it.
@@ -79,6 +81,7 @@ const (
 	OmitMounted OmissionReason = "mounted"
 	OmitImage   OmissionReason = "image"
 	OmitLog     OmissionReason = "log"
+	OmitAdded   OmissionReason = "added" // Path is the name of the volume
 )
 
 // String returns words such as "/sets (a volume that other containers use, too)".
@@ -99,6 +102,8 @@ func (o Omission) String() string {
 		why = "a tmpfs, which is in memory"
 	case OmitMounted:
 		why = "a file system that the host has mounted there"
+	case OmitAdded:
+		why = "a volume that the service has got since"
 	case OmitLog:
 		return "the log (its log driver keeps it elsewhere)"
 	case OmitImage:

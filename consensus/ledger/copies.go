@@ -35,6 +35,8 @@ type Copy struct {
 	// Omitted is what it lacks besides Shared and Binds.
 	Omitted []types.Omission `json:"omitted,omitempty"`
 	Loss    Loss             `json:"loss,omitempty"`
+	// Added are the named volumes that a recreate has added since. The container in the copy does not mount them.
+	Added []string `json:"added,omitempty"`
 }
 
 // Loss is what a keeper has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
@@ -222,16 +224,13 @@ const (
 	recreateWithin = 10 * time.Minute
 )
 
-// isRecreated reports whether a placement replaces an old one as the same compose service, with no volume that the old one
-// lacks. Then the old one's copies can stand in for its own.
+// isRecreated reports whether a placement replaces an old one as the same compose service. Then the old one's copies can
+// stand in for its own.
 func (p *Placement) isRecreated(old *Placement) bool {
 	if old == nil || old.Backup == nil || len(p.Backup.Recorded()) > 0 || p.Owner != old.Owner {
 		return false
 	}
-	if p.Project == "" || p.Project != old.Project || p.Labels[labelService] != old.Labels[labelService] {
-		return false
-	}
-	return !slices.ContainsFunc(p.Volumes, func(name string) bool { return !slices.Contains(old.Volumes, name) && !anonymous.MatchString(name) })
+	return p.Project != "" && p.Project == old.Project && p.Labels[labelService] == old.Labels[labelService]
 }
 
 // passBackupOn gives the copies of a placement whose container is removed to the one that compose has made in its place. So
@@ -252,5 +251,9 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		b.Keeper = l.newKeeper(node, p)
 	}
 	b.Copy, b.Sound, b.Asked = old.Backup.Copy, old.Backup.Sound, l.index
+	added := except(p.Volumes, func(name *string) bool { return slices.Contains(old.Volumes, *name) || anonymous.MatchString(*name) })
+	for _, c := range b.Recorded() {
+		p = p.withCopy(c.Stage, func(_ *Backup, c *Copy) { c.Added = slices.Concat(c.Added, added) })
+	}
 	l.replace(p)
 }

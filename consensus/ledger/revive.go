@@ -269,7 +269,7 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
 	p.Name = plan.Name
 	p.Volumes = except(p.Volumes, func(name *string) bool {
-		return plan.Renamed[*name] != "" || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
+		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
 	})
 	for _, o := range plan.volumes {
 		if !slices.Contains(p.Volumes, o.Name) {
