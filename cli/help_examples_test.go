@@ -18,7 +18,7 @@ var (
 	// placeholder matches a word that the reader has to replace. A real name may exist, and "abc" may begin an ID.
 	placeholder = regexp.MustCompile(`[ =@][A-Z]{2,}\b`)
 	// inBulk matches the ways to hand a list to a command.
-	inBulk = regexp.MustCompile("\\$\\(|xargs")
+	inBulk = regexp.MustCompile(`\$\(|xargs`)
 )
 
 func TestNoExampleOfTheHelpHarmsOthersWhenAnAdministratorPastesIt(t *testing.T) {

@@ -74,7 +74,7 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		if offer.Formerly != "" {
 			name = offer.Name
 		}
-		fmt.Fprintln(a.Stderr, fmt.Sprintf("%s is on %s now. If %s comes back, the old container is stopped and kept under another name.", offer.Name, offer.To, offer.From))
+		fmt.Fprintf(a.Stderr, "%s is on %s now. If %s comes back, the old container is stopped and kept under another name.\n", offer.Name, offer.To, offer.From)
 		a.tellLastCopies(ctx, cluster, offer.Name)
 		return start(name)
 	}
