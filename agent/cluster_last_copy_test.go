@@ -15,15 +15,17 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/consensus"
+	"ddocker/engine/enginetest"
 )
 
-// loseDisk starts nb's engine on an empty disk.
-func (s *saved) loseDisk() {
-	s.far.twin.SwapDisk(nil)
+// loseDisk starts nb's engine on an empty disk, and returns the old one.
+func (s *saved) loseDisk() *enginetest.Disk {
+	disk := s.far.twin.SwapDisk(nil)
 	s.eventually("nb and its volume are lost", func() bool {
 		_, err := s.entry.dockerOf("kim").VolumeInspect(s.soon(), "data")
 		return s.entry.placement("nb") == nil && strings.Contains(fmt.Sprint(err), `"ddocker start --from-backup nb"`)
 	})
+	return disk
 }
 
 // listBackups returns the names and states of the backups that a user sees.

@@ -158,8 +158,9 @@ func (n *Node) settleObjects(ctx context.Context) error {
 	}
 	defer n.furnishing.Release()
 	mine, leftovers := n.objectsHere()
-	n.nameless = forgetNamed(n.nameless, mine)
-	if len(mine)+len(leftovers) == 0 {
+	superseded := n.supersededHere()
+	n.nameless = forgetNamed(n.nameless, slices.Concat(mine, superseded))
+	if len(mine)+len(leftovers)+len(superseded) == 0 {
 		return nil
 	}
 	volumes, complete, err := n.Cfg.Engine.ListVolumes(ctx)
@@ -182,6 +183,11 @@ func (n *Node) settleObjects(ctx context.Context) error {
 	for _, f := range leftovers {
 		if err := n.discard(ctx, f); err != nil {
 			n.Log.Debug("leftover not removed yet", "kind", f.Kind, "name", f.Name, "err", err)
+		}
+	}
+	for _, old := range superseded {
+		if volumes[old.Name] != "" {
+			n.settleOldVolume(ctx, old.Object)
 		}
 	}
 	for _, h := range mine {

@@ -44,7 +44,20 @@ func (n *Node) KeepOldVolume(ctx context.Context, name, owner string) error {
 	return n.renameVolume(ctx, name, owner)
 }
 
-// settleOldVolume is KeepOldVolume after a crash, or a removal with plain docker. It waits a while, because a user's removal may be
+// supersededHere returns the old volumes that this engine may have: see [ledger.Ledger.SupersededVolumes].
+func (n *Node) supersededHere() (list []objectHere) {
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if len(l.Remnants(n.Cfg.ID)) > 0 { // a move may have left a newer volume of such a name
+			return
+		}
+		for _, lost := range l.SupersededVolumes(n.Cfg.ID) {
+			list = append(list, objectHere{Object: &lost.Object})
+		}
+	})
+	return list
+}
+
+// settleOldVolume is KeepOldVolume for a volume that no removal has renamed. It waits a while, because a user's removal may be
 // under way that takes the volume along. The caller must hold furnishing.
 func (n *Node) settleOldVolume(ctx context.Context, o *ledger.Object) {
 	unused, err := n.Cfg.Files.IsVolumeUnused(ctx, o.Name)
@@ -72,10 +85,17 @@ func (n *Node) renameVolume(ctx context.Context, name, owner string) error {
 	if err != nil {
 		return err
 	}
-	free := n.nameWithHost(name)
+	called, free := name, ""
+	var records []ledger.LostRef
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, lost := range l.SupersededVolumes(n.Cfg.ID) {
+			if lost.Object.Name == name {
+				called, owner, records = lost.Object.Called(), lost.Object.Owner, append(records, lost.Ref())
+			}
+		}
+		free = n.nameWithHost(called)
 		for try := 2; has[free] != "" || l.VolumeNamed(free) != nil; try++ {
-			free = n.nameWithHost(name) + "-" + strconv.Itoa(try)
+			free = n.nameWithHost(called) + "-" + strconv.Itoa(try)
 		}
 	})
 	if owner != "" {
@@ -96,7 +116,11 @@ func (n *Node) renameVolume(ctx context.Context, name, owner string) error {
 		n.Log.Info("the volume of a removed old container has a name of its own", "was", name, "volume", free)
 		empty = name
 	}
-	return errors.Join(err, n.discard(ctx, ledger.Leftover{Kind: ledger.Volume, Name: empty, Instance: ledger.Instance{ID: empty}}))
+	if err = errors.Join(err, n.discard(ctx, ledger.Leftover{Kind: ledger.Volume, Name: empty, Instance: ledger.Instance{ID: empty}})); err != nil {
+		return err
+	}
+	storage, _ := n.knownStorage()
+	return n.recordMiss(ledger.Miss{Node: n.Cfg.ID, Was: storage, Now: storage, Removed: records})
 }
 
 // refuseNamesake returns the refusal of a volume that cannot come to this host, because the engine has another one of its name.

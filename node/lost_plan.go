@@ -90,7 +90,8 @@ func PlanMiss(want Expected, inv *Inventory, open map[string]bool) ledger.Miss {
 		i, _ := o.Instance(want.Node.Node)
 		ref, volume := ledger.ObjectRef{Kind: o.Kind, Name: o.Name, ID: i.ID}, o.Kind == ledger.Volume
 		owner, returns := returning[o.Name]
-		if !inv.has(ref) && (was.OtherRoot(now) || volume && doubtful) || volume && returns && owner != o.Owner {
+		isNamesake := volume && returns && (owner != o.Owner || !o.Cache) // the engine has the older one
+		if !inv.has(ref) && (was.OtherRoot(now) || volume && doubtful) || isNamesake {
 			miss.Objects = append(miss.Objects, ref)
 		}
 	}
@@ -113,7 +114,8 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		if name == asideName(p, c.ID) {
 			name = p.Name
 		}
-		if l.NameHeld(name) {
+		replaced := l.KeepsLastCopies() && lost.Quiet && p.IsMade() && l.LostNamed(name) != nil // by one that is lost in turn
+		if l.NameHeld(name) || replaced {
 			name = spareName(name, c.ID)
 			renames[c.ID] = name
 		}
@@ -124,6 +126,11 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		}
 	}
 	all := l.LostObjects()
+	for i := range all { // a container that is back proves nothing about a namesake from another data directory
+		if lost := &all[i]; lost.Object.Kind == ledger.Volume && lost.Storage.SameRoot(inv.Storage) && mayBeHere(l, n, lost, inv.Storage) {
+			delete(mounted, [3]string{lost.Host, lost.Object.Name, lost.Object.Owner})
+		}
+	}
 	for i := range all {
 		lost := &all[i]
 		ref := lost.Ref()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"ddocker/consensus/ledger"
 	"ddocker/crash"
@@ -28,12 +27,9 @@ func (n *Node) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
 	return nil
 }
 
-// unfitInName matches what the name of a container cannot have.
-var unfitInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
-
 // nameWithHost returns the name of a container or volume of this host whose own name has gone to its successor.
 func (n *Node) nameWithHost(name string) string {
-	return name + "-on-" + unfitInName.ReplaceAllString(n.Cfg.Name, "-")
+	return ledger.NameWithHost(name, n.Cfg.Name)
 }
 
 // shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.

@@ -27,14 +27,18 @@ func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []N
 	return tellOwner(p, types.NoticeBackup, first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(": %s", command("ddocker backup "+p.Name)))
 }
 
-// tellDisplaced tells of the containers that are back after their copies were started, for as long as they are there.
+// tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.
 func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, d := range l.Displaced() {
 		old, refusal := l.Resolve(d.Container)
-		if d.Shelved.IsZero() || refusal != nil || l.RecordOf(old) == nil || old.Name == d.Name || !r.Gets(old.Owner()) {
+		restored := !d.Copied.IsZero()
+		if d.Shelved.IsZero() || refusal != nil || l.RecordOf(old) == nil || restored && old.Name == d.Name || !r.Gets(old.Owner()) {
 			continue
 		}
 		text := say("host %s is back with the old %s, which is stopped and called %s now", d.Host, d.Name, old.Name)
+		if !restored {
+			text = say("host %s is back with the old %s, whose place a newer container has taken. It is called %s", d.Host, d.Name, old.Name)
+		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
 			text = text.then(". %s on %s comes from its copy, and lacks what was written after that", p.Name, l.Node(p.Node).Name)
 		}

@@ -47,7 +47,25 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 		a.PruneOwn(w, c, a.prunesVolumes(c))
 		return
 	}
-	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) })
+	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, func(h fleet.Host) bool {
+		return a.lacksContainers(h) || a.awaitsContainer(h) || a.hasUnlistedVolume(c.Context(), h)
+	})
+}
+
+// hasUnlistedVolume reports whether a prune of the host's engine may delete an old volume that has no name of its own yet.
+func (a *Objects) hasUnlistedVolume(ctx context.Context, host fleet.Host) bool {
+	old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.LostObject { return l.SupersededVolumes(host.ID) })
+	if len(old) == 0 {
+		return false
+	}
+	var unused struct{ Volumes []struct{ Name string } }
+	body, err := a.Hosts.Get(ctx, host.ID, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
+	if err != nil || json.Unmarshal(body, &unused) != nil {
+		return true
+	}
+	return slices.ContainsFunc(unused.Volumes, func(v struct{ Name string }) bool {
+		return slices.ContainsFunc(old, func(lost *ledger.LostObject) bool { return lost.Object.Name == v.Name })
+	})
 }
 
 // pruneObjects lets every engine prune and deletes what is gone from the ledger. Deleted is

@@ -11,6 +11,7 @@ import (
 const maxDisplaced = 1024
 
 // Displaced is a container whose placement has gone to its copy. Whichever node has it stops it, and gives it another name.
+// A lost container that finds its place taken when it comes back is recorded without Placement and Copied, and as shelved.
 type Displaced struct {
 	Container string `json:"container"`
 	Placement string `json:"placement"`
@@ -64,7 +65,7 @@ func (l *Ledger) DisplacedIDs() map[string]bool {
 // RecordOf returns the record of a displaced container, also if that was recreated since, or nil.
 func (l *Ledger) RecordOf(t Target) *Displaced {
 	if p := t.Placement; p != nil && p.Displaced && len(p.Was) > 0 {
-		return l.DisplacedAs(p.Was[0].ID)
+		return cmp.Or(l.DisplacedAs(t.Container), l.DisplacedAs(p.Was[0].ID))
 	}
 	return l.DisplacedAs(t.Container)
 }
@@ -134,7 +135,7 @@ func (l *Ledger) displace(p *Placement) {
 		}
 		l.forgetVolume(&ForgetVolume{Name: o.Name, Owner: o.Owner})
 	}
-	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
+	l.addDisplaced(d)
 	l.give(d.Container, p.Owner)
 	p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
@@ -142,6 +143,10 @@ func (l *Ledger) displace(p *Placement) {
 		aside.Displaced = true
 		l.replace(&aside)
 	}
+}
+
+func (l *Ledger) addDisplaced(d Displaced) {
+	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
 }
 
 // FindComposeTwin returns the placement that compose has created in place of p while that was lost, or nil.

@@ -157,14 +157,14 @@ func (l *Ledger) adopt(c *Adopt) Result {
 	if len(c.Copies) > 0 {
 		l.adoptCopies(c.Node, c.Copies)
 	}
-	lost := make(map[string]*Placement, len(l.lost))
+	lost := make(map[string]*Lost, len(l.lost))
 	for i := range l.lost {
-		lost[l.lost[i].Placement.ID] = &l.lost[i].Placement
+		lost[l.lost[i].Placement.ID] = &l.lost[i]
 	}
 	adopted := map[string]bool{}
 	for _, r := range c.Containers {
-		if was := lost[r.Placement]; was != nil && l.MayAdopt(was, r.Container) && r.Name != "" && !l.NameHeld(r.Name) {
-			l.adoptContainer(c.Node, was, r)
+		if was := lost[r.Placement]; was != nil && l.MayAdopt(&was.Placement, r.Container) && r.Name != "" && !l.NameHeld(r.Name) {
+			l.adoptContainer(c.Node, l.displaceReturned(was, c.Node, r), r)
 			adopted[r.Placement] = true
 		}
 	}

@@ -234,7 +234,7 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 		o := l.objects[lost.Object.key()]
 		if o == nil {
 			was := lost.Object
-			was.Home, was.On = node, nil
+			was.Home, was.On, was.Alias = node, nil, l.aliasReturned(lost, node)
 			if was.Span != nil {
 				was.Span = &Span{VNI: l.findVNI(), Subnets: was.Span.Subnets}
 			}

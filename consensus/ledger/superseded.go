@@ -1,0 +1,69 @@
+package ledger
+
+import (
+	"slices"
+)
+
+// What was given up while it was lost may come back after a newer container or volume has taken its place. The newer one keeps
+// the name. The old container is displaced, and the old volume becomes NAME-on-HOST: by an alias if the engines' name is free,
+// and otherwise when its node has moved the files, which it can only do while no container mounts them.
+
+// NameWithHost returns the name of a host's container or volume whose own name has gone to its successor.
+func NameWithHost(name, host string) string {
+	return name + "-on-" + unfitName.ReplaceAllString(host, "-")
+}
+
+// Called returns what the volume's owner calls it, unless another of the owner's has that name.
+func (o *Object) Called() string { return o.wantedName(volumeSuffix(o.Owner)) }
+
+// aliasReturned returns the alias of a lost volume that comes back on the node, and whose engines' name is free.
+func (l *Ledger) aliasReturned(lost *LostObject, node string) string {
+	o := &lost.Object
+	if l.level < level16 || o.Kind != Volume || !lost.Quiet {
+		return o.Alias
+	}
+	names := l.VolumeNames(o.Owner)
+	if l.findVolumeCalled(o.Called(), o.Owner, names) == nil {
+		return o.Alias
+	}
+	return l.findAlias(NameWithHost(o.Called(), l.nodeName(node)), names)
+}
+
+// SupersededVolumes returns the volumes that were given up on the node's present data directory, and whose engines' names
+// belong to volumes elsewhere. If the engine has a volume of such a name, that is the old one.
+func (l *Ledger) SupersededVolumes(node string) (list []*LostObject) {
+	n := l.nodes[node]
+	for i := 0; n != nil && i < len(l.lostObjects); i++ {
+		lost := &l.lostObjects[i]
+		if !lost.Quiet || lost.Object.Kind != Volume || lost.Object.Cache || !lost.Storage.SameRoot(n.Storage) {
+			continue
+		}
+		if lost.Host != n.Name && l.NodeNamed(lost.Host) != nil { // a clone of that machine
+			continue
+		}
+		name := lost.Object.Name
+		if o := l.Object(Volume, name); o != nil {
+			if _, here := o.Instance(node); !here && o.Home != node && !l.UsedOn(o, node) && !l.Arriving(o) {
+				list = append(list, lost)
+			}
+		} else if newer := l.LostVolume(name); newer != nil && !newer.Storage.SameRoot(n.Storage) {
+			list = append(list, lost)
+		}
+	}
+	return list
+}
+
+// displaceReturned returns the placement with which a lost container comes back on the node. It is displaced if it was removed
+// and has lost its name, or if compose has created its service again: compose would remove either of the two.
+func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placement {
+	p := lost.Placement
+	if l.level < level16 || p.Displaced || !p.IsMade() {
+		return &p
+	}
+	if lostName := lost.Quiet && r.Name != p.Name; !lostName && l.FindComposeTwin(&p) == nil {
+		return &p
+	}
+	p.Displaced = true
+	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.nodeName(node), Volumes: slices.Clone(p.Volumes), Shelved: l.at.UTC()})
+	return &p
+}
