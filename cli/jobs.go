@@ -70,16 +70,21 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 		return err
 	}
 	rows := make([]jobRow, len(all))
+	severalOwners := slices.ContainsFunc(all, func(j types.Job) bool { return j.User != all[0].User })
 	for i, j := range all {
+		var owner string
+		if !severalOwners && j.IsForeign() && l.format == "" { // no column says so
+			owner = "belongs to " + j.User
+		}
 		rows[i] = jobRow{
 			Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
-			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: joinNotes(j.Note, turns.DescribeJob(&j, time.Now())),
+			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: joinNotes(j.Note, turns.DescribeJob(&j, time.Now()), owner),
 			Hosts: strings.Join(j.Hosts, ","),
 		}
 	}
 	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
 		"Done": "DONE", "Failed": "FAILED", "Stopped": "STOPPED", "Created": "CREATED", "CreatedAt": "CREATED AT", "Note": "NOTE", "Hosts": "HOSTS"}}
-	if slices.ContainsFunc(all, func(j types.Job) bool { return j.User != all[0].User || j.IsForeign() }) {
+	if severalOwners {
 		t.columns += "\t{{.User}}"
 	}
 	t.columns += "\t{{.Waits}}\t{{.Runs}}\t{{.Done}}\t{{.Failed}}\t{{.Stopped}}\t{{.Created}}"
