@@ -192,6 +192,32 @@ func TestContainerThatIsBeingMadeSaysSo(t *testing.T) {
 	})
 }
 
+func TestRequestWaitsForAShortCreate(t *testing.T) {
+	for _, request := range []struct {
+		method, path string
+		status       int
+	}{
+		{wire.Get, "/containers/web/json", http.StatusOK},
+		{wire.Post, "/containers/web/start", http.StatusNoContent},
+		{wire.Post, "/containers/web/stop", http.StatusNotModified},
+		{wire.Post, "/containers/web/rename?name=www", http.StatusNoContent},
+		{wire.Del, "/containers/web?force=1", http.StatusNoContent},
+	} {
+		t.Run(request.path, func(t *testing.T) {
+			apitest.InWorld(t, 2, func(w *apitest.World) {
+				w.Hosts[1].Twin.SetLatency(enginetest.Create, 3*time.Second)
+				made := make(chan apitest.Answer, 1)
+				go func() { made <- w.Hosts[0].Ask(wire.Post, "/containers/create?name=web", apitest.BodyOn("n2")) }()
+				synctest.Wait()
+				w.Hosts[0].Want(request.status, "", request.method, request.path, "")
+				if got := <-made; got.Status != http.StatusCreated {
+					t.Errorf("the create got %+v", got)
+				}
+			})
+		})
+	}
+}
+
 // A node whose replica is behind may know a container only from the container's engine.
 func TestRenameWaitsForWhatThisReplicaLacks(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
