@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/network"
 
 	"ddocker/api/types"
 	"ddocker/api/wire"
@@ -135,4 +136,39 @@ func TestARemovedContainerDoesNotTakeItsNameFromOneOnTheEmptyDisk(t *testing.T) 
 		s.remove("kim", s.old)
 		s.wantInVolume("data-on-n4", s.far, "first")
 	})
+}
+
+func TestANetworkThatComesBackGoesWithTheNewerOneOfItsName(t *testing.T) {
+	for name, removesOld := range map[string]bool{"the old container is removed": true, "the old container stays": false} {
+		t.Run(name, func(t *testing.T) {
+			withBackup(t, func(t *testing.T, s *saved) {
+				keeper, kim := s.keeper(), s.entry.dockerOf("kim")
+				up := func() {
+					t.Helper()
+					_, err := kim.NetworkCreate(s.soon(), "front", network.CreateOptions{})
+					s.must(err)
+					config := &container.Config{Image: busybox, Env: []string{"constraint:node==" + keeper.name}}
+					_, err = kim.ContainerCreate(s.soon(), config, &container.HostConfig{NetworkMode: "front"}, nil, nil, "nb")
+					s.must(err)
+					s.must(s.start())
+				}
+				disk := s.loseDisk()
+				s.remove("kim", "nb")
+				s.must(kim.NetworkRemove(s.soon(), "front"))
+				up()
+
+				s.far.twin.SwapDisk(disk)
+				s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "nb-"+s.old[:12]) })
+				if removesOld {
+					s.remove("kim", s.old)
+				}
+				s.remove("kim", "nb")
+				s.must(kim.NetworkRemove(s.soon(), "front"))
+				up()
+				if !removesOld {
+					s.wantFiles(s.far, s.old, "first")
+				}
+			})
+		})
+	}
 }

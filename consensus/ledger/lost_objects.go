@@ -240,8 +240,10 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 			}
 			o = &was
 		}
-		// As one that was found, it is not removed when it is unused away from its home.
-		found := o.Home != node || slices.ContainsFunc(lost.Object.On, func(i Instance) bool { return i.Found })
+		// An instance that counts as found stays on its engine, also after the object's removal. That saves a volume's files.
+		// A network would only block its name there.
+		stays := o.Home != node && (o.Kind == Volume || l.level < level16)
+		found := stays || slices.ContainsFunc(lost.Object.On, func(i Instance) bool { return i.Found })
 		l.objects[o.key()] = o
 		block := l.adoptInstance(o, lost, node)
 		l.objects[o.key()] = l.objects[o.key()].with(Instance{node, ref.ID, found, block})
