@@ -4,20 +4,25 @@ import (
 	"fmt"
 	"time"
 
+	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 )
 
 // copyPatience is how late a copy may be without a complaint. A keeper makes one copy at a time.
 const copyPatience = time.Hour
 
+const copyClock = "2006-01-02 15:04 UTC"
+
 // BackupFault is a backup that does not protect its container as it should.
 type BackupFault struct {
 	Name, Owner string
 	Failure     *ledger.BackupFailure // nil if it is only late
 	Copied      time.Time             // zero if there is no copy
+	// Inconsistent says that the copies are on time, but inconsistent. Copied is then the time of the last consistent one.
+	Inconsistent bool
 }
 
-// FindBackupFaults returns the backups that fail or are late, by the nodes of their containers.
+// FindBackupFaults returns the backups that fail, are late or stay inconsistent, by the nodes of their containers.
 func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
 	faults := map[string][]BackupFault{}
 	for _, p := range l.BackedUp() {
@@ -28,24 +33,55 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 		} else if l.IsBackupDue(p, now) {
 			late = now.Sub(p.BackupBegan()) > copyPatience
 		}
-		if late || fault.Failure != nil {
+		if !late && fault.Failure == nil {
+			fault.Copied, fault.Inconsistent = staysInconsistent(l, p, now)
+		}
+		if late || fault.Failure != nil || fault.Inconsistent {
 			faults[p.Node] = append(faults[p.Node], fault)
 		}
 	}
 	return faults
 }
 
+// staysInconsistent reports whether a backup has gone a whole period without a consistent copy, and returns the time of the last one.
+func staysInconsistent(l *ledger.Ledger, p *ledger.Placement, now time.Time) (last time.Time, stays bool) {
+	if c := l.CopyOf(p); c == nil || c.Consistency != types.Inconsistent {
+		return time.Time{}, false
+	}
+	sound, _ := l.ChooseCopy(p, true) // the refusal says that there is none
+	if sound == nil {
+		return time.Time{}, now.Sub(p.BackupBegan()) > copyPatience
+	}
+	return sound.At, now.Sub(sound.At) > p.Backup.Every+copyPatience
+}
+
+// describeInconsistent returns a note, because a database that never stops writing would keep a complaint for good.
+func describeInconsistent(b BackupFault) complaint {
+	has := "has no consistent copy"
+	if !b.Copied.IsZero() {
+		has = "has had no consistent copy since " + b.Copied.UTC().Format(copyClock)
+	}
+	return complaint{
+		Problem: fmt.Sprintf("the backup of %s %s: its files change while they are copied", withOwner(b.Name, b.Owner), has),
+		Advice:  fmt.Sprintf(`its owner can run "ddocker backup %s now" while the container writes nothing`, b.Name),
+		Note:    true,
+	}
+}
+
 func faultyBackups(c *Cluster) (all []complaint) {
-	const clock = "2006-01-02 15:04 UTC"
 	for _, h := range c.Hosts {
-		var found []complaint
+		var found, notes []complaint
 		for _, b := range h.Backups {
+			if b.Inconsistent {
+				notes = append(notes, describeInconsistent(b))
+				continue
+			}
 			has, state := "has no copy", "is overdue"
 			if !b.Copied.IsZero() {
-				has = "its copy is from " + b.Copied.UTC().Format(clock)
+				has = "its copy is from " + b.Copied.UTC().Format(copyClock)
 			}
 			if b.Failure != nil {
-				state = "has been failing since " + b.Failure.Since.UTC().Format(clock)
+				state = "has been failing since " + b.Failure.Since.UTC().Format(copyClock)
 			}
 			x := complaint{
 				Problem: fmt.Sprintf("the backup of %s %s, and %s", withOwner(b.Name, b.Owner), state, has),
@@ -59,7 +95,7 @@ func faultyBackups(c *Cluster) (all []complaint) {
 			}
 			found = append(found, x)
 		}
-		for _, x := range limit(found) {
+		for _, x := range append(limit(found), limit(notes)...) {
 			x.Host = h.Name
 			all = append(all, x)
 		}
