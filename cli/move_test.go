@@ -163,6 +163,16 @@ func TestTheProgressOfAMove(t *testing.T) {
 	}
 }
 
+func TestStartGivesOneReasonOnce(t *testing.T) {
+	const beyond = "kim would have 4 GPUs"
+	g := newAgent(t)
+	g.refuses("POST /containers/nb/start", types.KindFull, beyond)
+	g.refuses("POST "+nbMove, types.KindFull, beyond)
+	if got := g.runs(t, "", "start", "--move", "nb"); got.code != 1 || strings.Count(got.stderr, beyond) != 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestStartOffersAHostWithRoom(t *testing.T) {
 	const full = "container nb cannot start on host gpu2"
 	g := newAgent(t)

@@ -3,7 +3,10 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"ddocker/api/types"
 	"ddocker/cli/moves"
@@ -85,9 +88,9 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		s.a.warn(s.name + " stays on its host: " + describe(err))
 		return s.startHere(false)
 	case err != nil && s.o.move && (isFull(refusal) || isFull(err)):
-		return adviseWait{fmt.Errorf("%s; %s", describe(refusal), describe(err))}
+		return adviseWait{joinRefusals(refusal, err)}
 	case err != nil && s.o.move:
-		return fmt.Errorf("%s; %s", describe(refusal), describe(err))
+		return joinRefusals(refusal, err)
 	case err != nil:
 		return s.stay(ctx, refusal, false)
 	case !s.o.move && !isTerminal(s.a.Stdin):
@@ -112,6 +115,11 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		return err
 	}
 	return s.startHere(s.o.wait)
+}
+
+// joinRefusals gives the reasons against a start and against a move. A quota gives the same one for both.
+func joinRefusals(start, move error) error {
+	return errors.New(strings.Join(slices.Compact([]string{describe(start), describe(move)}), "; "))
 }
 
 func (s *starter) askToMove(ctx context.Context, refusal error, plan *types.MovePlan) (bool, error) {
