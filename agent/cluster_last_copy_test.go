@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/api/types"
 	"ddocker/consensus"
@@ -164,6 +165,25 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		s.wantError(keeper.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil), "no other host has a copy") // the record of its stage is lost
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
 			t.Errorf("the keeper has %q", copies)
+		}
+	})
+}
+
+func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		const advice = `the backup of container nb has the files of volume data, and "ddocker start --from-backup nb"`
+		kim := s.entry.dockerOf("kim")
+		s.far.kill()
+		time.Sleep(time.Minute)
+		_, err := kim.VolumeInspect(s.soon(), "data")
+		s.wantError(err, advice)
+		_, err = kim.VolumeCreate(s.soon(), volume.CreateOptions{Name: "data"})
+		s.wantError(err, advice)
+		s.wantError(kim.VolumeRemove(s.soon(), "data", true), advice)
+		_, err = kim.ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, "")
+		s.wantError(err, advice)
+		if _, err := kim.VolumeInspect(s.soon(), "sets"); err == nil || strings.Contains(err.Error(), "backup") {
+			t.Errorf("the shared volume is in no copy, and its inspection got: %v", err)
 		}
 	})
 }

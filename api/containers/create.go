@@ -296,7 +296,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	a.Cfg.Crash.At(crash.CreateAsked)
 	p, index, err := a.place(ctx, o)
 	if err != nil {
-		return nil, err
+		return nil, a.addVolumeBackup(err, o.Reserve.Volumes)
 	}
 	a.Cfg.Crash.At(crash.CreateReserved)
 	o.tried = append(o.tried, p.Node)

@@ -105,3 +105,23 @@ func (a *Containers) isShown(ctx context.Context, p *ledger.Placement) bool {
 	_, err := a.Hosts.Get(ctx, node, "/containers/"+container+"/json", nil)
 	return err == nil
 }
+
+// addVolumeBackup adds to the refusal of a create the backup of a volume whose host does not answer.
+func (a *Containers) addVolumeBackup(err error, volumes []string) error {
+	refusal := ledger.RefusalIn(err)
+	if refusal == nil {
+		return err
+	}
+	for _, name := range volumes {
+		var home, advice string
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			if advice = l.AdviseVolumeRestore(name); advice != "" {
+				home = l.Object(ledger.Volume, name).Home
+			}
+		})
+		if advice != "" && !a.Hosts.Answers(home) {
+			return refusal.Between("", advice)
+		}
+	}
+	return err
+}

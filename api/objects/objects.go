@@ -152,10 +152,15 @@ func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
 
 // checkAnswers returns an error if the node on which the object is cannot be asked.
 func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node string) error {
-	if err := a.Awake(ctx, node); err != nil {
-		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("%s %s: %s", kind, ref, err)}
+	err := a.Awake(ctx, node)
+	if err == nil {
+		return nil
 	}
-	return nil
+	message := fmt.Sprintf("%s %s: %s", kind, ref, err)
+	if kind == ledger.Volume {
+		message += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(ref) })
+	}
+	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: message}
 }
 
 // createObject creates a network or volume on the host with the most room, and tries others if that

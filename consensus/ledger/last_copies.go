@@ -51,6 +51,24 @@ func (l *Ledger) AdviseRestore(p *Placement) string {
 	return fmt.Sprintf(`"ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, l.CopyRef(p), c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
 }
 
+// AdviseVolumeRestore returns the words that name a backup with the files of a volume whose host does not answer, or "".
+func (l *Ledger) AdviseVolumeRestore(name string) string {
+	o := l.Object(Volume, name)
+	if o == nil {
+		return ""
+	}
+	for _, p := range l.UsersOf(o) {
+		c := l.CopyOf(p)
+		if c == nil || c.Node == o.Home || p.Owner != o.Owner {
+			continue
+		}
+		if slices.ContainsFunc(c.Volumes, func(v MountedVolume) bool { return v.Name == name }) {
+			return fmt.Sprintf("; the backup of container %s has the files of volume %s, and %s", p.Name, o.Called(), l.AdviseRestore(p))
+		}
+	}
+	return ""
+}
+
 // FindCopyInProject returns a lost placement with a copy that is listed, and in the same compose project as p, or nil.
 func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 	for _, lost := range l.LastCopies() {

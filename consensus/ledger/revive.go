@@ -150,7 +150,7 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 	}
 	for _, name := range p.Networks {
 		if o := l.Object(Network, name); o != nil && plan.Lost && o.Index > plan.Copy.Index && o.Owner != p.Owner {
-			return refuse(Conflict, "the name of network %s, which container %s uses, belongs to another user's network by now", name, p.Name).Refusal
+			return refuse(Conflict, "the name of network %s, which container %s uses, belongs to another user's network by now: repeat the restore when that network is gone, or read the files with \"ddocker cp --from-backup %s:PATH .\"", name, p.Name, l.CopyRef(p)).Refusal
 		}
 	}
 	return nil
