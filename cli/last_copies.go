@@ -40,7 +40,8 @@ func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref strin
 	cluster.get(ctx, types.PathBackups, nil, &list) // an older agent has no such list
 	for _, b := range list {
 		isGone := b.State == types.BackupLost || b.State == types.BackupRemoved
-		if isGone && b.Host != "" && (b.Name == ref || len(ref) >= 12 && strings.HasPrefix(b.ID, ref)) {
+		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
+		if isGone && isNamed && b.Host != "" {
 			fmt.Fprintf(a.Stderr, `The %s container %s (%.12s) has %s on %s, which is not renewed: "ddocker start --from-backup %.12s" starts it.`+"\n",
 				b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, b.ID)
 		}

@@ -196,8 +196,12 @@ var errOvertaken = errors.New("the backup was overtaken")
 
 // mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
 func (n *Node) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
-	return now != nil && now.Backup != nil && now.Backup.Keeper.Node == n.Cfg.ID && l.NextStage(now.Backup) == l.NextStage(began.Backup) &&
-		now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen() && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
+	if now == nil || now.Backup == nil {
+		return false
+	}
+	isWanted := now.Backup.Keeper.Node == n.Cfg.ID && l.NextStage(now.Backup) == l.NextStage(began.Backup)
+	isUnmoved := now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen()
+	return isWanted && isUnmoved && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
 }
 
 // neededStages returns the stages of backups that a node must not remove. The result is not nil.

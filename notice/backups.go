@@ -32,7 +32,9 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, d := range l.Displaced() {
 		old, refusal := l.Resolve(d.Container)
 		restored := !d.Copied.IsZero()
-		if d.Shelved.IsZero() || refusal != nil || l.RecordOf(old) == nil || restored && old.Name == d.Name || !r.Gets(old.Owner()) {
+		isBack := !d.Shelved.IsZero() && refusal == nil && l.RecordOf(old) != nil
+		hasOldName := restored && old.Name == d.Name
+		if !isBack || hasOldName || !r.Gets(old.Owner()) {
 			continue
 		}
 		text := say("host %s is back with the old %s, which is stopped and called %s now", d.Host, d.Name, old.Name)

@@ -222,7 +222,9 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning st
 func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	shares := l.Shares()
 	has, share := shares.HeldBeside(p), shares.Of(p.Owner).GPUs
-	beyond := shares.IsBeyond(p) || l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0 && share != settings.Unlimited && shares.Held(p.Owner) > share
+	overQuota := share != settings.Unlimited && shares.Held(p.Owner) > share
+	keepsGPUs := l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0
+	beyond := shares.IsBeyond(p) || (keepsGPUs && overQuota)
 	switch {
 	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
 		return l.Gate().CheckHardLimit(p).Message

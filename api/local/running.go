@@ -188,7 +188,9 @@ func (l *Local) RunningContainers(ctx context.Context) (ids []string, err error)
 	given := ledger.See(l.Cfg.Log, (*ledger.Ledger).OutsiderOwners)
 	first := !admitted.has(fileComplete, "") // see foundRunning
 	for _, c := range list {
-		if exists[c.ID] = true; c.Running && (placed[c.ID] || c.Placement != "" && (first || given[c.ID] != "")) {
+		exists[c.ID] = true
+		isStray := c.Placement != "" && (first || given[c.ID] != "")
+		if c.Running && (placed[c.ID] || isStray) {
 			ids = append(ids, c.ID)
 		}
 	}

@@ -54,7 +54,11 @@ func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.
 	for try := 1; ; try++ {
 		private := ledger.PrivateVolume(name, who.Name, try)
-		if has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) }); has == nil || has.Owner == "" || has.Owner == who.Name && !isReplaced(private) || try == maxPrivateTries {
+		has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) })
+		if has == nil || has.Owner == "" || try == maxPrivateTries {
+			return private
+		}
+		if has.Owner == who.Name && !isReplaced(private) {
 			return private
 		}
 	}

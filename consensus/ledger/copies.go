@@ -61,7 +61,9 @@ func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
 
 // ofCheckedCopies reports whether the command needs [Ledger.ChecksCopies].
 func (c *Command) ofCheckedCopies() bool {
-	return c.Verify != nil || c.Revive != nil && c.Revive.Discard || c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
+	discards := c.Revive != nil && c.Revive.Discard
+	judges := c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
+	return c.Verify != nil || discards || judges
 }
 
 // Recorded returns the copies that the backup names, newest first, also those that are missing. The backup may be nil.

@@ -98,7 +98,10 @@ func (l *Ledger) wentToSuccessor(node, volume string) bool {
 
 // IsLeftBehind reports whether a displaced container has had the volume's instance on the node, which is not its home.
 func (l *Ledger) IsLeftBehind(o *Object, node string) bool {
-	if i, there := o.Instance(node); !there || !i.Found || o.Kind != Volume || o.Home == node || o.Cache {
+	if o.Kind != Volume || o.Cache || o.Home == node {
+		return false
+	}
+	if i, there := o.Instance(node); !there || !i.Found {
 		return false
 	}
 	return slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Host == l.nodeName(node) && slices.Contains(d.Volumes, o.Name) })
@@ -157,7 +160,8 @@ func (l *Ledger) FindComposeTwin(p *Placement) (twin *Placement) {
 	}
 	for _, q := range l.placements {
 		differs := func(label string) bool { return q.Labels[label] != p.Labels[label] }
-		if q.ID == p.ID || q.Owner != p.Owner || q.Displaced || q.AutoRemove || !q.IsMade() || slices.ContainsFunc([]string{labelProject, labelService, labelNumber}, differs) {
+		isSameService := q.ID != p.ID && q.Owner == p.Owner && !slices.ContainsFunc([]string{labelProject, labelService, labelNumber}, differs)
+		if !isSameService || q.Displaced || q.AutoRemove || !q.IsMade() {
 			continue
 		}
 		if twin == nil || q.ID < twin.ID {

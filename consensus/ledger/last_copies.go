@@ -73,7 +73,8 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 	for _, lost := range l.LastCopies() {
 		mate := &lost.Placement
-		if isMate := p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner; isMate && !lost.Quiet && l.CopyOf(mate) != nil {
+		isMate := p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner
+		if isMate && !lost.Quiet && l.CopyOf(mate) != nil {
 			return mate
 		}
 	}
@@ -171,7 +172,8 @@ func (l *Ledger) copiedVolume(p *Placement, c *Copy, name string) (found *Object
 	}
 	for i := range l.lostObjects {
 		o := &l.lostObjects[i].Object
-		if o.Kind == Volume && o.Name == name && o.Index < c.Index && (found == nil || o.Index >= found.Index) {
+		existed := o.Kind == Volume && o.Name == name && o.Index < c.Index
+		if existed && (found == nil || o.Index >= found.Index) {
 			found = o
 		}
 	}
