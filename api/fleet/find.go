@@ -57,26 +57,13 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 		a.Cfg.Log.View(look)
 	}
 	if t.Placement.Presence() == ledger.PresenceReserved {
-		a.awaitCreate(ctx, t.Placement.ID)
+		a.awaitCreate(ctx, t.Placement)
 		a.Cfg.Log.View(look)
 	}
 	if refusal == nil {
 		return t, nil
 	}
 	return a.searchHosts(ctx, ref, refusal)
-}
-
-// createPatience is how long a request waits for the create of its container. A create that copies an image takes longer.
-const createPatience = 10 * time.Second
-
-// awaitCreate waits until a placement has its container, or its create has failed. The queue and other lists show a
-// container from its reservation on, so a user can name it before its engine has made it.
-func (a *Fleet) awaitCreate(ctx context.Context, placement string) {
-	ctx, cancel := context.WithTimeout(ctx, createPatience)
-	defer cancel()
-	a.AwaitPlacement(ctx, placement, func(p *ledger.Placement) bool { // after a timeout, the route says that the create goes on
-		return p.Presence() != ledger.PresenceReserved || !a.Hosts.Answers(p.Node)
-	})
 }
 
 // searchHosts asks all hosts for a container that the ledger does not know yet, or cannot know

@@ -218,6 +218,22 @@ func TestRequestWaitsForAShortCreate(t *testing.T) {
 	}
 }
 
+func TestRemovalWaitsForACreateThatChangesItsHost(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "first-try", Name: "web", Candidates: []string{"id-n2"}}})
+		removed := make(chan apitest.Answer, 1)
+		go func() { removed <- w.Hosts[0].Ask(wire.Del, "/containers/web?force=1", "") }()
+		time.Sleep(time.Second)
+		w.Propose(ledger.Command{Release: &ledger.Release{Placement: "first-try"}})
+		time.Sleep(100 * time.Millisecond)
+		w.Hosts[1].Create("web", apitest.BodyOn("n1"))
+		if got := <-removed; got.Status != http.StatusNoContent {
+			t.Errorf("got %+v", got)
+		}
+		apitest.WantList(t, "containers", w.Hosts[0].ContainerNames())
+	})
+}
+
 // A node whose replica is behind may know a container only from the container's engine.
 func TestRenameWaitsForWhatThisReplicaLacks(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
