@@ -228,16 +228,24 @@ func (n *Node) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
 	return mine, leftovers
 }
 
-// nameless has the objects whose home is this node and that its engine lacks, by their log index,
+// nameless has the objects whose home is this node and that its engine lacks,
 // with the time when that was first seen. A request that took the name may still be creating them. It also
 // has the volumes that a displaced container has left: see settleOldVolume.
-type nameless map[uint64]time.Time
+type nameless map[objectVersion]time.Time
+
+// objectVersion tells an object from earlier ones of its name. The volumes of one create have the same index.
+type objectVersion struct {
+	name  string
+	index uint64
+}
+
+func versionOf(o *ledger.Object) objectVersion { return objectVersion{o.Name, o.Index} }
 
 func forgetNamed(seen nameless, mine []objectHere) nameless {
 	kept := nameless{}
 	for _, o := range mine {
-		if at, ok := seen[o.Index]; ok {
-			kept[o.Index] = at
+		if at, ok := seen[versionOf(o.Object)]; ok {
+			kept[versionOf(o.Object)] = at
 		}
 	}
 	return kept
@@ -265,9 +273,9 @@ func (n *Node) settleObject(ctx context.Context, o objectHere, id string) error 
 		_, err := n.recordFound(ctx, o.Object, id)
 		return err
 	}
-	first, waits := n.nameless[o.Index]
+	first, waits := n.nameless[versionOf(o.Object)]
 	if !waits {
-		n.nameless[o.Index] = time.Now()
+		n.nameless[versionOf(o.Object)] = time.Now()
 		return nil
 	}
 	if o.used || time.Since(first) < host.InheritedGrace {

@@ -61,14 +61,14 @@ func (n *Node) supersededHere() (list []objectHere) {
 // under way that takes the volume along. The caller must hold furnishing.
 func (n *Node) settleOldVolume(ctx context.Context, o *ledger.Object) {
 	unused, err := n.Cfg.Files.IsVolumeUnused(ctx, o.Name)
-	switch since, seen := n.nameless[o.Index]; {
+	switch since, seen := n.nameless[versionOf(o)]; {
 	case !unused:
-		delete(n.nameless, o.Index)
+		delete(n.nameless, versionOf(o))
 	case !seen:
-		n.nameless[o.Index] = time.Now()
+		n.nameless[versionOf(o)] = time.Now()
 	case time.Since(since) >= host.Grace:
 		err = n.renameVolume(ctx, o.Name, o.Owner)
-		n.nameless[o.Index] = time.Now() // a failure is not repeated at once
+		n.nameless[versionOf(o)] = time.Now() // a failure is not repeated at once
 	}
 	if err != nil {
 		n.Log.Warn("the volume of an old container has no name of its own yet", "volume", o.Name, "err", err)
