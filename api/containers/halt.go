@@ -22,7 +22,8 @@ func (a *Containers) halt(w http.ResponseWriter, c *fleet.Call) {
 		a.holder(w, c)
 		return
 	}
-	if lost := a.LostNamed(c.Ref); lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil { // it does not run
+	lost := a.LostNamed(c.Ref)
+	if c.Lost != "" || (lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil) { // it does not run
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
