@@ -122,6 +122,28 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 	})
 }
 
+func TestAContainerThatComesBackDisplacedLeavesItsCopyAside(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper, disk := s.keeper(), s.loseDisk()
+		s.remove("kim", "nb")
+		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", true))
+		s.write(keeper, s.createWith("kim", "nb", "data", keeper, nil), "new")
+
+		s.far.twin.SwapDisk(disk)
+		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "nb-"+s.old[:12]) })
+		time.Sleep(2 * sweptWithin)
+		var list []types.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
+		if len(list) != 1 || list[0].State != types.BackupRemoved || list[0].ID == s.old || list[0].Host != keeper.name || list[0].Why != "" {
+			t.Fatalf("the backups are %+v", list)
+		}
+		s.remove("kim", s.old)
+		time.Sleep(sweptWithin)
+		s.wantStages(keeper)
+		s.wantInVolume("data", keeper, "new")
+	})
+}
+
 func TestARemovedContainerDoesNotTakeItsNameFromOneOnTheEmptyDisk(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		disk := s.loseDisk()

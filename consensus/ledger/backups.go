@@ -27,7 +27,7 @@ type Backup struct {
 	Keeper Keeper `json:"keeper,omitzero"`
 	Copy   *Copy  `json:"copy,omitempty"`
 	Sound  *Copy  `json:"sound,omitempty"`
-	// Unused says that a restore has taken the container's other copy: see [Ledger.keepUnusedCopy].
+	// Unused says that a restore has taken the container's other copy, or that the container is displaced: see [Ledger.setCopiesAside].
 	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
 	Failure *BackupFailure `json:"failure,omitempty"`

@@ -182,15 +182,18 @@ func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
 // keepUnusedCopy keeps the copy that a restore has not taken, as the backup of a removed container with an ID of its own. Only
 // when the restored container runs can its owner tell whether the choice was right.
 func (l *Ledger) keepUnusedCopy(p *Placement) {
-	unused := p.Backup.Sound
-	if unused == nil {
-		return
+	if p.Backup.Sound != nil {
+		l.setCopiesAside(p.Migration.Revival.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.Sound})
 	}
-	kept := p.Migration.Revival.Before
-	id := fmt.Sprintf("%x", sha256.Sum256([]byte(unused.Stage)))
+}
+
+// setCopiesAside records a backup that nothing renews any more. Kept is the container that its copies show.
+func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
+	id := fmt.Sprintf("%x", sha256.Sum256([]byte(b.Copy.Stage)))
 	q := &kept.Placement
-	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, p.Owner, nil, nil, nil, nil
-	q.Backup = &Backup{Every: p.Backup.Every, Copy: unused, Unused: true}
+	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
+	b.Unused = true
+	q.Backup = &b
 	kept.At, kept.Quiet = l.at.UTC(), true
 	l.addLost(kept)
 }

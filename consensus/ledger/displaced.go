@@ -155,12 +155,13 @@ func (l *Ledger) addDisplaced(d Displaced) {
 // FindComposeTwin returns the placement that compose has created in place of p while that was lost, or nil.
 func (l *Ledger) FindComposeTwin(p *Placement) (twin *Placement) {
 	const labelNumber = "com.docker.compose.container-number"
-	if p.Displaced || p.Labels[labelNumber] == "" {
+	const labelOneOff = "com.docker.compose.oneoff" // older versions give the containers of "compose run" a number, too
+	if p.Displaced || p.Labels[labelNumber] == "" || p.Labels[labelOneOff] == "True" {
 		return nil
 	}
 	for _, q := range l.placements {
 		differs := func(label string) bool { return q.Labels[label] != p.Labels[label] }
-		isSameService := q.ID != p.ID && q.Owner == p.Owner && !slices.ContainsFunc([]string{labelProject, labelService, labelNumber}, differs)
+		isSameService := q.ID != p.ID && q.Owner == p.Owner && !slices.ContainsFunc([]string{labelProject, labelService, labelNumber, labelOneOff}, differs)
 		if !isSameService || q.Displaced || q.AutoRemove || !q.IsMade() {
 			continue
 		}

@@ -30,18 +30,22 @@ func TestARestoreDisplacesTheContainerThatComposeHasCreatedMeanwhile(t *testing.
 		}
 	}
 	create := func(id, name, node, number string) {
-		labels := map[string]string{labelProject: "wiki", labelService: "db", "com.docker.compose.container-number": number}
+		labels := map[string]string{labelProject: "wiki", labelService: "db", "com.docker.compose.container-number": number, "com.docker.compose.oneoff": "False"}
+		if strings.Contains(name, "-run-") {
+			labels["com.docker.compose.oneoff"] = "True"
+		}
 		data, _ := Encode(Command{Reserve: &Reserve{Placement: id, Name: name, Owner: "kim", Candidates: []string{node}, Labels: labels}})
 		s.apply(data)
 		run("confirm " + id + " c" + id)
 	}
 	run("raise 16", "register n1 gpu1 cores=0-3 memory=64", "register n2 gpu2 cores=0-3 memory=64")
+	create("p0", "db-run-7", "n2", "1")
 	create("p1", "db-1", "n1", "1")
 	create("p2", "db-2", "n2", "2")
 	run("backup p1 60", "entrust p1 to=n2", "deposit p1", "miss n1 p1", "forget p1")
 	create("p3", "db-1", "n2", "1")
 	run("rename p3 aside", "revive p1", "advanceto p1 done new=c4")
-	for id, want := range map[string]bool{"p1": false, "p2": false, "p3": true} {
+	for id, want := range map[string]bool{"p0": false, "p1": false, "p2": false, "p3": true} {
 		if got := s.ledger.Placement(id).Displaced; got != want {
 			t.Errorf("%s is displaced: %t", id, got)
 		}
