@@ -16,6 +16,7 @@ import (
 
 	"ddocker/api/types"
 	"ddocker/consensus"
+	"ddocker/consensus/ledger"
 	"ddocker/engine/enginetest"
 )
 
@@ -184,6 +185,21 @@ func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
 		s.wantError(err, advice)
 		if _, err := kim.VolumeInspect(s.soon(), "sets"); err == nil || strings.Contains(err.Error(), "backup") {
 			t.Errorf("the shared volume is in no copy, and its inspection got: %v", err)
+		}
+	})
+}
+
+func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		labels := map[string]string{types.LabelJob: "train", types.LabelBackup: "1h", types.LabelWait: ""}
+		s.createWith("kim", "train", "checkpoints", s.far, labels)
+		s.eventually("the job runs", func() bool { return s.entry.placement("train").State() == ledger.StateHolding })
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, types.FillPath(types.PathBackup, "train")+"?now=1", nil, nil))
+		s.loseDisk()
+		var job types.Job
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathJobs+"/train", nil, &job))
+		if m := job.Members[0]; m.Started.IsZero() || !m.Ended.After(m.Started) || !strings.Contains(m.Why, `"ddocker backup train"`) {
+			t.Errorf("the member is %+v", m)
 		}
 	})
 }

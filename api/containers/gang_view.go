@@ -46,7 +46,7 @@ func isFailure(o *ledger.Outcome) bool {
 // returns "".
 func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) string {
 	switch o := p.Gang().Outcome; {
-	case o == nil || v.lost[p] != "":
+	case o == nil || v.lost[p] != nil:
 	case state == types.JobWaits && o.Kind == ledger.OutcomeSilent:
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer, and the retry waits for it"
 	case state == types.JobFailed && o.Kind == ledger.OutcomeSilent:
@@ -62,7 +62,7 @@ func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) stri
 // describeGang adds to a job what only a gang has.
 func (v *jobsView) describeGang(job *types.Job, members []types.Member) {
 	placements := v.members[job.Name]
-	at := slices.IndexFunc(placements, func(p *ledger.Placement) bool { return p.Gang() != nil && v.lost[p] == "" })
+	at := slices.IndexFunc(placements, func(p *ledger.Placement) bool { return p.Gang() != nil && v.lost[p] == nil })
 	g := placements[max(at, 0)].Gang()
 	if g == nil {
 		return

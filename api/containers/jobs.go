@@ -98,14 +98,14 @@ type jobsView struct {
 	sees      func(owner string) bool
 	answers   func(node string) bool
 	members   map[string][]*ledger.Placement // by job, sorted by index
-	lost      map[*ledger.Placement]string   // the hosts with which members were lost
-	fates     map[string]map[int]string      // by job: see fatesOf
+	lost      map[*ledger.Placement]*ledger.Lost
+	fates     map[string]map[int]string // by job: see fatesOf
 	standings *standing.View
 }
 
 func (a *Containers) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
 	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(),
-		lost: map[*ledger.Placement]string{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
+		lost: map[*ledger.Placement]*ledger.Lost{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
 	for i := range lost {
 		p := &lost[i].Placement
@@ -115,7 +115,7 @@ func (a *Containers) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *j
 		members := v.members[p.Job.Name]
 		at, again := slices.BinarySearchFunc(members, p.Job.Index, func(m *ledger.Placement, index int) int { return m.Job.Index - index })
 		if !again && (len(members) == 0 || members[0].Owner == p.Owner) {
-			v.members[p.Job.Name], v.lost[p] = slices.Insert(members, at, p), lost[i].Host
+			v.members[p.Job.Name], v.lost[p] = slices.Insert(members, at, p), &lost[i]
 		}
 	}
 	for name, members := range v.members {
@@ -185,8 +185,10 @@ func (v *jobsView) stateOf(p *ledger.Placement) types.JobState {
 
 func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	m := types.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried}
-	host, lost := v.lost[p]
-	if m.Host = host; !lost {
+	loss, lost := v.lost[p]
+	if lost {
+		m.Host = loss.Host
+	} else {
 		m.Host, m.Standing = v.ledger.Node(p.Node).Name, standing.Hide(v.standings.Of(p), v.sees)
 	}
 	if p.End != nil {
@@ -196,6 +198,9 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	}
 	if p.End != nil || m.State == types.JobRuns {
 		m.Started = p.Woke
+	}
+	if lost && p.End == nil && p.State() == ledger.StateHolding { // it ran until then
+		m.Started, m.Ended = p.Woke, loss.At
 	}
 	if p.Gang() != nil {
 		m.Why = v.explainInGang(p, m.State)
@@ -210,7 +215,10 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 		m.Why = "host " + m.Host + " does not answer"
 	case m.State != types.JobFailed:
 	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
-		m.Why = "lost with host " + host
+		m.Why = "lost with host " + m.Host
+		if v.ledger.CopyOf(p) != nil {
+			m.Why += `; it has a copy: see "ddocker backup ` + v.ledger.CopyRef(p) + `"`
+		}
 	case p.Why != "":
 		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)
 	default:
