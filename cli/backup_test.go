@@ -71,7 +71,7 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 }
 
 func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
-	g, old := newAgent(t), types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}}
+	g, old := newAgent(t), types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, LacksVolume: true}
 	g.answers(types.PathBackups, http.StatusOK, asJSON([]types.ListedBackup{
 		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: types.BackupPresent, Backup: types.Backup{Every: "24h"}},
 		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: types.BackupRemoved, Backup: old},
@@ -84,7 +84,8 @@ func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(
 		}
 		io.WriteString(w, asJSON(types.Backup{Every: "24h"}))
 	})
-	g.runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}").wants(t, 0, "111111111111 present - -\n222222222222 removed gpu3 1.2GB\n")
+	g.runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}:{{.Note}}").
+		wants(t, 0, "111111111111 present - -:\n222222222222 removed gpu3 1.2GB:a volume is not in the copy\n")
 	wantWords(t, g.runs(t, "", "backup", "nb").stderr, "The removed container nb (222222222222) has the copy of", `"ddocker start --from-backup 222222222222"`)
 
 	if g.runs(t, "y\n", "backup", "nb", "off").wants(t, 1, "", "it may be the last copy"); g.received("DELETE /ddocker/containers/nb/backup?force=1") {

@@ -25,7 +25,11 @@ func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) e
 		if b.Host != "" {
 			rows[i].Host, rows[i].Age, rows[i].Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), diskSize(b.Bytes)
 		}
-		rows[i].Note = strings.Join(noteBackup(&types.ContainerExtra{Backup: &b.Backup}, time.Now()), ", ")
+		notes := noteBackup(&types.ContainerExtra{Backup: &b.Backup}, time.Now())
+		if b.LacksVolume {
+			notes = append(notes, "a volume is not in the copy")
+		}
+		rows[i].Note = strings.Join(notes, ", ")
 	}
 	return write(a.Stdout, table{
 		columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",

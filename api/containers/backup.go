@@ -48,7 +48,7 @@ func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
 	if all := l.CopiesOf(p); len(all) > 0 {
 		is.Copy, is.Lacks = describeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
 		for _, v := range all[0].Shared {
-			is.Lacks = append(is.Lacks, v.At)
+			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
 		}
 		if len(all) > 1 {
 			is.Sound = new(describeCopy(l, p, all[1]))

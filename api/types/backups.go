@@ -21,6 +21,9 @@ const (
 // LabelBackup says how often a container's files are copied to another host, such as 24h.
 const LabelBackup = "ddocker.backup"
 
+// LabelOneOff is "True" on the containers of "compose run", which have no backup.
+const LabelOneOff = "com.docker.compose.oneoff"
+
 // Backup is the state of the copies of a container.
 type Backup struct {
 	Every string
@@ -34,6 +37,8 @@ type Backup struct {
 	// of the host among that.
 	Omitted []Omission `json:",omitempty"`
 	Lacks   []string   `json:",omitempty"`
+	// LacksVolume says that a volume is among Lacks.
+	LacksVolume bool `json:",omitempty"`
 	// Failing is since when all tries have failed. Why is not in lists.
 	Failing time.Time `json:",omitzero"`
 	Why     string    `json:",omitempty"`

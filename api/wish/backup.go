@@ -18,6 +18,8 @@ func (w *Wish) Backup() (time.Duration, error) {
 	switch text, set := w.Labels[types.LabelBackup]; {
 	case !set || text == "off":
 		return 0, nil
+	case w.Labels[types.LabelOneOff] == "True": // "compose run" passes on the labels of the service
+		return 0, nil
 	case w.HostConfig.AutoRemove:
 		return 0, errors.New("a container with --rm can have no backup, because it goes with its files when it ends: leave out one of the two")
 	case w.Labels[types.LabelJobNodes] != "":
