@@ -331,3 +331,39 @@ func TestOnlyAnAdminRestoresRightsThatUsersLack(t *testing.T) {
 		s.entry.mustPost(fmt.Sprint(types.FillPath(types.PathRevive, "nb"), "?copy=", offer.Copy))
 	})
 }
+
+func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		kim := s.entry.dockerOf("kim")
+		labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1", types.LabelBackup: "1h"}
+		old := s.createWith("kim", "db", "rows", s.far, labels)
+		s.must(kim.ContainerStart(s.soon(), "db", container.StartOptions{}))
+		copyNow := func() {
+			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, types.FillPath(types.PathBackup, "db")+"?now=1", nil, nil))
+		}
+		restore := func(ref string) {
+			var offer types.Revival
+			path := types.FillPath(types.PathRevive, ref)
+			s.eventually("the copy is offered", func() bool { return s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer) == nil })
+			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
+		}
+		copyNow()
+		s.whileBusy(s.far, old, copyNow)
+		s.far.kill()
+		restore("db")
+		s.must(kim.ContainerRename(s.soon(), "db", "db-replaced"))
+		var list []types.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
+		restore(list[slices.IndexFunc(list, func(b types.ListedBackup) bool { return b.State == types.BackupRemoved })].ID)
+
+		s.far.start()
+		s.eventually("the ID means the old container, which is stopped and renamed", func() bool {
+			in, err := kim.ContainerInspect(s.soon(), old)
+			return err == nil && in.ID == old && in.Name == "/db-on-n4" && !in.State.Running
+		})
+		s.remove("kim", old)
+		if s.entry.placement("db") == nil || s.entry.placement("db-replaced") == nil {
+			t.Error("the removal of the old container took another one")
+		}
+	})
+}

@@ -99,8 +99,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				returned = append(returned, c)
 				return true
 			}
-			own := l.PlacementOf(c.ID)
-			if d := l.DisplacedAs(c.ID); d != nil && (own == nil || !own.Displaced) { // it is no leftover either, and counts as made outside until it is enlisted
+			if d := l.DisplacedAs(c.ID); d != nil && !d.IsOwn(l.PlacementOf(c.ID)) { // it is no leftover either, and counts as made outside until it is enlisted
 				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no card
 				if returned = append(returned, c); d.Shelved.IsZero() {
 					displaced = append(displaced, *d)

@@ -26,6 +26,10 @@ type Displaced struct {
 	Shelved time.Time `json:"shelved,omitzero"`
 }
 
+// IsOwn reports whether a placement, which may be nil, is the displaced container's own. Until the container is shelved, its ID
+// leads to its successor, which may be displaced in turn.
+func (d *Displaced) IsOwn(p *Placement) bool { return p != nil && p.Displaced && p.ID != d.Placement }
+
 // Shelve records that a displaced container is stopped and renamed. Only its node sends it.
 type Shelve struct {
 	Node      string `json:"node"`
@@ -66,10 +70,14 @@ func (l *Ledger) DisplacedIDs() map[string]bool {
 
 // RecordOf returns the record of a displaced container, also if that was recreated since, or nil.
 func (l *Ledger) RecordOf(t Target) *Displaced {
-	if p := t.Placement; p != nil && p.Displaced && len(p.Was) > 0 {
-		return cmp.Or(l.DisplacedAs(t.Container), l.DisplacedAs(p.Was[0].ID))
+	d, p := l.DisplacedAs(t.Container), t.Placement
+	if d != nil || p == nil || len(p.Was) == 0 {
+		return d
 	}
-	return l.DisplacedAs(t.Container)
+	if first := l.DisplacedAs(p.Was[0].ID); first != nil && first.IsOwn(p) {
+		return first
+	}
+	return nil
 }
 
 // OldVolumes returns those of a displaced container's mounted volumes whose names do not lead to them any more: their owners,
