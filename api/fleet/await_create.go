@@ -15,8 +15,11 @@ const (
 	retryGap = time.Second
 )
 
-// awaitCreate waits until a create has made its container, or has failed. The queue shows a container from its
-// reservation on, so a user can name it before its engine has it. After a timeout, the route says that the create goes on.
+// awaitCreate waits until the create of a queued container has ended. The queue shows a container from its reservation
+// on, so a user can name it before its engine has it. After a timeout, the route says that the create goes on.
+//
+// Requests about other containers are refused at once: only the queue records a stop, and without that a stop would
+// succeed just before the start that "docker run" sends next.
 func (a *Fleet) awaitCreate(ctx context.Context, reserved *ledger.Placement) {
 	age := max(0, time.Since(reserved.Created)) // the leader's clock may be ahead
 	patient, cancel := context.WithTimeout(ctx, createPatience-age)

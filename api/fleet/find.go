@@ -56,7 +56,7 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 	if a.Cfg.Log.Read(ctx) == nil {
 		a.Cfg.Log.View(look)
 	}
-	if t.Placement.Presence() == ledger.PresenceReserved {
+	if t.Placement.HasTurn() && t.Placement.Presence() == ledger.PresenceReserved {
 		a.awaitCreate(ctx, t.Placement)
 		a.Cfg.Log.View(look)
 	}

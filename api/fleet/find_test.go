@@ -192,48 +192,6 @@ func TestContainerThatIsBeingMadeSaysSo(t *testing.T) {
 	})
 }
 
-func TestRequestWaitsForAShortCreate(t *testing.T) {
-	for _, request := range []struct {
-		method, path string
-		status       int
-	}{
-		{wire.Get, "/containers/web/json", http.StatusOK},
-		{wire.Post, "/containers/web/start", http.StatusNoContent},
-		{wire.Post, "/containers/web/stop", http.StatusNotModified},
-		{wire.Post, "/containers/web/rename?name=www", http.StatusNoContent},
-		{wire.Del, "/containers/web?force=1", http.StatusNoContent},
-	} {
-		t.Run(request.path, func(t *testing.T) {
-			apitest.InWorld(t, 2, func(w *apitest.World) {
-				w.Hosts[1].Twin.SetLatency(enginetest.Create, 3*time.Second)
-				made := make(chan apitest.Answer, 1)
-				go func() { made <- w.Hosts[0].Ask(wire.Post, "/containers/create?name=web", apitest.BodyOn("n2")) }()
-				synctest.Wait()
-				w.Hosts[0].Want(request.status, "", request.method, request.path, "")
-				if got := <-made; got.Status != http.StatusCreated {
-					t.Errorf("the create got %+v", got)
-				}
-			})
-		})
-	}
-}
-
-func TestRemovalWaitsForACreateThatChangesItsHost(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "first-try", Name: "web", Candidates: []string{"id-n2"}}})
-		removed := make(chan apitest.Answer, 1)
-		go func() { removed <- w.Hosts[0].Ask(wire.Del, "/containers/web?force=1", "") }()
-		time.Sleep(time.Second)
-		w.Propose(ledger.Command{Release: &ledger.Release{Placement: "first-try"}})
-		time.Sleep(100 * time.Millisecond)
-		w.Hosts[1].Create("web", apitest.BodyOn("n1"))
-		if got := <-removed; got.Status != http.StatusNoContent {
-			t.Errorf("got %+v", got)
-		}
-		apitest.WantList(t, "containers", w.Hosts[0].ContainerNames())
-	})
-}
-
 // A node whose replica is behind may know a container only from the container's engine.
 func TestRenameWaitsForWhatThisReplicaLacks(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
