@@ -156,11 +156,11 @@ func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node 
 	if err == nil {
 		return nil
 	}
-	message := fmt.Sprintf("%s %s: %s", kind, ref, err)
+	backup := ""
 	if kind == ledger.Volume {
-		message += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(ref) })
+		backup = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(ref) })
 	}
-	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: message}
+	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("%s %s: %s%s", kind, ref, err, backup)}
 }
 
 // createObject creates a network or volume on the host with the most room, and tries others if that
