@@ -50,6 +50,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	}
 	if err == nil && t.Placement != nil {
 		a.warnOfShare(w.Header(), t.Placement)
+		a.warnOfAliases(w.Header(), t)
 	}
 	switch {
 	case err != nil:

@@ -1,8 +1,12 @@
 package containers
 
 import (
+	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 
+	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
@@ -26,4 +30,23 @@ func (a *Containers) hideFromCompose(rows []containerRow, f wire.Filters) []cont
 		}
 	}
 	return rows
+}
+
+// warnOfAliases warns at the start of a displaced container that its successor's clients may reach it.
+func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
+	if !t.Placement.Displaced {
+		return
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		networks := t.Placement.Networks
+		if d := l.RecordOf(t); d != nil && l.Placement(d.Placement) != nil { // the ledger has its networks as the successor's
+			networks = l.Placement(d.Placement).Networks
+		}
+		for _, name := range networks {
+			if o := l.Object(ledger.Network, name); o != nil && l.UsedOn(o, t.Node) {
+				h.Set(types.HeaderWarning, url.PathEscape(fmt.Sprintf(`container %[1]s may have the aliases of its successor in network %[2]s, `+
+					`so that clients reach either: "docker network disconnect %[2]s %[1]s" prevents that`, t.Name, name)))
+			}
+		}
+	})
 }
