@@ -91,6 +91,10 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	if old.Placement.IsFrozen() || !strings.HasPrefix(old.Container, short) { // a move gives its anonymous volumes new names
 		return "", a.refuseRecreate(http.StatusConflict, old.Name, "it is moving, or has just moved", repeat+" in a moment")
 	}
+	if name := a.findMistakenVolume(c, w, old.Placement); name != "" {
+		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			"cannot recreate container %s: the name %s means another volume for you than for its owner %s: run compose as that user", old.Name, name, old.Owner())}
+	}
 	host = a.Hosts.Name(old.Node)
 	var in struct{ Mounts []container.MountPoint }
 	if err := a.readInspection(c.Context(), old.Node, old.Container, &in); err != nil {
@@ -113,6 +117,21 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 		return "", nil
 	}
 	return host, nil
+}
+
+// findMistakenVolume returns the name by which the owner of a container, which may be nil, knows one of its volumes, if another
+// user's recreate would put a different volume in its place.
+func (a *Containers) findMistakenVolume(c *fleet.Call, w *wish.Wish, old *ledger.Placement) string {
+	if old == nil || old.Owner == a.Who(c).Name {
+		return ""
+	}
+	called := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]string { return l.VolumeNames(old.Owner) })
+	for _, volume := range old.Volumes {
+		if slices.Contains(w.Volumes(), called[volume]) && !slices.Contains(w.Volumes(), volume) {
+			return called[volume]
+		}
+	}
+	return ""
 }
 
 // refuseRecreate names a container's backup before any other advice.

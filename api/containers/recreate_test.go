@@ -143,3 +143,19 @@ func TestComposeFindsTheClustersImageInAContainerThatRecordsAManifest(t *testing
 		}
 	})
 }
+
+func TestAnAdminsRecreateDoesNotSwapAUsersVolumeForItsNamesake(t *testing.T) {
+	const db = `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"Binds":["rows:/data"]}}`
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Raise()
+		w.As("bob", ledger.Member)
+		h.Create("other", `{"Image":"busybox","HostConfig":{"Binds":["rows:/data"]}}`)
+		w.As("carol", ledger.Member)
+		recreate := "/containers/create?name=" + h.Create("db", db)[:12] + "_db"
+		w.As("alice", ledger.Admin)
+		h.Want(http.StatusConflict, "the name rows means another volume for you than for its owner carol", wire.Post, recreate, db)
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusCreated, "", wire.Post, recreate, db)
+	})
+}
