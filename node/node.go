@@ -178,7 +178,8 @@ func (n *Node) destroyed(container string) {
 	n.Go(func() {
 		ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 		defer cancel()
-		if err := n.Removed(ctx, container); err != nil {
+		release := ledger.Release{Unasked: ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsLastCopies)}
+		if err := n.releaseContainer(ctx, container, release); err != nil {
 			n.Log.Debug("removed container not released yet", "container", container, "err", err)
 		}
 	})

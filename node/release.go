@@ -10,27 +10,29 @@ import (
 // Removed records that a container is gone from this node's engine, which frees what it held. It
 // returns when that is durable. If it fails or ctx ends, Reconcile does it later.
 func (n *Node) Removed(ctx context.Context, container string) error {
-	return n.releaseContainer(ctx, container, false)
+	return n.releaseContainer(ctx, container, ledger.Release{})
 }
 
 // ReleaseAbsent is Removed for a container that was to be removed, and that the engine did not have. The engine
 // may run without its data, so the ledger remembers the owner.
 func (n *Node) ReleaseAbsent(ctx context.Context, container string) error {
-	return n.releaseContainer(ctx, container, true)
+	return n.releaseContainer(ctx, container, ledger.Release{Unseen: true})
 }
 
-func (n *Node) releaseContainer(ctx context.Context, container string, unseen bool) error {
+// releaseContainer completes the command for the container's placement, and proposes it.
+func (n *Node) releaseContainer(ctx context.Context, container string, release ledger.Release) error {
 	p := n.placementOf(container)
 	if p == nil && n.Cfg.Log.Read(ctx) == nil {
 		p = n.placementOf(container) // it may have been confirmed so recently that this replica did not know it
 	}
-	if p == nil && !unseen {
+	if p == nil && !release.Unseen {
 		p = n.unseenPlacement(container)
 	}
 	if p == nil {
 		return n.forgetOutsider(ctx, container)
 	}
-	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Release: &ledger.Release{Placement: p.ID, Node: n.Cfg.ID, Unseen: unseen}})
+	release.Placement, release.Node = p.ID, n.Cfg.ID
+	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Release: &release})
 	if ledger.ExceptRefusal(err) != nil { // a refusal means that it was already released
 		n.Kick()
 		return fmt.Errorf("release what %s held: %w", p.Name, err)

@@ -302,6 +302,9 @@ type Release struct {
 	// Unseen says that the engine lacks the container, but the holder has not seen its removal. The
 	// ledger then remembers the placement, in case the container comes back: see Adopt.
 	Unseen bool `json:"unseen,omitempty"`
+	// Unasked says that the holder knows of the removal only from its engine. The container's copy then stays. If the cluster
+	// has asked for the removal after all, a Release without Unasked follows.
+	Unasked bool `json:"unasked,omitempty"`
 }
 
 // Rename gives a placement another container name.

@@ -93,5 +93,11 @@ func (c *Command) ofLost() bool {
 
 // ofLastCopies reports whether the command is about copies that outlive their containers or keepers.
 func (c *Command) ofLastCopies() bool {
-	return c.Adopt != nil && len(c.Adopt.Copies) > 0 || c.Forget != nil && c.Forget.Backup
+	switch {
+	case c.Adopt != nil:
+		return len(c.Adopt.Copies) > 0
+	case c.Forget != nil:
+		return c.Forget.Backup
+	}
+	return c.Release != nil && c.Release.Unasked
 }

@@ -61,21 +61,27 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		return Result{}
 	case p == nil && !c.Unseen && !c.Expired: // the holder has seen the removal after all
 		l.dropLost(func(p *Lost) bool {
-			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement)
+			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement, c)
 		})
-	case p.IsMade() && p.Node == c.Node && !c.Expired && !p.IsMigrating() && l.outlivesRemoval(p):
+	case !p.IsMade() || p.Node != c.Node || c.Expired:
+	case !p.IsMigrating() && l.outlivesRemoval(p, c):
 		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.Turn = nil
 		defer l.addLost(removed)
-	case p.IsMade() && p.Node == c.Node && !c.Expired:
+	default:
 		l.passBackupOn(p)
 	}
 	return l.release(c)
 }
 
 // outlivesRemoval reports whether the copy of a container stays although its engine has removed the container.
-func (l *Ledger) outlivesRemoval(p *Placement) bool {
-	return l.KeepsLastCopies() && l.HasLastCopyOfVolume(p)
+func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
+	if !l.KeepsLastCopies() {
+		return false
+	}
+	next := l.Successor(p)
+	isPassedOn := next != nil && next.isRecreated(p)
+	return l.HasLastCopyOfVolume(p) || (c.Unasked && l.CopyOf(p) != nil && !isPassedOn)
 }
 
 // addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten.
