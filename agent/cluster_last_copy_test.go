@@ -203,3 +203,45 @@ func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
 		}
 	})
 }
+
+func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.keeper()
+		s.must(s.far.engine().ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		time.Sleep(sweptWithin)
+		if rows := s.listBackups("kim"); !slices.Equal(rows, []string{"nb removed"}) {
+			t.Fatalf("kim has the backups %q", rows)
+		}
+		_, err := s.revive()
+		s.must(err)
+		s.wantRevived(keeper, "first")
+
+		s.copyNow()
+		s.remove("kim", "nb")
+		time.Sleep(sweptWithin)
+		if rows := s.listBackups("kim"); len(rows) > 0 {
+			t.Errorf("after kim's own removal she has the backups %q", rows)
+		}
+		s.wantInVolume("data-on-n4", s.far, "first")
+	})
+}
+
+func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		labels := map[string]string{types.LabelJob: "train", types.LabelBackup: "24h", types.LabelWait: ""}
+		id := s.createWith("kim", "train", "results", s.far, labels)
+		time.Sleep(time.Minute)
+		s.write(s.far, id, "the results")
+		s.far.twin.Exit(id, 0)
+		time.Sleep(time.Minute)
+		s.loseDisk()
+		s.wantInBackup("train", "/data/work", "the results")
+
+		_, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
+		s.wantError(err, `"ddocker cp --from-backup train:PATH ." reads its copy`)
+		var offer types.Revival
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.FillPath(types.PathRevive, "train"), nil, &offer)); !offer.Done {
+			t.Errorf("the offer is %+v", offer)
+		}
+	})
+}

@@ -116,12 +116,16 @@ func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer
 	now := time.Now()
 	fate, what := oneLine(describeFate(offer, now)), oneLine(describeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !isTerminal(a.Stdin) {
+		if offer.Done {
+			return fmt.Errorf(`%[1]s: "ddocker cp --from-backup %[2]s:PATH ." reads %[3]s, and "ddocker start --from-backup %[2]s" runs the job again`, fate, offer.Name, what)
+		}
 		return fmt.Errorf(`%s: "ddocker start --from-backup %s" starts %s`, fate, offer.Name, what)
 	}
 	for _, gap := range listGaps(offer) {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
-	if o.fromBackup && (offer.Newer == "" || !isTerminal(a.Stdin)) {
+	isHarmless := offer.Newer == "" && !offer.Done
+	if o.fromBackup && (isHarmless || !isTerminal(a.Stdin)) {
 		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)
 		return nil
 	}
@@ -147,6 +151,9 @@ func describeFate(offer *types.Revival, now time.Time) string {
 func listGaps(offer *types.Revival) (gaps []string) {
 	if offer.Consistency == types.Inconsistent {
 		gaps = append(gaps, "This copy is inconsistent: files changed while they were copied. Check the data before you rely on it.")
+	}
+	if offer.Done {
+		gaps = append(gaps, fmt.Sprintf(`Job %[1]s is done. Its start runs it again, which may overwrite its results: "ddocker cp --from-backup %[1]s:PATH ." only reads them.`, offer.Name))
 	}
 	if offer.Damaged {
 		gaps = append(gaps, "This copy is damaged: "+offer.To+" has lost some of its files.")

@@ -20,13 +20,14 @@ type BackupFault struct {
 	Copied      time.Time             // zero if there is no copy
 	// Inconsistent says that the copies are on time, but inconsistent. Copied is then the time of the last consistent one.
 	Inconsistent bool
+	Done         bool // the container is a job that has succeeded
 }
 
 // FindBackupFaults returns the backups that fail, are late or stay inconsistent, by the nodes of their containers.
 func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
 	faults := map[string][]BackupFault{}
 	for _, p := range l.BackedUp() {
-		fault, late := BackupFault{Name: p.Name, Owner: p.Owner, Failure: p.Backup.Failure}, false
+		fault, late := BackupFault{Name: p.Name, Owner: p.Owner, Failure: p.Backup.Failure, Done: p.IsDoneJob()}, false
 		if c := l.CopyOf(p); c != nil {
 			fault.Copied = c.At
 			late = now.Sub(c.At) > max(p.Backup.Every, 2*c.Took)+2*c.Took+copyPatience
@@ -90,7 +91,11 @@ func faultyBackups(c *Cluster) (all []complaint) {
 			if b.Failure != nil {
 				x.Problem += ": " + b.Failure.Why
 			}
-			if !h.Alive && !b.Copied.IsZero() {
+			switch {
+			case h.Alive || b.Copied.IsZero():
+			case b.Done:
+				x.Advice = fmt.Sprintf(`bring the host back, or read the job's results with "ddocker cp --from-backup %s:PATH ."`, b.Name)
+			default:
 				x.Advice = fmt.Sprintf(`bring the host back, or start the copy with "ddocker start --from-backup %s"`, b.Name)
 			}
 			found = append(found, x)

@@ -103,6 +103,17 @@ func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
 	expect(t, "inconsistent twice", l.check().Notes, "gpu1 backups: the backup of db (kim) has had no consistent copy since 2026-01-01 07:01 UTC"+cause)
 }
 
+func TestTheAdviceAfterADeadDiskRunsNoFinishedJobAgain(t *testing.T) {
+	h := &Host{Name: "gpu1", Missing: Missing{
+		Containers: []MissingThing{{Name: "db", Ref: "id-db", Backup: "id-db"}, {Name: "train", Owner: "kim", Ref: "id-train", Backup: "id-train", Done: true}},
+		Volumes:    []MissingThing{{Name: "results", Ref: "results", Backup: "id-train", Done: true}},
+	}}
+	const want = "reads the results of the finished jobs id-train (kim), restore what has a backup: ddocker start --from-backup id-db"
+	if found := missingData(&Cluster{Hosts: []*Host{h}}); len(found) != 1 || !strings.HasSuffix(found[0].Advice, want) {
+		t.Errorf("the complaints are %+v", found)
+	}
+}
+
 func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
 	l, miss := newBackedUp(t), ledger.Miss{Node: "gpu1"}
 	for _, name := range []string{"db", "web"} {

@@ -20,6 +20,8 @@ type MissingThing struct {
 	Ref string
 	// Backup is the ID of the container whose copy has its files, if there is one.
 	Backup string
+	// Done says that this container is a job that has succeeded.
+	Done bool
 }
 
 // FindMissing returns what is listed as lost, by the names of the hosts.
@@ -31,7 +33,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 			p := &lacks.Containers[i].Placement
 			thing := MissingThing{Name: p.Name, Owner: p.Owner, Ref: ledger.Short(lacks.Containers[i].ID())}
 			if l.CopyOf(p) != nil {
-				thing.Backup = thing.Ref
+				thing.Backup, thing.Done = thing.Ref, p.IsDoneJob()
 			}
 			m.Containers = append(m.Containers, thing)
 		}
@@ -39,7 +41,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 			name := cmp.Or(called[o.Name], o.Name)
 			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name}
 			if p := copies[o]; p != nil {
-				thing.Backup = ledger.Short(p.Container)
+				thing.Backup, thing.Done = ledger.Short(p.Container), p.IsDoneJob()
 			}
 			m.Volumes = append(m.Volumes, thing)
 		}
@@ -52,7 +54,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 // command, because only an administrator knows whether they are gone for good.
 func missingData(c *Cluster) (found []complaint) {
 	for _, h := range c.Hosts {
-		var what, commands, backups []string
+		var what, commands, backups, results []string
 		restored := map[string]bool{}
 		for _, kind := range []struct {
 			plural, giveUp string
@@ -61,11 +63,16 @@ func missingData(c *Cluster) (found []complaint) {
 			var names, refs []string
 			for _, thing := range kind.things {
 				names = append(names, withOwner(thing.Name, thing.Owner))
-				if thing.Backup == "" {
+				switch {
+				case thing.Backup == "":
 					refs = append(refs, thing.Ref)
-				} else if !restored[thing.Backup] {
-					backups, restored[thing.Backup] = append(backups, thing.Backup), true
+				case restored[thing.Backup]:
+				case thing.Done:
+					results = append(results, withOwner(thing.Backup, thing.Owner))
+				default:
+					backups = append(backups, thing.Backup)
 				}
+				restored[thing.Backup] = true
 			}
 			if len(names) > 0 {
 				what = append(what, kind.plural+" "+some(names))
@@ -78,10 +85,13 @@ func missingData(c *Cluster) (found []complaint) {
 			continue
 		}
 		advice := "mount its disk, or undo the change of data-root, image store or userns-remap, and restart docker: all returns to its owners. If the data is gone for good"
+		if len(results) > 0 {
+			advice += `, "ddocker cp --from-backup ID:PATH ." reads the results of the finished jobs ` + some(results)
+		}
 		if len(backups) > 0 {
 			advice += ", restore what has a backup: ddocker start --from-backup " + shell(backups[:min(len(backups), maxGivenUp)]...)
 		}
-		if len(backups) > 0 && len(commands) > 0 {
+		if len(backups)+len(results) > 0 && len(commands) > 0 {
 			advice += " ; the rest has no backup"
 		}
 		if len(commands) > 0 {

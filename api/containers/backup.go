@@ -148,7 +148,8 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because it runs with --rm and goes with its files when it ends: "ddocker commit" saves them`, p.Name)
 		return
 	case a.placement(p.ID) == nil:
-		wire.Fail(w, http.StatusConflict, `container %s is lost: "ddocker start %s" offers its copy, if it has one`, p.Name, p.Name)
+		restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(p) })
+		wire.Fail(w, http.StatusConflict, `container %s is lost or removed, so it cannot be copied: %s`, p.Name, cmp.Or(restore, `see "ddocker backup"`))
 		return
 	}
 	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})

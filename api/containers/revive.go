@@ -78,6 +78,7 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 			}
 		}
 	})
+	offer.Done = p.IsDoneJob()
 	if plan.Name != p.Name {
 		offer.Formerly = p.Name
 	}

@@ -152,6 +152,8 @@ func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
 		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere
 	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c):
 		return true
+	case p.Job != nil && p.End != nil && c.At.Before(p.End.At): // the copy lacks its results
+		return !now.Before(p.End.At) // the holder's clock may be ahead, and then no copy would be new enough
 	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
 		return now.Sub(c.At) >= max(pause, 2*c.Took)
 	}

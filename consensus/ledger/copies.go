@@ -152,6 +152,9 @@ func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placeme
 func (l *Ledger) verify(c *Verify) Result {
 	mark := func(b *Backup, has *Copy) {
 		if has.Loss = c.Loss; c.Loss == "" {
+			if l.placements[c.Placement] == nil { // no newer copy will end the failure
+				b.Failure = nil
+			}
 			return
 		}
 		b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.nodeName(c.Node), c.Loss), l.at)

@@ -42,13 +42,21 @@ func (l *Ledger) CopyRef(p *Placement) string {
 	return Short(p.Container)
 }
 
-// AdviseRestore returns the words that name the start of a placement's copy, or "" if it has none. P may be lost or nil.
+// IsDoneJob reports whether the placement is a job that has succeeded. The start of its copy would run it again, and could
+// overwrite its results.
+func (p *Placement) IsDoneJob() bool { return p.Job != nil && p.Succeeded() }
+
+// AdviseRestore returns the words that name the way to a placement's copy, or "" if it has none. P may be lost or nil.
 func (l *Ledger) AdviseRestore(p *Placement) string {
 	c := l.CopyOf(p)
 	if c == nil {
 		return ""
 	}
-	return fmt.Sprintf(`"ddocker start --from-backup %s" starts its copy of %s UTC on host %s`, l.CopyRef(p), c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
+	way := `"ddocker start --from-backup ` + l.CopyRef(p) + `" starts`
+	if p.IsDoneJob() {
+		way = `"ddocker cp --from-backup ` + l.CopyRef(p) + `:PATH ." reads`
+	}
+	return fmt.Sprintf(`%s its copy of %s UTC on host %s`, way, c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
 }
 
 // AdviseVolumeRestore returns the words that name a backup with the files of a volume whose host does not answer, or "".
