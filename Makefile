@@ -30,6 +30,9 @@ MOVES   ?= 50
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
+# Tests that ask every route in turn, or let days pass. The race detector makes them five times slower, and the other
+# tests run the same code.
+LONG    := TestNoRoute|TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|RenewedInTimeForEver|ManyLivesOfCertificates|CertificateThatIsNotRenewed|OffForAWeek
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
@@ -40,12 +43,12 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 SERIAL  := ddocker $(addprefix ddocker/,sched settings notice node/queue api/admission api/wish test/docs test/week)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training moves
-# What .ci/run runs, and what "make test-all" adds. Those suites mostly wait, so they run in three lanes.
-# All that use bin/ddocker share one, because test-systemd builds it anew. What only computes is nice.
+# What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
+CI_SUITES := test check test-timed -- test-race sim -- test-release test-web test-lab
+# What "make test-all" adds mostly waits, so it runs in three lanes.
+# All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
-ALONE     := test check test-timed sim test-release test-web
-CI_SUITES := $(ALONE) -- test-race -- test-lab
-SUITES    := $(ALONE) test-race test-lab-race test-bench test-vm \
+SUITES    := test check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
   -- test-metrics test-doctor test-editors test-training test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-wine \
   -- test-docker test-moves mutants
@@ -106,7 +109,7 @@ ci:
 # Go's race detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least
 # up to Go 1.26).
 test-race: engines
-	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)',$(call except,$(LABS) $(SERIAL)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
@@ -205,8 +208,8 @@ soak: engines
 	go run ./test/soak -time $(TIME)
 
 sim:
-	@$(call gotest,-count=1 -short -run '$(STEPS)',./agent)
-	go run ./test/sim -n $(N) -turns $(TURNS) -moves $(MOVES)
+	@nice -n 5 $(call gotest,-count=1 -short -run '$(STEPS)',./agent)
+	nice -n 5 go run ./test/sim -n $(N) -turns $(TURNS) -moves $(MOVES)
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:
