@@ -207,14 +207,18 @@ func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
 func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
+		s.write(s.far, s.old, "newer")
 		s.must(s.far.engine().ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		time.Sleep(sweptWithin)
 		if rows := s.listBackups("kim"); !slices.Equal(rows, []string{"nb removed"}) {
 			t.Fatalf("kim has the backups %q", rows)
 		}
-		_, err := s.revive()
-		s.must(err)
-		s.wantRevived(keeper, "first")
+		offer, err := s.revive()
+		if s.must(err); offer.Beside["data"] != "data-restored" {
+			t.Errorf("the offer is %+v", offer)
+		}
+		s.must(s.start())
+		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
 
 		s.copyNow()
 		s.remove("kim", "nb")
@@ -222,7 +226,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 		if rows := s.listBackups("kim"); len(rows) > 0 {
 			t.Errorf("after kim's own removal she has the backups %q", rows)
 		}
-		s.wantInVolume("data-on-n4", s.far, "first")
+		s.wantInVolume("data", s.far, "newer")
 	})
 }
 

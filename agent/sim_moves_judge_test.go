@@ -276,7 +276,7 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 				spare[""] += gone
 			}
 			switch {
-			case len(copies) == 0 && t.Backup && len(t.removals) > 0 && !t.isRemoved(): // its host may not have seen the removal
+			case len(copies) == 0 && t.Backup && slices.ContainsFunc(slices.Concat(t.removals, t.prunes), (*span).isOpen): // the cluster may not know who has removed it
 				backups++
 			case len(copies) == 0:
 			case len(running) > 1 || len(copies) > 1 && !t.isRevived():

@@ -171,7 +171,7 @@ func listGaps(offer *types.Revival) (gaps []string) {
 		gaps = append(gaps, "A newer volume has the name "+name+": it is kept as "+offer.Replaced[name]+", and "+name+" gets the files of the copy.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Beside)) {
-		gaps = append(gaps, "Volume "+name+" is in use by others: "+offer.Name+" gets its files in the new volume "+offer.Beside[name]+".")
+		gaps = append(gaps, "Volume "+name+" still exists, and stays as it is: "+offer.Name+" gets its files in the new volume "+offer.Beside[name]+".")
 	}
 	for _, name := range offer.Empty {
 		gaps = append(gaps, "Volume "+name+" is shared with others and not in the copy: "+offer.Name+" gets a new one without a name in its place.")

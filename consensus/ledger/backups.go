@@ -15,6 +15,9 @@ import (
 // retryBackup is the longest pause after a failed backup.
 const retryBackup = 15 * time.Minute
 
+// finalCopyPause is the shortest time between a job's copy and the one after its end.
+const finalCopyPause = 10 * time.Second
+
 // Backup is what the ledger knows about the copies of a container. It is never modified.
 type Backup struct {
 	Every time.Duration `json:"every"`
@@ -153,7 +156,8 @@ func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
 	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c):
 		return true
 	case p.Job != nil && p.End != nil && c.At.Before(p.End.At): // the copy lacks its results
-		return !now.Before(p.End.At) // the holder's clock may be ahead, and then no copy would be new enough
+		// The holder's clock may be ahead, and then no copy is new enough for a while.
+		return !now.Before(p.End.At) && now.Sub(c.At) >= max(finalCopyPause, 2*c.Took)
 	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
 		return now.Sub(c.At) >= max(pause, 2*c.Took)
 	}

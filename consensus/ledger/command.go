@@ -303,7 +303,7 @@ type Release struct {
 	// ledger then remembers the placement, in case the container comes back: see Adopt.
 	Unseen bool `json:"unseen,omitempty"`
 	// Unasked says that the holder knows of the removal only from its engine. The container's copy then stays. If the cluster
-	// has asked for the removal after all, a Release without Unasked follows.
+	// has asked for the removal after all, a Release without Unasked follows, unless that request breaks off.
 	Unasked bool `json:"unasked,omitempty"`
 }
 

@@ -20,6 +20,47 @@ func TestTheLimitOnLostContainersForgetsNoCopy(t *testing.T) {
 	}
 }
 
+func TestACopyOutlivesOnlyARemovalThatNobodyHasAskedFor(t *testing.T) {
+	unasked, asked, unseen := Release{Unasked: true}, Release{}, Release{Unseen: true}
+	for name, c := range map[string]struct {
+		moving   bool
+		releases []Release
+		stays    bool
+	}{
+		"the engine reports it":        {releases: []Release{unasked}, stays: true},
+		"during a move":                {releases: []Release{unasked}, stays: true, moving: true},
+		"after a look has missed it":   {releases: []Release{unseen, unasked}, stays: true},
+		"the engine's report is first": {releases: []Release{unasked, asked}},
+		"the request is first":         {releases: []Release{asked, unasked}},
+	} {
+		s := &script{t: t, ledger: New(), at: start()}
+		apply := func(c Command) {
+			data, _ := Encode(c)
+			s.apply(data)
+		}
+		for _, line := range []string{"raise 16", "register n1 gpu1 cores=0-3 memory=64", "register n2 gpu2 cores=0-3 memory=64"} {
+			s.run(strings.Fields(line))
+		}
+		apply(Command{Reserve: &Reserve{Placement: "p1", Name: "db", Candidates: []string{"n1"}}})
+		for _, line := range []string{"confirm p1 c1", "backup p1 60", "entrust p1 to=n2", "deposit p1"} {
+			s.run(strings.Fields(line))
+		}
+		if c.moving {
+			apply(Command{Migrate: &Migrate{Placement: "p1", Container: "c1", Candidates: []string{"n2"}}})
+		}
+		if p := s.ledger.Placement("p1"); s.ledger.CopyOf(p) == nil || p.IsMigrating() != c.moving {
+			t.Fatalf("%s: the container is %+v", name, p)
+		}
+		for _, release := range c.releases {
+			release.Placement, release.Node = "p1", "n1"
+			apply(Command{Release: &release})
+		}
+		if copies, listed := s.ledger.LastCopies(), s.ledger.LostPlacements(); (len(copies) == 1) != c.stays || len(listed) > 0 {
+			t.Errorf("%s: %d copies stay, and %d containers are listed as lost", name, len(copies), len(listed))
+		}
+	}
+}
+
 func TestARestoreDisplacesTheContainerThatComposeHasCreatedMeanwhile(t *testing.T) {
 	s := &script{t: t, ledger: New(), at: start()}
 	run := func(lines ...string) {

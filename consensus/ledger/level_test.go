@@ -82,6 +82,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Register.Key",    // see Command.At
 		"Register.Speaks", // see Behind
 		"Release.Unseen",  // see since and Command.At
+		"Release.Unasked", // see since
 		"Reserve.Asked",   // see Command.At
 		"Reserve.Caches",  // likewise
 		"Reserve.Labels",  // likewise

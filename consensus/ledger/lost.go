@@ -63,10 +63,15 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		l.dropLost(func(p *Lost) bool {
 			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement, c)
 		})
+		l.changeLost(c.Placement, func(p *Lost) {
+			if c.Unasked && p.Placement.Node == c.Node && p.Placement.IsMade() { // only its copy is left
+				p.Quiet, p.Placement.Turn = true, nil
+			}
+		})
 	case !p.IsMade() || p.Node != c.Node || c.Expired:
-	case !p.IsMigrating() && l.outlivesRemoval(p, c):
+	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
 		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
-		removed.Placement.Turn = nil
+		removed.Placement.Turn, removed.Placement.Migration = nil, nil
 		defer l.addLost(removed)
 	default:
 		l.passBackupOn(p)

@@ -44,13 +44,14 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 }
 
 // isNameInUse reports whether the engines' name of a copied volume belongs to another volume, or other containers mount it.
+// A volume that has outlived its container keeps its name, too: its files are newer than the copy.
 func (l *Ledger) isNameInUse(plan *RevivalPlan, was *Object) bool {
 	p := &plan.Before.Placement
 	users := l.uses.count(was.key())
 	if !plan.Lost && slices.Contains(p.Volumes, was.Name) {
 		users--
 	}
-	if o := l.objects[was.key()]; o != nil && o.Home != p.Node {
+	if o := l.objects[was.key()]; o != nil && (o.Home != p.Node || plan.Lost) {
 		return true
 	}
 	holder := l.VolumeNamed(was.Name)
