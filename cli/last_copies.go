@@ -46,8 +46,11 @@ func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref strin
 		isGone := b.State == types.BackupLost || b.State == types.BackupRemoved
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
 		if isGone && isNamed && b.Host != "" {
-			fmt.Fprintf(a.Stderr, `The %s container %s (%.12s) has %s on %s, which is not renewed: "ddocker start --from-backup %.12s" starts it.`+"\n",
-				b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, b.ID)
+			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" starts it`, b.ID)
+			if b.Done {
+				advice = fmt.Sprintf(`"ddocker cp --from-backup %.12s:PATH ." reads it`, b.ID)
+			}
+			fmt.Fprintf(a.Stderr, "The %s container %s (%.12s) has %s on %s, which is not renewed: %s.\n", b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, advice)
 		}
 	}
 }

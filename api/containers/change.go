@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -37,7 +38,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	if err := a.checkOldID(c.Ref, t); err != nil {
+	if err := cmp.Or(a.checkOldID(c.Ref, t), a.checkLostVolumes(t.Placement)); err != nil {
 		wire.FailWith(w, err)
 		return
 	}

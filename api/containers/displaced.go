@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"ddocker/api/types"
 	"ddocker/api/wire"
@@ -37,6 +38,7 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 	if !t.Placement.Displaced {
 		return
 	}
+	var commands []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		networks := t.Placement.Networks
 		if d := l.RecordOf(t); d != nil && l.Placement(d.Placement) != nil { // the ledger has its networks as the successor's
@@ -44,9 +46,16 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 		}
 		for _, name := range networks {
 			if o := l.Object(ledger.Network, name); o != nil && l.UsedOn(o, t.Node) {
-				h.Set(types.HeaderWarning, url.PathEscape(fmt.Sprintf(`container %[1]s may have the aliases of its successor in network %[2]s, `+
-					`so that clients reach either: "docker network disconnect %[2]s %[1]s" prevents that`, t.Name, name)))
+				commands = append(commands, `"docker network disconnect `+name+" "+t.Name+`"`)
 			}
 		}
 	})
+	if len(commands) == 0 {
+		return
+	}
+	warning := fmt.Sprintf("container %s may have the network aliases of its successor, so that clients reach either: run %s", t.Name, strings.Join(commands, " and "))
+	if other, _ := url.PathUnescape(h.Get(types.HeaderWarning)); other != "" {
+		warning += "; " + other
+	}
+	h.Set(types.HeaderWarning, url.PathEscape(warning))
 }

@@ -23,7 +23,7 @@ func (a *Containers) listBackups(w http.ResponseWriter, c *fleet.Call) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		add := func(p *ledger.Placement, state types.BackupState) {
 			if who.Admin() || p.Owner == who.Name {
-				list = append(list, types.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Backup: *describeBackup(l, p)})
+				list = append(list, types.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *describeBackup(l, p)})
 			}
 		}
 		for _, p := range l.BackedUp() {
@@ -123,5 +123,21 @@ func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 			return refusal.Between("", advice)
 		}
 	}
+	return err
+}
+
+// checkLostVolumes refuses the start of a container, which may have no placement, if only its copy has one of its volumes.
+// The engine would just say that there is no such volume.
+func (a *Containers) checkLostVolumes(p *ledger.Placement) (err error) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if !l.HasLastCopyOfVolume(p) {
+			return
+		}
+		for _, name := range p.Volumes {
+			if refusal := l.VolumeMissing(name, p.Owner); refusal != nil {
+				err = refusal
+			}
+		}
+	})
 	return err
 }

@@ -52,3 +52,16 @@ func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
 		h.Want(http.StatusNotFound, "", wire.Get, types.FillPath(types.PathBackup, "db"), "")
 	})
 }
+
+func TestTheStartOfAContainerWithoutItsVolumeNamesTheBackup(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Raise()
+		h.Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"Binds":["rows:/data"]}}`)
+		h.Want(http.StatusOK, `"Host":"n1"`, wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
+		n2 := ledger.See(h.Replica, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed("n2") })
+		rows := ledger.ObjectRef{Kind: ledger.Volume, Name: "rows", ID: "rows"}
+		w.Propose(ledger.Command{Miss: &ledger.Miss{Node: n2.Node, Was: n2.Storage, Now: n2.Storage, Objects: []ledger.ObjectRef{rows}}})
+		h.Want(http.StatusConflict, "ddocker start --from-backup db", wire.Post, "/containers/db/start", "")
+	})
+}

@@ -110,7 +110,7 @@ func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan)
 	for _, v := range plan.Moved {
 		_, err := a.Hosts.Get(ctx, keeper, "/volumes/"+v.Name, nil)
 		if err == nil {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, v.Name)}
+			return a.refuseKeepersVolume(ctx, p, keeper, v.Name)
 		}
 		if refused, ok := errors.AsType[*wire.StatusError](err); !ok || refused.Status != http.StatusNotFound {
 			return a.refuseSilentKeeper(p, keeper)
@@ -141,6 +141,17 @@ func (a *Containers) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan
 		return wire.Forbidden(`only an admin can start the copy of container %s, because %s; "ddocker cp --from-backup" reads its files`, name, refused[0])
 	}
 	return err
+}
+
+// refuseKeepersVolume refuses a restore whose keeper has a volume of a name that it needs. Another restore may just have made that.
+func (a *Containers) refuseKeepersVolume(ctx context.Context, p *ledger.Placement, keeper, volume string) error {
+	if err := a.Cfg.Log.Read(ctx); err != nil {
+		return err
+	}
+	if now := a.placement(p.ID); now != nil && now.Node == keeper && slices.Contains(now.Volumes, volume) {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`another request has just restored container %s on host %s: see "ddocker ps -a"`, p.Name, a.Hosts.Name(keeper))}
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, volume)}
 }
 
 func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) error {

@@ -21,5 +21,6 @@ const (
 type ListedBackup struct {
 	Name, ID, Owner string
 	State           BackupState
+	Done            bool `json:",omitempty"` // as in Revival
 	Backup
 }
