@@ -30,9 +30,8 @@ MOVES   ?= 50
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
-# Tests that ask every route in turn, or let days pass. The race detector makes them five times slower, and the other
-# tests run the same code.
-LONG    := TestNoRoute|TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|RenewedInTimeForEver|ManyLivesOfCertificates|CertificateThatIsNotRenewed|OffForAWeek
+# Tests that let days pass. The race detector makes them five times slower, and the other tests run the same code.
+LONG    := TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|RenewedInTimeForEver|ManyLivesOfCertificates|CertificateThatIsNotRenewed|OffForAWeek
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
@@ -44,7 +43,7 @@ SERIAL  := ddocker $(addprefix ddocker/,sched settings notice node/queue api/adm
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training moves
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-CI_SUITES := test check test-timed -- test-race sim -- test-release test-web test-lab
+CI_SUITES := test check test-timed -- test-race-short sim -- test-release test-web test-lab
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -54,7 +53,7 @@ SUITES    := test check test-timed sim test-release test-web test-race test-lab-
   -- test-docker test-moves mutants
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
-except = ddocker/agent $$(go list ./... | grep -vxF $(addprefix -e ,ddocker/agent $(1)))
+except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/agent $(1)))
 # $(call gotest,FLAGS,PACKAGES) runs tests, shows their progress and counts them.
 gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress $$(go list -e $(2) | wc -l)
 # Go compiles a package once for each set of flags, so every target has the same. With -trimpath,
@@ -62,7 +61,7 @@ gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress 
 # debug data needs a quarter less time. The programs under test keep the usual GOGC.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
-.PHONY: build clients tools engines quick test-all ci test-lab $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
+.PHONY: build clients tools engines quick test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -91,7 +90,7 @@ quick:
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
-test test-race test-lab test-lab-race test-timed: export CI := 1
+test test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
 test: tools
 	@test/lab/with-engine.sh $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)',$(call except,ddocker/test/e2e ddocker/test/docker))
@@ -109,7 +108,11 @@ ci:
 # Go's race detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least
 # up to Go 1.26).
 test-race: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)',$(call except,$(LABS) $(SERIAL)))
+	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
+
+# The clusters in agent run the code of api and node, whose own tests would take as long again.
+test-race-short: engines
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/...)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
