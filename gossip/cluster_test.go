@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,10 +201,28 @@ func TestARestartAtTheSameAddressIsNoConflict(t *testing.T) {
 	})
 }
 
+// sharedLog can be read while memberlist still logs: its connections outlive a node's Run.
+type sharedLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *sharedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *sharedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
 func TestTwoHostsAtOneAddressAreToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		var log bytes.Buffer
+		var log sharedLog
 		n1 := l.start("n1", 1, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		l.start("n3", 3)
 		l.start("n2", 2, func(c *Config) {
@@ -211,7 +231,7 @@ func TestTwoHostsAtOneAddressAreToldOnce(t *testing.T) {
 		})
 		time.Sleep(5 * time.Minute)
 		l.leave(n1)
-		if n := bytes.Count(log.Bytes(), []byte(`addr=10.0.0.1:2375 hosts="host-n1, host-n2"`)); n != 1 {
+		if n := strings.Count(log.String(), `addr=10.0.0.1:2375 hosts="host-n1, host-n2"`); n != 1 {
 			t.Errorf("logged %d times, want once:\n%s", n, &log)
 		}
 	})
