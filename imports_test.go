@@ -54,13 +54,13 @@ var houseRules = []rule{
 		why: "the arithmetic of placement needs nothing but the standard library",
 	},
 	{
-		rooms: []string{"api/types"},
+		rooms: []string{"protocol"},
 		never: []string{"..."}, but: []string{"std"},
 		why: "what agent and clients agree on must bring nothing of the agent into a client",
 	},
 	{
 		rooms: []string{"cli"},
-		never: []string{"ddocker/..."}, but: []string{"ddocker/cli", "ddocker/api/types"},
+		never: []string{"ddocker/..."}, but: []string{"ddocker/cli", "ddocker/protocol"},
 		why: "whatever the command line can do, any client of the API can do: it speaks HTTP alone",
 	},
 	{
@@ -70,8 +70,8 @@ var houseRules = []rule{
 	},
 	{
 		rooms: []string{"node"}, except: []string{"node/nodetest"},
-		never: []string{"net/http", "ddocker/api", "ddocker/cli"}, but: []string{"ddocker/api/types"},
-		why: "what a node does knows nothing of how it is asked for",
+		never: []string{"net/http", "ddocker/api", "ddocker/cli"},
+		why:   "what a node does knows nothing of how it is asked for",
 	},
 	{
 		rooms: []string{"api"}, except: []string{"api/apitest"},
@@ -89,87 +89,99 @@ var houseRules = []rule{
 		why:   "memberlist is gossip's business alone",
 	},
 	{
-		rooms: []string{"..."}, except: []string{"gpu"},
+		rooms: []string{"..."}, except: []string{"machine/gpu"},
 		never: []string{"github.com/NVIDIA"},
 		why:   "one NVML call too many ends the process: it stays in gpu's child",
 	},
 	{
-		rooms: []string{"..."}, except: []string{"engine", "api", "cli", "test"},
+		rooms: []string{"..."}, except: []string{"machine/engine", "api", "cli", "test"},
 		never: []string{"github.com/docker/docker", "github.com/docker/cli", "github.com/moby/moby"},
 		why:   "Docker's types change with Docker: only engine, api and cli follow them",
 	},
 	{
 		rooms: []string{"..."}, except: testRooms,
-		never: []string{"testing", "ddocker/test", "ddocker/api/apitest", "ddocker/node/nodetest", "ddocker/image/imagetest", "ddocker/engine/enginetest", "ddocker/files/filestest"},
+		never: []string{"testing", "ddocker/test", "ddocker/api/apitest", "ddocker/node/nodetest", "ddocker/machine/image/imagetest", "ddocker/machine/engine/enginetest", "ddocker/machine/files/filestest"},
 		why:   "packages for tests are not part of the program",
 	},
 }
 
+// topLevel lists the directories at the top, from the highest to the lowest. No import runs upward.
+var topLevel = []string{
+	"", "cli", "agent", "doctor", "api", "node", "network", "machine", "trust",
+	"consensus", "gossip", "sched", "settings", "protocol", "internal",
+}
+
+// height returns the place of a package's top directory in topLevel, or -1.
+func height(path string) int {
+	top, _, _ := strings.Cut(path, "/")
+	return slices.Index(topLevel, top)
+}
+
 // testRooms are there for tests alone. They may import everything.
-var testRooms = []string{"test", "api/apitest", "node/nodetest", "image/imagetest", "engine/enginetest", "files/filestest"}
+var testRooms = []string{"test", "api/apitest", "node/nodetest", "machine/image/imagetest", "machine/engine/enginetest", "machine/files/filestest"}
 
 // floors orders the packages: an import goes down only. A package below another one that is
 // not listed here counts as that one.
 var floors = map[string]int{
-	"":                 17,
-	"agent":            16,
-	"agent/membership": 15,
-	"agent/checkup":    15,
-	"agent/link":       14,
-	"api":              14,
-	"api/cluster":      13,
-	"api/drain":        13,
-	"api/notices":      13,
-	"api/containers":   12,
-	"api/backup":       11,
-	"api/images":       11,
-	"api/cards":        10,
-	"api/figures":      10,
-	"api/objects":      10,
-	"api/streams":      10,
-	"api/fleet":        9,
-	"api/local":        8,
-	"api/admission":    7,
-	"api/wish":         6,
-	"api/standing":     3,
-	"api/wire":         5,
-	"api/options":      2,
-	"node":             7,
-	"node/cards":       6,
-	"node/queue":       6,
-	"node/networks":    6,
-	"node/images":      6,
-	"doctor":           6,
-	"node/host":        5,
-	"image/store":      4,
-	"files":            4,
-	"files/tree":       1,
-	"usage":            4,
-	"notice/webhook":   4,
-	"notice":           3,
-	"consensus":        3,
-	"image":            3,
-	"relay":            3,
-	"mesh":             3,
-	"mesh/names":       3,
-	"consensus/ledger": 2,
-	"engine/inside":    2,
-	"accounts":         2,
-	"firewall":         2,
-	"audit":            3,
-	"engine":           3,
-	"gossip":           3,
-	"gpu":              3,
-	"identity":         3,
-	"sched":            1,
-	"settings":         1,
-	"crash":            1,
-	"clock":            1,
-	"socket":           1,
-	"systemd":          1,
-	"durable":          1,
-	"api/types":        1,
-	"cli":              2,
+	"":                      17,
+	"agent":                 16,
+	"agent/membership":      15,
+	"agent/checkup":         15,
+	"agent/link":            14,
+	"api":                   14,
+	"api/cluster":           13,
+	"api/drain":             13,
+	"api/notices":           13,
+	"api/containers":        12,
+	"api/backup":            11,
+	"api/images":            11,
+	"api/cards":             10,
+	"api/figures":           10,
+	"api/objects":           10,
+	"api/streams":           10,
+	"api/fleet":             9,
+	"api/local":             8,
+	"api/admission":         7,
+	"api/wish":              6,
+	"api/standing":          3,
+	"api/wire":              5,
+	"api/options":           2,
+	"node":                  7,
+	"node/cards":            6,
+	"node/queue":            6,
+	"node/networks":         6,
+	"node/images":           6,
+	"doctor":                6,
+	"node/host":             5,
+	"machine/image/store":   4,
+	"machine/files":         4,
+	"machine/files/tree":    1,
+	"machine/usage":         4,
+	"api/notices/webhook":   4,
+	"api/notices/notice":    3,
+	"consensus":             3,
+	"machine/image":         3,
+	"network/relay":         3,
+	"network/mesh":          3,
+	"network/mesh/names":    3,
+	"consensus/ledger":      2,
+	"machine/engine/inside": 2,
+	"machine/accounts":      2,
+	"network/firewall":      2,
+	"trust/audit":           3,
+	"machine/engine":        3,
+	"gossip":                3,
+	"machine/gpu":           3,
+	"trust/identity":        3,
+	"sched":                 1,
+	"settings":              1,
+	"internal/crash":        1,
+	"internal/clock":        1,
+	"internal/socket":       1,
+	"internal/systemd":      1,
+	"internal/durable":      1,
+	"protocol":              1,
+	"cli":                   2,
 }
 
 // breaches holds one package to every rule and to the floors.
@@ -194,7 +206,7 @@ func climbs(u unit, floors map[string]int) []string {
 		return nil
 	}
 	room, from := floorOf(u.room(), floors)
-	if from == 0 {
+	if from == 0 || height(u.room()) < 0 {
 		return []string{u.ImportPath + " is on no floor: a new room needs a noun of its own, two importers and a place in floors"}
 	}
 	var found []string
@@ -203,6 +215,9 @@ func climbs(u unit, floors map[string]int) []string {
 			continue
 		}
 		other, to := floorOf(strings.TrimPrefix(strings.TrimPrefix(path, module), "/"), floors)
+		if height(other) < height(room) {
+			found = append(found, fmt.Sprintf("%s imports %s, which is higher in topLevel", u.ImportPath, path))
+		}
 		if other != room && to >= from {
 			found = append(found, fmt.Sprintf("%s (floor %d) imports %s (floor %d): an import goes down only", u.ImportPath, from, path, to))
 		}
@@ -290,19 +305,19 @@ func TestHouseRulesCanFail(t *testing.T) {
 		{"cli", "github.com/docker/docker/client", false},
 		{"cli", "ddocker/settings", true},
 		{"cli", "ddocker", true},
-		{"cli/top", "ddocker/api/types", false},
+		{"cli/top", "ddocker/protocol", false},
 		{"cli", "ddocker/api/wire", true},
-		{"api/types", "time", false},
-		{"api/types", "github.com/docker/docker/api/types", true},
+		{"protocol", "time", false},
+		{"protocol", "github.com/docker/docker/api/types", true},
 		{"gossip", "ddocker/consensus", true},
-		{"gossip", "ddocker/consensus/ledger", false},
-		{"identity", "ddocker/gpu", true},
-		{"engine", "github.com/docker/docker/client", false},
-		{"gpu", "github.com/docker/docker/api/types", true},
-		{"gpu", "github.com/NVIDIA/go-nvml/pkg/nvml", false},
+		{"machine/usage", "ddocker/consensus/ledger", false},
+		{"trust/identity", "ddocker/machine/gpu", true},
+		{"machine/engine", "github.com/docker/docker/client", false},
+		{"machine/gpu", "github.com/docker/docker/api/types", true},
+		{"machine/gpu", "github.com/NVIDIA/go-nvml/pkg/nvml", false},
 		{"node", "github.com/NVIDIA/go-nvml/pkg/nvml", true},
 		{"node", "net/http", true},
-		{"node", "ddocker/engine", false},
+		{"node", "ddocker/machine/engine", false},
 		{"node", "ddocker/api", true},
 		{"api", "ddocker/node", true},
 		{"api", "ddocker/api/options", false},
@@ -314,6 +329,7 @@ func TestHouseRulesCanFail(t *testing.T) {
 		{"", "ddocker/api", false},
 		{"api", "ddocker", true},
 		{"gossip", "ddocker/test/vnet", true},
+		{"machine/files", "ddocker/network/firewall", true},
 		{"cellar", "fmt", true},
 		{"test/lab", "testing", false},
 	} {

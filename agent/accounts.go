@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/accounts"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/machine/accounts"
 )
 
 const (

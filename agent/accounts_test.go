@@ -11,9 +11,9 @@ import (
 
 	"github.com/docker/docker/api/types/volume"
 
-	"ddocker/accounts"
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/accounts"
 )
 
 func TestAUserStaysHerselfWhileTheDirectoryIsDown(t *testing.T) {

@@ -16,7 +16,6 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/accounts"
 	"ddocker/agent/checkup"
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
@@ -24,25 +23,26 @@ import (
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
-	"ddocker/audit"
-	"ddocker/clock"
+	"ddocker/api/notices/webhook"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/files"
 	"ddocker/gossip"
-	"ddocker/gpu"
-	"ddocker/identity"
-	"ddocker/image"
-	"ddocker/image/store"
-	"ddocker/mesh"
+	"ddocker/internal/clock"
+	"ddocker/machine/accounts"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/machine/gpu"
+	"ddocker/machine/image"
+	"ddocker/machine/image/store"
+	"ddocker/machine/usage"
+	"ddocker/network/mesh"
+	"ddocker/network/relay"
 	"ddocker/node"
 	"ddocker/node/host"
-	"ddocker/notice/webhook"
-	"ddocker/relay"
+	"ddocker/protocol"
 	"ddocker/sched"
-	"ddocker/usage"
+	"ddocker/trust/audit"
+	"ddocker/trust/identity"
 )
 
 // agent has all parts of the program. Only this package knows them all.
@@ -238,7 +238,7 @@ func (a *agent) buildNode() {
 		Formers:  formerHosts{a},
 		Admit:    a.admit,
 		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
-		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
+		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return a.api.Activities(ctx, node)
 		},
 		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ddocker/agent/membership"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/protocol"
+	"ddocker/trust/identity"
 )
 
 // Directories in the data directory that stay when the host leaves its cluster.
@@ -22,8 +22,8 @@ const (
 // recordPreemption writes to the audit log that a container is stopped to make way.
 func (a *agent) recordPreemption(p *ledger.Placement) {
 	args := url.Values{"reason": {string(p.Preemption.Reason)}, "owner": {p.Owner}, "for": {p.Preemption.Name}, "user": {p.Preemption.Owner}}
-	e := types.AuditEntry{
-		Time: time.Now().UTC(), Node: a.Cfg.Name, User: types.ClusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
+	e := protocol.AuditEntry{
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
 		Object: p.Name, Owner: p.Owner, Args: args.Encode(), Status: http.StatusNoContent,
 	}
 	if err := a.audit.Append(e); err != nil {
@@ -38,7 +38,7 @@ func (a *agent) recordedJoin(admit func(context.Context, membership.JoinRequest)
 		began := time.Now()
 		serveJSON(func(ctx context.Context, request membership.JoinRequest) (*membership.JoinReply, error) {
 			reply, err := admit(ctx, request)
-			e := types.AuditEntry{
+			e := protocol.AuditEntry{
 				Time: began.UTC(), Node: a.Cfg.Name, From: r.RemoteAddr, Method: r.Method, Route: r.URL.Path, Object: request.Name,
 				Status: http.StatusOK, Millis: time.Since(began).Milliseconds(),
 			}

@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
-	"ddocker/accounts"
 	"ddocker/agent/link"
 	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/accounts"
 )
 
 // root is the user who may do everything on a machine, and therefore in the cluster.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // row returns the state that "ps -a" on h shows for a container, and how long the list took.

@@ -14,10 +14,10 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
 )
 
 // sweptWithin is how long it takes until each machine has removed what it takes for left over.
@@ -39,10 +39,10 @@ func withBackup(t *testing.T, test func(t *testing.T, s *saved)) {
 		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[3]}
 		_, err := s.entry.dockerOf("kim").NetworkCreate(w.soon(), "front", network.CreateOptions{})
 		s.must(err)
-		labels := map[string]string{types.LabelNode: s.far.name}
+		labels := map[string]string{protocol.LabelNode: s.far.name}
 		_, err = s.entry.dockerOf("kim").ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"sets:/sets"}}, nil, nil, "reader")
 		s.must(err)
-		labels[types.LabelPorts], labels[types.LabelBackup] = "1", "1h"
+		labels[protocol.LabelPorts], labels[protocol.LabelBackup] = "1", "1h"
 		hc := &container.HostConfig{Binds: []string{"data:/data", "sets:/sets"}, NetworkMode: "front", RestartPolicy: container.RestartPolicy{Name: "always"}}
 		hc.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
 		made, err := s.entry.dockerOf("kim").ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: labels}, hc, nil, nil, "nb")
@@ -74,7 +74,7 @@ func (s *saved) start() error {
 }
 
 func (s *saved) call(method, path, query string, into any) error {
-	return s.entry.send(s.soon(), "kim", method, types.FillPath(path, "nb")+"?"+query, nil, into)
+	return s.entry.send(s.soon(), "kim", method, protocol.FillPath(path, "nb")+"?"+query, nil, into)
 }
 
 // paths returns a file in a container's layer, and one in its volume.
@@ -101,16 +101,16 @@ func (s *saved) wantFiles(h *member, id, want string) {
 	}
 }
 
-func (s *saved) backup() (is types.Backup) {
+func (s *saved) backup() (is protocol.Backup) {
 	s.t.Helper()
-	s.must(s.call(http.MethodGet, types.PathBackup, "", &is))
+	s.must(s.call(http.MethodGet, protocol.PathBackup, "", &is))
 	return is
 }
 
 func (s *saved) copyNow() {
 	s.t.Helper()
-	var is types.Backup
-	if s.must(s.call(http.MethodPost, types.PathBackup, "now=1", &is)); is.Why != "" || is.Host == "" {
+	var is protocol.Backup
+	if s.must(s.call(http.MethodPost, protocol.PathBackup, "now=1", &is)); is.Why != "" || is.Host == "" {
 		s.t.Fatalf("no copy: %+v", is)
 	}
 }
@@ -133,10 +133,10 @@ func (s *saved) wantStages(on ...*member) {
 }
 
 // revive takes the offer of the copy.
-func (s *saved) revive() (offer types.Revival, err error) {
+func (s *saved) revive() (offer protocol.Revival, err error) {
 	s.t.Helper()
-	s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, types.PathRevive, "", &offer) == nil })
-	return offer, s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
+	s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRevive, "", &offer) == nil })
+	return offer, s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
 }
 
 // wantRevived starts nb, and checks that it runs on the machine with these files.
@@ -157,9 +157,9 @@ func (s *saved) wantRevived(on *member, files string) {
 }
 
 // notices returns the texts of a user's notices about an event.
-func (s *saved) notices(user string, event types.NoticeEvent) (texts string) {
-	var all []types.Notice
-	s.entry.send(s.soon(), user, http.MethodGet, types.PathNotices, nil, &all)
+func (s *saved) notices(user string, event protocol.NoticeEvent) (texts string) {
+	var all []protocol.Notice
+	s.entry.send(s.soon(), user, http.MethodGet, protocol.PathNotices, nil, &all)
 	for _, n := range all {
 		if n.Event == event {
 			texts += n.Text + "\n"
@@ -171,7 +171,7 @@ func (s *saved) notices(user string, event types.NoticeEvent) (texts string) {
 // wantBoth checks that the old container is stopped, renamed, untouched and kim's, and that kim has a notice.
 func (s *saved) wantBoth(files string) {
 	s.t.Helper()
-	s.eventually("kim has a notice that names both", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "ddocker rm -v nb-on-n4") })
+	s.eventually("kim has a notice that names both", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "ddocker rm -v nb-on-n4") })
 	time.Sleep(sweptWithin)
 	in, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), s.old)
 	if s.must(err); in.ID != s.old || in.Name != "/nb-on-n4" || in.State.Running || !in.HostConfig.RestartPolicy.IsNone() {
@@ -179,7 +179,7 @@ func (s *saved) wantBoth(files string) {
 	}
 	s.wantFiles(s.far, s.old, files)
 	s.wantError(s.entry.dockerOf("bob").ContainerRemove(s.soon(), s.old, container.RemoveOptions{}), "belongs to kim")
-	if told := s.notices("bob", types.NoticeBoth); told != "" {
+	if told := s.notices("bob", protocol.NoticeBoth); told != "" {
 		s.t.Errorf("bob has these notices: %s", told)
 	}
 }
@@ -187,8 +187,8 @@ func (s *saved) wantBoth(files string) {
 func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper, ports := s.keeper(), s.entry.placement("nb").Grant.Ports
-		s.wantError(s.call(http.MethodPost, types.PathRevive, "copy=1", nil), "n4 answers and has container nb")
-		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, types.FillPath(types.PathBackup, "nb"), nil, nil), "belongs to kim")
+		s.wantError(s.call(http.MethodPost, protocol.PathRevive, "copy=1", nil), "n4 answers and has container nb")
+		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathBackup, "nb"), nil, nil), "belongs to kim")
 		s.write(s.far, s.old, "after the copy")
 		s.split(s.far)
 		s.eventually("a start names the copy", func() bool { return strings.Contains(fmt.Sprint(s.start()), "ddocker start --from-backup nb") })
@@ -236,7 +236,7 @@ func TestTheCopyOutlivesTheRemovalOfItsHostWhichJoinsAgain(t *testing.T) {
 		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n4?force=1", nil) == nil })
 		time.Sleep(sweptWithin)
 		s.wantError(s.start(), "ddocker start --from-backup nb")
-		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil, nil), "belongs to kim")
+		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil, nil), "belongs to kim")
 
 		keeper.twin.Break("create", "the engine is tired")
 		_, err := s.revive()
@@ -258,7 +258,7 @@ func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
 		disk := s.far.twin.SwapDisk(nil)
-		s.call(http.MethodPost, types.PathBackup, "now=1", nil) // it fails, or the container is lost already
+		s.call(http.MethodPost, protocol.PathBackup, "now=1", nil) // it fails, or the container is lost already
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
 		s.must(s.entry.ask(http.MethodPost, `/images/prune?filters={"dangling":["false"]}`, nil))
 		s.entry.docker().ImageRemove(s.soon(), busybox, image.RemoveOptions{Force: true}) // the prune may have taken the name
@@ -284,8 +284,8 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 		s.wantStages(first)
 
 		first.disks.SetFull(true)
-		var is types.Backup
-		if s.must(s.call(http.MethodPost, types.PathBackup, "every=10m&now=1", &is)); !strings.Contains(is.Why, "not enough room") || is.Host != first.name {
+		var is protocol.Backup
+		if s.must(s.call(http.MethodPost, protocol.PathBackup, "every=10m&now=1", &is)); !strings.Contains(is.Why, "not enough room") || is.Host != first.name {
 			t.Errorf("with all disks full: %+v", is)
 		}
 		s.wantStages(first)
@@ -295,7 +295,7 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 		s.copyNow()
 		first.start()
 		s.wantStages(second)
-		s.must(s.call(http.MethodDelete, types.PathBackup, "", nil))
+		s.must(s.call(http.MethodDelete, protocol.PathBackup, "", nil))
 		s.wantStages()
 	})
 }
@@ -378,10 +378,10 @@ func TestWhateverDiesAtAStepOfABackupOneWholeCopyStays(t *testing.T) {
 		keeper := s.keeper()
 		s.far.kill()
 		for _, step := range []crash.Step{crash.MigrateMade, crash.MigrateInstalled} {
-			var offer types.Revival
-			s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, types.PathRevive, "", &offer) == nil })
+			var offer protocol.Revival
+			s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRevive, "", &offer) == nil })
 			dead := keeper.crashAt(step, 1)
-			go s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
+			go s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
 			s.awaitDeath(step, dead)
 			s.eventually("nb is back where it was", func() bool { return s.entry.placement("nb").Container == s.old })
 		}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/identity"
 	"ddocker/test/vnet"
+	"ddocker/trust/identity"
 )
 
 // dialFrom opens a connection from a machine outside the cluster.

@@ -19,15 +19,15 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/image"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/clock"
+	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 // readBackup returns a file from the backup of a container, as a user gets it. The query begins with its path.
 func (s *saved) readBackup(user, name, query string) (string, error) {
 	s.t.Helper()
-	url := "http://" + net.JoinHostPort(s.entry.ip, socketPort) + types.FillPath(types.PathBackupArchive, name) + "?path=" + query
+	url := "http://" + net.JoinHostPort(s.entry.ip, socketPort) + protocol.FillPath(protocol.PathBackupArchive, name) + "?path=" + query
 	req, err := http.NewRequestWithContext(s.soon(), http.MethodGet, url, nil)
 	s.must(err)
 	resp, err := s.entry.dockerOf(user).HTTPClient().Transport.RoundTrip(req)
@@ -76,13 +76,13 @@ func (s *saved) stagesOn(h *member) []string {
 func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		first, keeper := s.backup(), s.keeper()
-		if first.Consistency != types.Consistent || first.Sound != nil {
+		if first.Consistency != protocol.Consistent || first.Sound != nil {
 			t.Fatalf("the copy of an idle container is %+v", first)
 		}
 		wantBoth := func(newest string) {
 			t.Helper()
 			is := s.backup()
-			if is.Consistency != types.Inconsistent || is.Changed != "counter in /data" || is.Sound == nil || *is.Sound != first.Copy {
+			if is.Consistency != protocol.Inconsistent || is.Changed != "counter in /data" || is.Sound == nil || *is.Sound != first.Copy {
 				t.Fatalf("the backup is %+v with %+v", is, is.Sound)
 			}
 			s.wantInBackup("nb", "/data/work", newest)
@@ -102,7 +102,7 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 		s.wantError(keeper.post("/ddocker/leave", nil), "the last consistent copies of containers (nb)")
 
 		s.copyNow()
-		if is := s.backup(); is.Consistency != types.Consistent || is.Sound != nil {
+		if is := s.backup(); is.Consistency != protocol.Consistent || is.Sound != nil {
 			t.Errorf("after the container has come to rest: %+v", is)
 		}
 		s.wantStages(s.keeper())
@@ -128,29 +128,29 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
 
-		var offer types.Revival
-		s.must(s.call(http.MethodGet, types.PathRevive, fmt.Sprint("consistent=", consistent), &offer))
-		if offer.Other == nil || (offer.Consistency == types.Consistent) != consistent || offer.Other.Consistency == offer.Consistency {
+		var offer protocol.Revival
+		s.must(s.call(http.MethodGet, protocol.PathRevive, fmt.Sprint("consistent=", consistent), &offer))
+		if offer.Other == nil || (offer.Consistency == protocol.Consistent) != consistent || offer.Other.Consistency == offer.Consistency {
 			t.Fatalf("the offer is %+v with %+v", offer, offer.Other)
 		}
-		s.must(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil))
+		s.must(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil))
 		s.wantRevived(keeper, taken)
 		restored := s.entry.placement("nb").Container
 		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(keeper, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
 		time.Sleep(sweptWithin)
 
-		var list []types.ListedBackup
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
-		at := slices.IndexFunc(list, func(b types.ListedBackup) bool { return b.State == types.BackupRemoved })
+		var list []protocol.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
+		at := slices.IndexFunc(list, func(b protocol.ListedBackup) bool { return b.State == protocol.BackupRemoved })
 		if len(list) != 2 || at < 0 {
 			t.Fatalf("kim has the backups %+v", list)
 		}
 		id := list[at].ID[:12]
 		s.wantInBackup(id, "/data/work", other)
 		s.wantInBackup(id, "/data/unchanged", "in both")
-		s.wantError(s.call(http.MethodGet, types.PathRevive, "earlier=1", nil), "its copy is not needed")
+		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", nil), "its copy is not needed")
 
-		kim, path := s.entry.dockerOf("kim"), types.FillPath(types.PathRevive, id)
+		kim, path := s.entry.dockerOf("kim"), protocol.FillPath(protocol.PathRevive, id)
 		s.must(errors.Join(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}), kim.ContainerRename(s.soon(), "nb", "nb-replaced")))
 		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer)); offer.Replaced["data"] != "data-replaced" {
 			t.Errorf("the second offer is %+v", offer)
@@ -173,7 +173,7 @@ func TestARestoreWithoutRoomForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) 
 		s.wantError(err, "--discard-other-copy")
 		s.wantInBackup("nb", "/data/work&consistent=1", "first")
 		s.eventually("the restore succeeds", func() bool {
-			return s.call(http.MethodPost, types.PathRevive, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
+			return s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
 		})
 		s.wantRevived(keeper, "second")
 		s.wantStages(s.hosts[3-slices.Index(s.hosts, keeper)])
@@ -209,7 +209,7 @@ func TestAKeeperNoticesWhatItHasLost(t *testing.T) {
 		kim := s.entry.dockerOf("kim")
 		s.must(errors.Join(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{}), os.RemoveAll(stage)))
 		time.Sleep(sweptWithin)
-		if s.must(s.call(http.MethodDelete, types.PathBackup, "force=1", nil)); len(s.listBackups("kim")) > 0 {
+		if s.must(s.call(http.MethodDelete, protocol.PathBackup, "force=1", nil)); len(s.listBackups("kim")) > 0 {
 			t.Errorf("the record of a missing copy stays: %q", s.listBackups("kim"))
 		}
 	})
@@ -221,7 +221,7 @@ func TestACopyIsReadWithoutItsHostAndImageButOnlyByItsOwner(t *testing.T) {
 		for _, h := range s.hosts {
 			h.engine().ImageRemove(s.soon(), busybox, image.RemoveOptions{Force: true}) // most have it
 		}
-		s.eventually("the backup names its image", func() bool { return slices.Contains(s.backup().Omitted, types.Omission{Why: types.OmitImage}) })
+		s.eventually("the backup names its image", func() bool { return slices.Contains(s.backup().Omitted, protocol.Omission{Why: protocol.OmitImage}) })
 		s.wantInBackup("nb", "/data/work", "first")
 		s.wantInBackup("nb", "work", "first")
 		for path, words := range map[string]string{"/sets/file": "lacks /sets (a volume that is shared", "/bin/sh": "not the files of the image", "": "the path is missing"} {
@@ -235,10 +235,10 @@ func TestACopyIsReadWithoutItsHostAndImageButOnlyByItsOwner(t *testing.T) {
 
 func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		s.entry.mustPost(types.PathChown + "?to=bob&kind=volume&names=data")
+		s.entry.mustPost(protocol.PathChown + "?to=bob&kind=volume&names=data")
 		s.write(s.far, s.old, "written by bob")
 		for range 2 { // the old copy, and a new one
-			if is := s.backup(); !slices.Contains(is.Omitted, types.Omission{Path: "/data", Why: types.OmitOthers}) {
+			if is := s.backup(); !slices.Contains(is.Omitted, protocol.Omission{Path: "/data", Why: protocol.OmitOthers}) {
 				t.Errorf("the copy lacks %v", is.Omitted)
 			}
 			_, err := s.readBackup("kim", "nb", "/data/work")
@@ -249,7 +249,7 @@ func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
 		if volumes, _ := filepath.Glob(filepath.Join(s.stagesOn(s.keeper())[0], "*", "volume-*")); len(volumes) > 0 {
 			t.Errorf("the copy has %q", volumes)
 		}
-		s.entry.mustPost(types.PathChown + "?to=kim&kind=volume&names=data")
+		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
 		s.eventually("the volume is copied again", func() bool { return len(s.backup().Omitted) == 1 })
 	})
 }
@@ -259,11 +259,11 @@ func TestABackupNamesAllThatItLacks(t *testing.T) {
 		kim := s.entry.dockerOf("kim")
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		hc := &container.HostConfig{Binds: []string{"sets:/sets"}, Tmpfs: map[string]string{"/scratch": ""}, LogConfig: container.LogConfig{Type: "journald"}}
-		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelBackup: "1h"}}, hc, nil, nil, "nb")
+		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelBackup: "1h"}}, hc, nil, nil, "nb")
 		s.must(err)
-		var is types.Backup
-		s.must(s.entry.ask(http.MethodPost, types.FillPath(types.PathBackup, "nb")+"?now=1", &is))
-		want := []types.Omission{{Path: "/sets", Why: types.OmitShared}, {Path: "/scratch", Why: types.OmitMemory}, {Why: types.OmitLog}}
+		var is protocol.Backup
+		s.must(s.entry.ask(http.MethodPost, protocol.FillPath(protocol.PathBackup, "nb")+"?now=1", &is))
+		want := []protocol.Omission{{Path: "/sets", Why: protocol.OmitShared}, {Path: "/scratch", Why: protocol.OmitMemory}, {Why: protocol.OmitLog}}
 		if !slices.Equal(is.Omitted, want) {
 			t.Errorf("the copy lacks %v", is.Omitted)
 		}
@@ -288,7 +288,7 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 			return made.ID
 		}
 		old := create("nb", "", "data:/data")
-		s.must(s.call(http.MethodPost, types.PathBackup, "every=24h", nil))
+		s.must(s.call(http.MethodPost, protocol.PathBackup, "every=24h", nil))
 		s.copyNow()
 		first := s.backup().Copy
 		next := create(old[:12]+"_nb", "nb", "data:/data", "logs:/logs")
@@ -303,9 +303,9 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 		}
 		s.loseDisk()
 		s.must(errors.Join(kim.ContainerStop(s.soon(), next, container.StopOptions{}), kim.ContainerRemove(s.soon(), next, container.RemoveOptions{Force: true}))) // compose down
-		var offer types.Revival
-		s.must(s.call(http.MethodGet, types.PathRevive, "consistent=1", &offer))
-		s.must(errors.Join(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
+		var offer protocol.Revival
+		s.must(s.call(http.MethodGet, protocol.PathRevive, "consistent=1", &offer))
+		s.must(errors.Join(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
 		if text, err := os.ReadFile(s.paths(s.named(offer.To), s.entry.placement("nb").Container)[1]); string(text) != "first" {
 			t.Errorf("the restored volume has %q: %v", text, err)
 		}
@@ -318,32 +318,32 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 func TestOnlyAnAdminRestoresRightsThatUsersLack(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
-		labels := map[string]string{types.LabelBackup: "1h", types.LabelNode: s.far.name}
+		labels := map[string]string{protocol.LabelBackup: "1h", protocol.LabelNode: s.far.name}
 		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Privileged: true}, nil, nil, "nb")
 		s.must(err)
-		s.entry.mustPost(types.PathChown + "?to=kim&kind=container&names=nb")
+		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=container&names=nb")
 		s.copyNow()
 		s.far.twin.SwapDisk(nil)
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
-		var offer types.Revival
-		s.must(s.entry.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), &offer))
-		s.wantError(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can start the copy of container nb")
-		s.entry.mustPost(fmt.Sprint(types.FillPath(types.PathRevive, "nb"), "?copy=", offer.Copy))
+		var offer protocol.Revival
+		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), &offer))
+		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can start the copy of container nb")
+		s.entry.mustPost(fmt.Sprint(protocol.FillPath(protocol.PathRevive, "nb"), "?copy=", offer.Copy))
 	})
 }
 
 func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		kim := s.entry.dockerOf("kim")
-		labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1", types.LabelBackup: "1h"}
+		labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1", protocol.LabelBackup: "1h"}
 		old := s.createWith("kim", "db", "rows", s.far, labels)
 		s.must(kim.ContainerStart(s.soon(), "db", container.StartOptions{}))
 		copyNow := func() {
-			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, types.FillPath(types.PathBackup, "db")+"?now=1", nil, nil))
+			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathBackup, "db")+"?now=1", nil, nil))
 		}
 		restore := func(ref string) {
-			var offer types.Revival
-			path := types.FillPath(types.PathRevive, ref)
+			var offer protocol.Revival
+			path := protocol.FillPath(protocol.PathRevive, ref)
 			s.eventually("the copy is offered", func() bool { return s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer) == nil })
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
 		}
@@ -352,9 +352,9 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 		s.far.kill()
 		restore("db")
 		s.must(kim.ContainerRename(s.soon(), "db", "db-replaced"))
-		var list []types.ListedBackup
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
-		restore(list[slices.IndexFunc(list, func(b types.ListedBackup) bool { return b.State == types.BackupRemoved })].ID)
+		var list []protocol.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
+		restore(list[slices.IndexFunc(list, func(b protocol.ListedBackup) bool { return b.State == protocol.BackupRemoved })].ID)
 
 		s.far.start()
 		s.eventually("the ID means the old container, which is stopped and renamed", func() bool {

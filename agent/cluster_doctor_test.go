@@ -7,20 +7,20 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // failing returns "HOST CHECK;" for each complaint.
-func failing(c types.Checks) (list string) {
+func failing(c protocol.Checks) (list string) {
 	for _, x := range c.Complaints {
 		list += x.Host + " " + x.Check + ";"
 	}
 	return list
 }
 
-func (h *member) checks(query string) (c types.Checks) {
+func (h *member) checks(query string) (c protocol.Checks) {
 	h.of.t.Helper()
-	if err := h.ask(http.MethodGet, types.PathChecks+query, &c); err != nil {
+	if err := h.ask(http.MethodGet, protocol.PathChecks+query, &c); err != nil {
 		h.of.t.Fatal(err)
 	}
 	return c
@@ -45,7 +45,7 @@ func TestDoctorLooksByItselfAndWhenAsked(t *testing.T) {
 		if got := failing(one.checks("?now=1")); got != "" {
 			t.Errorf("after the repair: %s", got)
 		}
-		if err := one.ask(http.MethodGet, types.PathChecks+"?now=soon", nil); err == nil {
+		if err := one.ask(http.MethodGet, protocol.PathChecks+"?now=soon", nil); err == nil {
 			t.Error("a bad query is accepted")
 		}
 

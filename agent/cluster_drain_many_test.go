@@ -12,8 +12,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // The larger drain has more containers than may move at a time. Allocated bytes stand for the work of all agents.
@@ -45,10 +45,10 @@ func measureDrain(t *testing.T, n int) (costs map[string]float64) {
 		runtime.ReadMemStats(&before)
 		began, first := time.Now(), ledger.See(by.inside().Log, (*ledger.Ledger).Index)
 		by.evacuate(from, time.Nanosecond)
-		var e types.Evacuation
-		for e.Host == "" || slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay) {
+		var e protocol.Evacuation
+		for e.Host == "" || slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay) {
 			time.Sleep(time.Second)
-			if err := by.ask(http.MethodGet, types.FillPath(types.PathEvacuation, from.name), &e); err != nil || time.Since(began) > 5*time.Minute {
+			if err := by.ask(http.MethodGet, protocol.FillPath(protocol.PathEvacuation, from.name), &e); err != nil || time.Since(began) > 5*time.Minute {
 				t.Fatal(err, e)
 			}
 		}
@@ -58,7 +58,7 @@ func measureDrain(t *testing.T, n int) (costs map[string]float64) {
 			"log entries":     float64(ledger.See(by.inside().Log, (*ledger.Ledger).Index)-first) / float64(n),
 			"allocated bytes": float64(after.TotalAlloc-before.TotalAlloc) / float64(n),
 		}
-		moved := slices.DeleteFunc(e.Containers, func(c types.Evacuee) bool { return c.State != types.EvacueeMoved || c.Why != "" })
+		moved := slices.DeleteFunc(e.Containers, func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved || c.Why != "" })
 		left, err := from.engine().ContainerList(w.soon(), container.ListOptions{All: true})
 		if got := by.running(); len(moved) != n || len(left) > 0 || err != nil || !slices.Equal(got, running) {
 			t.Errorf("%d of %d have moved, %d are left, %d of %d run: %v", len(moved), n, len(left), len(got), len(running), err)

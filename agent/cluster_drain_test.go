@@ -11,9 +11,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
 )
 
 // evacuate orders the move of a host's containers. Those that run move after so long, or with 0 when they have stopped.
@@ -23,7 +23,7 @@ func (h *member) evacuate(host *member, after time.Duration) {
 	if after > 0 {
 		query = url.Values{"by": {time.Now().Add(after).Format(time.RFC3339)}, "typed": {after.String()}}
 	}
-	if err := h.post(types.FillPath(types.PathEvacuation, host.name)+"?"+query.Encode(), new(types.Evacuation)); err != nil {
+	if err := h.post(protocol.FillPath(protocol.PathEvacuation, host.name)+"?"+query.Encode(), new(protocol.Evacuation)); err != nil {
 		h.of.t.Fatal(err)
 	}
 }
@@ -32,8 +32,8 @@ func (h *member) evacuate(host *member, after time.Duration) {
 func (h *member) wantEvacuees(after time.Duration, host *member, want ...string) {
 	h.of.t.Helper()
 	time.Sleep(after)
-	var e types.Evacuation
-	if err := h.ask(http.MethodGet, types.FillPath(types.PathEvacuation, host.name), &e); err != nil {
+	var e protocol.Evacuation
+	if err := h.ask(http.MethodGet, protocol.FillPath(protocol.PathEvacuation, host.name), &e); err != nil {
 		h.of.t.Fatal(err)
 	}
 	var got []string
@@ -52,7 +52,7 @@ func TestADrainMovesWhatRunsAtItsTimeThroughARestartOfItsHostAndLeader(t *testin
 		w.hosts[1].plug("GPU-c")
 		w.found()
 		from, to, closed := w.hosts[0], w.hosts[1], w.hosts[2]
-		from.postBody(types.PathSettings, `{"stopped": "rest"}`)
+		from.postBody(protocol.PathSettings, `{"stopped": "rest"}`)
 		from.mustRun(wanted{name: "large", gpus: 2, on: from.name})
 		w.exit("large", 0)
 		time.Sleep(20 * time.Second)
@@ -68,7 +68,7 @@ func TestADrainMovesWhatRunsAtItsTimeThroughARestartOfItsHostAndLeader(t *testin
 		}
 		to.mustRun(wanted{name: "other", gpus: 1, on: to.name})
 		w.exit("old", 0)
-		to.postBody(types.FillPath(types.PathNodeDrain, closed.name), "")
+		to.postBody(protocol.FillPath(protocol.PathNodeDrain, closed.name), "")
 
 		to.evacuate(from, 4*time.Minute)
 		due := time.Now().Add(4 * time.Minute)
@@ -121,15 +121,15 @@ func TestADrainHeedsACancelANewTimeAndItsEnd(t *testing.T) {
 		wantCopy("put off", time.Minute, false)
 		by.evacuate(from, 40*time.Second)
 		wantCopy("near the time again", 10*time.Second, true)
-		by.postBody(types.FillPath(types.PathNodeActivate, from.name), "")
+		by.postBody(protocol.FillPath(protocol.PathNodeActivate, from.name), "")
 		wantCopy("activated", time.Minute, false)
 
 		by.evacuate(from, 40*time.Second)
 		time.Sleep(10 * time.Second)
-		if err := by.ask(http.MethodDelete, types.FillPath(types.PathMove, "nb"), nil); err != nil {
+		if err := by.ask(http.MethodDelete, protocol.FillPath(protocol.PathMove, "nb"), nil); err != nil {
 			t.Fatal(err)
 		}
-		by.postBody(types.FillPath(types.PathNodeDrain, from.name), "")
+		by.postBody(protocol.FillPath(protocol.PathNodeDrain, from.name), "")
 		wantCopy("cancelled", time.Minute, false)
 		by.wantEvacuees(0, from, "nb stays")
 
@@ -150,7 +150,7 @@ func TestADrainMovesFewMembersOfASweepAtATimeAndTellsOnce(t *testing.T) {
 		var moved []string
 		for i := 10; i < 22; i++ {
 			name := fmt.Sprint("lr-", i)
-			if _, err := by.create(w.soon(), wanted{name: name, on: from.name, labels: fmt.Sprintf("%s=lr&%s=%d", types.LabelJob, types.LabelJobIndex, i)}); err != nil {
+			if _, err := by.create(w.soon(), wanted{name: name, on: from.name, labels: fmt.Sprintf("%s=lr&%s=%d", protocol.LabelJob, protocol.LabelJobIndex, i)}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)

@@ -5,9 +5,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/engine"
-	"ddocker/files"
-	"ddocker/files/filestest/specimen"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/machine/files/filestest/specimen"
 )
 
 func TestFilesTravelFromOneAgentToAnother(t *testing.T) {

@@ -14,18 +14,18 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node"
+	"ddocker/protocol"
 )
 
 // rankOf returns a member of a gang that needs one GPU. Terms are the ends of further labels, such as "retries=1".
 func rankOf(job string, rank, size int, terms ...string) wanted {
-	want := wanted{name: types.RankName(job, rank), gpus: 1, labels: fmt.Sprintf("%s=%s&%s=%d&%s=%d", types.LabelJob, job, types.LabelJobIndex, rank+1, types.LabelJobNodes, size)}
+	want := wanted{name: protocol.RankName(job, rank), gpus: 1, labels: fmt.Sprintf("%s=%s&%s=%d&%s=%d", protocol.LabelJob, job, protocol.LabelJobIndex, rank+1, protocol.LabelJobNodes, size)}
 	for _, term := range terms {
-		want.labels += "&" + types.LabelJob + "." + term
+		want.labels += "&" + protocol.LabelJob + "." + term
 	}
 	return want
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 )
 
 // commit creates an image from a container through h's agent, and returns its ID.

@@ -11,20 +11,20 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 )
 
 // submit creates a member of a job that needs one GPU. Terms are the ends of labels and their values, such as "after=a".
 func (h *member) submit(job string, index int, terms ...string) {
 	h.of.t.Helper()
-	want := wanted{name: types.MemberName(job, index), gpus: 1, labels: fmt.Sprintf("%s=%s&%s=%d", types.LabelJob, job, types.LabelJobIndex, index)}
+	want := wanted{name: protocol.MemberName(job, index), gpus: 1, labels: fmt.Sprintf("%s=%s&%s=%d", protocol.LabelJob, job, protocol.LabelJobIndex, index)}
 	for _, term := range terms {
 		if key, value, _ := strings.Cut(term, "="); key == "env" {
 			want.env = value
 		} else {
-			want.labels += "&" + types.LabelJob + "." + term
+			want.labels += "&" + protocol.LabelJob + "." + term
 		}
 	}
 	if _, err := h.create(h.of.soon(), want); err != nil {
@@ -44,8 +44,8 @@ func (w *world) exit(name string, code int) {
 func (h *member) wantJob(after time.Duration, name string, want ...string) {
 	h.of.t.Helper()
 	time.Sleep(after)
-	var job types.Job
-	if err := h.ask(http.MethodGet, types.PathJobs+"/"+name, &job); err != nil {
+	var job protocol.Job
+	if err := h.ask(http.MethodGet, protocol.PathJobs+"/"+name, &job); err != nil {
 		h.of.t.Fatal(err)
 	}
 	var got []string
@@ -161,7 +161,7 @@ func TestAJobWhoseHostIsDownIsCalledElsewhereUnlessItHasASecret(t *testing.T) {
 			w.hosts[0].submit("private", i, secret)
 			time.Sleep(time.Second)
 			for _, name := range []string{"open", "private"} {
-				node := w.hosts[0].placement(types.MemberName(name, i)).Node
+				node := w.hosts[0].placement(protocol.MemberName(name, i)).Node
 				if made[node] = append(made[node], name); slices.Contains(made[node], "open") && slices.Contains(made[node], "private") {
 					down = w.hosts[slices.IndexFunc(w.hosts, func(h *member) bool { return h.inside().ID.NodeID() == node })]
 				}

@@ -14,10 +14,10 @@ import (
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/volume"
 
-	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // loseDisk starts nb's engine on an empty disk, and returns the old one.
@@ -33,8 +33,8 @@ func (s *saved) loseDisk() *enginetest.Disk {
 // listBackups returns the names and states of the backups that a user sees.
 func (s *saved) listBackups(user string) (rows []string) {
 	s.t.Helper()
-	var list []types.ListedBackup
-	s.must(s.entry.send(s.soon(), user, http.MethodGet, types.PathBackups, nil, &list))
+	var list []protocol.ListedBackup
+	s.must(s.entry.send(s.soon(), user, http.MethodGet, protocol.PathBackups, nil, &list))
 	for _, b := range list {
 		rows = append(rows, b.Name+" "+string(b.State))
 	}
@@ -45,20 +45,20 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
 		s.split(s.far)
-		s.wantError(s.call(http.MethodDelete, types.PathBackup, "", nil), "ddocker backup nb off --force")
+		s.wantError(s.call(http.MethodDelete, protocol.PathBackup, "", nil), "ddocker backup nb off --force")
 		s.net.Heal()
 		s.whole()
 
 		s.loseDisk()
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true, RemoveVolumes: true}))
-		s.wantError(s.call(http.MethodDelete, types.PathBackup, "", nil), "ddocker backup nb off --force")
-		s.wantError(s.entry.send(s.soon(), "bob", http.MethodDelete, types.FillPath(types.PathBackup, "nb")+"?force=1", nil, nil), "No such container")
+		s.wantError(s.call(http.MethodDelete, protocol.PathBackup, "", nil), "ddocker backup nb off --force")
+		s.wantError(s.entry.send(s.soon(), "bob", http.MethodDelete, protocol.FillPath(protocol.PathBackup, "nb")+"?force=1", nil, nil), "No such container")
 		time.Sleep(sweptWithin)
 		s.wantStages(keeper)
 		if kims, bobs := s.listBackups("kim"), s.listBackups("bob"); !slices.Equal(kims, []string{"nb removed"}) || len(bobs) > 0 {
 			t.Errorf("kim sees %q, and bob %q", kims, bobs)
 		}
-		s.must(s.call(http.MethodDelete, types.PathBackup, "force=1", nil))
+		s.must(s.call(http.MethodDelete, protocol.PathBackup, "force=1", nil))
 		s.wantStages()
 	})
 }
@@ -77,16 +77,16 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 			s.must(err)
 			return made.ID
 		}
-		newer := create("nb", map[string]string{types.LabelNode: keeper.name, types.LabelBackup: "1h"})
+		newer := create("nb", map[string]string{protocol.LabelNode: keeper.name, protocol.LabelBackup: "1h"})
 		s.write(keeper, newer, "newer")
 		s.copyNow()
 
-		var offer types.Revival
-		s.wantError(s.call(http.MethodGet, types.PathRevive, "", nil), "answers and has container nb")
-		if s.must(s.call(http.MethodGet, types.PathRevive, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
+		var offer protocol.Revival
+		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "answers and has container nb")
+		if s.must(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
 			t.Fatalf("the offer is %+v", offer)
 		}
-		s.wantError(s.call(http.MethodPost, types.PathRevive, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
+		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
 		s.must(kim.ContainerRename(s.soon(), newer, "nb-replaced"))
 		_, err = s.revive()
 		s.must(err)
@@ -120,9 +120,9 @@ func TestARestoreHandsOutNoVolumeOfAnotherUser(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
 		s.loseDisk()
-		s.entry.mustPost(types.PathChown + "?to=bob&kind=volume&names=data")
-		s.wantError(s.call(http.MethodGet, types.PathRevive, "", nil), "volume data, which belongs to another user")
-		s.entry.mustPost(types.PathChown + "?to=kim&kind=volume&names=data")
+		s.entry.mustPost(protocol.PathChown + "?to=bob&kind=volume&names=data")
+		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "volume data, which belongs to another user")
+		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
 		_, err := s.revive()
 		s.must(err)
 		s.wantRevived(keeper, "first")
@@ -163,7 +163,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		keeper.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(keeper.ask(http.MethodGet, types.FillPath(types.PathRevive, "nb"), nil), "no other host has a copy") // the record of its stage is lost
+		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil), "no other host has a copy") // the record of its stage is lost
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
 			t.Errorf("the keeper has %q", copies)
 		}
@@ -191,13 +191,13 @@ func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
 
 func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		labels := map[string]string{types.LabelJob: "train", types.LabelBackup: "1h", types.LabelWait: ""}
+		labels := map[string]string{protocol.LabelJob: "train", protocol.LabelBackup: "1h", protocol.LabelWait: ""}
 		s.createWith("kim", "train", "checkpoints", s.far, labels)
 		s.eventually("the job runs", func() bool { return s.entry.placement("train").State() == ledger.StateHolding })
-		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, types.FillPath(types.PathBackup, "train")+"?now=1", nil, nil))
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathBackup, "train")+"?now=1", nil, nil))
 		s.loseDisk()
-		var job types.Job
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathJobs+"/train", nil, &job))
+		var job protocol.Job
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathJobs+"/train", nil, &job))
 		if m := job.Members[0]; m.Started.IsZero() || !m.Ended.After(m.Started) || !strings.Contains(m.Why, `"ddocker backup train"`) {
 			t.Errorf("the member is %+v", m)
 		}
@@ -232,7 +232,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 
 func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		labels := map[string]string{types.LabelJob: "train", types.LabelBackup: "24h", types.LabelWait: ""}
+		labels := map[string]string{protocol.LabelJob: "train", protocol.LabelBackup: "24h", protocol.LabelWait: ""}
 		id := s.createWith("kim", "train", "results", s.far, labels)
 		time.Sleep(time.Minute)
 		s.write(s.far, id, "the results")
@@ -243,8 +243,8 @@ func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 
 		_, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
 		s.wantError(err, `"ddocker cp --from-backup train:PATH ." reads its copy`)
-		var offer types.Revival
-		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.FillPath(types.PathRevive, "train"), nil, &offer)); !offer.Done {
+		var offer protocol.Revival
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathRevive, "train"), nil, &offer)); !offer.Done {
 			t.Errorf("the offer is %+v", offer)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // awaitEnd waits until the agent has ended by itself, removes its machine from the network, and

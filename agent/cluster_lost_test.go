@@ -16,9 +16,9 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/agent/link"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // aliceID is a user without a name on the machine of the tests.
@@ -126,7 +126,7 @@ func (l *lab) wantWhole() {
 
 // complaints returns what doctor and nodes say about missing data.
 func (l *lab) complaints() (text string) {
-	var checks types.Checks
+	var checks protocol.Checks
 	var nodes []struct{ Reason string }
 	l.must(l.root.ask(http.MethodGet, "/ddocker/checks", &checks))
 	l.must(l.root.ask(http.MethodGet, "/ddocker/nodes", &nodes))

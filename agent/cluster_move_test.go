@@ -10,8 +10,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 func TestAMoveGivesUpOnATargetWithoutALeaderAndTheNextLeavesNoFilesToTheEngine(t *testing.T) {
@@ -19,13 +19,13 @@ func TestAMoveGivesUpOnATargetWithoutALeaderAndTheNextLeavesNoFilesToTheEngine(t
 		w.found()
 		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[3]}
 		target := w.hosts[2]
-		made, err := s.entry.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: s.far.name}},
+		made, err := s.entry.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.far.name}},
 			&container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, "nb")
 		s.must(err)
 		s.must(s.entry.docker().ContainerStart(w.soon(), "nb", container.StartOptions{}))
 		s.write(s.far, made.ID, "first")
 		move := func() {
-			s.must(s.entry.send(w.soon(), "", http.MethodPost, types.FillPath(types.PathMove, "nb"), strings.NewReader(`{"host":"n3"}`), nil))
+			s.must(s.entry.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "nb"), strings.NewReader(`{"host":"n3"}`), nil))
 		}
 		runsOn := func(h *member) bool {
 			in, err := h.engine().ContainerInspect(w.soon(), "nb")
@@ -66,7 +66,7 @@ func TestAContainerThatACancelledMoveHasPausedRunsWhenItsRemovedHostRejoins(t *t
 	inWorld(t, 4, func(t *testing.T, w *world) {
 		w.found()
 		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[3]}
-		made, err := s.entry.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: s.far.name}}, nil, nil, nil, "nb")
+		made, err := s.entry.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.far.name}}, nil, nil, nil, "nb")
 		s.must(err)
 		s.must(s.entry.docker().ContainerStart(w.soon(), "nb", container.StartOptions{}))
 		runs := func() bool {
@@ -79,12 +79,12 @@ func TestAContainerThatACancelledMoveHasPausedRunsWhenItsRemovedHostRejoins(t *t
 			}
 			return ""
 		})
-		s.must(s.entry.send(w.soon(), "", http.MethodPost, types.FillPath(types.PathMove, "nb"), strings.NewReader(`{"host":"n3"}`), nil))
+		s.must(s.entry.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "nb"), strings.NewReader(`{"host":"n3"}`), nil))
 		s.eventually("nb is paused", func() bool { return !runs() })
 		s.far.stop()
 		s.hosts = s.hosts[:3]
 		s.must(os.RemoveAll(s.far.data))
-		s.must(s.entry.send(w.soon(), "", http.MethodDelete, types.FillPath(types.PathMove, "nb"), nil, nil))
+		s.must(s.entry.send(w.soon(), "", http.MethodDelete, protocol.FillPath(protocol.PathMove, "nb"), nil, nil))
 		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n4?force=1", nil) == nil })
 		s.far.twin.RefuseIf(nil)
 		s.far.twin.Restart()

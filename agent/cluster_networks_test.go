@@ -16,12 +16,12 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/api/types"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/mesh"
-	"ddocker/mesh/names"
+	"ddocker/internal/clock"
+	"ddocker/network/mesh"
+	"ddocker/network/mesh/names"
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 // kernel has the devices and the names of a machine, which outlive its agent.
@@ -266,7 +266,7 @@ func TestANetworkSpreadsOnlyWhenItMustAndLeavesNothing(t *testing.T) {
 		w.judgeNetworks()
 
 		in, raw, err := a.docker().NetworkInspectWithRaw(w.soon(), "shop", network.InspectOptions{})
-		var shown struct{ Ddocker types.ObjectFacts }
+		var shown struct{ Ddocker protocol.ObjectFacts }
 		w.must(nil, errors.Join(err, json.Unmarshal(raw, &shown)))
 		w.want("inspect", fmt.Sprint(in.IPAM.Config, len(in.Containers), shown.Ddocker.Hosts), fmt.Sprint("[{172.31.252.0/22  172.31.252.1 map[]}] 3 ", both))
 		if model, err := a.docker().ContainerInspect(w.soon(), "model"); err != nil || model.NetworkSettings.Networks["shop"].IPAMConfig != nil {
@@ -330,7 +330,7 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 
 		// A container that asks for its host runs there, with a warning.
 		for on, words := range map[string]string{"n2": "ufw allow 7723/udp", "n3": "does not reach host n3: its kernel has no VXLAN"} {
-			made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: on}}, &container.HostConfig{NetworkMode: "shop"}, nil, nil, "on-"+on)
+			made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: on}}, &container.HostConfig{NetworkMode: "shop"}, nil, nil, "on-"+on)
 			w.must(nil, err)
 			w.wantSaid(made.Warnings, words)
 			// Others still run beside db, and are not put where they would not reach it.
@@ -345,11 +345,11 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 		w.wantSaid(err, "subnet 10.0.0.0/24 has the address of host n1")
 		a.mustCreateNetwork("tiny", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "10.9.0.0/28"}}}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "tiny", "db", nil))
-		made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: "n2"}}, &container.HostConfig{NetworkMode: "tiny"}, nil, nil, "far")
+		made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: "n2"}}, &container.HostConfig{NetworkMode: "tiny"}, nil, nil, "far")
 		w.must(nil, err)
 		w.wantSaid(made.Warnings, "far does not reach the containers of network tiny on other hosts", "64 or more addresses")
 
-		a.mustCreateNetwork("alone", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
+		a.mustCreateNetwork("alone", network.CreateOptions{Labels: map[string]string{protocol.LabelSpread: "false"}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "alone", "db", nil))
 		_, err = a.create(w.soon(), wanted{name: "model", gpus: 1, network: "alone"})
 		w.wantSaid(err, "network alone is on host n1 (its label ddocker.spread=false keeps it there)")
@@ -463,7 +463,7 @@ func TestAContainerSearchesItsNetworksInTheEnginesOrder(t *testing.T) {
 		a.mustRun(wanted{name: "app", on: "n1", network: "shared"})
 		a.mustRun(wanted{name: "theirs", on: "n2", network: "shared"})
 		a.mustCreateNetwork("a-internal", network.CreateOptions{Internal: true})
-		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
+		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{protocol.LabelSpread: "false"}})
 		a.mustCreateNetwork("y-ipv6", network.CreateOptions{EnableIPv6: new(true)})
 		a.mustCreateNetwork("z-priority", network.CreateOptions{})
 		w.must(a.engine().NetworkCreate(w.soon(), "plain", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "172.20.0.0/16"}}}}))
@@ -486,7 +486,7 @@ func TestTheEnginesOrderHoldsWhenANetworkSpreadsAgain(t *testing.T) {
 		w.found()
 		a.mustCreateNetwork("shared", network.CreateOptions{})
 		a.mustRun(wanted{name: "app", on: "n1", network: "shared"})
-		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{types.LabelSpread: "false"}})
+		a.mustCreateNetwork("confined", network.CreateOptions{Labels: map[string]string{protocol.LabelSpread: "false"}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "confined", "app", nil))
 		for _, name := range []string{"first", "second"} {
 			w.hosts[1].mustRun(wanted{name: name, on: "n2", network: "shared"})

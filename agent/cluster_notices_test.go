@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // postBody sends a body to the agent, as root.
@@ -31,8 +31,8 @@ func (h *member) postBody(path, body string) {
 // readNotices returns the notices that a terminal would show, and marks them as it would.
 func (h *member) readNotices() (texts []string) {
 	h.of.t.Helper()
-	var list []types.Notice
-	if err := h.ask(http.MethodGet, types.PathUnseen, &list); err != nil {
+	var list []protocol.Notice
+	if err := h.ask(http.MethodGet, protocol.PathUnseen, &list); err != nil {
 		h.of.t.Fatal(err)
 	}
 	var ids []string
@@ -40,7 +40,7 @@ func (h *member) readNotices() (texts []string) {
 		texts, ids = append(texts, n.Text), append(ids, n.ID)
 	}
 	body, _ := json.Marshal(ids)
-	h.postBody(types.PathUnseen, string(body))
+	h.postBody(protocol.PathUnseen, string(body))
 	return texts
 }
 
@@ -94,7 +94,7 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		others := slices.DeleteFunc(slices.Clone(w.hosts), func(h *member) bool { return h == leader })
 		h, works := others[0], "/secret-works"
 		runJob := func(name string) {
-			if _, err := h.create(w.soon(), wanted{name: name, on: h.name, labels: types.LabelJob + "=" + name}); err != nil {
+			if _, err := h.create(w.soon(), wanted{name: name, on: h.name, labels: protocol.LabelJob + "=" + name}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
@@ -107,7 +107,7 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		}
 
 		time.Sleep(11 * time.Second)
-		h.postBody(types.PathSettings, `{"notify": ["http://10.3.0.1/secret-hangs", "http://10.3.0.1`+works+`"]}`)
+		h.postBody(protocol.PathSettings, `{"notify": ["http://10.3.0.1/secret-hangs", "http://10.3.0.1`+works+`"]}`)
 		runJob("early")
 		runJob("late")
 		w.exit("early", 0)
@@ -117,7 +117,7 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		if len(complaints) != 1 || complaints[0].Problem != `webhook 1 of "notify" takes no notices: it does not answer within 10s` {
 			t.Errorf("doctor finds %+v", complaints)
 		}
-		h.postBody(types.PathSettings, `{"notify": ["http://10.3.0.1`+works+`"]}`)
+		h.postBody(protocol.PathSettings, `{"notify": ["http://10.3.0.1`+works+`"]}`)
 		time.Sleep(2 * time.Second)
 		if got := failing(h.checks("?now=1")); got != "" {
 			t.Errorf("without that webhook, doctor finds %s", got)

@@ -10,7 +10,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // recovers runs "ddocker raft recover" on a machine whose agent is stopped.

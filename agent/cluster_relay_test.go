@@ -12,8 +12,8 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/firewall"
-	"ddocker/relay"
+	"ddocker/network/firewall"
+	"ddocker/network/relay"
 )
 
 // publishes makes the host answer on a port with its own address, like a running container that

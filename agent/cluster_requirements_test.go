@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 // cudaImage needs CUDA 12.8, or a Tesla with driver 535.

@@ -18,10 +18,10 @@ import (
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/volume"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // snapshot sends a request about snapshots to the agent's socket, and returns the answer.
@@ -74,7 +74,7 @@ func (h *member) restore(saved []byte, words ...string) {
 // equip makes a running container with a GPU, a volume, a network and an image on h, all with this name,
 // and gives them to the user of that name.
 func (h *member) equip(name string) {
-	w, on := h.of, map[string]string{types.LabelNode: h.name}
+	w, on := h.of, map[string]string{protocol.LabelNode: h.name}
 	w.t.Helper()
 	w.must(h.docker().VolumeCreate(w.soon(), volume.CreateOptions{Name: name, Labels: on}))
 	w.must(h.docker().NetworkCreate(w.soon(), name, network.CreateOptions{Labels: on}))
@@ -90,7 +90,7 @@ func (h *member) runWithVolume(name, volume string, gpus int) {
 	if gpus > 0 {
 		hc.DeviceRequests = []container.DeviceRequest{{Count: gpus, Capabilities: [][]string{{"gpu"}}}}
 	}
-	h.of.must(h.docker().ContainerCreate(h.of.soon(), &container.Config{Image: busybox, Labels: map[string]string{types.LabelNode: h.name}}, hc, nil, nil, name))
+	h.of.must(h.docker().ContainerCreate(h.of.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: h.name}}, hc, nil, nil, name))
 	h.of.must(nil, h.docker().ContainerStart(h.of.soon(), name, container.StartOptions{}))
 }
 
@@ -122,7 +122,7 @@ func (h *member) wantEquipped(names ...string) {
 // hours returns the seconds that GPUs were held, by host.
 func (h *member) hours() map[string]float64 {
 	h.of.t.Helper()
-	var answer types.Usage
+	var answer protocol.Usage
 	h.of.must(nil, h.ask(http.MethodGet, "/ddocker/usage?by=host", &answer))
 	held := map[string]float64{}
 	for _, r := range answer.Rows {

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node"
 	"ddocker/node/host"
 )

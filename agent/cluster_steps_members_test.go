@@ -12,7 +12,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // A machine that joins becomes exactly one node, whichever machine dies meanwhile. Repeating the

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
-	"ddocker/crash"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
 )
 
 // shortTour says how many passages one stands for with -short. No tour has a multiple of it as its number of mishaps.
@@ -129,7 +129,7 @@ func TestAStopLastsAtWhicheverStepAMoveOvertakesIt(t *testing.T) {
 			u.start(moved)
 			c.meanwhile(func() {
 				time.Sleep(-late)
-				other.askMove(moved, types.MoveRequest{})
+				other.askMove(moved, protocol.MoveRequest{})
 			})
 			time.Sleep(late)
 			if u.record(u.post("/containers/"+moved.name+"/stop"), &moved.stops, &moved.halts) != answerYes {
@@ -156,7 +156,7 @@ func TestAContainerThatRanCannotBeRemovedWithoutForceAtWhicheverStepOfItsMove(t 
 		c.found()
 		u := c.newMover(0)
 		moved := u.addTraveller(kit{})
-		u.askMove(moved, types.MoveRequest{})
+		u.askMove(moved, protocol.MoveRequest{})
 		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			if u.request(http.MethodDelete, "/containers/"+moved.name, nil, nil) != answerNo {
 				t.Fatal(c.trace.String())
@@ -193,7 +193,7 @@ func (c *caravan) awaitAmbushes(trap <-chan *member) bool {
 // pass moves a container to the next host or gives it another size, lets the faults happen, and judges the cluster.
 func (u *mover) pass(t *traveller, resizes bool, faults []fault) {
 	from := t.host
-	ask := types.MoveRequest{Host: u.machines[(slices.Index(u.machines, from)+1)%len(u.machines)].name}
+	ask := protocol.MoveRequest{Host: u.machines[(slices.Index(u.machines, from)+1)%len(u.machines)].name}
 	if resizes {
 		ask.Host, ask.Memory = from.name, new(3*firstMemory-t.memory)
 	}

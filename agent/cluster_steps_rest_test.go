@@ -13,9 +13,9 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
-	"ddocker/audit"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/trust/audit"
 )
 
 // placement returns the placement of the container with this name, as h's agent knows it, or nil.
@@ -125,7 +125,7 @@ func (m *matrix) awaitTurn(p passage) error {
 
 // configure applies settings.
 func (h *member) configure(ctx context.Context, settings string) error {
-	return h.send(ctx, "", http.MethodPost, types.PathSettings, strings.NewReader(settings), nil)
+	return h.send(ctx, "", http.MethodPost, protocol.PathSettings, strings.NewReader(settings), nil)
 }
 
 // readyPreempt leaves a container that waits for the port of a spare one, in a cluster without limits.
@@ -135,7 +135,7 @@ func (m *matrix) readyPreempt(p passage) {
 	}
 	m.must(nil, p.by.configure(m.soon(), `{}`))
 	port := strconv.Itoa(9200 + len(m.made))
-	m.doomed = p.by.mustRun(wanted{name: p.name + "-spare", port: port, on: p.on.name, labels: types.LabelSpare})
+	m.doomed = p.by.mustRun(wanted{name: p.name + "-spare", port: port, on: p.on.name, labels: protocol.LabelSpare})
 	id, err := p.by.create(m.soon(), wanted{name: p.name, port: port, on: p.on.name, wait: true})
 	m.must(nil, err)
 	m.made[p.name+"-spare"], m.made[p.name] = m.doomed, id
@@ -148,7 +148,7 @@ func (m *matrix) preempt(p passage) error {
 	}
 	for range 90 {
 		if spare := p.by.placement(p.name + "-spare"); m.since(p.on, p.name) != "" && spare.WasPreempted() && spare.Waits() {
-			if !slices.ContainsFunc(p.on.preemptions(), func(e types.AuditEntry) bool { return e.Object == spare.Name }) {
+			if !slices.ContainsFunc(p.on.preemptions(), func(e protocol.AuditEntry) bool { return e.Object == spare.Name }) {
 				return errors.New("the audit log lacks the stop")
 			}
 			return nil
@@ -159,13 +159,13 @@ func (m *matrix) preempt(p passage) error {
 }
 
 // preemptions returns the stops by the cluster that the machine's audit log has.
-func (h *member) preemptions() (entries []types.AuditEntry) {
+func (h *member) preemptions() (entries []protocol.AuditEntry) {
 	a := h.inside()
 	if a == nil {
 		return nil
 	}
-	lines, _, err := a.audit.Last(audit.Filter{User: types.ClusterUser}, 1000)
-	entries = make([]types.AuditEntry, len(lines))
+	lines, _, err := a.audit.Last(audit.Filter{User: protocol.ClusterUser}, 1000)
+	entries = make([]protocol.AuditEntry, len(lines))
 	for i, line := range lines {
 		err = errors.Join(err, json.Unmarshal(line, &entries[i]))
 	}

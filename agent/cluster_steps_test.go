@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // way is an operation during which machines die at every step. It goes through one machine and

@@ -13,8 +13,8 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 )
 
 // readyCreate makes something go wrong if the step is only reached then.

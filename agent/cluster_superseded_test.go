@@ -13,8 +13,8 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // createWith creates a user's container that mounts a volume at /data. Host may be nil.
@@ -107,7 +107,7 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 		s.createWith("kim", "writer", "notes", keeper, nil)
 
 		s.far.twin.SwapDisk(disk)
-		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "db-"+old[:12]) })
+		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "db-"+old[:12]) })
 		s.must(s.entry.ask(http.MethodPost, `/volumes/prune?filters={"all":["true"]}`, nil))
 		project := filters.NewArgs(filters.Arg("label", wire.LabelProject+"=shop"))
 		if seen, err := kim.ContainerList(s.soon(), container.ListOptions{All: true, Filters: project}); len(seen) != 1 || seen[0].ID != newer {
@@ -132,11 +132,11 @@ func TestAContainerThatComesBackDisplacedLeavesItsCopyAside(t *testing.T) {
 		s.write(keeper, s.createWith("kim", "nb", "data", keeper, nil), "new")
 
 		s.far.twin.SwapDisk(disk)
-		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "nb-"+s.old[:12]) })
+		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "nb-"+s.old[:12]) })
 		time.Sleep(2 * sweptWithin)
-		var list []types.ListedBackup
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, types.PathBackups, nil, &list))
-		if len(list) != 1 || list[0].State != types.BackupRemoved || list[0].ID == s.old || list[0].Host != keeper.name || list[0].Why != "" {
+		var list []protocol.ListedBackup
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
+		if len(list) != 1 || list[0].State != protocol.BackupRemoved || list[0].ID == s.old || list[0].Host != keeper.name || list[0].Why != "" {
 			t.Fatalf("the backups are %+v", list)
 		}
 		s.remove("kim", s.old)
@@ -154,7 +154,7 @@ func TestARemovedContainerDoesNotTakeItsNameFromOneOnTheEmptyDisk(t *testing.T) 
 		s.createWith("kim", "nb", "data", s.far, nil)
 
 		s.far.twin.SwapDisk(disk)
-		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "nb-"+s.old[:12]) })
+		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "nb-"+s.old[:12]) })
 		_, err := s.entry.dockerOf("kim").VolumeInspect(s.soon(), "data")
 		s.wantError(err, "is missing on host n4")
 		s.remove("kim", s.old)
@@ -182,7 +182,7 @@ func TestANetworkThatComesBackGoesWithTheNewerOneOfItsName(t *testing.T) {
 				up()
 
 				s.far.twin.SwapDisk(disk)
-				s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", types.NoticeBoth), "nb-"+s.old[:12]) })
+				s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "nb-"+s.old[:12]) })
 				if removesOld {
 					s.remove("kim", s.old)
 				}
@@ -209,7 +209,7 @@ func TestTheStartOfAnOldContainerWarnsOfItsAliases(t *testing.T) {
 		answer, err := kim.HTTPClient().Post("http://"+net.JoinHostPort(s.entry.ip, socketPort)+"/containers/nb-on-n4/start", "", nil)
 		s.must(err)
 		answer.Body.Close()
-		if warning, _ := url.PathUnescape(answer.Header.Get(types.HeaderWarning)); !strings.Contains(warning, `"docker network disconnect front nb-on-n4"`) {
+		if warning, _ := url.PathUnescape(answer.Header.Get(protocol.HeaderWarning)); !strings.Contains(warning, `"docker network disconnect front nb-on-n4"`) {
 			t.Errorf("%s, with the warning %q", answer.Status, warning)
 		}
 		s.must(kim.NetworkDisconnect(s.soon(), "front", "nb-on-n4", false))

@@ -11,7 +11,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 func TestClusterOfOneGrowsByTokenAndVotersFollowTheRule(t *testing.T) {

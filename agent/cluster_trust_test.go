@@ -17,9 +17,9 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/trust/identity"
 )
 
 // shortLived gives certificates such a short life that a virtual quarter of an hour has as many

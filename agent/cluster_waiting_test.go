@@ -15,7 +15,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/host"
 )
 

@@ -21,14 +21,14 @@ import (
 
 	"github.com/docker/docker/client"
 
-	"ddocker/accounts"
 	"ddocker/agent/link"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
-	"ddocker/files/filestest"
-	"ddocker/gpu"
+	"ddocker/internal/crash"
+	"ddocker/machine/accounts"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/files/filestest"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 	"ddocker/test/vnet"
 )

@@ -12,9 +12,9 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/gpu"
-	"ddocker/mesh/names"
-	"ddocker/systemd"
+	"ddocker/internal/systemd"
+	"ddocker/machine/gpu"
+	"ddocker/network/mesh/names"
 )
 
 const agentHelp = `Run the agent, which makes this machine's Docker Engine part of a cluster.

@@ -12,7 +12,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // connLimiter limits the connections of a server. Idle connections are closed to make room for new

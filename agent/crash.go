@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // crashVariable is the environment variable that makes an agent kill itself at a step, for tests.

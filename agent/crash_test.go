@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 func TestAnAgentIsToldOnlyOfStepsThatThereAre(t *testing.T) {

@@ -19,13 +19,13 @@ import (
 	"ddocker/agent/checkup"
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/doctor/look"
-	"ddocker/engine"
-	"ddocker/gpu"
-	"ddocker/identity"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
+	"ddocker/trust/identity"
 )
 
 func (a *agent) buildCheckup() {
@@ -68,7 +68,7 @@ func CheckAlone(ctx context.Context, why string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return json.Marshal(types.Checks{Names: doctor.Names(), Hosts: 1, Looked: f.Now, Complaints: doctor.JudgeHost(f)})
+	return json.Marshal(protocol.Checks{Names: doctor.Names(), Hosts: 1, Looked: f.Now, Complaints: doctor.JudgeHost(f)})
 }
 
 func unitEnabled(ctx context.Context) bool {

@@ -11,7 +11,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/files"
+	"ddocker/machine/files"
 )
 
 // dirStages is the directory in which the agent records the copies of containers' files that this host has.

@@ -13,8 +13,8 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/consensus/ledger"
-	"ddocker/firewall"
-	"ddocker/relay"
+	"ddocker/network/firewall"
+	"ddocker/network/relay"
 )
 
 // The routes on which a relay asks for the rules of a container's host, and on which that host tells of a change.

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/agent/link"
-	"ddocker/engine"
-	"ddocker/image"
-	"ddocker/image/store"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
+	"ddocker/machine/image/store"
 )
 
 // dirImages is the directory in which the agent records the images that it is loading or has

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/clock"
+	"ddocker/internal/clock"
 )
 
 const (

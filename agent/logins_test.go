@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/accounts"
 	"ddocker/agent/link"
-	"ddocker/api/types"
+	"ddocker/machine/accounts"
+	"ddocker/protocol"
 )
 
 func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
@@ -48,7 +48,7 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 			defer uid.Store(0)
 			w.web.CloseIdleConnections() // the user is that of the connection
 			defer w.web.CloseIdleConnections()
-			if err := here.post(types.PathLogin+"?hash="+hash, new(types.Login)); !strings.Contains(fmt.Sprint(err), want) {
+			if err := here.post(protocol.PathLogin+"?hash="+hash, new(protocol.Login)); !strings.Contains(fmt.Sprint(err), want) {
 				t.Fatalf("user %d: %v, want %s", as, err, want)
 			}
 		}
@@ -74,8 +74,8 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 			text, _ := io.ReadAll(resp.Body)
 			return string(text)
 		}
-		w.wantSaid(ask(http.MethodGet, types.PathUserKeys, nil), `"User":"mira"`)
-		w.wantSaid(ask(http.MethodPost, types.PathLogin+"?hash="+hash, nil), "a key cannot ask for a key")
+		w.wantSaid(ask(http.MethodGet, protocol.PathUserKeys, nil), `"User":"mira"`)
+		w.wantSaid(ask(http.MethodPost, protocol.PathLogin+"?hash="+hash, nil), "a key cannot ask for a key")
 
 		upload := must(laptop.DialTLSContext(t.Context(), "", there.ip+":7722"))
 		defer upload.Close()
@@ -86,7 +86,7 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 		if time.Sleep(3 * time.Second); len(ended) > 0 {
 			t.Fatalf("a request has ended early: %s", <-ended)
 		}
-		if err := here.ask(http.MethodDelete, types.PathUserKeys+"/"+hash[:12], nil); err != nil {
+		if err := here.ask(http.MethodDelete, protocol.PathUserKeys+"/"+hash[:12], nil); err != nil {
 			t.Fatal(err)
 		}
 		if time.Sleep(time.Second); len(ended) != 2 {

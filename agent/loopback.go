@@ -13,10 +13,10 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/identity"
-	"ddocker/relay"
+	"ddocker/machine/engine"
+	"ddocker/network/relay"
 	"ddocker/sched"
+	"ddocker/trust/identity"
 )
 
 // A port that a container publishes on 127.0.0.1 is only for the host through which the container

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/mesh"
-	"ddocker/mesh/names"
+	"ddocker/network/mesh"
+	"ddocker/network/mesh/names"
 	"ddocker/node/host"
 )
 

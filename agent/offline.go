@@ -15,8 +15,8 @@ import (
 	"ddocker/api/backup"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
-	"ddocker/usage"
+	"ddocker/machine/usage"
+	"ddocker/trust/identity"
 )
 
 // OfflineCommands returns the commands that work on files and need no running agent. The keys are

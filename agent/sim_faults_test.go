@@ -14,7 +14,7 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // turn is the moment at which a fault begins or ends.

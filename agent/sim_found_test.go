@@ -11,11 +11,11 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // Each of these tests is the shortest way to a bug that the simulator found.
@@ -289,7 +289,7 @@ func TestAContainerWhoseCopyWasStartedKeepsNoCard(t *testing.T) {
 		c.found()
 		u := c.newMover(0)
 		saved := u.addTraveller(kit{GPU: true, Backup: true, Rests: true})
-		u.askMove(saved, types.MoveRequest{})
+		u.askMove(saved, protocol.MoveRequest{})
 		c.judge()
 		u.backUp(saved)
 		c.meanwhile(func() { u.rescue(saved, &fault{Kind: sourceDies, Down: 5 * time.Second}) })

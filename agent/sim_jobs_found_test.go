@@ -10,8 +10,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 )
 
 // Each of these tests is the shortest way to break a promise about jobs.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // jobsWithin is how long a whole cluster with room may start no job although one is due. It tries a host again after
@@ -200,7 +200,7 @@ func (s *simulation) mayBar(t *task) bool {
 
 // tellOf returns what the cluster tells a user about a task.
 func (s *simulation) tellOf(t *task) string {
-	var job types.Job
+	var job protocol.Job
 	if t.of.name == "" {
 		if s.isListedLost(t.name) {
 			return "lost with host"
@@ -208,7 +208,7 @@ func (s *simulation) tellOf(t *task) string {
 		if p := s.hosts[0].placement(t.name); p != nil {
 			return p.State().String() + ": " + p.Why
 		}
-	} else if err := s.hosts[0].ask(http.MethodGet, types.PathJobs+"/"+t.of.name, &job); err != nil {
+	} else if err := s.hosts[0].ask(http.MethodGet, protocol.PathJobs+"/"+t.of.name, &job); err != nil {
 		return err.Error()
 	}
 	for _, m := range job.Members {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // never is the time, in the history, of what has not happened.
@@ -147,21 +147,21 @@ func (c *submitter) actions() []action {
 func (c *submitter) submit() {
 	c.count++
 	job := &sweep{name: fmt.Sprint("job", c.count), retries: c.rng.IntN(3), parallel: c.rng.IntN(3)}
-	labels := url.Values{types.LabelJob: {job.name}, types.LabelJobRetries: {fmt.Sprint(job.retries)}, types.LabelJobParallel: {fmt.Sprint(job.parallel)}}
+	labels := url.Values{protocol.LabelJob: {job.name}, protocol.LabelJobRetries: {fmt.Sprint(job.retries)}, protocol.LabelJobParallel: {fmt.Sprint(job.parallel)}}
 	if len(c.jobs) > 0 && c.rng.IntN(2) == 0 {
 		job.after = c.jobs[c.rng.IntN(len(c.jobs))]
-		labels.Set(types.LabelJobAfter, job.after.name)
+		labels.Set(protocol.LabelJobAfter, job.after.name)
 	}
 	c.jobs = append(c.jobs, job)
 	gpus, size := c.rng.IntN(2), 1+c.rng.IntN(3)
 	if c.rng.IntN(3) == 0 {
 		job.nodes, job.parallel = size, 0
-		labels.Set(types.LabelJobNodes, fmt.Sprint(size))
-		labels.Del(types.LabelJobParallel)
+		labels.Set(protocol.LabelJobNodes, fmt.Sprint(size))
+		labels.Del(protocol.LabelJobParallel)
 	}
 	for i := range size {
-		t := c.batch.add(job, types.MemberName(job.name, i+1))
-		labels.Set(types.LabelJobIndex, fmt.Sprint(i+1))
+		t := c.batch.add(job, protocol.MemberName(job.name, i+1))
+		labels.Set(protocol.LabelJobIndex, fmt.Sprint(i+1))
 		for range 2 {
 			if c.createTask(c.any(), wanted{name: t.name, gpus: gpus, labels: labels.Encode()}) {
 				c.batch.change(func() { t.made = c.history.now() })
@@ -226,12 +226,12 @@ func (c *submitter) retry() {
 	if some == nil {
 		return
 	}
-	var job types.Job
-	if c.any().ask(http.MethodGet, types.PathJobs+"/"+some.of.name, &job) != nil {
+	var job protocol.Job
+	if c.any().ask(http.MethodGet, protocol.PathJobs+"/"+some.of.name, &job) != nil {
 		return
 	}
 	for _, m := range job.Members {
-		if m.State == types.JobFailed || m.State == types.JobStopped {
+		if m.State == protocol.JobFailed || m.State == protocol.JobStopped {
 			c.batch.change(func() {
 				for _, mate := range some.of.tasks[m.Index-1].mates() {
 					mate.joins = append(mate.joins, request{c.history.now(), never})

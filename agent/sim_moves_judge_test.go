@@ -16,9 +16,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/volume"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // The judges of moves take starts, signals, containers and files from the engines, and requests from the users. Those that
@@ -118,10 +118,10 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 }
 
 // noteOutcome records what the owner was told about a move.
-func (c *caravan) noteOutcome(t *traveller, m types.Move) {
+func (c *caravan) noteOutcome(t *traveller, m protocol.Move) {
 	for _, w := range t.wishes {
 		if w.id != 0 && w.id == m.ID {
-			w.done, w.failed = w.done || m.Stage == types.MoveDone, w.failed || m.Stage == types.MoveFailed
+			w.done, w.failed = w.done || m.Stage == protocol.MoveDone, w.failed || m.Stage == protocol.MoveFailed
 			if w.failed && (w.done || w.seen) {
 				c.wrong("%s has arrived on %s, and its owner was told that the move has failed", t.name, w.to)
 			}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // A move takes a fraction of a second, so a fault at a random time seldom meets one. A mishap is a fault that waits until

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // caravan is what a simulation of moves knows: what users have asked, what programs have written, and what engines have seen.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 	"ddocker/node"
 )
 

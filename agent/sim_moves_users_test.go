@@ -20,7 +20,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // mover is a user whose containers move, or the administrator.
@@ -172,7 +172,7 @@ func (u *mover) addTraveller(k kit) *traveller {
 	body := container.CreateRequest{Config: &container.Config{Image: busybox, Labels: map[string]string{}}, HostConfig: &container.HostConfig{}}
 	body.HostConfig.Memory = firstMemory
 	if k.Job {
-		body.Labels[types.LabelJob], t.starts = t.name, []*span{{u.now(), u.now()}}
+		body.Labels[protocol.LabelJob], t.starts = t.name, []*span{{u.now(), u.now()}}
 	}
 	if k.Always {
 		body.HostConfig.RestartPolicy.Name = container.RestartPolicyAlways
@@ -273,7 +273,7 @@ func (u *mover) prune(*traveller) {
 }
 
 // join is "start --wait --move".
-func (u *mover) join(t *traveller) { u.askMove(t, types.MoveRequest{Wait: true, Start: true}) }
+func (u *mover) join(t *traveller) { u.askMove(t, protocol.MoveRequest{Wait: true, Start: true}) }
 
 func movePath(ref string) string { return "/ddocker/containers/" + ref + "/move" }
 
@@ -282,17 +282,17 @@ func (u *mover) move(t *traveller) {
 	u.change(func() {
 		others = slices.DeleteFunc(slices.Clone(u.machines), func(m *simHost) bool { return m == t.host })
 	})
-	u.follow(t, u.askMove(t, types.MoveRequest{
+	u.follow(t, u.askMove(t, protocol.MoveRequest{
 		Host: oneOf(u.rng, "", oneOf(u.rng, others...).name), Start: u.rng.IntN(6) == 0, DryRun: u.rng.IntN(20) == 0,
 	}))
 }
 
 // resize gives a container another limit on memory, mostly on its own host.
 func (u *mover) resize(t *traveller) {
-	u.follow(t, u.askMove(t, types.MoveRequest{Host: oneOf(u.rng, "", "", oneOf(u.rng, u.machines...).name), Memory: new(int64(2+u.rng.IntN(3)) << 30)}))
+	u.follow(t, u.askMove(t, protocol.MoveRequest{Host: oneOf(u.rng, "", "", oneOf(u.rng, u.machines...).name), Memory: new(int64(2+u.rng.IntN(3)) << 30)}))
 }
 
-func (u *mover) askMove(t *traveller, ask types.MoveRequest) *wish {
+func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *wish {
 	w := &wish{to: ask.Host, roams: ask.Wait, failed: ask.DryRun}
 	if ask.Memory != nil {
 		w.memory = *ask.Memory
@@ -302,7 +302,7 @@ func (u *mover) askMove(t *traveller, ask types.MoveRequest) *wish {
 		lists = append(lists, &t.starts)
 	}
 	u.change(func() { t.wishes, t.resized = append(t.wishes, w), t.resized || w.memory > 0 })
-	var plan types.MovePlan
+	var plan protocol.MovePlan
 	got := u.record(func() answer { return u.request(http.MethodPost, movePath(u.ref(t)), ask, &plan) }, lists...)
 	u.change(func() {
 		if got == answerYes && ask.Host != "" && plan.To != ask.Host {
@@ -326,12 +326,12 @@ func (u *mover) follow(t *traveller, w *wish) {
 
 // look asks how the latest move of a container goes, and reports whether it has ended.
 func (u *mover) look(t *traveller) (ended bool) {
-	var m types.Move
+	var m protocol.Move
 	if u.request(http.MethodGet, movePath(t.name), nil, &m) != answerYes {
 		return false
 	}
 	u.change(func() { u.noteOutcome(t, m) })
-	return m.Stage == types.MoveDone || m.Stage == types.MoveFailed
+	return m.Stage == protocol.MoveDone || m.Stage == protocol.MoveFailed
 }
 
 func (u *mover) cancel(t *traveller) {
@@ -341,7 +341,7 @@ func (u *mover) cancel(t *traveller) {
 	if u.request(http.MethodDelete, movePath(t.name), nil, nil) == answerYes {
 		u.change(func() {
 			if w != nil && w == t.wishes[wishes-1] && len(t.wishes) == wishes && len(u.orders) == 0 { // otherwise it may have been another move
-				u.noteOutcome(t, types.Move{ID: w.id, Stage: types.MoveFailed})
+				u.noteOutcome(t, protocol.Move{ID: w.id, Stage: protocol.MoveFailed})
 			}
 		})
 	}
@@ -351,7 +351,7 @@ func (u *mover) cancel(t *traveller) {
 func (u *mover) backUp(t *traveller) {
 	var before map[string]string
 	u.change(func() { before = maps.Clone(t.files) })
-	var is types.Backup
+	var is protocol.Backup
 	if u.request(http.MethodPost, "/ddocker/containers/"+t.name+"/backup?every=24h&now=1", nil, &is) == answerYes && is.Host != "" && is.Failing.IsZero() {
 		u.change(func() { t.saved = before })
 	}
@@ -366,7 +366,7 @@ func (u *mover) rescue(t *traveller, f *fault) {
 	}
 	u.note(-1, "%s: %s of %s, for %v", f.Kind, u.machines[at].name, t.name, f.Down)
 	u.strike(f, t, u.machines[at], nil)
-	var offer types.Revival
+	var offer protocol.Revival
 	path := "/ddocker/containers/" + t.name + "/revive"
 	for end := time.Now().Add(f.Down); u.request(http.MethodGet, path, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -387,7 +387,7 @@ func (u *mover) administer() {
 		return
 	}
 	time.Sleep(between(u.rng, 0, 0.5))
-	o, by := &order{oneOf(u.rng, u.machines...), never}, types.Never
+	o, by := &order{oneOf(u.rng, u.machines...), never}, protocol.Never
 	if wait := time.Duration(u.rng.IntN(3)) * time.Second; wait < 2*time.Second {
 		due := time.Now().Add(wait).Truncate(time.Second)
 		o.due, by = due.Sub(u.history.began), due.UTC().Format(time.RFC3339)

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // disks is what a simulation knows of engines that have started without their data. simulation.mu guards it.

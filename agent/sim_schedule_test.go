@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // schedule describes one simulation: the cluster, its clients, and the faults with their times. It

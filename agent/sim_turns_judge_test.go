@@ -9,8 +9,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 const (
@@ -292,7 +292,7 @@ func (r *rivalry) judgeSignals(t *tenant, run *stay) (wrong []string) {
 		if why := r.whyOutdated(t, run, v, s); why != "" {
 			wrong = append(wrong, fmt.Sprintf("got its signal at %v, although %s", s.to, why))
 		}
-		if !slices.ContainsFunc(run.host.preemptions(), func(e types.AuditEntry) bool {
+		if !slices.ContainsFunc(run.host.preemptions(), func(e protocol.AuditEntry) bool {
 			return r.isEntryOf(e, t, v) && e.Time.Sub(r.history.began) <= s.from
 		}) {
 			wrong = append(wrong, "was stopped, and the audit log does not say so")
@@ -341,7 +341,7 @@ func (r *rivalry) whyOutdated(t *tenant, run *stay, v *verdict, s term) string {
 }
 
 // isEntryOf reports whether an entry of the audit log may be that of a verdict.
-func (r *rivalry) isEntryOf(e types.AuditEntry, t *tenant, v *verdict) bool {
+func (r *rivalry) isEntryOf(e protocol.AuditEntry, t *tenant, v *verdict) bool {
 	args, _ := url.ParseQuery(e.Args) // an error leaves them empty
 	at := e.Time.Sub(r.history.began)
 	return e.Object == t.name && at >= v.from && v.waiter != nil && args.Get("reason") == string(v.reason) && args.Get("user") == v.waiter.owner

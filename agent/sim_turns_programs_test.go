@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 )
 
 // span is a time in the history. As a request it is from sent to acknowledged; without an acknowledgement it may take

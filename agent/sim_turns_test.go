@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 )
 
 // The second family of schedules: users compete for a few GPUs under limits of some seconds.

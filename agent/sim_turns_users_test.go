@@ -11,9 +11,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // simUsers returns the users of a simulation of turns. The first is a hog, and the last of a schedule comes when all
@@ -158,19 +158,19 @@ func (u *rival) addWaiter() {
 func (u *rival) addOne(gpus int, waits bool) {
 	t, labels := u.drawTenant(u.nextName(), gpus), url.Values{}
 	if t.spare = u.rng.IntN(8) == 0 && u.id < u.plan.Clients-1; t.spare {
-		labels.Set(types.LabelSpare, "")
+		labels.Set(protocol.LabelSpare, "")
 	}
 	switch kind := u.rng.IntN(16); {
 	case kind < 6:
 		size := map[bool]int{true: 2, false: 1}[kind == 0 && waits]
 		t.job, t.retries = t.name, u.rng.IntN(2)
 		t.fails = u.rng.IntN(2 + t.retries)
-		labels.Set(types.LabelJob, t.job)
-		labels.Set(types.LabelJobRetries, fmt.Sprint(t.retries))
+		labels.Set(protocol.LabelJob, t.job)
+		labels.Set(protocol.LabelJobRetries, fmt.Sprint(t.retries))
 		for i := range size {
 			m := *t
-			m.name, m.gang = types.MemberName(t.job, i+1), []*tenant{&m}
-			labels.Set(types.LabelJobIndex, fmt.Sprint(i+1))
+			m.name, m.gang = protocol.MemberName(t.job, i+1), []*tenant{&m}
+			labels.Set(protocol.LabelJobIndex, fmt.Sprint(i+1))
 			u.createTenant(&m, wanted{labels: labels.Encode()})
 		}
 		return
@@ -197,14 +197,14 @@ const removable = "would be removed at its end"
 
 func (u *rival) submitGang() {
 	job, spare := u.nextName(), u.rng.IntN(4) == 0
-	gang := []*tenant{u.drawTenant(types.RankName(job, 0), 1), u.drawTenant(types.RankName(job, 1), 1)}
+	gang := []*tenant{u.drawTenant(protocol.RankName(job, 0), 1), u.drawTenant(protocol.RankName(job, 1), 1)}
 	if u.rng.IntN(3) > 0 {
 		gang[1].habit, gang[1].lasts = gang[0].habit, gang[0].lasts
 	}
 	for rank, t := range gang {
 		t.job, t.gang, t.spare = job, gang, spare
 		want := rankOf(job, rank, len(gang))
-		want.labels += fmt.Sprint("&", types.LabelSpare, "=", spare)
+		want.labels += fmt.Sprint("&", protocol.LabelSpare, "=", spare)
 		u.createTenant(t, want)
 	}
 }
@@ -262,9 +262,9 @@ func (u *rival) keepOne() {
 			k.lasts, path = time.Minute, path+"?for=1m"
 		}
 		u.change(func() { at, t.keeps = len(t.keeps), append(t.keeps, k) })
-		var standing types.Standing
+		var standing protocol.Standing
 		err := by.send(ctx, u.name, http.MethodPost, path, nil, &standing)
-		if u.note(u.id, "%s by %s, sent at %v: %v", path, by.name, k.from, err); err == nil && standing.Exempt != types.ExemptNoLimits {
+		if u.note(u.id, "%s by %s, sent at %v: %v", path, by.name, k.from, err); err == nil && standing.Exempt != protocol.ExemptNoLimits {
 			u.change(func() { t.keeps[at].to = u.now() })
 		}
 	})

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/accounts"
-	"ddocker/clock"
-	"ddocker/systemd"
+	"ddocker/internal/clock"
+	"ddocker/internal/systemd"
+	"ddocker/machine/accounts"
 )
 
 // socketGroup is the group whose members may use the cluster from this machine without being root.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ddocker/api/wire"
-	"ddocker/socket"
+	"ddocker/internal/socket"
 )
 
 // unreadTimeout is how long a client may read nothing of an answer before its connection is closed.

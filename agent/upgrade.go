@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/api/types"
-	"ddocker/clock"
+	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 // "ddocker setup --upgrade" tells the agents of a restart by files in this directory.
@@ -66,7 +66,7 @@ func (g *upgradeGate) handler(h http.Handler) http.Handler {
 
 func (g *upgradeGate) holds(route string) bool {
 	age, held := g.notice(fileHeld)
-	if !held || path.Base(route) == "_ping" || route == types.PathNodes { // setup watches the nodes
+	if !held || path.Base(route) == "_ping" || route == protocol.PathNodes { // setup watches the nodes
 		return false
 	}
 	sequel := strings.Contains(route, "/exec/") || slices.Contains([]string{"attach", "wait", "start", "resize"}, path.Base(route))

@@ -17,8 +17,8 @@ import (
 	"ddocker/api/notices"
 	"ddocker/api/objects"
 	"ddocker/api/streams"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // API serves the requests of clients, as far as the rights in the table allow. Its fields are the
@@ -98,7 +98,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	row, ref, ok := fleet.Find(a.Table, r.Method, path)
 	r = fleet.BoundBody(w, r, row)
 	if !ok {
-		w.Header().Set(types.HeaderRefusal, string(types.KindNoRoute))
+		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindNoRoute))
 		wire.Fail(w, http.StatusNotFound, "page not found: the cluster does not serve %s %s", r.Method, path)
 		return
 	}

@@ -13,7 +13,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 func withDisplaced(t *testing.T, play func(t *testing.T, o *owned)) {

@@ -12,7 +12,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // ownProperty has requests that an engine may refuse for a property of its own. Each makes something named xx.

@@ -14,11 +14,11 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -44,7 +44,7 @@ func containerRoutes() map[string]reach {
 		"GET /containers/{}/archive":  binds | volumes,
 		"PUT /containers/{}/archive":  binds | volumes,
 		"POST /containers/{}/exec":    volumes,
-		"POST " + types.PathSFTP:      volumes,
+		"POST " + protocol.PathSFTP:   volumes,
 		volumesFrom:                   volumes,
 
 		// These leave mounts out, or lead to a start only by the routes above. The test sees that none starts the container.
@@ -54,17 +54,17 @@ func containerRoutes() map[string]reach {
 		"POST /containers/{}/stop": nothing, "POST /containers/{}/kill": nothing, "POST /containers/{}/wait": nothing,
 		"POST /containers/{}/pause": nothing, "POST /containers/{}/unpause": nothing, "POST /containers/{}/resize": nothing,
 		"POST /containers/{}/attach": nothing, "GET /containers/{}/attach/ws": nothing, "DELETE /containers/{}": nothing,
-		"POST /exec/{}/start": nothing, "POST /exec/{}/resize": nothing, "GET /exec/{}/json": nothing, "POST " + types.PathSignals: nothing,
-		"POST " + types.PathQueueAwait: nothing, "POST " + types.PathQueueJoin: nothing, "POST " + types.PathQueueFirst: nothing,
-		"POST " + types.PathKeep: nothing, "GET " + types.PathWhy: nothing,
-		"GET " + types.PathMove: nothing, "POST " + types.PathMove: nothing, "DELETE " + types.PathMove: nothing,
-		"GET " + types.PathBackup: nothing, "POST " + types.PathBackup: nothing, "DELETE " + types.PathBackup: nothing,
-		"GET " + types.PathRevive: nothing, "POST " + types.PathRevive: nothing,
-		"POST " + types.PathDial: nothing, "POST " + types.PathListen: nothing, "POST " + types.PathAccept: nothing,
-		"POST " + types.PathPorts: nothing, "POST " + types.PathSessionLogin: nothing,
+		"POST /exec/{}/start": nothing, "POST /exec/{}/resize": nothing, "GET /exec/{}/json": nothing, "POST " + protocol.PathSignals: nothing,
+		"POST " + protocol.PathQueueAwait: nothing, "POST " + protocol.PathQueueJoin: nothing, "POST " + protocol.PathQueueFirst: nothing,
+		"POST " + protocol.PathKeep: nothing, "GET " + protocol.PathWhy: nothing,
+		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
+		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
+		"GET " + protocol.PathRevive: nothing, "POST " + protocol.PathRevive: nothing,
+		"POST " + protocol.PathDial: nothing, "POST " + protocol.PathListen: nothing, "POST " + protocol.PathAccept: nothing,
+		"POST " + protocol.PathPorts: nothing, "POST " + protocol.PathSessionLogin: nothing,
 
 		// These read a copy, not the container. The tests of backups show whose volumes they hand out.
-		"HEAD " + types.PathBackupArchive: nothing, "GET " + types.PathBackupArchive: nothing,
+		"HEAD " + protocol.PathBackupArchive: nothing, "GET " + protocol.PathBackupArchive: nothing,
 	}
 }
 
@@ -171,9 +171,9 @@ func (o *owned) play(row *fleet.Route) apitest.Answer {
 		query, body = "path=/data", string(apitest.TarOf(o.T, "more", "x"))
 	case strings.HasSuffix(row.Path, "/exec"):
 		body = `{"Cmd":["true"]}`
-	case row.Path == types.PathSFTP:
+	case row.Path == protocol.PathSFTP:
 		body = ""
-	case row.Path == types.PathMove:
+	case row.Path == protocol.PathMove:
 		body = `{"start":true,"host":"n2"}`
 	}
 	return o.ask(row.Method, strings.Replace(row.Path, "{}", ref, 1)+"?"+query, body, 3*time.Second)
@@ -213,7 +213,7 @@ func (o *owned) runs() bool {
 func (o *owned) displace() {
 	o.do(wire.Post, "/ddocker/containers/diary/backup?every=24h&now=1", "")
 	o.Hosts[1].FailAndSettle()
-	offer := apitest.Read[types.Revival](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))
+	offer := apitest.Read[protocol.Revival](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))
 	o.do(wire.Post, fmt.Sprint("/ddocker/containers/diary/revive?copy=", offer.Copy), "")
 	o.Mu.Lock()
 	clear(o.Down)

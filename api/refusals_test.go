@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -409,7 +409,7 @@ func TestAHoldersRefusalIsHiddenByItsValueAndKeepsItsKind(t *testing.T) {
 		s.WantWords(messageOf(s.fromHolder(err)()), "diary is in the way")
 		s.SetVisibility("own")
 		got := s.fromHolder(err)()
-		if messageOf(got) != "a container of somebody is in the way" || got.Header.Get(types.HeaderRefusal) != "conflict" {
+		if messageOf(got) != "a container of somebody is in the way" || got.Header.Get(protocol.HeaderRefusal) != "conflict" {
 			s.Errorf("got %+v", got)
 		}
 	})
@@ -459,10 +459,10 @@ func TestARefusalForLackOfRoomSaysWhetherWaitingHelps(t *testing.T) {
 			create := "/containers/create?name=" + url.QueryEscape(name)
 			got := s.n1.Want(http.StatusServiceUnavailable, c.words, wire.Post, create, `{"Image":"busybox",`+c.body+`}`)
 			waits := s.n1.Ask(wire.Post, create, `{"Image":"busybox","Labels":{"ddocker.wait":""},`+c.body+`}`)
-			if kind := got.Header.Get(types.HeaderRefusal); kind != string(c.want) {
+			if kind := got.Header.Get(protocol.HeaderRefusal); kind != string(c.want) {
 				s.Errorf("%s: the kind is %q, want %q", name, kind, c.want)
 			}
-			if c.want == ledger.Later && waits.Header.Get(types.HeaderWaits) != "true" || c.want == ledger.Unfit && waits.Body != got.Body {
+			if c.want == ledger.Later && waits.Header.Get(protocol.HeaderWaits) != "true" || c.want == ledger.Unfit && waits.Body != got.Body {
 				s.Errorf("%s: with the label it gets %+v", name, waits)
 			}
 		}
@@ -479,7 +479,7 @@ func TestARefusedStartSaysWhetherWaitingHelps(t *testing.T) {
 		wantKind := func(want ledger.Prospect, query, advice string) {
 			s.Helper()
 			got := s.n1.Want(http.StatusServiceUnavailable, "cannot start on host n2", wire.Post, "/containers/train/start"+query, "")
-			if kind := got.Header.Get(types.HeaderRefusal); kind != string(want) {
+			if kind := got.Header.Get(protocol.HeaderRefusal); kind != string(want) {
 				s.Errorf("the kind is %q, want %q: %s", kind, want, got.Body)
 			}
 			s.n1.Want(http.StatusOK, advice, wire.Get, "/ddocker/why/train", "")

@@ -19,7 +19,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 	"ddocker/node/nodetest"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -101,7 +101,7 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 			for _, name := range []string{"moved", "remade"} {
 				image := fmt.Sprint("of-", name, i)
 				got := h.Want(http.StatusCreated, "", wire.Post, "/commit?container="+name+"&repo="+image+"&changes=LABEL+a%3Db", body)
-				if warning, _ := url.PathUnescape(got.Header.Get(types.HeaderWarning)); !strings.Contains(warning, "value of DB_PASSWORD, which") || strings.Contains(warning, unmarked) {
+				if warning, _ := url.PathUnescape(got.Header.Get(protocol.HeaderWarning)); !strings.Contains(warning, "value of DB_PASSWORD, which") || strings.Contains(warning, unmarked) {
 					t.Errorf("the commit warns %q", warning)
 				}
 				h.Want(http.StatusOK, "DB_PASSWORD="+unmarked, wire.Get, "/images/"+image+"/json", "")
@@ -177,8 +177,8 @@ func TestACommitCanMarkMoreSecrets(t *testing.T) {
 		h.Create("job", withTokens("", ""))
 		got := h.Want(http.StatusCreated, "", wire.Post, "/commit?container=job&repo=clean&changes="+url.QueryEscape("LABEL ddocker.secrets=DB_PASSWORD"), "")
 		saved := h.Want(http.StatusOK, `"DB_PASSWORD="`, wire.Get, "/images/clean/get", "").Body
-		if strings.Contains(saved, marked) || strings.Contains(saved, unmarked) || got.Header.Get(types.HeaderWarning) != "" {
-			t.Errorf("warned %q, saved %s", got.Header.Get(types.HeaderWarning), saved)
+		if strings.Contains(saved, marked) || strings.Contains(saved, unmarked) || got.Header.Get(protocol.HeaderWarning) != "" {
+			t.Errorf("warned %q, saved %s", got.Header.Get(protocol.HeaderWarning), saved)
 		}
 		if got := h.Want(http.StatusBadRequest, "only names", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.secrets":"A=`+marked+`"}}`); strings.Contains(got.Body, marked) {
 			t.Errorf("the refusal is %s", got.Body)

@@ -8,9 +8,9 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 )
 
 // A host makes a trial container to find out how its engine gives GPUs to containers. Clients must

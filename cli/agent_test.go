@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // agent imitates a cluster on a unix socket. Routes are registered on it without the version of the
@@ -40,7 +40,7 @@ func newAgent(t *testing.T) *agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	g := &agent{socket: filepath.Join(dir, "s"), features: types.Features, bodies: map[string][]byte{}}
+	g := &agent{socket: filepath.Join(dir, "s"), features: protocol.Features, bodies: map[string][]byte{}}
 	listener, err := net.Listen("unix", g.socket)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func newAgent(t *testing.T) *agent {
 	t.Cleanup(server.Close)
 	g.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Api-Version", "1.47")
-		w.Header().Set(types.HeaderFeatures, g.features)
+		w.Header().Set(protocol.HeaderFeatures, g.features)
 	})
 	return g
 }

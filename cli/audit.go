@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 type auditOptions struct {
@@ -69,12 +69,12 @@ func (a *app) audit(ctx context.Context, o *auditOptions) error {
 		ctx, cancel = context.WithTimeout(ctx, readTimeout)
 		defer cancel()
 	}
-	answer, err := cluster.send(ctx, http.MethodGet, types.PathAudit, query, nil)
+	answer, err := cluster.send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
-	if silent := answer.Header.Get(types.HeaderSilent); silent != "" {
+	if silent := answer.Header.Get(protocol.HeaderSilent); silent != "" {
 		fmt.Fprintf(a.Stderr, "The entries of these hosts are missing because they do not answer: %s\n", strings.ReplaceAll(silent, ",", ", "))
 	}
 	lines := bufio.NewScanner(answer.Body)
@@ -100,8 +100,8 @@ func (a *app) audit(ctx context.Context, o *auditOptions) error {
 const auditColumns = "%-19s  %-12s  %-12s  %-21s  %-6s  %-7s  %s\n"
 
 func writeDeed(w io.Writer, line []byte) error {
-	var d types.AuditEntry
-	if err := understand(types.PathAudit, line, &d); err != nil {
+	var d protocol.AuditEntry
+	if err := understand(protocol.PathAudit, line, &d); err != nil {
 		return err
 	}
 	if d.Lost > 0 {
@@ -112,7 +112,7 @@ func writeDeed(w io.Writer, line []byte) error {
 	return err
 }
 
-func auditResult(d *types.AuditEntry) string {
+func auditResult(d *protocol.AuditEntry) string {
 	if d.Open {
 		return "open"
 	}
@@ -123,9 +123,9 @@ func auditResult(d *types.AuditEntry) string {
 }
 
 // auditRequest describes the request and its outcome.
-func auditRequest(d *types.AuditEntry) string {
-	if args, err := url.ParseQuery(d.Args); err == nil && d.User == types.ClusterUser && args.Has("reason") {
-		return turns.DescribeRecord(d.Object, d.Owner, &types.Stop{Reason: types.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
+func auditRequest(d *protocol.AuditEntry) string {
+	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && args.Has("reason") {
+		return turns.DescribeRecord(d.Object, d.Owner, &protocol.Stop{Reason: protocol.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
 	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path

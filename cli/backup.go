@@ -13,8 +13,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 const backupUsage = "Keep a copy of its files and own volumes on another host, renewed this often, such as 24h"
@@ -46,7 +46,7 @@ func newBackup(a *app) *cobra.Command {
 			default:
 				err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""))
 			}
-			if refusalKind(err) == types.KindNoRoute {
+			if refusalKind(err) == protocol.KindNoRoute {
 				return errors.New("the agent is too old for backups: " + adviseUpgrade)
 			}
 			return err
@@ -58,7 +58,7 @@ func newBackup(a *app) *cobra.Command {
 }
 
 func (a *app) backUp(ctx context.Context, cluster *connection, name, what string) (err error) {
-	path, is := types.FillPath(types.PathBackup, name), types.Backup{}
+	path, is := protocol.FillPath(protocol.PathBackup, name), protocol.Backup{}
 	switch what {
 	case "":
 		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
@@ -90,7 +90,7 @@ func (c *connection) awaitAnswer(ctx context.Context, path string, query url.Val
 	return understand(path, text, value)
 }
 
-func writeBackup(w io.Writer, name string, is *types.Backup, now time.Time) {
+func writeBackup(w io.Writer, name string, is *protocol.Backup, now time.Time) {
 	state := "There is no copy yet."
 	if is.Host != "" {
 		state = fmt.Sprintf("%s has %s, %s.", is.Host, describeCopy(is.At, now), diskSize(is.Bytes))
@@ -111,7 +111,7 @@ func writeBackup(w io.Writer, name string, is *types.Backup, now time.Time) {
 }
 
 // judgeCopy returns the lines that say how far the newest copy can be trusted.
-func judgeCopy(name string, is *types.Backup, now time.Time) (lines []string) {
+func judgeCopy(name string, is *protocol.Backup, now time.Time) (lines []string) {
 	if is.Damaged {
 		lines = append(lines, "The copy is damaged: "+is.Host+" has lost some of its files.")
 	}
@@ -119,7 +119,7 @@ func judgeCopy(name string, is *types.Backup, now time.Time) (lines []string) {
 	case is.Host == "":
 	case is.Consistency == "":
 		lines = append(lines, "The copy is unverified: an older ddocker did not check whether files changed while they were copied.")
-	case is.Consistency == types.Inconsistent:
+	case is.Consistency == protocol.Inconsistent:
 		kept := "There is no consistent copy."
 		if c := is.Sound; c != nil {
 			kept = fmt.Sprintf("%s also keeps %s, %s, which is %s.", c.Host, describeCopy(c.At, now), diskSize(c.Bytes), rateCopy(c.Consistency, c.Damaged))
@@ -134,7 +134,7 @@ func judgeCopy(name string, is *types.Backup, now time.Time) (lines []string) {
 }
 
 // rateCopy returns one word for a copy.
-func rateCopy(consistency types.Consistency, damaged bool) string {
+func rateCopy(consistency protocol.Consistency, damaged bool) string {
 	if damaged {
 		return "damaged"
 	}
@@ -147,14 +147,14 @@ func describeCopy(at, now time.Time) string {
 }
 
 // noteBackup returns what a list says about a container's backup: that it fails, or that its copy may be needed.
-func noteBackup(x *types.ContainerExtra, now time.Time) []string {
+func noteBackup(x *protocol.ContainerExtra, now time.Time) []string {
 	switch b := x.Backup; {
 	case b == nil:
 	case b.Host != "" && (x.Unreachable || x.Lost):
 		return []string{"copy of " + turns.FormatClock(b.At, now) + " on " + b.Host}
 	case !b.Failing.IsZero():
 		return []string{"backup fails"}
-	case b.Consistency == types.Inconsistent:
+	case b.Consistency == protocol.Inconsistent:
 		return []string{"backup inconsistent"}
 	}
 	return nil

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestBackupShowsChangesAndEnds(t *testing.T) {
 	g := newAgent(t)
-	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, Lacks: []string{"/sets"}}))
-	g.answers("/ddocker/containers/full/backup", http.StatusOK, asJSON(types.Backup{Every: "24h", Failing: longAgo, Why: "no room"}))
+	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, Lacks: []string{"/sets"}}))
+	g.answers("/ddocker/containers/full/backup", http.StatusOK, asJSON(protocol.Backup{Every: "24h", Failing: longAgo, Why: "no room"}))
 	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
 		wantWords(t, g.runs(t, "", args...).stdout, "nb is copied every 24h. gpu3 has the copy of 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
 	}
@@ -46,7 +46,7 @@ func withDeadHost(t *testing.T) (g *agent, revived *atomic.Bool) {
 	})
 	g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
 		revived.Store(r.Method == http.MethodPost && r.FormValue("copy") == "7")
-		io.WriteString(w, asJSON(types.Revival{Name: "nb", From: "gpu2", Since: longAgo, Copy: 7, To: "gpu3", At: longAgo, Empty: []string{"sets"}}))
+		io.WriteString(w, asJSON(protocol.Revival{Name: "nb", From: "gpu2", Since: longAgo, Copy: 7, To: "gpu3", At: longAgo, Empty: []string{"sets"}}))
 	})
 	return g, revived
 }
@@ -71,18 +71,18 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 }
 
 func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
-	g, old := newAgent(t), types.Backup{Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, LacksVolume: true}
-	g.answers(types.PathBackups, http.StatusOK, asJSON([]types.ListedBackup{
-		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: types.BackupPresent, Backup: types.Backup{Every: "24h"}},
-		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: types.BackupRemoved, Backup: old},
+	g, old := newAgent(t), protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, LacksVolume: true}
+	g.answers(protocol.PathBackups, http.StatusOK, asJSON([]protocol.ListedBackup{
+		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: protocol.BackupPresent, Backup: protocol.Backup{Every: "24h"}},
+		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: protocol.BackupRemoved, Backup: old},
 	}))
 	g.HandleFunc("/ddocker/containers/nb/backup", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete && r.FormValue("force") == "" {
-			w.Header().Set(types.HeaderRefusal, string(types.KindLastCopy))
+			w.Header().Set(protocol.HeaderRefusal, string(protocol.KindLastCopy))
 			http.Error(w, "it may be the last copy", http.StatusConflict)
 			return
 		}
-		io.WriteString(w, asJSON(types.Backup{Every: "24h"}))
+		io.WriteString(w, asJSON(protocol.Backup{Every: "24h"}))
 	})
 	g.runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}:{{.Note}}").
 		wants(t, 0, "111111111111 present - -:\n222222222222 removed gpu3 1.2GB:a volume is not in the copy\n")
@@ -100,7 +100,7 @@ func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(
 
 func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	g := newAgent(t)
-	g.answers("/ddocker/containers/nb/revive", http.StatusOK, asJSON(types.Revival{
+	g.answers("/ddocker/containers/nb/revive", http.StatusOK, asJSON(protocol.Revival{
 		Name: "nb", From: "gpu2", Lost: true, Copy: 7, To: "gpu3", At: longAgo, Newer: "abcdef0123", Replaced: map[string]string{"data": "data-replaced"},
 	}))
 	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
@@ -121,10 +121,10 @@ func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
 		g, taken := newAgent(t), &atomic.Value{}
 		g.answers("POST /containers/nb/start", http.StatusNoContent, "")
 		g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
-			older := &types.Copy{Host: "gpu3", At: longAgo, Consistency: types.Consistent}
-			offer := types.Revival{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: longAgo, Consistency: types.Inconsistent, Other: older}
-			if r.FormValue(types.QueryConsistent) == "true" {
-				offer.Copy, offer.Consistency = 7, types.Consistent
+			older := &protocol.Copy{Host: "gpu3", At: longAgo, Consistency: protocol.Consistent}
+			offer := protocol.Revival{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: longAgo, Consistency: protocol.Inconsistent, Other: older}
+			if r.FormValue(protocol.QueryConsistent) == "true" {
+				offer.Copy, offer.Consistency = 7, protocol.Consistent
 			}
 			taken.Store(r.FormValue("copy"))
 			io.WriteString(w, asJSON(offer))
@@ -151,9 +151,9 @@ func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
 
 func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
 	g := newAgent(t)
-	g.answers("/ddocker/containers/db/backup", http.StatusOK, asJSON(types.Backup{
-		Every: "24h", Copy: types.Copy{Host: "gpu3", At: longAgo, Consistency: types.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
-		Sound: &types.Copy{Host: "gpu2", At: longAgo, Consistency: types.Consistent, AtHome: true}, Omitted: []types.Omission{{Path: "/hf", Why: types.OmitCache}},
+	g.answers("/ddocker/containers/db/backup", http.StatusOK, asJSON(protocol.Backup{
+		Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Consistency: protocol.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
+		Sound: &protocol.Copy{Host: "gpu2", At: longAgo, Consistency: protocol.Consistent, AtHome: true}, Omitted: []protocol.Omission{{Path: "/hf", Why: protocol.OmitCache}},
 	}))
 	wantWords(t, g.runs(t, "", "backup", "db").stdout, "The copy is damaged", "The copy is inconsistent: bank.db in /data changed", "gpu2 also keeps the copy",
 		"db is on that host, too", "Not in the copy: /hf (a cache")

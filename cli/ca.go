@@ -11,7 +11,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // keyRow is one host's row in "ca ls".
@@ -46,10 +46,10 @@ func newCA(a *app) *cobra.Command {
 	return newGroup("ca", "Manage the hosts' certificates and the cluster's keys", ls, rotate)
 }
 
-func (a *app) keysState(ctx context.Context) (s types.Keys, err error) {
+func (a *app) keysState(ctx context.Context) (s protocol.Keys, err error) {
 	cluster, err := a.connect()
 	if err == nil {
-		err = cluster.get(ctx, types.PathKeys, nil, &s)
+		err = cluster.get(ctx, protocol.PathKeys, nil, &s)
 	}
 	return s, err
 }
@@ -92,7 +92,7 @@ func waits(names []string) string {
 }
 
 // lastRotation returns the ID of the newest rotation of a kind, and the stage that it has reached.
-func lastRotation(s types.Keys, kind string) (id, stage string) {
+func lastRotation(s protocol.Keys, kind string) (id, stage string) {
 	for _, r := range s.Rotations {
 		if r.Kind == kind {
 			id, stage = r.ID, r.Stage+waits(r.Waits)
@@ -119,7 +119,7 @@ func (a *app) rotateKey(ctx context.Context, gossip bool) error {
 		return err
 	}
 	previous, _ := lastRotation(s, kind)
-	if _, err := cluster.read(ctx, http.MethodPost, types.PathRotate, url.Values{"key": {kind}}, nil); err != nil {
+	if _, err := cluster.read(ctx, http.MethodPost, protocol.PathRotate, url.Values{"key": {kind}}, nil); err != nil {
 		return err
 	}
 	printed := ""

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // ownedKinds returns the kinds of things that have an owner.
@@ -81,9 +81,9 @@ func chownQuery(to, from string, rename bool) url.Values {
 }
 
 // chown gives things away and returns them. It prints the cluster's warnings, and the new owner's names of volumes.
-func (a *app) chown(ctx context.Context, cluster *connection, query url.Values) ([]types.Thing, error) {
-	var given types.Things
-	if err := cluster.decode(ctx, http.MethodPost, types.PathChown, query, &given); err != nil {
+func (a *app) chown(ctx context.Context, cluster *connection, query url.Values) ([]protocol.Thing, error) {
+	var given protocol.Things
+	if err := cluster.decode(ctx, http.MethodPost, protocol.PathChown, query, &given); err != nil {
 		return nil, err
 	}
 	for _, t := range given.Things {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // stamp is the layout of dates in default names and tags.
@@ -38,7 +38,7 @@ func newCommit(a *app) *cobra.Command {
 				return err
 			}
 			if len(names) > 0 {
-				o.Changes = append(o.Changes, "LABEL "+types.LabelSecrets+"="+strings.Join(names, ","))
+				o.Changes = append(o.Changes, "LABEL "+protocol.LabelSecrets+"="+strings.Join(names, ","))
 			}
 			o.Reference = args[1]
 			return a.commit(c.Context(), args[0], *o, len(names) > 0)
@@ -62,7 +62,7 @@ func (a *app) commit(ctx context.Context, name string, o container.CommitOptions
 	}
 	cluster, err := a.connect()
 	if err == nil && hasSecrets {
-		err = requireFeature(ctx, cluster.creator, types.FeatureSecrets, "--secret")
+		err = requireFeature(ctx, cluster.creator, protocol.FeatureSecrets, "--secret")
 	}
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (a *app) commit(ctx context.Context, name string, o container.CommitOptions
 
 // passWarning shows the warning in the headers of an answer, if there is one.
 func (a *app) passWarning(h http.Header) {
-	if text, err := url.PathUnescape(h.Get(types.HeaderWarning)); err == nil && text != "" {
+	if text, err := url.PathUnescape(h.Get(protocol.HeaderWarning)); err == nil && text != "" {
 		a.warn(text)
 	}
 }

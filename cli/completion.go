@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // completionTimeout bounds how long a press of the Tab key waits for the cluster.
@@ -108,8 +108,8 @@ func nodeNames(ctx context.Context, c *connection) ([]string, error) {
 
 // typeNames returns the cluster's service types in the order of the menu.
 func typeNames(ctx context.Context, c *connection) ([]string, error) {
-	var settings types.Settings
-	err := c.get(ctx, types.PathSettings, nil, &settings)
+	var settings protocol.Settings
+	err := c.get(ctx, protocol.PathSettings, nil, &settings)
 	var names []string
 	for _, t := range settings.Types {
 		names = append(names, t.Name)

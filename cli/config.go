@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // configLimit is the largest accepted settings file, in bytes.
@@ -28,7 +28,7 @@ func newConfig(a *app) *cobra.Command {
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.printText(c.Context(), types.PathSettings, url.Values{"format": {"file"}})
+			return a.printText(c.Context(), protocol.PathSettings, url.Values{"format": {"file"}})
 		},
 	}
 	dryRun := false
@@ -77,22 +77,22 @@ func (a *app) applyConfig(ctx context.Context, file string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	path := types.PathSettings
+	path := protocol.PathSettings
 	if dryRun {
-		path = types.PathTrial
+		path = protocol.PathTrial
 	}
 	answer, err := cluster.read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
 	var refusal *apiError
 	if errors.As(err, &refusal) && refusal.status == http.StatusBadRequest {
 		return fmt.Errorf("nothing was changed, %s has mistakes:\n%w", file, err)
 	}
-	if dryRun && refusalKind(err) == types.KindNoRoute {
+	if dryRun && refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("nothing was changed: the agent is too old for --dry-run, and for limits: " + adviseUpgrade)
 	}
 	if dryRun && err == nil {
 		return a.writeTrial(file, answer)
 	}
-	var applied types.Settings
+	var applied protocol.Settings
 	if err == nil && json.Unmarshal(answer, &applied) == nil {
 		for _, warning := range applied.Warnings {
 			fmt.Fprintln(a.Stderr, "WARNING: "+warning)
@@ -103,8 +103,8 @@ func (a *app) applyConfig(ctx context.Context, file string, dryRun bool) error {
 
 // writeTrial says what the settings of a file would do.
 func (a *app) writeTrial(file string, answer []byte) error {
-	var trial types.Trial
-	if err := understand(types.PathTrial, answer, &trial); err != nil {
+	var trial protocol.Trial
+	if err := understand(protocol.PathTrial, answer, &trial); err != nil {
 		return err
 	}
 	for _, warning := range trial.Warnings {

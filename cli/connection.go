@@ -18,7 +18,7 @@ import (
 	"github.com/docker/go-units"
 	moby "github.com/moby/moby/client"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -43,7 +43,7 @@ type connection struct {
 	creator moby.APIClient // for creates, whose types are those of docker's flags
 	http    *http.Client   // for ddocker's own routes, and where Docker's types lack fields
 	name    string         // User-Agent of this program
-	// variables is what send puts into types.HeaderVariables.
+	// variables is what send puts into protocol.HeaderVariables.
 	variables string
 }
 
@@ -145,7 +145,7 @@ func (c *connection) send(ctx context.Context, method, path string, query url.Va
 func (c *connection) do(request *http.Request) (*http.Response, error) {
 	request.Header.Set("User-Agent", c.name)
 	if c.variables != "" {
-		request.Header.Set(types.HeaderVariables, c.variables)
+		request.Header.Set(protocol.HeaderVariables, c.variables)
 	}
 	answer, err := c.http.Do(request)
 	if err != nil {
@@ -169,7 +169,7 @@ func readRefusal(answer *http.Response) error {
 	}
 	message := strings.TrimSpace(refusal.Message)
 	kind := kindOf(answer.StatusCode, answer.Header, message)
-	if kind == types.KindNoRoute {
+	if kind == protocol.KindNoRoute {
 		message += `. The agent is older than this program, or is a plain Docker Engine (see "ddocker version"): ` + adviseUpgrade
 	}
 	return &apiError{answer.StatusCode, kind, message}

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-units"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // containerRow is one container as templates and --format json see it. The fields are docker's, in
@@ -124,7 +124,7 @@ func (r *containerRow) addMounts(mounts []container.MountPoint, trunc bool) {
 
 // gpus applies word to each of the container's GPUs and joins the results with commas. It returns
 // "-" for a container without GPUs.
-func (c *containerSummary) gpus(word func(types.GrantedCard) string) string {
+func (c *containerSummary) gpus(word func(protocol.GrantedCard) string) string {
 	var words []string
 	for _, card := range c.Ddocker.GPUs {
 		words = append(words, word(card))
@@ -132,9 +132,9 @@ func (c *containerSummary) gpus(word func(types.GrantedCard) string) string {
 	return dash(strings.Join(words, ","))
 }
 
-func cardIndex(g types.GrantedCard) string { return dash(g.Index) }
-func cardUUID(g types.GrantedCard) string  { return g.UUID }
-func cardLoad(g types.GrantedCard) string  { return reading(g.Utilization, "%") }
+func cardIndex(g protocol.GrantedCard) string { return dash(g.Index) }
+func cardUUID(g protocol.GrantedCard) string  { return g.UUID }
+func cardLoad(g protocol.GrantedCard) string  { return reading(g.Utilization, "%") }
 
 // running returns the value of the RUNNING column.
 func running(c containerSummary) string {
@@ -161,15 +161,15 @@ func (c *containerSummary) note(now time.Time) string {
 	words = append(words, turns.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
 		words = append(words, turns.DescribeProspect(is, now))
-	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != types.ReasonShare) {
-		words = append(words, turns.DescribeReason(types.ReasonShare))
+	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != protocol.ReasonShare) {
+		words = append(words, turns.DescribeReason(protocol.ReasonShare))
 	}
 	words = append(words, noteBackup(&c.Ddocker, now)...)
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}
 	code := 0
-	if s := c.Ddocker.Standing; s == nil || s.Stop == nil || s.Stop.Stage == types.StopNoticed { // who makes way has not failed
+	if s := c.Ddocker.Standing; s == nil || s.Stop == nil || s.Stop.Stage == protocol.StopNoticed { // who makes way has not failed
 		fmt.Sscanf(c.Status, "Exited (%d)", &code) // lists have it nowhere else
 	}
 	if stopped := code == 128+9 || code == 128+15; code != 0 && (!stopped || c.Ddocker.Failure != "") {

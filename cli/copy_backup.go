@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const consistentUsage = "With --from-backup: use the last consistent copy if the newest is inconsistent"
@@ -49,14 +49,14 @@ func (b *backupSource) reading(ctx context.Context, container string) (context.C
 func redirectToBackup(r *http.Request) {
 	if b, ok := r.Context().Value(backupKey{}).(*backupSource); ok && strings.HasSuffix(r.URL.Path, "/archive") {
 		query := r.URL.Query()
-		query.Set(types.QueryConsistent, strconv.FormatBool(b.consistent))
-		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = types.FillPath(types.PathBackupArchive, b.container), "", query.Encode()
+		query.Set(protocol.QueryConsistent, strconv.FormatBool(b.consistent))
+		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(protocol.PathBackupArchive, b.container), "", query.Encode()
 	}
 }
 
 // explain words the refusal of an agent that cannot read backups.
 func (b *backupSource) explain(err error) error {
-	if err != nil && b.head.header != nil && kindOf(b.head.status, b.head.header, err.Error()) == types.KindNoRoute {
+	if err != nil && b.head.header != nil && kindOf(b.head.status, b.head.header, err.Error()) == protocol.KindNoRoute {
 		return errors.New("the agent is too old for cp --from-backup: " + adviseUpgrade)
 	}
 	return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // checkedClient is the client through which all creates go. It refuses those that the cluster would misunderstand.
@@ -19,11 +19,11 @@ type checkedClient struct {
 
 // ContainerCreate checks the secrets and the bind mounts, and sends the request.
 func (c checkedClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (none client.ContainerCreateResult, err error) {
-	if err = c.a.refuseLaptopPaths(request.HostConfig); err == nil && request.Config.Labels[types.LabelSecrets] != "" {
-		err = requireFeature(ctx, c, types.FeatureSecrets, "--secret")
+	if err = c.a.refuseLaptopPaths(request.HostConfig); err == nil && request.Config.Labels[protocol.LabelSecrets] != "" {
+		err = requireFeature(ctx, c, protocol.FeatureSecrets, "--secret")
 	}
-	if err == nil && request.Config.Labels[types.LabelBackup] != "" {
-		err = requireFeature(ctx, c, types.FeatureBackup, "--backup")
+	if err == nil && request.Config.Labels[protocol.LabelBackup] != "" {
+		err = requireFeature(ctx, c, protocol.FeatureBackup, "--backup")
 	}
 	if err != nil {
 		return none, err
@@ -40,16 +40,16 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 }
 
 // hasFeature reports whether the agent has a feature. One that lacks it would ignore what asks for it.
-func hasFeature(ctx context.Context, agent client.APIClient, feature types.Feature) (bool, error) {
+func hasFeature(ctx context.Context, agent client.APIClient, feature protocol.Feature) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var head answerHead
 	_, err := agent.Ping(head.record(ctx), client.PingOptions{})
-	return slices.Contains(strings.Split(head.header.Get(types.HeaderFeatures), ","), string(feature)), err
+	return slices.Contains(strings.Split(head.header.Get(protocol.HeaderFeatures), ","), string(feature)), err
 }
 
 // requireFeature returns an error unless the agent has the feature, which the user knows as what.
-func requireFeature(ctx context.Context, agent client.APIClient, feature types.Feature, what string) error {
+func requireFeature(ctx context.Context, agent client.APIClient, feature protocol.Feature, what string) error {
 	has, err := hasFeature(ctx, agent, feature)
 	if err == nil && !has {
 		err = fmt.Errorf("the agent is too old for %s, so nothing was done: %s", what, adviseUpgrade)

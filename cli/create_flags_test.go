@@ -13,7 +13,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestCreateRunAndWhyReadFlagsAlike(t *testing.T) {
@@ -33,11 +33,11 @@ func TestCreateRunAndWhyReadFlagsAlike(t *testing.T) {
 		}
 		var body container.CreateRequest
 		g.body(t, c.route, &body)
-		delete(body.Labels, types.LabelPorts)
+		delete(body.Labels, protocol.LabelPorts)
 		bodies = append(bodies, body)
 	}
 	run := bodies[0]
-	if want := map[string]string{"a": "b", types.LabelType: "1", types.LabelWait: "", types.LabelTime: "8h", types.LabelSpare: ""}; !reflect.DeepEqual(run.Labels, want) ||
+	if want := map[string]string{"a": "b", protocol.LabelType: "1", protocol.LabelWait: "", protocol.LabelTime: "8h", protocol.LabelSpare: ""}; !reflect.DeepEqual(run.Labels, want) ||
 		run.HostConfig.ShmSize != 512<<20 || !filepath.IsAbs(run.HostConfig.Binds[0]) {
 		t.Errorf("run asks for %+v, %+v", run.Config, run.HostConfig)
 	}
@@ -102,10 +102,10 @@ func TestABareCreateReadsOnlyItsAnswers(t *testing.T) {
 func fullCluster(t *testing.T) *agent {
 	g := newAgent(t)
 	g.HandleFunc("POST /containers/create", func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("name") == "left" && r.Header.Get(types.HeaderStarts) != "false" {
+		if r.FormValue("name") == "left" && r.Header.Get(protocol.HeaderStarts) != "false" {
 			t.Error("the cluster expects a start")
 		}
-		w.Header().Set(types.HeaderWaits, "true")
+		w.Header().Set(protocol.HeaderWaits, "true")
 		w.WriteHeader(http.StatusCreated)
 		io.WriteString(w, `{"Id":"0123","Warnings":["mind the step","abc waits for room, 1st in line"]}`)
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // createOptions say which container create, submit or why mean.
@@ -35,7 +35,7 @@ func (a *app) addCreateFlags(c *cobra.Command, o *createOptions) {
 // readFlags completes o from docker's flags. It does not ask the cluster.
 func (a *app) readFlags(ctx context.Context, o *createOptions) (err error) {
 	d := o.docker
-	if _, err := numberBelow(types.MaxPorts+1, 0)(o.ports); err != nil {
+	if _, err := numberBelow(protocol.MaxPorts+1, 0)(o.ports); err != nil {
 		return fmt.Errorf("invalid --ports: %w", err)
 	}
 	if err := a.setSecrets(d.create.Flags(), o.secrets); err != nil {
@@ -53,7 +53,7 @@ func (a *app) readFlags(ctx context.Context, o *createOptions) (err error) {
 	}
 	a.warnOfNewPaths(d.create.Flags())
 	labels, h := o.request.Config.Labels, o.request.HostConfig
-	o.name, o.serviceType, o.ports = o.request.Name, firstOf(o.serviceType, labels[types.LabelType]), firstOf(o.ports, labels[types.LabelPorts])
+	o.name, o.serviceType, o.ports = o.request.Name, firstOf(o.serviceType, labels[protocol.LabelType]), firstOf(o.ports, labels[protocol.LabelPorts])
 	o.sized = h.NanoCPUs > 0 || h.CPUQuota > 0 || h.CpusetCpus != "" || h.Memory > 0 || len(h.DeviceRequests) > 0 || d.given("gpus")
 	return nil
 }
@@ -74,7 +74,7 @@ func (o *createOptions) createRequest() client.ContainerCreateOptions {
 	config.Image, config.Cmd, config.Labels = o.image, o.command, map[string]string{}
 	maps.Copy(config.Labels, o.request.Config.Labels)
 	maps.Copy(config.Labels, o.allLabels())
-	config.Labels[types.LabelPorts] = o.ports
+	config.Labels[protocol.LabelPorts] = o.ports
 	request.Name, request.Config = o.name, &config
 	return request
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // parseDeadline returns the moment that a user means, in the time zone of now. It is zero for "never", and may have
@@ -15,7 +15,7 @@ import (
 func parseDeadline(text string, now time.Time) (time.Time, error) {
 	word := strings.ToUpper(strings.TrimSpace(text))
 	switch strings.ToLower(word) {
-	case types.Never:
+	case protocol.Never:
 		return time.Time{}, nil
 	case "now":
 		return now, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // diskRow is a row of the table by owner and host.
@@ -87,7 +87,7 @@ func (a *app) diskUsage(ctx context.Context, verbose bool, format string, by []s
 
 // askDiskUsage gets both answers with one request, because engines read all their directories for each.
 // Owned is nil if the agent does not count by owner.
-func (a *app) askDiskUsage(ctx context.Context, verbose bool) (used client.DiskUsageResult, owned *types.Disks, err error) {
+func (a *app) askDiskUsage(ctx context.Context, verbose bool) (used client.DiskUsageResult, owned *protocol.Disks, err error) {
 	tap := &diskTap{RoundTripper: a.transport()}
 	docker, err := a.dockerClientOver(tap, client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")))
 	if err != nil {
@@ -101,7 +101,7 @@ func (a *app) askDiskUsage(ctx context.Context, verbose bool) (used client.DiskU
 // diskTap asks for the cluster's part of the disk usage, and keeps it: Docker's client would drop it.
 type diskTap struct {
 	http.RoundTripper `json:"-"`
-	Ddocker           *types.Disks
+	Ddocker           *protocol.Disks
 }
 
 // RoundTrip sends the request.
@@ -111,7 +111,7 @@ func (t *diskTap) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	r = r.Clone(r.Context())
 	query := r.URL.Query()
-	query.Set(types.QueryOwners, "1")
+	query.Set(protocol.QueryOwners, "1")
 	r.URL.RawQuery = query.Encode()
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {
@@ -129,10 +129,10 @@ func (t *diskTap) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // sumDisks adds up the rows that are equal in the fields of by. The result is in the order of the hosts, and
 // has the largest first.
-func sumDisks(rows []types.DiskRow, by []string) (sums []types.DiskRow) {
-	at := map[types.DiskRow]int{}
+func sumDisks(rows []protocol.DiskRow, by []string) (sums []protocol.DiskRow) {
+	at := map[protocol.DiskRow]int{}
 	for _, r := range rows {
-		var key types.DiskRow
+		var key protocol.DiskRow
 		if slices.Contains(by, "host") {
 			key.Host = r.Host
 		}
@@ -146,7 +146,7 @@ func sumDisks(rows []types.DiskRow, by []string) (sums []types.DiskRow) {
 		s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache = s.Containers+r.Containers, s.Logs+r.Logs, s.Volumes+r.Volumes, s.Images+r.Images, s.BuildCache+r.BuildCache
 		s.Backups += r.Backups
 	}
-	slices.SortFunc(sums, func(x, y types.DiskRow) int {
+	slices.SortFunc(sums, func(x, y protocol.DiskRow) int {
 		return cmp.Or(cmp.Compare(x.Host, y.Host), cmp.Compare(y.Total(), x.Total()), cmp.Compare(x.Owner, y.Owner))
 	})
 	return sums
@@ -155,7 +155,7 @@ func sumDisks(rows []types.DiskRow, by []string) (sums []types.DiskRow) {
 // diskSize writes bytes as docker's "system df" does.
 func diskSize(bytes int64) string { return units.HumanSize(float64(bytes)) }
 
-func (a *app) writeDisks(all []types.DiskRow, by []string, format string) error {
+func (a *app) writeDisks(all []protocol.DiskRow, by []string, format string) error {
 	var rows []diskRow
 	for _, s := range sumDisks(all, by) {
 		rows = append(rows, diskRow{
@@ -171,7 +171,7 @@ func (a *app) writeDisks(all []types.DiskRow, by []string, format string) error 
 	for field, title := range (titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Total": "TOTAL"}) {
 		t.titles[field], t.titles[field+"Bytes"] = title, title
 	}
-	if slices.ContainsFunc(all, func(r types.DiskRow) bool { return r.Backups > 0 }) {
+	if slices.ContainsFunc(all, func(r protocol.DiskRow) bool { return r.Backups > 0 }) {
 		t.columns = strings.Replace(t.columns, "{{.Total}}", "{{.Backups}}\t{{.Total}}", 1)
 	}
 	if slices.Contains(by, "owner") {
@@ -183,7 +183,7 @@ func (a *app) writeDisks(all []types.DiskRow, by []string, format string) error 
 	return write(a.Stdout, t, listing{format: format}, rows)
 }
 
-func (a *app) writeLogSizes(owned *types.Disks) error {
+func (a *app) writeLogSizes(owned *protocol.Disks) error {
 	type row struct{ Container, Host, Owner, Size string }
 	var rows []row
 	for _, l := range owned.Logs {

@@ -12,7 +12,7 @@
 //		Extra:    []*cobra.Command{agentCommand},
 //	}))
 //
-// The package may not import any package of this module outside cli, except api/types. Commands speak
+// The package may not import any package of this module outside cli, except protocol. Commands speak
 // HTTP to an agent, over its unix socket, over TLS or through ssh. They use Docker's Engine API where it has a route,
 // and /ddocker/ routes where it has none. So any other client of that API can do everything that a
 // command can do.

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // dockerCLI returns the environment in which docker's commands run. The caller must call prepare
@@ -53,7 +53,7 @@ func (a *app) dockerClient(*command.DockerCli) (client.APIClient, error) {
 	docker, err := a.dockerClientOver(a.transport(), client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")),
 		client.WithHTTPRequestHook(func(r *http.Request) error {
 			if isCreate(r) {
-				r.Header.Set(types.HeaderStarts, strconv.FormatBool(!a.leavesInLine))
+				r.Header.Set(protocol.HeaderStarts, strconv.FormatBool(!a.leavesInLine))
 			}
 			redirectToBackup(r)
 			return nil
@@ -69,12 +69,12 @@ func (a *app) dockerClientOver(transport http.RoundTripper, more ...client.Opt) 
 		client.WithUserAgent(userAgent(a.Version)),
 		client.WithHTTPRequestHook(func(r *http.Request) error {
 			if isCreate(r) {
-				r.Header.Set(types.HeaderVariables, a.variables().Encode())
+				r.Header.Set(protocol.HeaderVariables, a.variables().Encode())
 			}
 			return nil
 		}),
 		client.WithHTTPResponseHook(func(r *http.Response) {
-			if warning := r.Header.Get(types.HeaderWarning); isCreate(r.Request) {
+			if warning := r.Header.Get(protocol.HeaderWarning); isCreate(r.Request) {
 				created.Store(warning)
 			} else if created.Load() != warning {
 				a.passWarning(r.Header)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const doctorHelp = `Check all hosts, and say what is wrong and what to do about it.
@@ -49,15 +49,15 @@ func newDoctor(a *app) *cobra.Command {
 
 func (a *app) doctor(ctx context.Context, l listing, notes bool) error {
 	rows := table{titles: titles{"Host": "HOST", "Check": "CHECK", "Problem": "WHAT IS WRONG", "Command": "COMMAND", "Advice": "ADVICE", "Note": "NOTE"}}
-	if err := write(io.Discard, rows, l, []types.Complaint{{}}); err != nil { // a bad format must show on a healthy day, too
+	if err := write(io.Discard, rows, l, []protocol.Complaint{{}}); err != nil { // a bad format must show on a healthy day, too
 		return err
 	}
 	text, alone, err := a.askChecks(ctx)
 	if err != nil {
 		return err
 	}
-	var result types.Checks
-	if err := understand(types.PathChecks, text, &result); err != nil {
+	var result protocol.Checks
+	if err := understand(protocol.PathChecks, text, &result); err != nil {
 		return err
 	}
 	if !notes {
@@ -78,7 +78,7 @@ func (a *app) doctor(ctx context.Context, l listing, notes bool) error {
 	return err
 }
 
-func summarizeChecks(c types.Checks) string {
+func summarizeChecks(c protocol.Checks) string {
 	line := fmt.Sprintf("%s on %s, %s", count(len(c.Names), "check"), count(c.Hosts, "host"), count(len(c.Complaints), "complaint"))
 	if len(c.Notes) > 0 {
 		line += ", " + count(len(c.Notes), "note")
@@ -99,7 +99,7 @@ func (a *app) askChecks(ctx context.Context) (text []byte, alone bool, err error
 			return text, true, err
 		}
 	}
-	text, err = cluster.read(ctx, http.MethodGet, types.PathChecks, url.Values{"now": {"1"}}, nil)
+	text, err = cluster.read(ctx, http.MethodGet, protocol.PathChecks, url.Values{"now": {"1"}}, nil)
 	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusNotFound {
 		err = errors.New("what answers is an older ddocker without doctor, or a plain Docker Engine: upgrade it, or name another agent with -H HOST")
 	}
@@ -111,7 +111,7 @@ func agentDown(ctx context.Context, cluster *connection, at endpoint) string {
 	const patience = 8 * time.Second // systemd may have to start it first
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, err := cluster.read(soon, http.MethodGet, types.PathRaft, nil, nil) // this needs neither engine nor leader
+	_, err := cluster.read(soon, http.MethodGet, protocol.PathRaft, nil, nil) // this needs neither engine nor leader
 	refusal, refused := errors.AsType[*apiError](err)
 	switch {
 	case refused && refusal.status == http.StatusServiceUnavailable: // it says why it does not start
@@ -124,7 +124,7 @@ func agentDown(ctx context.Context, cluster *connection, at endpoint) string {
 
 // writeComplaints prints the table. Sentences are wrapped; commands never are, so that they can be
 // copied.
-func (a *app) writeComplaints(all []types.Complaint) {
+func (a *app) writeComplaints(all []protocol.Complaint) {
 	width := 60
 	if size := a.consoleSize(); size != nil {
 		host := len("HOST")

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/moves"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 const (
@@ -54,11 +54,11 @@ func newNodeDrain(a *app) *cobra.Command {
 			case !o.move && (o.timed || o.detach):
 				return exitError{125, errors.New("--by and --detach need --move")}
 			case o.cancel:
-				return a.eachDone(c.Context(), hosts, http.MethodDelete, types.PathEvacuation)
+				return a.eachDone(c.Context(), hosts, http.MethodDelete, protocol.PathEvacuation)
 			case o.move:
 				return a.evacuate(c.Context(), hosts, o)
 			}
-			return a.eachDone(c.Context(), hosts, http.MethodPost, types.PathNodeDrain)
+			return a.eachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain)
 		},
 	}
 	c.Flags().BoolVar(&o.move, "move", false, "Move the containers to other hosts, with their files")
@@ -69,7 +69,7 @@ func newNodeDrain(a *app) *cobra.Command {
 }
 
 func evacuationPath(host string) string {
-	return types.FillPath(types.PathEvacuation, url.PathEscape(host))
+	return protocol.FillPath(protocol.PathEvacuation, url.PathEscape(host))
 }
 
 func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) error {
@@ -79,7 +79,7 @@ func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) erro
 		if err != nil {
 			return exitError{125, err}
 		}
-		if query = (url.Values{"by": {types.Never}, "typed": {o.by}}); !due.IsZero() {
+		if query = (url.Values{"by": {protocol.Never}, "typed": {o.by}}); !due.IsZero() {
 			query.Set("by", due.Format(time.RFC3339))
 			hasPassed = due.Before(now)
 		}
@@ -94,11 +94,11 @@ func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) erro
 		}
 	}
 	for _, host := range hosts[1:] { // so that nothing moves from one of them to the next
-		if _, err := cluster.read(ctx, http.MethodPost, types.FillPath(types.PathNodeDrain, url.PathEscape(host)), nil, nil); err != nil {
+		if _, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNodeDrain, url.PathEscape(host)), nil, nil); err != nil {
 			return err
 		}
 	}
-	all := make([]types.Evacuation, len(hosts))
+	all := make([]protocol.Evacuation, len(hosts))
 	for i, host := range hosts {
 		if err := cluster.decode(ctx, http.MethodPost, evacuationPath(host), query, &all[i]); err != nil {
 			return err
@@ -116,7 +116,7 @@ func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) erro
 // checkRepeated returns an error unless the hosts have this deadline already. A slip in a date must stop nothing.
 func (c *connection) checkRepeated(ctx context.Context, hosts []string, typed string) error {
 	for _, host := range hosts {
-		var e types.Evacuation
+		var e protocol.Evacuation
 		if err := c.get(ctx, evacuationPath(host), nil, &e); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (c *connection) checkRepeated(ctx context.Context, hosts []string, typed st
 	return nil
 }
 
-func announceOrder(host string, o *types.DrainOrder, now time.Time) string {
+func announceOrder(host string, o *protocol.DrainOrder, now time.Time) string {
 	if !o.Due.After(now) {
 		return host + " is drained, and " + turns.DescribeOrder(o, now) + "."
 	}
@@ -136,7 +136,7 @@ func announceOrder(host string, o *types.DrainOrder, now time.Time) string {
 }
 
 // followDrains prints what happens to each container, until all have moved or cannot.
-func (a *app) followDrains(ctx context.Context, cluster *connection, all []types.Evacuation) error {
+func (a *app) followDrains(ctx context.Context, cluster *connection, all []protocol.Evacuation) error {
 	said, heard := map[string]string{}, time.Now()
 	for {
 		var trouble error
@@ -145,7 +145,7 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []types
 			switch e := &all[i]; {
 			case e.Order == nil:
 				return fmt.Errorf("the drain of host %s was called off", e.Host)
-			case slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay):
+			case slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay):
 				if waits = true; e.Silent {
 					trouble = fmt.Errorf("host %s does not answer: its containers move when it is back", e.Host)
 				}
@@ -164,7 +164,7 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []types
 			return ctx.Err()
 		}
 		for i := range all {
-			var next types.Evacuation
+			var next protocol.Evacuation
 			err := cluster.get(ctx, evacuationPath(all[i].Host), nil, &next)
 			if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status < http.StatusInternalServerError {
 				return err
@@ -183,27 +183,27 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []types
 }
 
 // printEvacuees prints a line for each container with news. Said has the last words about each.
-func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits bool) {
+func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, waits bool) {
 	for _, c := range e.Containers {
 		var news string
 		switch c.State {
-		case types.EvacueeRuns:
-			news = "runs, and " + turns.DescribeEviction(&types.Eviction{Due: e.Order.Due}, time.Now())
-		case types.EvacueeMoves:
+		case protocol.EvacueeRuns:
+			news = "runs, and " + turns.DescribeEviction(&protocol.Eviction{Due: e.Order.Due}, time.Now())
+		case protocol.EvacueeMoves:
 			news = "is moving to " + c.To
-		case types.EvacueeMoved:
+		case protocol.EvacueeMoved:
 			if news = "has moved to " + c.To; c.Why != "" {
 				news += ", but did not start again: " + c.Why
 			}
-		case types.EvacueeRetried:
+		case protocol.EvacueeRetried:
 			news = "is tried again: " + c.Why
-		case types.EvacueeStays:
+		case protocol.EvacueeStays:
 			if waits { // otherwise the list follows at once
 				news = "cannot go: " + c.Why
 			}
 		}
 		key := e.Host + "/" + c.Name
-		if c.State == types.EvacueeMoves && said[key] == "has moved to "+c.To { // its start is being watched
+		if c.State == protocol.EvacueeMoves && said[key] == "has moved to "+c.To { // its start is being watched
 			continue
 		}
 		if news != "" && news != said[key] {
@@ -214,14 +214,14 @@ func (a *app) printEvacuees(e *types.Evacuation, said map[string]string, waits b
 }
 
 // concludeDrains says what is left on the hosts. It fails if that is a container, or if one has not started again.
-func (a *app) concludeDrains(all []types.Evacuation) error {
+func (a *app) concludeDrains(all []protocol.Evacuation) error {
 	type row struct{ Name, User, Host, Reason string }
 	var rows []row
 	var unstarted []string
 	for _, e := range all {
 		before := len(rows)
 		for _, c := range e.Containers {
-			if c.State == types.EvacueeStays {
+			if c.State == protocol.EvacueeStays {
 				rows = append(rows, row{c.Name, dash(c.User), e.Host, c.Why})
 			} else if c.Why != "" {
 				unstarted = append(unstarted, c.Name)
@@ -252,7 +252,7 @@ func (a *app) concludeDrains(all []types.Evacuation) error {
 }
 
 // printBelongings prints a line about a list that is not empty.
-func (a *app) printBelongings(list []types.Belonging, before, after string) {
+func (a *app) printBelongings(list []protocol.Belonging, before, after string) {
 	var names []string
 	for _, one := range list {
 		names = append(names, turns.NameContainer(moves.ShortenVolume(one.Name), one.User))

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // hostile has an escape sequence, a carriage return, a C1 control and a bidi override.
@@ -27,8 +27,8 @@ func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
 	answer("/containers/bad/json", http.StatusInternalServerError, object{"message": hostile})
 	answer("/events", http.StatusOK, object{"Type": "container", "Action": "exec_start: " + hostile})
 	answer("/volumes", http.StatusOK, object{"Volumes": []object{{"Name": "v", "Labels": labels}}})
-	answer("/ddocker/why/nb", http.StatusOK, types.Explanation{Says: hostile + "\nforged"})
-	answer(types.PathQueue, http.StatusOK, []types.Waiting{{Name: "nb", Why: hostile}})
+	answer("/ddocker/why/nb", http.StatusOK, protocol.Explanation{Says: hostile + "\nforged"})
+	answer(protocol.PathQueue, http.StatusOK, []protocol.Waiting{{Name: "nb", Why: hostile}})
 	refusal, _ := json.Marshal(object{"message": hostile})
 	g.answers("POST /containers/nb/start", http.StatusInternalServerError, string(refusal))
 	created, _ := json.Marshal(object{"Id": "1", "Warnings": []string{hostile}})

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 type rmiOptions struct{ force, noPrune bool }
@@ -141,7 +141,7 @@ func (a *app) confirmPrune(ctx context.Context, o *pruneOptions) (bool, error) {
 // pruneReport is docker's report, plus the hosts that were skipped.
 type pruneReport struct {
 	image.PruneReport
-	Ddocker types.PruneExtra
+	Ddocker protocol.PruneExtra
 }
 
 // pruneImages sends the request itself because docker's client drops the field for the hosts.

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/pkg/jsonmessage"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 type replicateOptions struct {
@@ -76,7 +76,7 @@ func (a *app) replicate(ctx context.Context, o *replicateOptions, name string) e
 	}
 	lines := &hostLines{repeat: isTerminal(a.Stdout)}
 	err = transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
-		answer, err := cluster.send(ctx, http.MethodPost, types.FillPath(types.PathReplicate, name), o.query(), nil)
+		answer, err := cluster.send(ctx, http.MethodPost, protocol.FillPath(protocol.PathReplicate, name), o.query(), nil)
 		if err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ type hostLines struct {
 
 func (h *hostLines) Read(p []byte) (int, error) {
 	for h.ready.Len() == 0 {
-		var line types.HostMessage
+		var line protocol.HostMessage
 		if err := h.from.Decode(&line); err != nil {
 			return 0, err
 		}
@@ -117,7 +117,7 @@ func (h *hostLines) Read(p []byte) (int, error) {
 	return h.ready.Read(p)
 }
 
-func (h *hostLines) take(line types.HostMessage) error {
+func (h *hostLines) take(line protocol.HostMessage) error {
 	switch {
 	case line.Error != "" && line.Host == "":
 		return json.NewEncoder(&h.ready).Encode(jsonmessage.JSONMessage{Error: &jsonmessage.JSONError{Message: line.Error}})
@@ -130,7 +130,7 @@ func (h *hostLines) take(line types.HostMessage) error {
 	case line.Done:
 		line.Status = "done"
 	}
-	progress := cmp.Or(line.Progress, &types.Progress{})
+	progress := cmp.Or(line.Progress, &protocol.Progress{})
 	message := jsonmessage.JSONMessage{ID: line.Host, Status: line.Status}
 	if line.Host != "" {
 		message.Progress = &jsonmessage.JSONProgress{Current: progress.Current, Total: progress.Total}

@@ -12,13 +12,13 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // imageSummary is one element of /images/json, with the cluster's additions.
 type imageSummary struct {
 	image.Summary
-	Ddocker types.ImageExtra
+	Ddocker protocol.ImageExtra
 }
 
 // imageRow is one name of an image, as templates and --format json see it.

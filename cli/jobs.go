@@ -13,8 +13,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // jobRow is one job as templates and --format json see it.
@@ -30,7 +30,7 @@ type memberRow struct {
 	Name, ID, Host string
 	Index          int
 	Values         string
-	State          types.JobState
+	State          protocol.JobState
 	ExitCode       *int
 	Retried        int
 	Time, Note     string
@@ -70,7 +70,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 		return err
 	}
 	rows := make([]jobRow, len(all))
-	severalOwners := slices.ContainsFunc(all, func(j types.Job) bool { return j.User != all[0].User })
+	severalOwners := slices.ContainsFunc(all, func(j protocol.Job) bool { return j.User != all[0].User })
 	for i, j := range all {
 		var owner string
 		if !severalOwners && j.IsForeign() && l.format == "" { // no column says so
@@ -105,12 +105,12 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(oneLine(m.Values)),
 			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-"}
 		switch m.State {
-		case types.JobWaits:
+		case protocol.JobWaits:
 			row.Host = "-" // it may run on any
-		case types.JobRuns:
+		case protocol.JobRuns:
 			m.Ended = time.Now()
 		}
-		if m.State != types.JobWaits && !m.Started.IsZero() && !m.Ended.IsZero() {
+		if m.State != protocol.JobWaits && !m.Started.IsZero() && !m.Ended.IsZero() {
 			row.Time = max(m.Ended.Sub(m.Started), 0).Round(time.Second).String()
 		}
 		retried := ""
@@ -138,18 +138,18 @@ func joinNotes(notes ...string) string {
 }
 
 // jobs returns the jobs that the caller may see, without their members.
-func (c *connection) jobs(ctx context.Context) (all []types.Job, err error) {
-	err = c.get(ctx, types.PathJobs, nil, &all)
+func (c *connection) jobs(ctx context.Context) (all []protocol.Job, err error) {
+	err = c.get(ctx, protocol.PathJobs, nil, &all)
 	return all, explainNoJobs(err)
 }
 
 // markOwn sets Own of the jobs that an older agent has described. It asks who the caller is only then.
-func (c *connection) markOwn(ctx context.Context, jobs []types.Job) error {
-	if !slices.ContainsFunc(jobs, func(j types.Job) bool { return j.Own == nil && j.User != "" }) {
+func (c *connection) markOwn(ctx context.Context, jobs []protocol.Job) error {
+	if !slices.ContainsFunc(jobs, func(j protocol.Job) bool { return j.Own == nil && j.User != "" }) {
 		return nil
 	}
-	var now types.Now
-	if err := c.get(ctx, types.PathNow, nil, &now); err != nil {
+	var now protocol.Now
+	if err := c.get(ctx, protocol.PathNow, nil, &now); err != nil {
 		return err
 	}
 	for i := range jobs {
@@ -158,20 +158,20 @@ func (c *connection) markOwn(ctx context.Context, jobs []types.Job) error {
 	return nil
 }
 
-func (c *connection) job(ctx context.Context, name string) (types.Job, error) {
+func (c *connection) job(ctx context.Context, name string) (protocol.Job, error) {
 	return c.askJob(ctx, name, nil)
 }
 
-func (c *connection) askJob(ctx context.Context, name string, query url.Values) (job types.Job, err error) {
+func (c *connection) askJob(ctx context.Context, name string, query url.Values) (job protocol.Job, err error) {
 	if !jobName.MatchString(name) {
 		return job, fmt.Errorf(`%q is not the name of a job: "ddocker jobs" lists them`, name)
 	}
-	err = c.get(ctx, types.FillPath(types.PathJob, name), query, &job)
+	err = c.get(ctx, protocol.FillPath(protocol.PathJob, name), query, &job)
 	return job, explainNoJobs(err)
 }
 
 func explainNoJobs(err error) error {
-	if refusalKind(err) == types.KindNoRoute {
+	if refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("the agent is too old for jobs: " + adviseUpgrade)
 	}
 	return err

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // newJobsChange returns a command that calls change for each job that it names, and then prints the name.
-func newJobsChange(a *app, use, short string, change func(context.Context, *connection, *types.Job) error) *cobra.Command {
+func newJobsChange(a *app, use, short string, change func(context.Context, *connection, *protocol.Job) error) *cobra.Command {
 	return &cobra.Command{
 		Use:               use + " NAME [NAME...]",
 		Short:             short,
@@ -27,7 +27,7 @@ func newJobsChange(a *app, use, short string, change func(context.Context, *conn
 	}
 }
 
-func (a *app) changeJobs(ctx context.Context, names []string, change func(context.Context, *connection, *types.Job) error) error {
+func (a *app) changeJobs(ctx context.Context, names []string, change func(context.Context, *connection, *protocol.Job) error) error {
 	cluster, err := a.connect()
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func changeMembers(names []string, change func(name string) error) error {
 	var first error
 	failed := 0
 	for i, err := range errs {
-		if err == nil || errdefs.IsNotFound(err) && refusalKind(err) != types.KindNoRoute {
+		if err == nil || errdefs.IsNotFound(err) && refusalKind(err) != protocol.KindNoRoute {
 			continue
 		}
 		if failed++; first == nil {
@@ -74,14 +74,14 @@ func changeMembers(names []string, change func(name string) error) error {
 }
 
 // endMembers calls end for the members that wait, and then for those that run, whose places the others would get.
-func endMembers(job *types.Job, end func(name string) error) error {
-	return errors.Join(changeMembers(job.ListMembers(types.JobWaits), end), changeMembers(job.ListMembers(types.JobRuns), end))
+func endMembers(job *protocol.Job, end func(name string) error) error {
+	return errors.Join(changeMembers(job.ListMembers(protocol.JobWaits), end), changeMembers(job.ListMembers(protocol.JobRuns), end))
 }
 
 func newJobsStop(a *app) *cobra.Command {
 	var c *cobra.Command
 	seconds := 0
-	c = newJobsChange(a, "stop [OPTIONS]", "Stop the members that run, and take the others out of the line", func(ctx context.Context, cluster *connection, job *types.Job) error {
+	c = newJobsChange(a, "stop [OPTIONS]", "Stop the members that run, and take the others out of the line", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		var grace *int
 		if c.Flags().Changed("timeout") {
 			grace = &seconds
@@ -94,10 +94,10 @@ func newJobsStop(a *app) *cobra.Command {
 
 func newJobsRetry(a *app) *cobra.Command {
 	stopped := false
-	c := newJobsChange(a, "retry [OPTIONS]", "Put the members that have failed in line again", func(ctx context.Context, cluster *connection, job *types.Job) error {
-		names := job.ListMembers(types.JobFailed)
+	c := newJobsChange(a, "retry [OPTIONS]", "Put the members that have failed in line again", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+		names := job.ListMembers(protocol.JobFailed)
 		if stopped || job.FailedFirst != "" {
-			names = job.ListMembers(types.JobFailed, types.JobStopped)
+			names = job.ListMembers(protocol.JobFailed, protocol.JobStopped)
 		} else if job.Stopped > 0 {
 			defer fmt.Fprintf(a.Stderr, "With --stopped, it also takes the %d that someone has stopped.\n", job.Stopped)
 		}
@@ -106,7 +106,7 @@ func newJobsRetry(a *app) *cobra.Command {
 			names, again = names[:1], job.Nodes
 		}
 		err := changeMembers(names, func(name string) error {
-			if _, err := cluster.read(ctx, http.MethodPost, types.FillPath(types.PathQueueJoin, name), nil, nil); err != nil {
+			if _, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathQueueJoin, name), nil, nil); err != nil {
 				return errors.New(describe(err)) // one that is lost with its host is not retried either
 			}
 			return nil
@@ -123,7 +123,7 @@ func newJobsRetry(a *app) *cobra.Command {
 
 func newJobsRm(a *app) *cobra.Command {
 	o := &rmOptions{}
-	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *connection, job *types.Job) error {
+	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		if !o.force && !job.HasEnded() {
 			return fmt.Errorf(`job %[1]s has members that wait or run: nothing was removed; "ddocker jobs stop %[1]s" ends them`, job.Name)
 		}
@@ -134,9 +134,9 @@ func newJobsRm(a *app) *cobra.Command {
 	return c
 }
 
-func (c *connection) removeJob(ctx context.Context, job *types.Job, o *rmOptions) error {
+func (c *connection) removeJob(ctx context.Context, job *protocol.Job, o *rmOptions) error {
 	remove := func(name string) error { return c.remove(ctx, name, o) }
-	return errors.Join(endMembers(job, remove), changeMembers(job.ListMembers(types.JobDone, types.JobFailed, types.JobStopped), remove))
+	return errors.Join(endMembers(job, remove), changeMembers(job.ListMembers(protocol.JobDone, protocol.JobFailed, protocol.JobStopped), remove))
 }
 
 func newJobsPrune(a *app) *cobra.Command {
@@ -175,11 +175,11 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 	if err != nil {
 		return err
 	}
-	var now types.Now
-	if err := cluster.get(ctx, types.PathNow, nil, &now); err != nil {
+	var now protocol.Now
+	if err := cluster.get(ctx, protocol.PathNow, nil, &now); err != nil {
 		return err
 	}
-	isOld := func(j *types.Job) bool {
+	isOld := func(j *protocol.Job) bool {
 		return j.User == now.User && j.HasEnded() && (age == 0 || !j.Ended.IsZero() && now.Time.Sub(j.Ended) >= age)
 	}
 	var names []string
@@ -198,7 +198,7 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 			return err
 		}
 	}
-	return a.changeJobs(ctx, names, func(ctx context.Context, cluster *connection, job *types.Job) error {
+	return a.changeJobs(ctx, names, func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		if !isOld(job) {
 			return fmt.Errorf("job %s was retried meanwhile: it stays", job.Name)
 		}

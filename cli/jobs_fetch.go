@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/jobs"
+	"ddocker/protocol"
 )
 
 func newJobsFetch(a *app) *cobra.Command {
@@ -41,7 +41,7 @@ func (a *app) fetchJob(ctx context.Context, name, from, to string) error {
 	}
 	var names []string
 	for _, m := range job.Members {
-		if m.State != types.JobWaits && (m.State == types.JobDone || !m.Started.IsZero()) {
+		if m.State != protocol.JobWaits && (m.State == protocol.JobDone || !m.Started.IsZero()) {
 			names = append(names, m.Name)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 	"github.com/docker/docker/pkg/stdcopy"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/jobs"
+	"ddocker/protocol"
 )
 
 // gangNamed returns the job with --nodes that has this name, if a request for a container of that name has failed
 // with err because there is none. Otherwise it returns nil.
-func (c *connection) gangNamed(ctx context.Context, name string, err error) *types.Job {
+func (c *connection) gangNamed(ctx context.Context, name string, err error) *protocol.Job {
 	if !errdefs.IsNotFound(err) {
 		return nil
 	}
@@ -66,8 +66,8 @@ type logEntry struct {
 
 // mergeLogs shows the logs of all members in the order of their hosts' clocks, or with Follow as they come, also after
 // the job has made way. Its last line says which member has failed first.
-func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job, o container.LogsOptions, stamped bool) error {
-	isAway := func(j *types.Job) bool { return j.Stop != nil && j.Stop.Stage != types.StopNoticed }
+func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions, stamped bool) error {
+	isAway := func(j *protocol.Job) bool { return j.Stop != nil && j.Stop.Stage != protocol.StopNoticed }
 	for shown := map[string]time.Time{}; ; {
 		failed := a.mergeRun(ctx, cluster, job, o, stamped, shown)
 		now, err := cluster.job(ctx, job.Name)
@@ -77,14 +77,14 @@ func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *types.Job
 		if failed != nil || err != nil || !o.Follow || o.Until != "" || !isAway(&now) {
 			return failed
 		}
-		if job, err = a.awaitJob(ctx, cluster, job.Name, func(j *types.Job) bool { return !isAway(j) }); err != nil {
+		if job, err = a.awaitJob(ctx, cluster, job.Name, func(j *protocol.Job) bool { return !isAway(j) }); err != nil {
 			return err
 		}
 	}
 }
 
 // mergeRun is mergeLogs until all members have ended. Shown has the time of each member's last line, and gets the new ones.
-func (a *app) mergeRun(ctx context.Context, cluster *connection, job *types.Job, o container.LogsOptions, stamped bool, shown map[string]time.Time) error {
+func (a *app) mergeRun(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions, stamped bool, shown map[string]time.Time) error {
 	var reading sync.WaitGroup
 	sources := make([]chan logEntry, len(job.Members))
 	shared, failures := make(chan logEntry), make([]error, len(job.Members))
@@ -159,7 +159,7 @@ func mergeByTime(sources []chan logEntry, show func(logEntry)) {
 }
 
 // readLog sends the entries of a member's log, which o must ask for with their times.
-func (a *app) readLog(ctx context.Context, cluster *connection, m types.Member, o container.LogsOptions, to chan<- logEntry) error {
+func (a *app) readLog(ctx context.Context, cluster *connection, m protocol.Member, o container.LogsOptions, to chan<- logEntry) error {
 	sender := func(out io.Writer) writerFunc {
 		return func(entry []byte) {
 			e := logEntry{out: out, name: m.Name, host: m.Host, line: bytes.Clone(entry)}

@@ -11,32 +11,32 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // sweepCluster has ann's job lr with a member in each state, her ended jobs old and new, and bob's ended job his.
 func sweepCluster(t *testing.T) *agent {
 	g, now := newAgent(t), time.Now()
 	began := now.Add(-20 * 24 * time.Hour)
-	ended := func(name, user string, at time.Time, state types.JobState, code int) types.Job {
-		return types.Job{Name: name, User: user, Created: began, Ended: at, Done: 1 - min(code, 1), Failed: min(code, 1), Members: []types.Member{{Name: name, State: state, ExitCode: &code}}}
+	ended := func(name, user string, at time.Time, state protocol.JobState, code int) protocol.Job {
+		return protocol.Job{Name: name, User: user, Created: began, Ended: at, Done: 1 - min(code, 1), Failed: min(code, 1), Members: []protocol.Member{{Name: name, State: state, ExitCode: &code}}}
 	}
-	all := []types.Job{{Name: "lr", User: "ann", Created: began, Waits: 1, Runs: 1, Done: 1, Failed: 1, Stopped: 1, Note: "lr-2: out of memory", Members: []types.Member{
-		{Name: "lr-1", Index: 1, Host: "h1", Values: "lr=1\x1b", State: types.JobDone, ExitCode: new(0), Started: began, Ended: began.Add(90 * time.Second)},
-		{Name: "lr-2", Index: 2, Host: "h2", Values: "lr=2", State: types.JobFailed, ExitCode: new(137), Why: "out of memory", Retried: 2, Started: began, Ended: began},
-		{Name: "lr-3", Index: 3, Host: "h1", Values: "lr=3", State: types.JobRuns},
-		{Name: "lr-4", Index: 4, Host: "h1", Values: "lr=4", State: types.JobWaits},
-		{Name: "lr-5", Index: 5, Host: "h1", Values: "lr=5", State: types.JobStopped},
-	}}, ended("old", "ann", began, types.JobDone, 0), ended("new", "ann", now, types.JobFailed, 3), ended("his", "bob", began, types.JobDone, 0)}
+	all := []protocol.Job{{Name: "lr", User: "ann", Created: began, Waits: 1, Runs: 1, Done: 1, Failed: 1, Stopped: 1, Note: "lr-2: out of memory", Members: []protocol.Member{
+		{Name: "lr-1", Index: 1, Host: "h1", Values: "lr=1\x1b", State: protocol.JobDone, ExitCode: new(0), Started: began, Ended: began.Add(90 * time.Second)},
+		{Name: "lr-2", Index: 2, Host: "h2", Values: "lr=2", State: protocol.JobFailed, ExitCode: new(137), Why: "out of memory", Retried: 2, Started: began, Ended: began},
+		{Name: "lr-3", Index: 3, Host: "h1", Values: "lr=3", State: protocol.JobRuns},
+		{Name: "lr-4", Index: 4, Host: "h1", Values: "lr=4", State: protocol.JobWaits},
+		{Name: "lr-5", Index: 5, Host: "h1", Values: "lr=5", State: protocol.JobStopped},
+	}}, ended("old", "ann", began, protocol.JobDone, 0), ended("new", "ann", now, protocol.JobFailed, 3), ended("his", "bob", began, protocol.JobDone, 0)}
 	answer := func(path string, value any) {
 		text, _ := json.Marshal(value)
 		g.answers("GET "+path, http.StatusOK, string(text))
 	}
 	for _, job := range all {
-		answer(types.PathJobs+"/"+job.Name, job)
+		answer(protocol.PathJobs+"/"+job.Name, job)
 	}
-	answer(types.PathJobs, all)
-	answer("/ddocker/now", types.Now{Time: now, User: "ann", Admin: true})
+	answer(protocol.PathJobs, all)
+	answer("/ddocker/now", protocol.Now{Time: now, User: "ann", Admin: true})
 	g.answers("GET /ddocker/jobs/{name}", http.StatusNotFound, `{"message":"No such job"}`)
 	for _, route := range []string{"POST /containers/{name}/stop", "DELETE /containers/{name}", "POST /ddocker/queue/{name}/join"} {
 		g.answers(route, http.StatusNoContent, "")

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/jobs"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 	// maxWatched is how many jobs a wait looks at at once.
 	maxWatched = 16
 	// maxFollowed is how many members are followed at once. The output of the others comes later.
-	maxFollowed = types.MaxNodes
+	maxFollowed = protocol.MaxNodes
 )
 
 func newJobsWait(a *app) *cobra.Command {
@@ -57,9 +57,9 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
-	ends := make([]func() (*types.Job, error), len(names))
+	ends := make([]func() (*protocol.Job, error), len(names))
 	for i, name := range names {
-		ends[i] = sync.OnceValues(func() (*types.Job, error) { return shared.awaitJob(ctx, cluster, name, (*types.Job).HasEnded) })
+		ends[i] = sync.OnceValues(func() (*protocol.Job, error) { return shared.awaitJob(ctx, cluster, name, (*protocol.Job).HasEnded) })
 	}
 	code, watched := 0, 0
 	for i := range names {
@@ -78,22 +78,22 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 }
 
 // listStops returns a job once for each of its members that must make way or has done so, with that member's Stop.
-func listStops(job *types.Job) (stops []types.Job) {
+func listStops(job *protocol.Job) (stops []protocol.Job) {
 	for _, m := range job.Members {
-		if job.StopOf != "" && m.Standing != nil && m.Standing.Stop != nil && (m.State == types.JobRuns || m.State == types.JobWaits) {
-			stops = append(stops, types.Job{Name: job.Name, Stop: m.Standing.Stop, StopOf: m.Name})
+		if job.StopOf != "" && m.Standing != nil && m.Standing.Stop != nil && (m.State == protocol.JobRuns || m.State == protocol.JobWaits) {
+			stops = append(stops, protocol.Job{Name: job.Name, Stop: m.Standing.Stop, StopOf: m.Name})
 		}
 	}
 	if stops == nil && job.Stop != nil { // a job over several hosts goes as a whole
-		return []types.Job{*job}
+		return []protocol.Job{*job}
 	}
 	return stops
 }
 
 // findExitCode returns the job's exit code. If the first member that has failed could not start its command, that is
 // 126 or 127, as with "docker run". Only the member's engine knows which.
-func (c *connection) findExitCode(ctx context.Context, job *types.Job) int {
-	first := slices.IndexFunc(job.Members, func(m types.Member) bool { return m.State == types.JobFailed })
+func (c *connection) findExitCode(ctx context.Context, job *protocol.Job) int {
+	first := slices.IndexFunc(job.Members, func(m protocol.Member) bool { return m.State == protocol.JobFailed })
 	if first >= 0 && job.Members[first].ExitCode == nil {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
@@ -113,9 +113,9 @@ func exitWith(code int) error {
 }
 
 // awaitJob looks at a job until enough says so. Once the cluster has answered, it outlasts a restart of the agent.
-func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, enough func(*types.Job) bool) (*types.Job, error) {
+func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, enough func(*protocol.Job) bool) (*protocol.Job, error) {
 	var answered time.Time
-	told, toldStops := "", map[string]types.Stop{}
+	told, toldStops := "", map[string]protocol.Stop{}
 	for pause := firstJobPause; ; pause = min(pause*3/2, lastJobPause) {
 		job, err := cluster.job(ctx, name)
 		refusal, isRefusal := errors.AsType[*apiError](err)
@@ -128,7 +128,7 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 				fmt.Fprintln(a.Stderr, name+": "+oneLine(told))
 			}
 			for _, one := range listStops(&job) {
-				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != types.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
+				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != protocol.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
 					toldStops[one.StopOf] = *stop
 					fmt.Fprintln(a.Stderr, name+": "+oneLine(turns.DescribeJob(&one, answered)))
 				}
@@ -154,7 +154,7 @@ func (a *app) followJob(ctx context.Context, name string) error {
 	shared.Stdout, shared.Stderr = lockedWriter{a.Stdout, output}, lockedWriter{a.Stderr, output}
 	f := &follower{a: &shared, cluster: cluster, logs: map[string]*memberLog{}, slots: make(chan struct{}, maxFollowed)}
 	reading, cancel := context.WithCancel(ctx)
-	job, err := shared.awaitJob(ctx, cluster, name, func(job *types.Job) bool { return f.catchUp(reading, job) })
+	job, err := shared.awaitJob(ctx, cluster, name, func(job *protocol.Job) bool { return f.catchUp(reading, job) })
 	cancel()
 	f.readers.Wait()
 	if err != nil {
@@ -196,18 +196,18 @@ type memberLog struct {
 }
 
 // catchUp starts a reader for each member that may have more to show. It reports whether the job has ended and all is shown.
-func (f *follower) catchUp(ctx context.Context, job *types.Job) (complete bool) {
+func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete bool) {
 	for _, m := range job.Members {
 		if f.logs[m.Name] == nil {
 			f.logs[m.Name] = &memberLog{}
 		}
-		log, ended := f.logs[m.Name], m.State != types.JobWaits && m.State != types.JobRuns
+		log, ended := f.logs[m.Name], m.State != protocol.JobWaits && m.State != protocol.JobRuns
 		if job.HasEnded() {
 			log.reading.Lock()
 		} else if len(f.slots) == maxFollowed || !log.reading.TryLock() {
 			continue
 		}
-		if log.whole = log.whole && ended; log.whole || m.State == types.JobWaits || m.ID == "" {
+		if log.whole = log.whole && ended; log.whole || m.State == protocol.JobWaits || m.ID == "" {
 			log.reading.Unlock()
 			continue
 		}
@@ -234,8 +234,8 @@ func (f *follower) catchUp(ctx context.Context, job *types.Job) (complete bool) 
 }
 
 // showLog shows what is new in a member's log, and follows the log if the member runs.
-func (f *follower) showLog(ctx context.Context, m types.Member, log *memberLog, prefix string) error {
-	o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: m.State == types.JobRuns}
+func (f *follower) showLog(ctx context.Context, m protocol.Member, log *memberLog, prefix string) error {
+	o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: m.State == protocol.JobRuns}
 	if !log.shown.IsZero() {
 		o.Since = log.shown.Add(1).Format(time.RFC3339Nano)
 	}

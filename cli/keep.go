@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // lengthOfTime matches an argument such as 90m, 8h or 1d12h.
@@ -50,9 +50,9 @@ func newKeep(a *app) *cobra.Command {
 }
 
 func (a *app) keep(ctx context.Context, cluster *connection, name string, query url.Values) error {
-	var s types.Standing
-	err := cluster.decode(ctx, http.MethodPost, types.FillPath(types.PathKeep, name), query, &s)
-	if refusalKind(err) == types.KindNoRoute {
+	var s protocol.Standing
+	err := cluster.decode(ctx, http.MethodPost, protocol.FillPath(protocol.PathKeep, name), query, &s)
+	if refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("the agent is too old for keep, and a cluster with such a host stops no container for others: " + adviseUpgrade)
 	} else if err != nil {
 		return err

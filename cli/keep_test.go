@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 func asJSON(value any) string {
@@ -35,8 +35,8 @@ var (
 
 func TestKeepSaysWhatHoldsNow(t *testing.T) {
 	g := newAgent(t)
-	for name, s := range map[string]types.Standing{
-		"nb": {Kept: 1, KeptUntil: farAhead, OverAt: farAhead}, "hog": {Kept: 1, Reasons: []types.Reason{types.ReasonShare}}, "8h": {Exempt: types.ExemptNoLimits},
+	for name, s := range map[string]protocol.Standing{
+		"nb": {Kept: 1, KeptUntil: farAhead, OverAt: farAhead}, "hog": {Kept: 1, Reasons: []protocol.Reason{protocol.ReasonShare}}, "8h": {Exempt: protocol.ExemptNoLimits},
 	} {
 		g.answers("POST /ddocker/keep/"+name, http.StatusOK, asJSON(s))
 	}
@@ -63,26 +63,26 @@ func TestAnOlderAgentGetsNoSettingsFromADryRun(t *testing.T) {
 
 func TestCommandsSayWhoMakesWay(t *testing.T) {
 	g := newAgent(t)
-	stop := &types.Stop{Stage: types.StopNoticed, Reason: types.ReasonAsleep, At: farAhead, For: "train", User: "alice"}
-	noticed := types.Standing{AsleepSince: longAgo, Reasons: []types.Reason{types.ReasonAsleep}, Stop: stop}
-	stopped := &types.Standing{Stop: &types.Stop{Stage: types.StopStopped, Reason: types.ReasonShare, At: longAgo}}
-	prospect := &types.Prospect{Leaving: []types.Leaver{{Name: "nb", User: "bob"}, {User: "somebody"}}, At: farAhead}
-	row := func(name, status string, x types.ContainerExtra) any {
+	stop := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: farAhead, For: "train", User: "alice"}
+	noticed := protocol.Standing{AsleepSince: longAgo, Reasons: []protocol.Reason{protocol.ReasonAsleep}, Stop: stop}
+	stopped := &protocol.Standing{Stop: &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: longAgo}}
+	prospect := &protocol.Prospect{Leaving: []protocol.Leaver{{Name: "nb", User: "bob"}, {User: "somebody"}}, At: farAhead}
+	row := func(name, status string, x protocol.ContainerExtra) any {
 		return map[string]any{"Names": []string{name}, "Status": status, "Ddocker": x}
 	}
 	for route, answer := range map[string]any{
 		"/containers/json": []any{
-			row("nb", "Up", types.ContainerExtra{Standing: &noticed}), row("hog", "Exited (1)", types.ContainerExtra{Standing: stopped}),
-			row("kept", "Up", types.ContainerExtra{Until: &longAgo, Standing: &types.Standing{Kept: 2, KeptUntil: farAhead}}),
-			row("train", "Created", types.ContainerExtra{Waits: 1, Prospect: prospect}),
+			row("nb", "Up", protocol.ContainerExtra{Standing: &noticed}), row("hog", "Exited (1)", protocol.ContainerExtra{Standing: stopped}),
+			row("kept", "Up", protocol.ContainerExtra{Until: &longAgo, Standing: &protocol.Standing{Kept: 2, KeptUntil: farAhead}}),
+			row("train", "Created", protocol.ContainerExtra{Waits: 1, Prospect: prospect}),
 		},
-		types.PathQueue:      []types.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &types.Prospect{Beyond: true}}},
-		"/ddocker/why/nb":    types.Explanation{Name: "nb", Standing: &noticed},
-		"/ddocker/why/train": types.Explanation{Prospect: prospect, Hosts: []types.HostReason{{InWay: []types.InWay{{Name: "db", Standing: &types.Standing{Exempt: types.ExemptCompose}}}}}},
-		types.PathJobs:       []types.Job{{Name: "lr", Stop: stop, StopOf: "lr-3"}},
-		"/ddocker/jobs/lr":   types.Job{Members: []types.Member{{Name: "lr-1", State: types.JobWaits, Retried: 1, Standing: stopped}}},
-		types.PathTrial:      types.Trial{Limited: true, Touched: []types.Touched{{Name: "nb", Standing: noticed}, {Name: "hog", Standing: types.Standing{Reasons: []types.Reason{types.ReasonTime}}}}},
-		types.PathAudit:      types.AuditEntry{User: types.ClusterUser, Owner: "bob", Object: "nb", Args: "for=train&reason=time&user=alice"},
+		protocol.PathQueue:   []protocol.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &protocol.Prospect{Beyond: true}}},
+		"/ddocker/why/nb":    protocol.Explanation{Name: "nb", Standing: &noticed},
+		"/ddocker/why/train": protocol.Explanation{Prospect: prospect, Hosts: []protocol.HostReason{{InWay: []protocol.InWay{{Name: "db", Standing: &protocol.Standing{Exempt: protocol.ExemptCompose}}}}}},
+		protocol.PathJobs:    []protocol.Job{{Name: "lr", Stop: stop, StopOf: "lr-3"}},
+		"/ddocker/jobs/lr":   protocol.Job{Members: []protocol.Member{{Name: "lr-1", State: protocol.JobWaits, Retried: 1, Standing: stopped}}},
+		protocol.PathTrial:   protocol.Trial{Limited: true, Touched: []protocol.Touched{{Name: "nb", Standing: noticed}, {Name: "hog", Standing: protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonTime}}}}},
+		protocol.PathAudit:   protocol.AuditEntry{User: protocol.ClusterUser, Owner: "bob", Object: "nb", Args: "for=train&reason=time&user=alice"},
 	} {
 		g.answers(route, http.StatusOK, asJSON(answer))
 	}
@@ -105,7 +105,7 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 func TestStartPassesOnTheWarningAboutTheShare(t *testing.T) {
 	g := newAgent(t)
 	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.Header().Set(protocol.HeaderWarning, "bob%20has%202")
 		w.WriteHeader(http.StatusNoContent)
 	})
 	for _, args := range [][]string{{"start", "nb"}, {"start", "--time", "2h", "nb"}} {
@@ -118,12 +118,12 @@ func TestStartPassesOnTheWarningAboutTheShare(t *testing.T) {
 func TestTheWarningAboutTheShareComesOnce(t *testing.T) {
 	g := newAgent(t)
 	g.HandleFunc("POST /containers/create", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.Header().Set(protocol.HeaderWarning, "bob%20has%202")
 		w.WriteHeader(http.StatusCreated)
 		fmt.Fprint(w, `{"Id":"nb","Warnings":["bob has 2"]}`)
 	})
 	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(types.HeaderWarning, "bob%20has%202")
+		w.Header().Set(protocol.HeaderWarning, "bob%20has%202")
 		w.WriteHeader(http.StatusNoContent)
 	})
 	if got := g.runs(t, "", "run", "-d", "busybox"); got.stderr != "WARNING: bob has 2\n" {
@@ -134,9 +134,9 @@ func TestTheWarningAboutTheShareComesOnce(t *testing.T) {
 func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	g := newAgent(t)
 	var looks, readings atomic.Int32
-	away := &types.Stop{Stage: types.StopStopped, Reason: types.ReasonSpare, At: longAgo}
+	away := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonSpare, At: longAgo}
 	g.HandleFunc("/ddocker/jobs/llm", func(w http.ResponseWriter, _ *http.Request) {
-		job := types.Job{Name: "llm", Nodes: 1, Runs: 1, Members: []types.Member{{Name: "llm-0", Host: "h1"}}}
+		job := protocol.Job{Name: "llm", Nodes: 1, Runs: 1, Members: []protocol.Member{{Name: "llm-0", Host: "h1"}}}
 		if n := looks.Add(1); n == 2 || n == 3 {
 			job.Stop = away
 		}
@@ -155,16 +155,16 @@ func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 
 func TestAWaitNamesAllThatMakeWay(t *testing.T) {
 	g := newAgent(t)
-	away := &types.Standing{Stop: &types.Stop{Stage: types.StopStopped, Reason: types.ReasonSpare, At: longAgo}}
+	away := &protocol.Standing{Stop: &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonSpare, At: longAgo}}
 	var looks atomic.Int32 // at the second job, which the first one outlasts
 	g.HandleFunc("/ddocker/jobs/first", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, asJSON(types.Job{Name: "first", Done: 1, Runs: max(0, 3-int(looks.Load()))}))
+		fmt.Fprint(w, asJSON(protocol.Job{Name: "first", Done: 1, Runs: max(0, 3-int(looks.Load()))}))
 	})
 	g.HandleFunc("/ddocker/jobs/lr", func(w http.ResponseWriter, _ *http.Request) {
-		job := types.Job{Name: "lr", Done: 2}
+		job := protocol.Job{Name: "lr", Done: 2}
 		if looks.Add(1) < 3 {
-			job = types.Job{Name: "lr", Waits: 2, Stop: away.Stop, StopOf: "lr-1"}
-			job.Members = []types.Member{{Name: "lr-1", State: types.JobWaits, Standing: away}, {Name: "lr-2", State: types.JobWaits, Standing: away}}
+			job = protocol.Job{Name: "lr", Waits: 2, Stop: away.Stop, StopOf: "lr-1"}
+			job.Members = []protocol.Member{{Name: "lr-1", State: protocol.JobWaits, Standing: away}, {Name: "lr-2", State: protocol.JobWaits, Standing: away}}
 		}
 		fmt.Fprint(w, asJSON(job))
 	})

@@ -8,15 +8,15 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // backupRow is a row of "ddocker backup".
 type backupRow struct{ Name, ID, Owner, State, Every, Host, Age, Size, Note string }
 
 func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) error {
-	var list []types.ListedBackup
-	if err := cluster.get(ctx, types.PathBackups, nil, &list); err != nil {
+	var list []protocol.ListedBackup
+	if err := cluster.get(ctx, protocol.PathBackups, nil, &list); err != nil {
 		return err
 	}
 	rows := make([]backupRow, len(list))
@@ -25,7 +25,7 @@ func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) e
 		if b.Host != "" {
 			rows[i].Host, rows[i].Age, rows[i].Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), diskSize(b.Bytes)
 		}
-		notes := noteBackup(&types.ContainerExtra{Backup: &b.Backup}, time.Now())
+		notes := noteBackup(&protocol.ContainerExtra{Backup: &b.Backup}, time.Now())
 		if b.LacksVolume {
 			notes = append(notes, "a volume is not in the copy")
 		}
@@ -40,10 +40,10 @@ func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) e
 // tellLastCopies names the copies of the lost and removed containers that have a name or ID. A newer container of that name
 // would hide them.
 func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref string) {
-	var list []types.ListedBackup
-	cluster.get(ctx, types.PathBackups, nil, &list) // an older agent has no such list
+	var list []protocol.ListedBackup
+	cluster.get(ctx, protocol.PathBackups, nil, &list) // an older agent has no such list
 	for _, b := range list {
-		isGone := b.State == types.BackupLost || b.State == types.BackupRemoved
+		isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
 		if isGone && isNamed && b.Host != "" {
 			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" starts it`, b.ID)
@@ -57,9 +57,9 @@ func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref strin
 
 // endBackup ends a backup. On a terminal it asks before it removes what may be the last copy.
 func (a *app) endBackup(ctx context.Context, cluster *connection, name string, force bool) error {
-	path := types.FillPath(types.PathBackup, name)
+	path := protocol.FillPath(protocol.PathBackup, name)
 	err := cluster.delete(ctx, path, forced(force))
-	if refusalKind(err) == types.KindLastCopy && isTerminal(a.Stdin) {
+	if refusalKind(err) == protocol.KindLastCopy && isTerminal(a.Stdin) {
 		fmt.Fprintf(a.Stderr, "WARNING! This deletes what may be the last copy of the files of %s.\n", name)
 		if yes, _ := a.askToContinue(ctx, "--force"); yes {
 			err = cluster.delete(ctx, path, forced(true))

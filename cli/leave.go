@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func newLeave(a *app) *cobra.Command {
@@ -39,12 +39,12 @@ func (a *app) leave(ctx context.Context, force bool) error {
 	if err != nil {
 		return err
 	}
-	var d types.Departure
-	if err := cluster.get(ctx, types.PathLeave, nil, &d); err != nil {
+	var d protocol.Departure
+	if err := cluster.get(ctx, protocol.PathLeave, nil, &d); err != nil {
 		return err
 	}
 	a.printDeparture(d)
-	if err := cluster.decode(ctx, http.MethodPost, types.PathLeave, forced(force), &d); err != nil {
+	if err := cluster.decode(ctx, http.MethodPost, protocol.PathLeave, forced(force), &d); err != nil {
 		return err
 	}
 	for _, warning := range d.Warnings {
@@ -81,8 +81,8 @@ func (a *app) nodeRm(ctx context.Context, force bool, names []string) error {
 		return err
 	}
 	return a.each(ctx, names, func(name string) error {
-		var d types.Departure
-		if err := cluster.decode(ctx, http.MethodDelete, types.FillPath(types.PathNode, url.PathEscape(name)), forced(force), &d); err != nil {
+		var d protocol.Departure
+		if err := cluster.decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), forced(force), &d); err != nil {
 			return err
 		}
 		a.printDeparture(d)
@@ -99,7 +99,7 @@ func forced(force bool) url.Values {
 }
 
 // printDeparture lists what the cluster loses when the host leaves.
-func (a *app) printDeparture(d types.Departure) {
+func (a *app) printDeparture(d protocol.Departure) {
 	var containers []string
 	for _, c := range d.Containers {
 		if !slices.Contains(d.Copied, c.Name) {

@@ -20,9 +20,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
 	"ddocker/cli/tunnel"
+	"ddocker/protocol"
 )
 
 const (
@@ -138,7 +138,7 @@ func (a *app) loginThroughSSH(ctx context.Context, address string) error {
 }
 
 // askForLogin sends the request through ssh to the host's socket, where the kernel tells who sends it.
-func (a *app) askForLogin(ctx context.Context, e endpoint, query url.Values) (granted types.Login, err error) {
+func (a *app) askForLogin(ctx context.Context, e endpoint, query url.Values) (granted protocol.Login, err error) {
 	host, err := dockerssh.ParseURL(e.String())
 	if err != nil {
 		return granted, err
@@ -167,15 +167,15 @@ func (a *app) askForLogin(ctx context.Context, e endpoint, query url.Values) (gr
 	}
 	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return session.Conn(), nil }, DisableKeepAlives: true}
 	cluster := &connection{http: &http.Client{Transport: transport}, name: userAgent(a.Version)}
-	err = cluster.decode(ctx, http.MethodPost, types.PathLogin, query, &granted)
-	if refusalKind(err) == types.KindNoRoute {
+	err = cluster.decode(ctx, http.MethodPost, protocol.PathLogin, query, &granted)
+	if refusalKind(err) == protocol.KindNoRoute {
 		err = fmt.Errorf("the ddocker at %v is too old for this: ask an administrator to upgrade it, or for a file of \"ddocker user add\"", e)
 	}
 	return granted, err
 }
 
 // makeLoginFiles returns the files of a login by their names.
-func makeLoginFiles(e endpoint, key *userKey, granted types.Login) (map[string][]byte, error) {
+func makeLoginFiles(e endpoint, key *userKey, granted protocol.Login) (map[string][]byte, error) {
 	if len(granted.Addresses) == 0 {
 		return nil, errors.New("the cluster does not know the address of any host yet: try again in a moment")
 	}

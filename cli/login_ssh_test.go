@@ -23,7 +23,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // admitsSSH is called by the imitation of ssh. In the directory SSH_NOTES, it adds its arguments to the file "calls".
@@ -78,12 +78,12 @@ func newSite(t *testing.T) *site {
 	closed := httptest.NewServer(nil)
 	closed.Close()
 	s.answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1"}]`)
-	s.HandleFunc("POST "+types.PathLogin, func(w http.ResponseWriter, r *http.Request) {
+	s.HandleFunc("POST "+protocol.PathLogin, func(w http.ResponseWriter, r *http.Request) {
 		s.hash.Store(r.FormValue("hash"))
-		json.NewEncoder(w).Encode(types.Login{
+		json.NewEncoder(w).Encode(protocol.Login{
 			User: "alice", Expires: s.expires.Load().(time.Time), CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})),
 			Addresses: []string{closed.Listener.Addr().String(), server.Listener.Addr().String()},
-			Spares:    []types.SSHHost{{Name: "odd", Address: "$(id)"}, {Name: "gpu2", Address: "10.0.0.2"}},
+			Spares:    []protocol.SSHHost{{Name: "odd", Address: "$(id)"}, {Name: "gpu2", Address: "10.0.0.2"}},
 		})
 	})
 	return s
@@ -135,7 +135,7 @@ func TestALoginThroughSSHNeedsSSHOnce(t *testing.T) {
 		t.Error(err)
 	}
 	first := s.hash.Load().(string)
-	s.answers("GET "+types.PathUserKeys, http.StatusOK, `[{"ID":"`+first[:12]+`","User":"alice","Host":"gpu1","Machine":"mac"},{"ID":"f","User":"alice"}]`)
+	s.answers("GET "+protocol.PathUserKeys, http.StatusOK, `[{"ID":"`+first[:12]+`","User":"alice","Host":"gpu1","Machine":"mac"},{"ID":"f","User":"alice"}]`)
 	s.want(0, 0, "mac (this one)\n(a file)\n", "user", "keys", "--format", "{{.Machine}}")
 	s.want(1, 0, "Could not resolve hostname gpu9", "login", "ssh://gpu9")
 	s.want(1, 0, "shell would read", "login", "ssh://gpu1/a;b")
@@ -170,7 +170,7 @@ func oldAgent(t *testing.T) *agent {
 func TestBehindAJumpHostEachCommandHasOneSSH(t *testing.T) {
 	s := newSite(t)
 	s.walled.Store(true)
-	s.answers("DELETE "+types.PathUserKeys+"/{id}", http.StatusNoContent, "")
+	s.answers("DELETE "+protocol.PathUserKeys+"/{id}", http.StatusNoContent, "")
 	s.want(0, 2, "docker now uses the cluster at ssh://gpu1/", "login", "ssh://gpu1"+s.socket)
 	s.want(0, 1, "a\nb\n", "user", "keys", "revoke", "a", "b")
 	s.wantOneSearch()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // extendLogout lets docker's logout end the login to the cluster, or say that this login stays.
@@ -71,7 +71,7 @@ func (a *app) revokeLogin(ctx context.Context) error {
 	a.host, a.tried = a.loggedIn(), own // the login's cluster, whatever -H and the environment say
 	cluster, err := a.connect()
 	if err == nil {
-		_, err = cluster.read(ctx, http.MethodDelete, types.FillPath(types.PathUserKey, id), nil, nil)
+		_, err = cluster.read(ctx, http.MethodDelete, protocol.FillPath(protocol.PathUserKey, id), nil, nil)
 	}
 	if err != nil {
 		return fmt.Errorf(`the cluster has not confirmed that key %s is revoked, so a copy of it may still work: run "ddocker user keys revoke %[1]s" on a host (%s)`, id, describe(err))

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // stopTime bounds the question why a session in a container has ended.
@@ -38,17 +38,17 @@ func (a *app) showStop(ctx context.Context, exitCode int) (name string) {
 func (c *connection) explainStop(ctx context.Context, container string) (line, name string) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
-	var x types.Explanation
-	if c.get(ctx, types.FillPath(types.PathWhy, container), nil, &x) != nil {
+	var x protocol.Explanation
+	if c.get(ctx, protocol.FillPath(protocol.PathWhy, container), nil, &x) != nil {
 		return "", ""
 	}
-	var stop *types.Stop
+	var stop *protocol.Stop
 	if x.Standing != nil {
 		stop = x.Standing.Stop
 	} else if x.Prospect != nil {
 		stop = x.Prospect.MadeWay
 	}
-	if stop == nil || stop.Stage == types.StopNoticed {
+	if stop == nil || stop.Stage == protocol.StopNoticed {
 		return "", ""
 	}
 	return oneLine(x.Name + " " + turns.DescribeStop(stop, time.Now()) + `. Its files stay: see "ddocker why ` + x.Name + `"`), x.Name

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/moves"
+	"ddocker/protocol"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 )
 
 type moveOptions struct {
-	types.MoveRequest
+	protocol.MoveRequest
 	cpus   opts.NanoCPUs
 	memory opts.MemBytes
 	gpus   []string
@@ -108,13 +108,13 @@ func (o *moveOptions) read(c *cobra.Command, args []string) error {
 }
 
 // parseNewGPUs reads the GPUs that a container gets with a move.
-func parseNewGPUs(text string) (list []types.GPURequest, err error) {
+func parseNewGPUs(text string) (list []protocol.GPURequest, err error) {
 	if strings.EqualFold(text, "none") {
 		text = "0"
 	}
 	requests, err := parseGPUs(text)
 	for _, r := range requests {
-		list = append(list, types.GPURequest{Count: r.count, Devices: r.devices, Options: r.options})
+		list = append(list, protocol.GPURequest{Count: r.count, Devices: r.devices, Options: r.options})
 	}
 	return list, err
 }
@@ -131,10 +131,10 @@ type mover struct {
 
 func (m *mover) say(sentence string) { fmt.Fprintln(m.out, oneLine(sentence)) }
 
-func (m *mover) path() string { return types.FillPath(types.PathMove, m.name) }
+func (m *mover) path() string { return protocol.FillPath(protocol.PathMove, m.name) }
 
 // look returns the container's move. It waits a moment for another stage than known, unless that is empty.
-func (m *mover) look(ctx context.Context, known types.MoveStage) (now types.Move, err error) {
+func (m *mover) look(ctx context.Context, known protocol.MoveStage) (now protocol.Move, err error) {
 	query := url.Values{}
 	if known != "" {
 		query.Set("stage", string(known))
@@ -144,14 +144,14 @@ func (m *mover) look(ctx context.Context, known types.MoveStage) (now types.Move
 }
 
 func explainOldMover(err error) error {
-	if refusalKind(err) == types.KindNoRoute {
+	if refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + adviseUpgrade)
 	}
 	return err
 }
 
 // ask sends a request for a move. Terms are those of a start.
-func (m *mover) ask(ctx context.Context, r types.MoveRequest, terms url.Values) (plan types.MovePlan, err error) {
+func (m *mover) ask(ctx context.Context, r protocol.MoveRequest, terms url.Values) (plan protocol.MovePlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // the source counts the files
 	defer cancel()
 	body, _ := json.Marshal(r) // it always encodes
@@ -160,7 +160,7 @@ func (m *mover) ask(ctx context.Context, r types.MoveRequest, terms url.Values) 
 }
 
 // moveOrFollow follows the move that is under way if it may be the one that is asked for. Otherwise it asks for one.
-func (m *mover) moveOrFollow(ctx context.Context, r types.MoveRequest) error {
+func (m *mover) moveOrFollow(ctx context.Context, r protocol.MoveRequest) error {
 	now, err := m.look(ctx, "")
 	if err != nil {
 		return err
@@ -196,7 +196,7 @@ func (m *mover) start(ctx context.Context) error {
 }
 
 // move asks for a move, and follows it to its end.
-func (m *mover) move(ctx context.Context, r types.MoveRequest) error {
+func (m *mover) move(ctx context.Context, r protocol.MoveRequest) error {
 	plan, err := m.begin(ctx, r, nil)
 	if err == nil {
 		err = m.finish(ctx, &plan, r.DryRun)
@@ -208,7 +208,7 @@ func (m *mover) move(ctx context.Context, r types.MoveRequest) error {
 }
 
 // begin is ask, but leaves no move behind after Ctrl-C.
-func (m *mover) begin(ctx context.Context, r types.MoveRequest, terms url.Values) (types.MovePlan, error) {
+func (m *mover) begin(ctx context.Context, r protocol.MoveRequest, terms url.Values) (protocol.MovePlan, error) {
 	plan, err := m.ask(ctx, r, terms)
 	if err != nil && ctx.Err() != nil && !r.DryRun {
 		err = m.interrupt(ctx, false)
@@ -217,7 +217,7 @@ func (m *mover) begin(ctx context.Context, r types.MoveRequest, terms url.Values
 }
 
 // finish says what the plan is, and follows its move if it has one.
-func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) error {
+func (m *mover) finish(ctx context.Context, plan *protocol.MovePlan, dry bool) error {
 	for _, line := range moves.DescribePlan(plan, dry) {
 		m.say(line)
 	}
@@ -227,12 +227,12 @@ func (m *mover) finish(ctx context.Context, plan *types.MovePlan, dry bool) erro
 	if plan.ID == 0 {
 		return nil
 	}
-	return m.follow(ctx, types.Move{ID: plan.ID, Stage: types.MoveCopying, From: plan.From, To: plan.To}, plan.Bytes, plan.Running)
+	return m.follow(ctx, protocol.Move{ID: plan.ID, Stage: protocol.MoveCopying, From: plan.From, To: plan.To}, plan.Bytes, plan.Running)
 }
 
 // follow shows the progress of a move until it has ended, and says how. Bytes are those of the plan, and ran says that the
 // container has run then.
-func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran bool) error {
+func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran bool) error {
 	id, to := now.ID, now.To
 	bar := moves.NewProgress(raw(m.a.Stderr), isTerminal(m.a.Stderr), m.name, bytes, ran)
 	var stopped time.Time
@@ -254,7 +254,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 			bar.End()
 			return fmt.Errorf(`%s was not moved to %s, and another move has followed: see "ddocker why %[1]s"`, m.name, to)
 		case err == nil && next.ID >= id: // otherwise another agent has answered, and is behind
-			if answered = time.Now(); stopped.IsZero() && next.Stage != types.MoveCopying {
+			if answered = time.Now(); stopped.IsZero() && next.Stage != protocol.MoveCopying {
 				stopped = answered
 			}
 			changed := next.Stage != now.Stage
@@ -276,7 +276,7 @@ func (m *mover) follow(ctx context.Context, now types.Move, bytes int64, ran boo
 	if ran {
 		pause = time.Since(stopped)
 	}
-	for now.Watched && now.Stage == types.MoveDone {
+	for now.Watched && now.Stage == protocol.MoveDone {
 		select {
 		case <-time.After(watchPause):
 		case <-ctx.Done():
@@ -327,7 +327,7 @@ func (m *mover) cancel(ctx context.Context) error {
 		return err
 	case !cancelled:
 		m.say(moves.DescribePlace(m.name, &now) + ", and is not moving")
-	case now.Stage != types.MoveFailed || now.Unstarted != "":
+	case now.Stage != protocol.MoveFailed || now.Unstarted != "":
 		return errors.New(oneLine(moves.DescribeCancelled(m.name, &now)))
 	default:
 		m.say(moves.DescribeCancelled(m.name, &now))
@@ -337,11 +337,11 @@ func (m *mover) cancel(ctx context.Context) error {
 
 // abort cancels a move that is under way, and returns it when it has ended, which may be with its arrival. Tried is false if
 // none was under way.
-func (m *mover) abort(ctx context.Context) (now types.Move, tried bool, err error) {
+func (m *mover) abort(ctx context.Context) (now protocol.Move, tried bool, err error) {
 	if now, err = m.look(ctx, ""); err != nil || !now.Stage.IsUnderWay() {
 		return now, false, err
 	}
-	if _, err := m.cluster.read(ctx, http.MethodDelete, m.path(), nil, nil); err != nil && refusalKind(err) != types.KindConflict {
+	if _, err := m.cluster.read(ctx, http.MethodDelete, m.path(), nil, nil); err != nil && refusalKind(err) != protocol.KindConflict {
 		return now, true, err
 	}
 	for id := now.ID; err == nil && now.ID == id && now.Stage.IsUnderWay(); {

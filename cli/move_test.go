@@ -12,21 +12,21 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/moves"
+	"ddocker/protocol"
 )
 
 const nbMove = "/ddocker/containers/nb/move"
 
 var (
-	nbPlan    = types.MovePlan{ID: 7, Name: "nb", From: "gpu2", To: "gpu3", Running: true, Bytes: 1200e6, Volumes: []string{"work"}}
-	nbCopying = types.Move{ID: 7, Stage: types.MoveCopying, From: "gpu2", To: "gpu3", Host: "gpu2", Received: 812e6}
-	nbArrived = types.Move{ID: 7, Stage: types.MoveDone, From: "gpu2", To: "gpu3", Host: "gpu3", Runs: true, GPUs: []types.NamedCard{{Index: "1", Model: "A100"}}}
-	nbBack    = types.Move{ID: 7, Stage: types.MoveFailed, From: "gpu2", To: "gpu3", Host: "gpu2", Runs: true, Why: "it was cancelled"}
+	nbPlan    = protocol.MovePlan{ID: 7, Name: "nb", From: "gpu2", To: "gpu3", Running: true, Bytes: 1200e6, Volumes: []string{"work"}}
+	nbCopying = protocol.Move{ID: 7, Stage: protocol.MoveCopying, From: "gpu2", To: "gpu3", Host: "gpu2", Received: 812e6}
+	nbArrived = protocol.Move{ID: 7, Stage: protocol.MoveDone, From: "gpu2", To: "gpu3", Host: "gpu3", Runs: true, GPUs: []protocol.NamedCard{{Index: "1", Model: "A100"}}}
+	nbBack    = protocol.Move{ID: 7, Stage: protocol.MoveFailed, From: "gpu2", To: "gpu3", Host: "gpu2", Runs: true, Why: "it was cancelled"}
 )
 
 // showsMoves answers the looks at nb's move with these, one after the other, and then with the last again.
-func (g *agent) showsMoves(all ...types.Move) {
+func (g *agent) showsMoves(all ...protocol.Move) {
 	var mu sync.Mutex
 	g.HandleFunc("GET "+nbMove, func(w http.ResponseWriter, _ *http.Request) {
 		mu.Lock()
@@ -39,7 +39,7 @@ func (g *agent) showsMoves(all ...types.Move) {
 
 func (g *agent) plansMoves() {
 	g.HandleFunc("POST "+nbMove, func(w http.ResponseWriter, r *http.Request) {
-		var asked types.MoveRequest
+		var asked protocol.MoveRequest
 		plan := nbPlan
 		if json.NewDecoder(r.Body).Decode(&asked); asked.DryRun || asked.Wait {
 			plan.ID = 0
@@ -52,7 +52,7 @@ func (g *agent) plansMoves() {
 func TestMoveSaysWhatTravelsAndWhereItRuns(t *testing.T) {
 	g := newAgent(t)
 	g.plansMoves()
-	g.showsMoves(types.Move{}, nbCopying, types.Move{ID: 7, Stage: types.MoveSwitching}, nbArrived)
+	g.showsMoves(protocol.Move{}, nbCopying, protocol.Move{ID: 7, Stage: protocol.MoveSwitching}, nbArrived)
 	got := g.runs(t, "", "move", "--gpus", "1:A100", "--cpus", "1.5", "-m", "0", "nb", "gpu3")
 	wantWords(t, got.stdout, "nb goes from gpu2 to gpu3: 1.2GB of its own (with volume work)\n", "memory does not travel", "nb runs on gpu3 with GPU 1 (A100), after a pause of ")
 	if got.code != 0 || !strings.HasSuffix(got.stderr, "nb: stopping for the last bytes\n") {
@@ -74,7 +74,7 @@ func TestMoveSaysWhatTravelsAndWhereItRuns(t *testing.T) {
 func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
 	unstarted := nbArrived
 	unstarted.Runs, unstarted.Unstarted = false, "no such device"
-	for want, end := range map[string]types.Move{
+	for want, end := range map[string]protocol.Move{
 		"nb was not moved: it was cancelled. nb runs on gpu2":                        nbBack,
 		"nb has arrived on gpu3 with its files, but did not start: no such device. ": unstarted,
 	} {
@@ -89,7 +89,7 @@ func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
 
 func TestMoveFailsIfAnotherOneFollowsItsFailure(t *testing.T) {
 	g := newAgent(t)
-	g.showsMoves(nbCopying, types.Move{ID: 9, Stage: types.MoveCopying, From: "gpu2", To: "gpu4", Host: "gpu2"})
+	g.showsMoves(nbCopying, protocol.Move{ID: 9, Stage: protocol.MoveCopying, From: "gpu2", To: "gpu4", Host: "gpu2"})
 	g.runs(t, "", "move", "nb", "gpu3").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", "nb was not moved to gpu3")
 }
 
@@ -97,7 +97,7 @@ func TestMoveStartsAfterTheMoveThatItFollows(t *testing.T) {
 	g := newAgent(t)
 	early := nbCopying
 	early.Early = true
-	g.showsMoves(early, types.Move{ID: 7, Stage: types.MoveDone, Host: "gpu3"}, nbArrived)
+	g.showsMoves(early, protocol.Move{ID: 7, Stage: protocol.MoveDone, Host: "gpu3"}, nbArrived)
 	g.answers("POST /containers/nb/start", http.StatusNoContent, "")
 	got := g.runs(t, "", "move", "--start", "nb")
 	if wantWords(t, got.stdout, "runs on until the time of the drain", "nb runs on gpu3"); got.code != 0 || !g.received("POST /containers/nb/start") {
@@ -117,13 +117,13 @@ func TestAMoveNamesTheHostsThatItWaitsFor(t *testing.T) {
 		t.Error("it gives up although the hosts are back")
 	}
 	g := newAgent(t)
-	g.showsMoves(types.Move{ID: 7, Stage: types.MoveSwitching, Silent: []string{"gpu3"}})
-	g.refuses("DELETE "+nbMove, types.KindConflict, "it has arrived")
+	g.showsMoves(protocol.Move{ID: 7, Stage: protocol.MoveSwitching, Silent: []string{"gpu3"}})
+	g.refuses("DELETE "+nbMove, protocol.KindConflict, "it has arrived")
 	g.runs(t, "", "move", "--cancel", "nb").wants(t, 1, "", "Too late to cancel", "waiting for gpu3, which does not answer")
 }
 
 func TestAnInterruptCancelsAMove(t *testing.T) {
-	for want, end := range map[string]types.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, it has arrived: nb runs on gpu3": nbArrived} {
+	for want, end := range map[string]protocol.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, it has arrived: nb runs on gpu3": nbArrived} {
 		g := newAgent(t)
 		ctx, interrupt := context.WithCancel(t.Context())
 		g.HandleFunc("GET "+nbMove, func(w http.ResponseWriter, r *http.Request) {
@@ -166,8 +166,8 @@ func TestTheProgressOfAMove(t *testing.T) {
 func TestStartGivesOneReasonOnce(t *testing.T) {
 	const beyond = "kim would have 4 GPUs"
 	g := newAgent(t)
-	g.refuses("POST /containers/nb/start", types.KindFull, beyond)
-	g.refuses("POST "+nbMove, types.KindFull, beyond)
+	g.refuses("POST /containers/nb/start", protocol.KindFull, beyond)
+	g.refuses("POST "+nbMove, protocol.KindFull, beyond)
 	if got := g.runs(t, "", "start", "--move", "nb"); got.code != 1 || strings.Count(got.stderr, beyond) != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -176,7 +176,7 @@ func TestStartGivesOneReasonOnce(t *testing.T) {
 func TestStartOffersAHostWithRoom(t *testing.T) {
 	const full = "container nb cannot start on host gpu2"
 	g := newAgent(t)
-	g.refuses("POST /containers/nb/start", types.KindFull, full)
+	g.refuses("POST /containers/nb/start", protocol.KindFull, full)
 	g.plansMoves()
 	g.showsMoves(nbArrived)
 	g.runs(t, "", "start", "nb").wants(t, 1, "", full+`. gpu3 has room: "ddocker start --move nb" moves it there (1.2GB). Add --wait to stand in line`)
@@ -186,7 +186,7 @@ func TestStartOffersAHostWithRoom(t *testing.T) {
 	u.types("\n")
 	u.waitsFor("nb runs on gpu3")
 	u.leavesWith(0)
-	var asked types.MoveRequest
+	var asked protocol.MoveRequest
 	if g.body(t, "POST "+nbMove, &asked); asked.Host != "gpu3" || !asked.Start || asked.DryRun {
 		t.Errorf("%+v", asked)
 	}
@@ -196,7 +196,7 @@ func TestStartOnADrainedHostAsksOnlyAPerson(t *testing.T) {
 	g := newAgent(t)
 	g.answers("POST /containers/nb/start", http.StatusNoContent, "")
 	g.plansMoves()
-	g.showsMoves(types.Move{Host: "gpu2", Drained: true})
+	g.showsMoves(protocol.Move{Host: "gpu2", Drained: true})
 	if g.runs(t, "", "start", "nb").wants(t, 0, "nb\n"); !slices.Equal(g.changes(), []string{"POST /containers/nb/start"}) {
 		t.Errorf("a script has asked for %q", g.changes())
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func newNode(a *app) *cobra.Command {
@@ -28,7 +28,7 @@ func newNodeActivate(a *app) *cobra.Command {
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.eachDone(c.Context(), args, http.MethodPost, types.PathNodeActivate)
+			return a.eachDone(c.Context(), args, http.MethodPost, protocol.PathNodeActivate)
 		},
 	}
 }
@@ -41,7 +41,7 @@ func (a *app) eachDone(ctx context.Context, names []string, method, path string)
 		return err
 	}
 	return a.each(ctx, names, func(name string) error {
-		if _, err := cluster.read(ctx, method, types.FillPath(path, url.PathEscape(name)), nil, nil); err != nil {
+		if _, err := cluster.read(ctx, method, protocol.FillPath(path, url.PathEscape(name)), nil, nil); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Stdout, name)
@@ -81,7 +81,7 @@ func (a *app) labelNode(ctx context.Context, name string, labels map[string]stri
 	if err != nil {
 		return fmt.Errorf("write the labels: %w", err)
 	}
-	if _, err := cluster.read(ctx, http.MethodPost, types.FillPath(types.PathNodeLabels, url.PathEscape(name)), nil, body); err != nil {
+	if _, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNodeLabels, url.PathEscape(name)), nil, body); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.Stdout, name)
@@ -106,5 +106,5 @@ func newNodeInspect(a *app) *cobra.Command {
 
 func (c *connection) inspectNode(ctx context.Context, name string) (object, error) {
 	var fields map[string]any
-	return c.object(ctx, types.FillPath(types.PathNode, url.PathEscape(name)), &fields)
+	return c.object(ctx, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), &fields)
 }

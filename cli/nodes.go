@@ -11,15 +11,15 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // nodeRow is one node, as templates and --format json see it.
 type nodeRow struct {
 	Address    string
 	CUDA       string
-	Cards      []types.NodeCard
+	Cards      []protocol.NodeCard
 	Containers string
 	Cores      string
 	Driver     string
@@ -83,16 +83,16 @@ func (a *app) nodes(ctx context.Context, l listing, verbose bool) error {
 	}
 	if verbose {
 		t.columns += "\t{{.Store}}"
-		if slices.ContainsFunc(nodes, func(n types.Node) bool { return n.Driver != "" }) {
+		if slices.ContainsFunc(nodes, func(n protocol.Node) bool { return n.Driver != "" }) {
 			t.columns += "\t{{.Driver}}\t{{.CUDA}}"
 		}
 	}
 	return write(a.Stdout, t, l, rows)
 }
 
-func (c *connection) nodes(ctx context.Context) ([]types.Node, error) {
-	var list []types.Node
-	err := c.get(ctx, types.PathNodes, nil, &list)
+func (c *connection) nodes(ctx context.Context) ([]protocol.Node, error) {
+	var list []protocol.Node
+	err := c.get(ctx, protocol.PathNodes, nil, &list)
 	return list, err
 }
 
@@ -109,7 +109,7 @@ func nodeTable() table {
 }
 
 // newNodeRow returns the node's row; resources are written as free/total.
-func newNodeRow(n types.Node) nodeRow {
+func newNodeRow(n protocol.Node) nodeRow {
 	return nodeRow{
 		Address:    n.Address,
 		Cards:      n.GPUs,
@@ -131,7 +131,7 @@ func newNodeRow(n types.Node) nodeRow {
 }
 
 // countModels counts the free cards and all cards of each model: "1/2 TITAN Xp, 0/1 A100-SXM4-80GB".
-func countModels(n types.Node) string {
+func countModels(n protocol.Node) string {
 	var models []string
 	free, all := map[string]int{}, map[string]int{}
 	for _, card := range n.GPUs {
@@ -150,7 +150,7 @@ func countModels(n types.Node) string {
 }
 
 // explainClosed explains why the host, or any of its cards, takes no new containers.
-func explainClosed(n types.Node) string {
+func explainClosed(n protocol.Node) string {
 	var reasons []string
 	if n.Reason != "" {
 		reasons = append(reasons, n.Reason)

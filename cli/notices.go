@@ -13,7 +13,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -60,23 +60,23 @@ func (a *app) showNotices(ctx context.Context, c *cobra.Command, stopped string)
 	}
 	asking, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
-	var list []types.Notice
-	if cluster.get(asking, types.PathUnseen, nil, &list) != nil || len(list) == 0 {
+	var list []protocol.Notice
+	if cluster.get(asking, protocol.PathUnseen, nil, &list) != nil || len(list) == 0 {
 		return
 	}
 	_, told := formatNotices(list, time.Now())
-	lines, _ := formatNotices(slices.DeleteFunc(list, func(n types.Notice) bool { return n.Event == types.NoticeMadeWay && n.Container == stopped }), time.Now())
+	lines, _ := formatNotices(slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticeMadeWay && n.Container == stopped }), time.Now())
 	fmt.Fprint(a.Stderr, lines)
 	body, _ := json.Marshal(told) // strings always encode
 	telling, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
-	cluster.read(telling, http.MethodPost, types.PathUnseen, nil, body) // otherwise they are shown once more
+	cluster.read(telling, http.MethodPost, protocol.PathUnseen, nil, body) // otherwise they are shown once more
 }
 
 // formatNotices returns the lines for a list that has the oldest first, and the IDs of those that are done with. It
 // prefers warnings of a stop, and then the newest. The others are counted.
-func formatNotices(list []types.Notice, now time.Time) (lines string, told []string) {
-	var warnings, others []types.Notice
+func formatNotices(list []protocol.Notice, now time.Time) (lines string, told []string) {
+	var warnings, others []protocol.Notice
 	for _, n := range list {
 		if told = append(told, n.ID); n.Event.WarnsOfStop() {
 			warnings = append(warnings, n)

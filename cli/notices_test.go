@@ -11,7 +11,7 @@ import (
 
 	"github.com/creack/pty"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // typeCommand runs a command whose standard error is a terminal, and returns its exit code and what that shows.
@@ -41,8 +41,8 @@ func typeCommand(t *testing.T, environment map[string]string, stdout io.Writer, 
 func newAgentWithNotice(t *testing.T) *agent {
 	g := newAgent(t)
 	g.answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1"}]`)
-	g.answers("GET "+types.PathUnseen, http.StatusOK, `[{"ID":"a","Text":"job x\u001b[2J\n is done"}]`)
-	g.answers("POST "+types.PathUnseen, http.StatusNoContent, "")
+	g.answers("GET "+protocol.PathUnseen, http.StatusOK, `[{"ID":"a","Text":"job x\u001b[2J\n is done"}]`)
+	g.answers("POST "+protocol.PathUnseen, http.StatusNoContent, "")
 	return g
 }
 
@@ -54,7 +54,7 @@ func TestNoticesComeBelowTheOutputOnATerminal(t *testing.T) {
 		t.Errorf("%d: %q", code, shown)
 	}
 	var told []string
-	if g.body(t, "POST "+types.PathUnseen, &told); !slices.Equal(told, []string{"a"}) {
+	if g.body(t, "POST "+protocol.PathUnseen, &told); !slices.Equal(told, []string{"a"}) {
 		t.Errorf("the agent gets %q", told)
 	}
 	if code, shown := typeCommand(t, environment, nil, "top", "nosuch"); code != 1 || !strings.HasPrefix(shown, "Error: ") || !strings.HasSuffix(shown, line) {
@@ -70,14 +70,14 @@ func TestNoticesAreNotAskedForElsewhere(t *testing.T) {
 	typeCommand(t, environment, nil, "__complete", "node", "drain", "")
 	typeCommand(t, environment, nil, "config", "template")
 	typeCommand(t, map[string]string{"DDOCKER_HOST": g.socket, "DDOCKER_NOTICES": "off"}, nil, "nodes")
-	if g.received("GET " + types.PathUnseen) {
+	if g.received("GET " + protocol.PathUnseen) {
 		t.Error(g.asked)
 	}
 }
 
 func TestAnOlderOrStuckAgentHasNoNotices(t *testing.T) {
 	older, stuck := newAgent(t), newAgent(t)
-	stuck.HandleFunc(types.PathUnseen, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	stuck.HandleFunc(protocol.PathUnseen, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	for _, g := range []*agent{older, stuck} {
 		g.answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1"}]`)
 		u := g.sitsDown(t, "nodes", "-q")
@@ -92,7 +92,7 @@ func TestAnOlderOrStuckAgentHasNoNotices(t *testing.T) {
 func TestNoticesNeedNoSecondLogin(t *testing.T) {
 	s := newSite(t)
 	g := newAgentWithNotice(t)
-	g.HandleFunc("GET "+types.PathSettings, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") })
+	g.HandleFunc("GET "+protocol.PathSettings, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") })
 	environment := map[string]string{"DDOCKER_HOST": "ssh://gpu1" + g.socket}
 	_, open := typeCommand(t, environment, nil, "nodes", "-q")
 	_, closed := typeCommand(t, environment, nil, "config", "show")
@@ -103,9 +103,9 @@ func TestNoticesNeedNoSecondLogin(t *testing.T) {
 
 func TestManyNoticesAreCounted(t *testing.T) {
 	now := time.Now()
-	list := []types.Notice{{ID: "w", Event: types.NoticeMakeWay, User: "bob", At: now.Add(-100 * time.Hour), Due: now, Text: "warning"}}
+	list := []protocol.Notice{{ID: "w", Event: protocol.NoticeMakeWay, User: "bob", At: now.Add(-100 * time.Hour), Due: now, Text: "warning"}}
 	for i := range 7 {
-		list = append(list, types.Notice{ID: fmt.Sprint(i), User: "bob", At: now.Add(time.Duration(i-6) * 24 * time.Hour), Text: fmt.Sprint("n", i)})
+		list = append(list, protocol.Notice{ID: fmt.Sprint(i), User: "bob", At: now.Add(time.Duration(i-6) * 24 * time.Hour), Text: fmt.Sprint("n", i)})
 	}
 	lines, told := formatNotices(list, now)
 	want := "! 3 more notices: see \"ddocker web\", or \"ddocker ps -a\" and \"ddocker jobs\"\n! 3 days ago: n3\n! 2 days ago: n4\n! 24 hours ago: n5\n! n6\n! warning\n"

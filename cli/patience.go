@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // patience has the flags for containers that may have to wait.
@@ -32,13 +32,13 @@ func (p *patience) patienceFlags(c *cobra.Command) {
 // labels adds the labels for the flags.
 func (p *patience) labels(to map[string]string) {
 	if p.wait {
-		to[types.LabelWait] = ""
+		to[protocol.LabelWait] = ""
 	}
 	if p.spare {
-		to[types.LabelSpare] = ""
+		to[protocol.LabelSpare] = ""
 	}
 	if p.time != "" {
-		to[types.LabelTime] = p.time
+		to[protocol.LabelTime] = p.time
 	}
 }
 
@@ -65,12 +65,12 @@ func (a *app) offerToWait(ctx context.Context, refusal error, out io.Writer) err
 
 // standing returns the position in line, from 1, of the container with this ID or name, and its entry. The
 // position is 0 if it does not wait.
-func (c *connection) standing(ctx context.Context, id string) (position int, w types.Waiting, err error) {
+func (c *connection) standing(ctx context.Context, id string) (position int, w protocol.Waiting, err error) {
 	line, err := c.queue(ctx)
 	if err != nil {
 		return 0, w, err
 	}
-	at := slices.IndexFunc(line, func(w types.Waiting) bool { return w.ID == id || w.Name == id })
+	at := slices.IndexFunc(line, func(w protocol.Waiting) bool { return w.ID == id || w.Name == id })
 	if at < 0 {
 		return 0, w, nil
 	}
@@ -116,12 +116,12 @@ func (a *app) startOn(ctx context.Context, c *connection, p *patience, name stri
 // awaitStart returns when a container that its create has put in line has been started. It never starts the
 // container a second time.
 func (c *connection) awaitStart(ctx context.Context, id string) error {
-	return c.sendPatiently(ctx, "/containers/"+id+"/start", url.Values{types.LabelWait: {""}, "joined": {"1"}})
+	return c.sendPatiently(ctx, "/containers/"+id+"/start", url.Values{protocol.LabelWait: {""}, "joined": {"1"}})
 }
 
 // awaitPlace returns when a container that does not run has a place, however long that takes.
 func (c *connection) awaitPlace(ctx context.Context, p *patience, name string) error {
-	return c.sendPatiently(ctx, types.FillPath(types.PathQueueAwait, name), p.query())
+	return c.sendPatiently(ctx, protocol.FillPath(protocol.PathQueueAwait, name), p.query())
 }
 
 // query returns the labels for the flags as a query.

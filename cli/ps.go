@@ -13,17 +13,19 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // containerSummary is one element of /containers/json, with the cluster's additions.
 type containerSummary struct {
 	container.Summary
-	Ddocker types.ContainerExtra
+	Ddocker protocol.ContainerExtra
 }
 
 // host returns the name of the container's host.
-func (c *containerSummary) host() string { return firstOf(c.Ddocker.Node, c.Labels[types.LabelNode]) }
+func (c *containerSummary) host() string {
+	return firstOf(c.Ddocker.Node, c.Labels[protocol.LabelNode])
+}
 
 type psOptions struct {
 	listing
@@ -167,6 +169,6 @@ func (c *connection) containers(ctx context.Context, query url.Values) (containe
 	if err == nil {
 		err = understand(path, text, &list.rows)
 	}
-	list.gpus, _ = strconv.Atoi(header.Get(types.HeaderGPUs)) // the header is missing without GPUs: 0
+	list.gpus, _ = strconv.Atoi(header.Get(protocol.HeaderGPUs)) // the header is missing without GPUs: 0
 	return list, err
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // completeOptions asks for the options that no flag has set. It reads nothing if all are set. A command that says
@@ -78,7 +78,7 @@ func askPorts(ctx context.Context, _ *connection, o *createOptions, p *prompt) e
 		return nil
 	}
 	q := question{"Input the number of ports (default: 1): ", "--ports"}
-	n, err := ask(ctx, p, q, numberBelow(types.MaxPorts+1, 1))
+	n, err := ask(ctx, p, q, numberBelow(protocol.MaxPorts+1, 1))
 	o.ports = strconv.Itoa(n)
 	return err
 }

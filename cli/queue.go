@@ -10,8 +10,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // waitingRow is one container in line as templates and --format json see it.
@@ -73,8 +73,8 @@ func (a *app) queue(ctx context.Context, o listing) error {
 	return write(a.Stdout, t, o, rows)
 }
 
-func (c *connection) queue(ctx context.Context) (line []types.Waiting, err error) {
-	err = c.get(ctx, types.PathQueue, nil, &line)
+func (c *connection) queue(ctx context.Context) (line []protocol.Waiting, err error) {
+	err = c.get(ctx, protocol.PathQueue, nil, &line)
 	return line, err
 }
 
@@ -108,7 +108,7 @@ func newQueueFirst(a *app) *cobra.Command {
 			if all {
 				query.Set("all", "1")
 			}
-			if _, err := cluster.read(c.Context(), http.MethodPost, types.FillPath(types.PathQueueFirst, args[0]), query, nil); err != nil {
+			if _, err := cluster.read(c.Context(), http.MethodPost, protocol.FillPath(protocol.PathQueueFirst, args[0]), query, nil); err != nil {
 				return err
 			}
 			fmt.Fprintln(a.Stdout, args[0])

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // peerRow is one server of the replicated log, as templates and --format json see it.
@@ -50,20 +50,20 @@ func newRaft(a *app) *cobra.Command {
 				if len(args) == 1 {
 					query.Set("to", args[0])
 				}
-				return a.raftDo(c.Context(), types.PathTransferLeader, query)
+				return a.raftDo(c.Context(), protocol.PathTransferLeader, query)
 			},
 		},
-		newVote(a, "promote", types.PathPromote, "always", "Make a host always vote on the log", "once it has caught up, it takes over the vote of a host that does not need one"),
-		newVote(a, "demote", types.PathDemote, "never", "Make a host never vote on the log", "another host takes over its vote first, if there is one"),
+		newVote(a, "promote", protocol.PathPromote, "always", "Make a host always vote on the log", "once it has caught up, it takes over the vote of a host that does not need one"),
+		newVote(a, "demote", protocol.PathDemote, "never", "Make a host never vote on the log", "another host takes over its vote first, if there is one"),
 		newSnapshot(a),
 	)
 }
 
-func (a *app) raftState(ctx context.Context) (types.Raft, error) {
-	var state types.Raft
+func (a *app) raftState(ctx context.Context) (protocol.Raft, error) {
+	var state protocol.Raft
 	cluster, err := a.connect()
 	if err == nil {
-		err = cluster.get(ctx, types.PathRaft, nil, &state)
+		err = cluster.get(ctx, protocol.PathRaft, nil, &state)
 	}
 	return state, err
 }

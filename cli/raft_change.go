@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // confirm says what is about to happen and asks whether to continue. Every answer except "y" means
@@ -30,9 +30,9 @@ func newVote(a *app, verb, route, word, short, effect string) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			path, what := route, fmt.Sprintf("Host %s will %s vote on the log: %s.", args[0], word, effect)
 			if auto {
-				path, what = types.PathAutomatic, fmt.Sprintf("The cluster will decide again whether host %s votes on the log.", args[0])
+				path, what = protocol.PathAutomatic, fmt.Sprintf("The cluster will decide again whether host %s votes on the log.", args[0])
 			}
-			return a.changeVote(c.Context(), types.FillPath(path, args[0]), what, yes)
+			return a.changeVote(c.Context(), protocol.FillPath(path, args[0]), what, yes)
 		},
 	}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not prompt for confirmation")
@@ -47,7 +47,7 @@ func (a *app) changeVote(ctx context.Context, path, what string, yes bool) error
 	if err != nil {
 		return err
 	}
-	var votes types.Votes
+	var votes protocol.Votes
 	if err := cluster.get(ctx, path, nil, &votes); err != nil {
 		return err
 	}

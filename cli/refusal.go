@@ -9,22 +9,22 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // kindWaits is no refusal: it is the kind of the answer to a create whose container stands in line.
-const kindWaits types.Kind = "waits"
+const kindWaits protocol.Kind = "waits"
 
 // adviseUpgrade ends the sentences about an agent that lacks something.
 const adviseUpgrade = `an admin can upgrade it with "ddocker setup --upgrade"`
 
 // kindOf returns the kind of an answer. Text is its message, or the warnings of a create.
-func kindOf(status int, h http.Header, text string) types.Kind {
+func kindOf(status int, h http.Header, text string) protocol.Kind {
 	switch {
-	case h.Get(types.HeaderWaits) == "true":
+	case h.Get(protocol.HeaderWaits) == "true":
 		return kindWaits
-	case h.Get(types.HeaderWaits) != "", h.Get(types.HeaderRefusal) != "":
-		return types.Kind(h.Get(types.HeaderRefusal))
+	case h.Get(protocol.HeaderWaits) != "", h.Get(protocol.HeaderRefusal) != "":
+		return protocol.Kind(h.Get(protocol.HeaderRefusal))
 	}
 	return parseKind(status, text)
 }
@@ -34,12 +34,12 @@ var passingLack = regexp.MustCompile(`(?s)(no host (has .*? free|can take a cont
 	`.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`)
 
 // parseKind tells the kind from the text, for a host of release 533faef or before, which sends no header.
-func parseKind(status int, text string) types.Kind {
+func parseKind(status int, text string) protocol.Kind {
 	switch {
 	case status == http.StatusServiceUnavailable && passingLack.MatchString(text):
-		return types.KindFull
+		return protocol.KindFull
 	case status == http.StatusNotFound && strings.HasPrefix(text, "page not found"): // also a plain engine's words
-		return types.KindNoRoute
+		return protocol.KindNoRoute
 	case status == http.StatusCreated && strings.Contains(text, " waits for room"):
 		return kindWaits
 	}
@@ -49,7 +49,7 @@ func parseKind(status int, text string) types.Kind {
 // apiError is an error response of a route, with the agent's own message.
 type apiError struct {
 	status  int
-	kind    types.Kind
+	kind    protocol.Kind
 	message string
 }
 
@@ -65,7 +65,7 @@ func (e *apiError) Unwrap() error {
 }
 
 // refusalKind returns the kind of the refusal that err is or wraps, or "".
-func refusalKind(err error) types.Kind {
+func refusalKind(err error) protocol.Kind {
 	if refusal, ok := errors.AsType[*apiError](err); ok {
 		return refusal.kind
 	}
@@ -73,7 +73,7 @@ func refusalKind(err error) types.Kind {
 }
 
 // isFull reports whether the cluster has no room for a container, and may have some later.
-func isFull(err error) bool { return refusalKind(err) == types.KindFull }
+func isFull(err error) bool { return refusalKind(err) == protocol.KindFull }
 
 // answerHead is the status and the headers of an answer, which Docker's client keeps to itself.
 type answerHead struct {
@@ -93,7 +93,7 @@ func (h *answerHead) withKind(err error) error {
 	if err == nil {
 		return nil
 	}
-	if kind := kindOf(h.status, h.header, err.Error()); kind == types.KindFull || kind == types.KindUnfit {
+	if kind := kindOf(h.status, h.header, err.Error()); kind == protocol.KindFull || kind == protocol.KindUnfit {
 		return &apiError{h.status, kind, err.Error()}
 	}
 	return err

@@ -7,16 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // refuses lets a route refuse for lack of room. An empty kind stands for a host of release 533faef.
-func (g *agent) refuses(route string, kind types.Kind, message string) {
+func (g *agent) refuses(route string, kind protocol.Kind, message string) {
 	g.HandleFunc(route, func(w http.ResponseWriter, _ *http.Request) {
 		if kind != "" {
-			w.Header().Set(types.HeaderRefusal, string(kind))
+			w.Header().Set(protocol.HeaderRefusal, string(kind))
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -27,11 +27,11 @@ func (g *agent) refuses(route string, kind types.Kind, message string) {
 func TestWaitingIsAdvisedOnlyWhereItHelps(t *testing.T) {
 	const full, small = "no host has 2 cores free: h1 has 1 core free", "no host has 9 cores free: h1 has only 4 cores in all"
 	for _, c := range []struct {
-		kind    types.Kind
+		kind    protocol.Kind
 		message string
 		advised bool
 	}{
-		{types.KindFull, small, true}, // the kind decides
+		{protocol.KindFull, small, true}, // the kind decides
 		{"unfit", full, false},
 		{"", full, true},
 		{"", small, false},
@@ -55,7 +55,7 @@ func TestTheHeaderSaysWhetherANewContainerWaits(t *testing.T) {
 		header, warnings string
 		waits            bool
 	}{{"true", "", true}, {"false", warning, false}, {"", warning, true}, {"", "", false}} {
-		if got := kindOf(http.StatusCreated, http.Header{types.HeaderWaits: {c.header}}, c.warnings); (got == kindWaits) != c.waits {
+		if got := kindOf(http.StatusCreated, http.Header{protocol.HeaderWaits: {c.header}}, c.warnings); (got == kindWaits) != c.waits {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
@@ -89,7 +89,7 @@ func TestTheSentenceOfAnOlderHostSaysWhetherWaitingHelps(t *testing.T) {
 		if refusal == nil || refusal.Code != ledger.Full {
 			t.Fatalf("got %v, want no room", refusal)
 		}
-		if got := parseKind(http.StatusServiceUnavailable, refusal.Message+`: see "ddocker nodes"`); (got == types.KindFull) != helps {
+		if got := parseKind(http.StatusServiceUnavailable, refusal.Message+`: see "ddocker nodes"`); (got == protocol.KindFull) != helps {
 			t.Errorf("the kind is %q for: %s", got, refusal)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // extendRun adds this program's flags to docker's own run and create.
@@ -54,10 +54,10 @@ func (a *app) addClusterFlags(c *cobra.Command, o *clusterFlags) {
 func (o *clusterFlags) allLabels() map[string]string {
 	labels := map[string]string{}
 	if o.serviceType != "" {
-		labels[types.LabelType] = o.serviceType
+		labels[protocol.LabelType] = o.serviceType
 	}
 	if o.backup != "" {
-		labels[types.LabelBackup] = o.backup
+		labels[protocol.LabelBackup] = o.backup
 	}
 	o.labels(labels)
 	return labels

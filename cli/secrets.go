@@ -12,7 +12,7 @@ import (
 	"github.com/docker/cli/opts"
 	"github.com/spf13/pflag"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -95,6 +95,6 @@ func (a *app) setSecrets(flags *pflag.FlagSet, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	all := opts.ConvertKVStringsToMap(given)[types.LabelSecrets] + "," + strings.Join(s.names, ",")
-	return labels.Set(types.LabelSecrets + "=" + strings.TrimPrefix(all, ",")) // the last one counts
+	all := opts.ConvertKVStringsToMap(given)[protocol.LabelSecrets] + "," + strings.Join(s.names, ",")
+	return labels.Set(protocol.LabelSecrets + "=" + strings.TrimPrefix(all, ",")) // the last one counts
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/docker/pkg/streamformatter"
 	"github.com/docker/go-units"
 
-	"ddocker/api/types"
 	"ddocker/cli/code"
+	"ddocker/protocol"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 	maxCode   = 2 * units.GB
 )
 
-func isCodeImage(name string) bool { return strings.HasPrefix(name, types.CodePrefix) }
+func isCodeImage(name string) bool { return strings.HasPrefix(name, protocol.CodePrefix) }
 
 // sendCode returns the name of an image that has the tree at [code.Dir] on top of the base image. It prints the
 // tree's warnings, and pulls the base if the cluster lacks it.
@@ -50,12 +50,12 @@ func (a *app) sendCode(ctx context.Context, cluster *connection, tree *code.Tree
 		note = " (commit " + short + ")"
 	}
 	query := url.Values{"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit}}
-	var known types.CodeImage
-	err = a.withImage(ctx, cluster, baseImage, terms, func() error { return cluster.get(ctx, types.PathCode, query, &known) })
+	var known protocol.CodeImage
+	err = a.withImage(ctx, cluster, baseImage, terms, func() error { return cluster.get(ctx, protocol.PathCode, query, &known) })
 	if image = known.Name; err == nil && image == "" {
 		image, err = a.uploadCode(ctx, cluster, query, layer)
 	}
-	if refusalKind(err) == types.KindNoRoute {
+	if refusalKind(err) == protocol.KindNoRoute {
 		return "", errors.New("the agent is too old to take a directory: " + adviseUpgrade)
 	}
 	if err != nil {
@@ -92,13 +92,13 @@ func formatCodeSize(bytes int64) string {
 
 // uploadCode sends the layer, and returns the name of the image that the cluster has made of it.
 func (a *app) uploadCode(ctx context.Context, cluster *connection, query url.Values, layer *code.Layer) (string, error) {
-	var made types.CodeImage
+	var made protocol.CodeImage
 	err := transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
 		body := watch(layer)
 		if isTerminal(a.Stderr) {
 			body = progress.NewProgressReader(io.NopCloser(body), streamformatter.NewProgressOutput(raw(a.Stderr)), layer.Size(), "", "Sending")
 		}
-		target := url.URL{Scheme: "http", Host: agentName, Path: types.PathCode, RawQuery: query.Encode()}
+		target := url.URL{Scheme: "http", Host: agentName, Path: protocol.PathCode, RawQuery: query.Encode()}
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), io.NopCloser(body))
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (a *app) uploadCode(ctx context.Context, cluster *connection, query url.Val
 		if err != nil {
 			return err
 		}
-		return understand(types.PathCode, text, &made)
+		return understand(protocol.PathCode, text, &made)
 	})
 	return made.Name, err
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // writeCode returns a directory with files of these sizes, which take no room.
@@ -38,14 +38,14 @@ func newCodeAgent(t *testing.T) *agent {
 	g := newAgent(t)
 	var pulled atomic.Bool
 	g.HandleFunc("POST /images/create", func(http.ResponseWriter, *http.Request) { pulled.Store(true) })
-	g.HandleFunc("GET "+types.PathCode, func(w http.ResponseWriter, _ *http.Request) {
+	g.HandleFunc("GET "+protocol.PathCode, func(w http.ResponseWriter, _ *http.Request) {
 		if !pulled.Load() {
 			http.Error(w, "No such image: base:latest", http.StatusNotFound)
 			return
 		}
 		io.WriteString(w, "{}")
 	})
-	g.HandleFunc("POST "+types.PathCode, func(w http.ResponseWriter, r *http.Request) {
+	g.HandleFunc("POST "+protocol.PathCode, func(w http.ResponseWriter, r *http.Request) {
 		layer, _ := io.ReadAll(r.Body)
 		if query := r.URL.Query(); query.Get("digest") != digest.FromBytes(layer).String() || query.Get("size") != strconv.Itoa(len(layer)) || query.Get("fromImage") != "base" {
 			t.Errorf("%d bytes with the query %v", len(layer), query)
@@ -79,14 +79,14 @@ func TestLargeCodeIsNamedBeforeAnythingIsSent(t *testing.T) {
 	u.waitsFor("nothing was sent")
 	u.leavesWith(125)
 	g.runs(t, "", createWithCode(writeCode(t, map[string]int64{"a": maxCode + 1}), "--yes")...).wants(t, 125, "", "the limit is 2 GB")
-	if asked := strings.Join(g.asked, " "); strings.Contains(asked, types.PathCode) {
+	if asked := strings.Join(g.asked, " "); strings.Contains(asked, protocol.PathCode) {
 		t.Errorf("the agent was asked: %s", asked)
 	}
 }
 
 func TestConfirmedCodeGoesToTheAgentWhichMayBeTooOld(t *testing.T) {
 	g := newAgent(t)
-	g.answers("GET "+types.PathCode, http.StatusNotFound, `{"message":"page not found: the cluster does not serve GET /ddocker/code"}`)
+	g.answers("GET "+protocol.PathCode, http.StatusNotFound, `{"message":"page not found: the cluster does not serve GET /ddocker/code"}`)
 	g.runs(t, "", createWithCode(writeCode(t, map[string]int64{"a": largeCode + 1}), "--yes")...).wants(t, 125, "", "ddocker setup --upgrade")
 }
 
@@ -94,7 +94,7 @@ func TestTheMenuLeavesOutImagesOfCode(t *testing.T) {
 	g := newAgent(t)
 	g.answers("GET /images/json", http.StatusOK, `[{"RepoTags":["code.ddocker/x:1"]},{"RepoTags":["base:1"]}]`)
 	r := g.runs(t, "", "create", "--cpus", "1", "--ports", "0", "--name", "abc")
-	if shown := r.stdout + r.stderr; !strings.Contains(shown, "0 : base:1\n") || strings.Contains(shown, types.CodePrefix) {
+	if shown := r.stdout + r.stderr; !strings.Contains(shown, "0 : base:1\n") || strings.Contains(shown, protocol.CodePrefix) {
 		t.Error(shown)
 	}
 }

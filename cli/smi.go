@@ -15,7 +15,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 type smiOptions struct {
@@ -99,7 +99,7 @@ func (a *app) writeSMI(ctx context.Context, cluster *connection, w io.Writer, ho
 		}
 	}
 	return a.each(ctx, hosts, func(host string) error {
-		text, err := cluster.read(ctx, http.MethodGet, types.PathSMI, url.Values{"host": {host}, "arg": args}, nil)
+		text, err := cluster.read(ctx, http.MethodGet, protocol.PathSMI, url.Values{"host": {host}, "arg": args}, nil)
 		if err != nil {
 			return err
 		}
@@ -159,9 +159,9 @@ func (a *app) repeat(ctx context.Context, every time.Duration, show func(io.Writ
 	}
 }
 
-func (c *connection) cards(ctx context.Context) ([]types.Card, error) {
-	var list []types.Card
-	err := c.get(ctx, types.PathGPUs, nil, &list)
+func (c *connection) cards(ctx context.Context) ([]protocol.Card, error) {
+	var list []protocol.Card
+	err := c.get(ctx, protocol.PathGPUs, nil, &list)
 	return list, err
 }
 
@@ -179,7 +179,7 @@ type cardRow struct {
 	NUMA      string
 	Owner     string
 	Power     string
-	Processes []types.CardProcess
+	Processes []protocol.CardProcess
 	Profile   string
 	Reason    string
 	State     string
@@ -200,7 +200,7 @@ func cardTable() table {
 	}
 }
 
-func newCardRow(c *types.Card) cardRow {
+func newCardRow(c *protocol.Card) cardRow {
 	r := cardRow{
 		Bus: dash(c.Bus), CUDA: dash(c.CUDA), Driver: dash(c.Driver), GPU: c.Index, Host: c.Host, Idle: "-",
 		Memory: "- / " + mebibytes(&c.Memory), Model: c.Model, NUMA: reading(c.NUMA, ""), Power: "-", Processes: c.Processes,
@@ -221,7 +221,7 @@ func newCardRow(c *types.Card) cardRow {
 
 // cardUsers returns the users of the card and their owners: first the container that holds the card,
 // then all other containers and processes that use it.
-func cardUsers(c *types.Card) (containers, owners string) {
+func cardUsers(c *protocol.Card) (containers, owners string) {
 	var who, whose []string
 	add := func(name, owner string) {
 		if !slices.Contains(who, name) {

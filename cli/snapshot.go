@@ -13,8 +13,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 const (
@@ -29,7 +29,7 @@ func newSnapshot(a *app) *cobra.Command {
 		Short:             "Write a snapshot of the ledger and truncate the log; save or restore a backup",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return a.raftDo(c.Context(), types.PathSnapshot, nil) },
+		RunE:              func(c *cobra.Command, _ []string) error { return a.raftDo(c.Context(), protocol.PathSnapshot, nil) },
 	}
 	save := &cobra.Command{
 		Use:   "save FILE",
@@ -61,7 +61,7 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	answer, err := cluster.send(ctx, http.MethodGet, types.PathSnapshot, url.Values{"usage": {"1"}}, nil)
+	answer, err := cluster.send(ctx, http.MethodGet, protocol.PathSnapshot, url.Values{"usage": {"1"}}, nil)
 	if err != nil {
 		return err
 	}
@@ -76,10 +76,10 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	if err != nil {
 		return fmt.Errorf("save the snapshot: %w", err)
 	}
-	if has, err := hasFeature(ctx, cluster.creator, types.FeatureUsageBackup); err == nil && !has {
+	if has, err := hasFeature(ctx, cluster.creator, protocol.FeatureUsageBackup); err == nil && !has {
 		a.warn("the file has no GPU-hours, because the agent is too old to save them: " + adviseUpgrade)
 	}
-	for _, missing := range answer.Header.Values(types.HeaderMissing) {
+	for _, missing := range answer.Header.Values(protocol.HeaderMissing) {
 		a.warn("hours may be missing: host " + oneLine(missing))
 	}
 	fmt.Fprintf(a.Stdout, "%s has the ledger, %d bytes: look at it with \"ddocker raft snapshot inspect %s\"\n", path, len(text), path)
@@ -126,7 +126,7 @@ func (a *app) restoreSnapshot(ctx context.Context, path string, yes bool) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	answer, err := cluster.send(ctx, http.MethodPut, types.PathSnapshot, url.Values{"report": {"1"}}, text)
+	answer, err := cluster.send(ctx, http.MethodPut, protocol.PathSnapshot, url.Values{"report": {"1"}}, text)
 	if err != nil {
 		return err
 	}
@@ -134,9 +134,9 @@ func (a *app) restoreSnapshot(ctx context.Context, path string, yes bool) error 
 	if answer.StatusCode == http.StatusNoContent { // an older agent
 		return nil
 	}
-	var report types.Restore
+	var report protocol.Restore
 	if text, err = io.ReadAll(io.LimitReader(answer.Body, answerLimit)); err == nil {
-		err = understand(types.PathSnapshot, text, &report)
+		err = understand(protocol.PathSnapshot, text, &report)
 	}
 	for _, line := range report.Restored {
 		fmt.Fprintf(a.Stdout, "%-15s %s\n", oneLine(line.What)+":", oneLine(line.How))

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 const fromBackupUsage = "If it is lost or its host is dead, start the copy that its backup has made"
@@ -32,13 +32,13 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		if err != nil {
 			return err
 		}
-		path, offer := types.FillPath(types.PathRevive, name), types.Revival{}
-		query := url.Values{types.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
+		path, offer := protocol.FillPath(protocol.PathRevive, name), protocol.Revival{}
+		query := url.Values{protocol.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
 		if o.consistent {
-			query.Set(types.QueryConsistent, "true")
+			query.Set(protocol.QueryConsistent, "true")
 		}
 		if o.discard {
-			query.Set(types.QueryDiscard, "true")
+			query.Set(protocol.QueryDiscard, "true")
 		}
 		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 			if o.fromBackup {
@@ -50,8 +50,8 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		if older, err := a.prefersConsistent(ctx, p, &offer); err != nil {
 			return err
 		} else if older {
-			query.Set(types.QueryConsistent, "true")
-			offer = types.Revival{}
+			query.Set(protocol.QueryConsistent, "true")
+			offer = protocol.Revival{}
 			if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 }
 
 // nameNewer returns the new name of the container that has taken the name of a lost one.
-func nameNewer(offer *types.Revival) string {
+func nameNewer(offer *protocol.Revival) string {
 	return fmt.Sprintf("%s-replaced-%.6s", offer.Name, offer.Newer)
 }
 
@@ -96,9 +96,9 @@ func (c *connection) setAside(ctx context.Context, id, name string) error {
 }
 
 // prefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
-func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *types.Revival) (bool, error) {
+func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *protocol.Revival) (bool, error) {
 	older := offer.Other
-	if offer.Consistency != types.Inconsistent || older == nil {
+	if offer.Consistency != protocol.Inconsistent || older == nil {
 		return false, nil
 	}
 	now := time.Now()
@@ -112,7 +112,7 @@ func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *types.Rev
 }
 
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
-func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer *types.Revival) error {
+func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer *protocol.Revival) error {
 	now := time.Now()
 	fate, what := oneLine(describeFate(offer, now)), oneLine(describeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !isTerminal(a.Stdin) {
@@ -136,7 +136,7 @@ func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer
 	return err
 }
 
-func describeFate(offer *types.Revival, now time.Time) string {
+func describeFate(offer *protocol.Revival, now time.Time) string {
 	fate := offer.From + " does not answer"
 	if offer.Lost {
 		fate = offer.Name + " is lost with " + offer.From
@@ -148,8 +148,8 @@ func describeFate(offer *types.Revival, now time.Time) string {
 }
 
 // listGaps says in which ways the new container differs from the old one, apart from its age.
-func listGaps(offer *types.Revival) (gaps []string) {
-	if offer.Consistency == types.Inconsistent {
+func listGaps(offer *protocol.Revival) (gaps []string) {
+	if offer.Consistency == protocol.Inconsistent {
 		gaps = append(gaps, "This copy is inconsistent: files changed while they were copied. Check the data before you rely on it.")
 	}
 	if offer.Done {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/cli/moves"
+	"ddocker/protocol"
 )
 
 // starter starts one container. Where its host is full or drained, it offers another host or the line.
@@ -27,7 +27,7 @@ func (a *app) startOrOffer(ctx context.Context, o *startOptions, name string, st
 	s := &starter{mover{a: a, cluster: cluster, name: name, out: a.Stderr, startsNext: o.attach || o.interactive}, o, start}
 	var refusal error
 	if !s.shouldLeave(ctx) {
-		if refusal = s.startHere(o.wait && !o.move); !isFull(refusal) && refusalKind(refusal) != types.KindUnfit {
+		if refusal = s.startHere(o.wait && !o.move); !isFull(refusal) && refusalKind(refusal) != protocol.KindUnfit {
 			return refusal
 		}
 	}
@@ -55,7 +55,7 @@ func (s *starter) shouldLeave(ctx context.Context) bool {
 
 // awaitAnyHost returns when the container runs, wherever there was room first.
 func (s *starter) awaitAnyHost(ctx context.Context) error {
-	plan, err := s.ask(ctx, types.MoveRequest{Wait: true, Start: !s.startsNext}, s.o.query())
+	plan, err := s.ask(ctx, protocol.MoveRequest{Wait: true, Start: !s.startsNext}, s.o.query())
 	if err != nil && ctx.Err() == nil {
 		s.a.warn(s.name + " waits only for its own host: " + describe(err))
 	}
@@ -79,7 +79,7 @@ func (s *starter) awaitAnyHost(ctx context.Context) error {
 // offerMove moves the container to a host with room and starts it, if the user agrees. Refusal is that of its own host, or
 // nil if that was not asked.
 func (s *starter) offerMove(ctx context.Context, refusal error) error {
-	r := types.MoveRequest{Start: true, DryRun: s.startsNext || !s.o.move}
+	r := protocol.MoveRequest{Start: true, DryRun: s.startsNext || !s.o.move}
 	plan, err := s.begin(ctx, r, s.o.query())
 	switch {
 	case ctx.Err() != nil && err != nil:
@@ -107,7 +107,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		}
 	}
 	if r.DryRun {
-		if plan, err = s.begin(ctx, types.MoveRequest{Host: plan.To, Start: !s.startsNext}, s.o.query()); err != nil {
+		if plan, err = s.begin(ctx, protocol.MoveRequest{Host: plan.To, Start: !s.startsNext}, s.o.query()); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func joinRefusals(start, move error) error {
 	return errors.New(strings.Join(slices.Compact([]string{describe(start), describe(move)}), "; "))
 }
 
-func (s *starter) askToMove(ctx context.Context, refusal error, plan *types.MovePlan) (bool, error) {
+func (s *starter) askToMove(ctx context.Context, refusal error, plan *protocol.MovePlan) (bool, error) {
 	if refusal != nil {
 		s.say(describe(refusal))
 	} else {
@@ -137,7 +137,7 @@ func (s *starter) stay(ctx context.Context, refusal error, told bool) error {
 	if refusal == nil {
 		refusal = s.startHere(s.o.wait)
 	} else if told && isFull(refusal) {
-		refusal = &apiError{kind: types.KindFull, message: s.name + " can stand in line for its own host."}
+		refusal = &apiError{kind: protocol.KindFull, message: s.name + " can stand in line for its own host."}
 	}
 	if !isFull(refusal) || s.o.wait {
 		return refusal

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -115,7 +115,7 @@ func (u *usage) gpuMemory(ctx context.Context, list []containerSummary) (gpuMemo
 }
 
 // add counts the memory that the container that holds the card uses on it.
-func (m gpuMemory) add(c *types.Card) {
+func (m gpuMemory) add(c *protocol.Card) {
 	if c.Container == nil || c.Used == nil || m[c.Container.ID] == nil {
 		return
 	}

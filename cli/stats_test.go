@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const statsList = `[
@@ -158,8 +158,8 @@ func TestGPUMemoryIsUnknownWhereAProcessDoesNotTell(t *testing.T) {
 	} {
 		m := gpuMemory{"a": &cardMemory{}}
 		for _, memory := range c.cards {
-			read := types.Card{Used: &one, Processes: []types.CardProcess{{Container: "a", Memory: memory}, {PID: 1}}}
-			read.Container = &types.CardHolder{ID: "a"}
+			read := protocol.Card{Used: &one, Processes: []protocol.CardProcess{{Container: "a", Memory: memory}, {PID: 1}}}
+			read.Container = &protocol.CardHolder{ID: "a"}
 			m.add(&read)
 		}
 		if got := m.of(&containerSummary{Summary: container.Summary{ID: "a"}}); got != c.want {

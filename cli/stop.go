@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func newStop(a *app) *cobra.Command {
@@ -88,7 +88,7 @@ func (a *app) rm(ctx context.Context, o *rmOptions, names []string) error {
 		}
 		var head answerHead
 		err := cluster.remove(head.record(ctx), name, o)
-		if warning, _ := url.PathUnescape(head.header.Get(types.HeaderWarning)); warning != "" {
+		if warning, _ := url.PathUnescape(head.header.Get(protocol.HeaderWarning)); warning != "" {
 			a.warn(warning)
 		}
 		if job := cluster.gangNamed(ctx, name, err); job != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/types"
 	"ddocker/cli/code"
 	"ddocker/cli/jobs"
+	"ddocker/protocol"
 )
 
 // jobName is Docker's rule for the names of containers, with the cluster's limit for jobs.
@@ -97,10 +97,10 @@ func (o *submitOptions) check() error {
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.name)
 	case strings.Contains(o.image, "{"):
 		return errors.New("all members of a job have the same image: submit a job for each image")
-	case o.retries > types.MaxRetries:
-		return fmt.Errorf("--retries is at most %d", types.MaxRetries)
-	case len(o.after) > types.MaxAfter:
-		return fmt.Errorf("--after takes at most %d jobs", types.MaxAfter)
+	case o.retries > protocol.MaxRetries:
+		return fmt.Errorf("--retries is at most %d", protocol.MaxRetries)
+	case len(o.after) > protocol.MaxAfter:
+		return fmt.Errorf("--after takes at most %d jobs", protocol.MaxAfter)
 	case !h.RestartPolicy.IsNone():
 		return errors.New("a job takes no --restart: --retries N starts it again after a failure")
 	case h.ContainerIDFile != "":
@@ -166,13 +166,13 @@ func (o *submitOptions) completeRequest() {
 		config.Env = append(config.Env, unbuffered+"=1")
 	}
 	if len(o.after) > 0 {
-		config.Labels[types.LabelJobAfter] = strings.Join(o.after, ",")
+		config.Labels[protocol.LabelJobAfter] = strings.Join(o.after, ",")
 	}
 	if o.retries > 0 {
-		config.Labels[types.LabelJobRetries] = fmt.Sprint(o.retries)
+		config.Labels[protocol.LabelJobRetries] = fmt.Sprint(o.retries)
 	}
 	if o.parallel > 0 {
-		config.Labels[types.LabelJobParallel] = fmt.Sprint(min(o.parallel, types.MaxMembers))
+		config.Labels[protocol.LabelJobParallel] = fmt.Sprint(min(o.parallel, protocol.MaxMembers))
 	}
 	o.nodesFlags.labels(config.Labels)
 	public := o.createRequest()
@@ -180,11 +180,11 @@ func (o *submitOptions) completeRequest() {
 		name, _, _ := strings.Cut(variable, "=")
 		return slices.Contains(o.secretNames(), name)
 	})
-	config.Labels[types.LabelSubmit] = hashShort(public, o.each)
+	config.Labels[protocol.LabelSubmit] = hashShort(public, o.each)
 }
 
 func (o *submitOptions) secretNames() []string {
-	return strings.Split(o.request.Config.Labels[types.LabelSecrets], ",")
+	return strings.Split(o.request.Config.Labels[protocol.LabelSecrets], ",")
 }
 
 // hashShort returns eight hexadecimal digits that stand for the values.
@@ -200,8 +200,8 @@ func (o *submitOptions) memberRequest(p jobs.Point) (request client.ContainerCre
 	request.Name = o.memberName(p)
 	request.Config, request.HostConfig, unused = p.Fill(*request.Config, *request.HostConfig, o.secretNames())
 	labels := request.Config.Labels
-	if labels[types.LabelJob] = o.name; p.Index > 0 {
-		labels[types.LabelJobIndex], labels[types.LabelJobValues] = strconv.Itoa(p.Index), p.String()
+	if labels[protocol.LabelJob] = o.name; p.Index > 0 {
+		labels[protocol.LabelJobIndex], labels[protocol.LabelJobValues] = strconv.Itoa(p.Index), p.String()
 	}
 	return request, unused
 }
@@ -243,13 +243,13 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 		err = cluster.markOwn(ctx, known)
 	}
 	if err == nil && o.nodes > 0 {
-		err = requireFeature(ctx, cluster.creator, types.FeatureNodes, "--nodes")
+		err = requireFeature(ctx, cluster.creator, protocol.FeatureNodes, "--nodes")
 	}
 	if err != nil {
 		return nil, err
 	}
 	exists := func(name string) bool {
-		return slices.ContainsFunc(known, func(j types.Job) bool { return j.Name == name })
+		return slices.ContainsFunc(known, func(j protocol.Job) bool { return j.Name == name })
 	}
 	for _, j := range known {
 		if j.IsForeign() && j.Name == o.name {
@@ -287,7 +287,7 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 		if tree != nil {
 			base = filepath.Base(tree.Root)
 		}
-		base = safeName(base[:min(len(base), 20)]) + "_" + hashShort(o.request.Config.Labels[types.LabelSubmit], o.image, a.userName())[:6]
+		base = safeName(base[:min(len(base), 20)]) + "_" + hashShort(o.request.Config.Labels[protocol.LabelSubmit], o.image, a.userName())[:6]
 		if o.name = jobs.ChooseName(base, len(points), known); exists(o.name) {
 			missing, _, err = cluster.findMissing(ctx, o, points)
 		}
@@ -301,7 +301,7 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 	return missing, err
 }
 
-func refuseForeignJob(j *types.Job) error {
+func refuseForeignJob(j *protocol.Job) error {
 	return fmt.Errorf("job %s belongs to %s, and the names of jobs are shared by all users: choose another --name", j.Name, j.User)
 }
 
@@ -322,13 +322,13 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 		}
 		asked[m.Host] = true
 		if config, failed := c.containerConfig(ctx, m.Name); failed == nil {
-			image, hash, o.key = config.Image, config.Labels[types.LabelSubmit], findKey(config.Env)
+			image, hash, o.key = config.Image, config.Labels[protocol.LabelSubmit], findKey(config.Env)
 		}
 	}
 	if image == "" {
 		return nil, "", fmt.Errorf(`job %[1]s exists, and none of its members can be compared with this command now: see "ddocker jobs %[1]s", or choose another --name`, o.name)
 	}
-	if hash != o.request.Config.Labels[types.LabelSubmit] {
+	if hash != o.request.Config.Labels[protocol.LabelSubmit] {
 		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: choose another --name", o.name)
 	}
 	return slices.DeleteFunc(slices.Clone(points), func(p jobs.Point) bool { return has[p.Index] }), image, nil
@@ -356,7 +356,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		} else if !warned {
 			a.passWarning(created.header)
 		}
-		warned = warned || created.header.Get(types.HeaderWarning) != ""
+		warned = warned || created.header.Get(protocol.HeaderWarning) != ""
 		if created.waits {
 			waiting++
 		}
@@ -385,7 +385,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 	case size > 1:
 		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d run, %d wait.\n", o.name, size, made-waiting, waiting)
 	case waiting > 0:
-		fmt.Fprintf(a.Stderr, "Job %[1]s waits: \"ddocker why %[2]s\" says for what.\n", o.name, types.MemberName(o.name, points[0].Index))
+		fmt.Fprintf(a.Stderr, "Job %[1]s waits: \"ddocker why %[2]s\" says for what.\n", o.name, protocol.MemberName(o.name, points[0].Index))
 	default:
 		fmt.Fprintf(a.Stderr, "Job %s runs.\n", o.name)
 	}

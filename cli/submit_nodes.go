@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ddocker/api/types"
 	"ddocker/cli/jobs"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // nodesFlags are the flags of a job whose members run together, each on a host of its own.
@@ -34,8 +34,8 @@ func (o *submitOptions) checkNodes(given bool) error {
 	case !given && (o.mpi || o.rdma):
 		return errors.New("--mpi and --rdma need --nodes")
 	case !given:
-	case o.nodes < 1 || o.nodes > types.MaxNodes:
-		return fmt.Errorf("--nodes takes a number from 1 to %d", types.MaxNodes)
+	case o.nodes < 1 || o.nodes > protocol.MaxNodes:
+		return fmt.Errorf("--nodes takes a number from 1 to %d", protocol.MaxNodes)
 	case len(o.each) > 0:
 		return errors.New("--each does not go with --nodes: submit a job for each value")
 	case o.parallel > 0:
@@ -49,13 +49,13 @@ func (o *submitOptions) checkNodes(given bool) error {
 // labels adds the labels for the flags.
 func (o *nodesFlags) labels(to map[string]string) {
 	if o.nodes > 0 {
-		to[types.LabelJobNodes] = fmt.Sprint(o.nodes)
+		to[protocol.LabelJobNodes] = fmt.Sprint(o.nodes)
 	}
 	if o.mpi {
-		to[types.LabelJobMPI] = ""
+		to[protocol.LabelJobMPI] = ""
 	}
 	if o.rdma {
-		to[types.LabelJobRDMA] = ""
+		to[protocol.LabelJobRDMA] = ""
 	}
 }
 
@@ -73,9 +73,9 @@ func (o *submitOptions) listPoints() ([]jobs.Point, error) {
 
 func (o *submitOptions) memberName(p jobs.Point) string {
 	if o.nodes > 0 {
-		return types.RankName(o.name, p.Index-1)
+		return protocol.RankName(o.name, p.Index-1)
 	}
-	return types.MemberName(o.name, p.Index)
+	return protocol.MemberName(o.name, p.Index)
 }
 
 // prepareMPI wraps the command, and gives the members a key: that of those that exist, or a new one.
@@ -97,7 +97,7 @@ func (a *app) prepareMPI(ctx context.Context, cluster *connection, o *submitOpti
 	}
 	config.Entrypoint = jobs.WrapForMPI(slices.DeleteFunc(config.Entrypoint, func(word string) bool { return word == "" }))
 	config.Env = append(config.Env, jobs.VariableKey+"="+o.key)
-	config.Labels[types.LabelSecrets] = strings.TrimPrefix(config.Labels[types.LabelSecrets]+","+jobs.VariableKey, ",")
+	config.Labels[protocol.LabelSecrets] = strings.TrimPrefix(config.Labels[protocol.LabelSecrets]+","+jobs.VariableKey, ",")
 	mounts := map[string]string{jobs.MPIDir: "mode=1777,size=4m"}
 	maps.Copy(mounts, h.Tmpfs)
 	h.Tmpfs = mounts
@@ -117,7 +117,7 @@ func findKey(env []string) string {
 // tellGang says how a job with --nodes fares that has just got all its members.
 func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
 	looks := 0
-	job, err := a.awaitJob(ctx, cluster, name, func(job *types.Job) bool {
+	job, err := a.awaitJob(ctx, cluster, name, func(job *protocol.Job) bool {
 		looks++ // the leader calls it within moments if there is room
 		return job.Waits == 0 || job.Note != "" || looks > 4
 	})

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"ddocker/api/types"
 	"ddocker/cli/jobs"
+	"ddocker/protocol"
 )
 
 func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
@@ -20,7 +20,7 @@ func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
 		g.submits(t, flags+" img true").wants(t, 125, "", words)
 	}
 	old := newJobCluster(t)
-	old.features = string(types.FeatureSecrets)
+	old.features = string(protocol.FeatureSecrets)
 	old.submits(t, "--nodes 2 img true").wants(t, 125, "", "the agent is too old for --nodes")
 	if changes := slices.Concat(g.changes(), old.changes()); len(changes) > 0 {
 		t.Errorf("it has sent %q", changes)
@@ -36,17 +36,17 @@ func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
 	g.members("")
 	g.submits(t, line).wants(t, 0, "g\n", "Job g has its 2 members")
 	first, second := g.members("")["g-0"], g.members("")["g-1"]
-	if findKey(first.Env) == "" || findKey(first.Env) != findKey(second.Env) || second.Labels[types.LabelSecrets] != jobs.VariableKey {
+	if findKey(first.Env) == "" || findKey(first.Env) != findKey(second.Env) || second.Labels[protocol.LabelSecrets] != jobs.VariableKey {
 		t.Errorf("the members have not the same secret key: %q", second.Labels)
 	}
-	if got := slices.Concat(second.Entrypoint[3:], second.Cmd); fmt.Sprint(got) != "[ddocker-mpi enter train]" || second.Labels[types.LabelJobIndex] != "2" {
+	if got := slices.Concat(second.Entrypoint[3:], second.Cmd); fmt.Sprint(got) != "[ddocker-mpi enter train]" || second.Labels[protocol.LabelJobIndex] != "2" {
 		t.Errorf("the second member runs %q, with the labels %q", got, second.Labels)
 	}
 }
 
 func TestTheLogsOfAJobWithNodesAreMergedAndSayWhichFailedFirst(t *testing.T) {
 	g := newAgent(t)
-	job, _ := json.Marshal(types.Job{Name: "g", Nodes: 2, FailedFirst: "g-1", Note: "g-1 failed first", Members: []types.Member{{Name: "g-0", Host: "h1"}, {Name: "g-1", Host: "h2"}}})
+	job, _ := json.Marshal(protocol.Job{Name: "g", Nodes: 2, FailedFirst: "g-1", Note: "g-1 failed first", Members: []protocol.Member{{Name: "g-0", Host: "h1"}, {Name: "g-1", Host: "h2"}}})
 	g.answers("GET /ddocker/jobs/g", http.StatusOK, string(job))
 	g.answers("GET /containers/g/json", http.StatusNotFound, `{"message":"No such container: g"}`)
 	g.answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Tty":true}}`)

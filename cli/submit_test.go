@@ -17,7 +17,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // jobCluster keeps the members that are made. Two of them run, and the others wait.
@@ -25,8 +25,8 @@ type jobCluster struct {
 	*agent
 	mu     sync.Mutex
 	made   map[string]container.CreateRequest
-	refuse string    // the name of a member
-	owner  types.Job // User and Own of all jobs
+	refuse string       // the name of a member
+	owner  protocol.Job // User and Own of all jobs
 }
 
 // newJobCluster also makes a directory "proj" with one file the current one.
@@ -44,8 +44,8 @@ func newJobCluster(t *testing.T) *jobCluster {
 			json.NewEncoder(w).Encode(answer(w, r))
 		})
 	}
-	handle("GET "+types.PathCode, func(_ http.ResponseWriter, r *http.Request) any {
-		return map[string]string{"Name": types.CodePrefix + "x:" + r.FormValue("digest")[7:19]}
+	handle("GET "+protocol.PathCode, func(_ http.ResponseWriter, r *http.Request) any {
+		return map[string]string{"Name": protocol.CodePrefix + "x:" + r.FormValue("digest")[7:19]}
 	})
 	handle("POST /containers/create", func(w http.ResponseWriter, r *http.Request) any {
 		var body container.CreateRequest
@@ -56,23 +56,23 @@ func newJobCluster(t *testing.T) *jobCluster {
 			return map[string]string{"message": name + " is taken"}
 		}
 		g.made[name] = body
-		w.Header().Set(types.HeaderWaits, fmt.Sprint(len(g.made) > 2))
+		w.Header().Set(protocol.HeaderWaits, fmt.Sprint(len(g.made) > 2))
 		return map[string]string{"Id": "0123"}
 	})
 	handle("GET /containers/{name}/json", func(_ http.ResponseWriter, r *http.Request) any {
 		return map[string]any{"Config": g.made[r.PathValue("name")].Config}
 	})
-	handle("GET "+types.PathJobs, func(http.ResponseWriter, *http.Request) any { return slices.Collect(maps.Values(g.jobs())) })
-	handle("GET "+types.PathJobs+"/{name}", func(_ http.ResponseWriter, r *http.Request) any { return g.jobs()[r.PathValue("name")] })
+	handle("GET "+protocol.PathJobs, func(http.ResponseWriter, *http.Request) any { return slices.Collect(maps.Values(g.jobs())) })
+	handle("GET "+protocol.PathJobs+"/{name}", func(_ http.ResponseWriter, r *http.Request) any { return g.jobs()[r.PathValue("name")] })
 	return g
 }
 
-func (g *jobCluster) jobs() map[string]types.Job {
-	all := map[string]types.Job{}
+func (g *jobCluster) jobs() map[string]protocol.Job {
+	all := map[string]protocol.Job{}
 	for name, body := range g.made {
-		job := all[body.Labels[types.LabelJob]]
-		index, _ := strconv.Atoi(body.Labels[types.LabelJobIndex])
-		job.Name, job.Waits, job.Members = body.Labels[types.LabelJob], job.Waits+1, append(job.Members, types.Member{Name: name, ID: "0123", Index: index})
+		job := all[body.Labels[protocol.LabelJob]]
+		index, _ := strconv.Atoi(body.Labels[protocol.LabelJobIndex])
+		job.Name, job.Waits, job.Members = body.Labels[protocol.LabelJob], job.Waits+1, append(job.Members, protocol.Member{Name: name, ID: "0123", Index: index})
 		job.User, job.Own = g.owner.User, g.owner.Own
 		all[job.Name] = job
 	}
@@ -97,14 +97,14 @@ func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 	g.submits(t, "--name lr --after prep --retries 2 --parallel 3 --gpus 1 --secret KEY -e LR={lr} -w src --each lr=a,b --each seed=1..250 img train {seed}").
 		wants(t, 0, "lr\n", "Sent 1 file, 3 B.\nJob lr has 500 members: 1 run, 499 wait.\n")
 	all := g.members("")
-	got := all[types.MemberName("lr", 252)]
-	delete(got.Labels, types.LabelSubmit)
+	got := all[protocol.MemberName("lr", 252)]
+	delete(got.Labels, protocol.LabelSubmit)
 	want := container.Config{
 		Image: got.Image, Cmd: []string{"train", "2"}, Env: []string{"KEY={lr}", "LR=b", "PYTHONUNBUFFERED=1"}, WorkingDir: "/workspace/src", Volumes: got.Volumes,
-		Labels: map[string]string{types.LabelJob: "lr", types.LabelJobIndex: "252", types.LabelJobValues: "lr=b seed=2", types.LabelJobAfter: "prep",
-			types.LabelJobRetries: "2", types.LabelJobParallel: "3", types.LabelWait: "", types.LabelPorts: "0", types.LabelSecrets: "KEY"},
+		Labels: map[string]string{protocol.LabelJob: "lr", protocol.LabelJobIndex: "252", protocol.LabelJobValues: "lr=b seed=2", protocol.LabelJobAfter: "prep",
+			protocol.LabelJobRetries: "2", protocol.LabelJobParallel: "3", protocol.LabelWait: "", protocol.LabelPorts: "0", protocol.LabelSecrets: "KEY"},
 	}
-	if len(all) != 1+types.MaxMembers || !reflect.DeepEqual(*got.Config, want) || !isCodeImage(got.Image) || len(got.HostConfig.DeviceRequests) != 1 {
+	if len(all) != 1+protocol.MaxMembers || !reflect.DeepEqual(*got.Config, want) || !isCodeImage(got.Image) || len(got.HostConfig.DeviceRequests) != 1 {
 		t.Errorf("%d members; one has\n%+v, want\n%+v", len(all), *got.Config, want)
 	}
 	if prep := all["prep"]; prep.Image != "img" || prep.WorkingDir != "" {
@@ -152,7 +152,7 @@ func TestSubmitNeverTakesTheJobOfAnotherUser(t *testing.T) {
 	for name, own := range map[string]*bool{"a new agent": new(false), "an older agent": nil} {
 		t.Run(name, func(t *testing.T) {
 			g := newJobCluster(t)
-			g.answers("GET "+types.PathNow, http.StatusOK, `{"User":"bob","Admin":true}`)
+			g.answers("GET "+protocol.PathNow, http.StatusOK, `{"User":"bob","Admin":true}`)
 			lines := []string{"--name one img train", "--name lr --each n=1..3 img train {n}"}
 			for _, line := range lines {
 				g.submits(t, line)
@@ -160,7 +160,7 @@ func TestSubmitNeverTakesTheJobOfAnotherUser(t *testing.T) {
 			const unnamed = "--each n=1..2 img train {n}"
 			first := strings.TrimSpace(g.submits(t, unnamed).stdout)
 			g.mu.Lock()
-			g.owner = types.Job{User: "ann", Own: own}
+			g.owner = protocol.Job{User: "ann", Own: own}
 			delete(g.made, "lr-3")
 			delete(g.made, first+"-2")
 			g.mu.Unlock()

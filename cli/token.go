@@ -11,7 +11,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 type tokenOptions struct {
@@ -53,7 +53,7 @@ func newToken(a *app) *cobra.Command {
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, tokenIDs),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.eachDone(c.Context(), args, http.MethodDelete, types.PathToken)
+			return a.eachDone(c.Context(), args, http.MethodDelete, protocol.PathToken)
 		},
 	}
 	group := create("token", "Create, list and revoke the tokens with which hosts join")
@@ -68,8 +68,8 @@ func (a *app) token(ctx context.Context, o *tokenOptions) error {
 		return err
 	}
 	query := url.Values{"life": {o.life.String()}, "uses": {strconv.Itoa(o.uses)}}
-	var token types.NewToken
-	if err := cluster.decode(ctx, http.MethodPost, types.PathTokens, query, &token); err != nil {
+	var token protocol.NewToken
+	if err := cluster.decode(ctx, http.MethodPost, protocol.PathTokens, query, &token); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.Stdout, token.Token)
@@ -91,8 +91,8 @@ func (a *app) tokens(ctx context.Context, l listing) error {
 	if err != nil {
 		return err
 	}
-	var tokens []types.Token
-	if err := cluster.get(ctx, types.PathTokens, nil, &tokens); err != nil {
+	var tokens []protocol.Token
+	if err := cluster.get(ctx, protocol.PathTokens, nil, &tokens); err != nil {
 		return err
 	}
 	rows := make([]tokenRow, len(tokens))
@@ -107,8 +107,8 @@ func (a *app) tokens(ctx context.Context, l listing) error {
 }
 
 func tokenIDs(ctx context.Context, c *connection) ([]string, error) {
-	var tokens []types.Token
-	err := c.get(ctx, types.PathTokens, nil, &tokens)
+	var tokens []protocol.Token
+	err := c.get(ctx, protocol.PathTokens, nil, &tokens)
 	ids := make([]string, len(tokens))
 	for i, t := range tokens {
 		ids[i] = t.ID

@@ -9,8 +9,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/top"
+	"ddocker/protocol"
 )
 
 // extendTop lets docker's top show the whole cluster when it is given no container.
@@ -48,7 +48,9 @@ func (a *app) top(ctx context.Context) error {
 			return int(size[0]), int(size[1])
 		},
 		Fetch: func(ctx context.Context, since string) (p top.Picture, err error) {
-			err = door.knock(func() error { return cluster.get(ctx, types.PathNow, url.Values{"since": {since}, "jobs": {"1"}}, &p) })
+			err = door.knock(func() error {
+				return cluster.get(ctx, protocol.PathNow, url.Values{"since": {since}, "jobs": {"1"}}, &p)
+			})
 			if errdefs.IsNotFound(err) {
 				err = errors.New("the agent is an older ddocker, which has no picture of the cluster: upgrade it, or ask another host with -H")
 			} else if err != nil && since != "" { // for the screen's status line
@@ -56,7 +58,7 @@ func (a *app) top(ctx context.Context) error {
 			}
 			return p, err
 		},
-		FetchJob: func(ctx context.Context, name string) (job types.Job, err error) {
+		FetchJob: func(ctx context.Context, name string) (job protocol.Job, err error) {
 			if job, err = cluster.job(ctx, name); err != nil {
 				err = errors.New(describe(err))
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/hours"
+	"ddocker/protocol"
 )
 
 func newUsage(a *app) *cobra.Command {
@@ -59,8 +59,8 @@ func (a *app) gpuHours(ctx context.Context, r *hours.Request, o listing) error {
 	if err != nil {
 		return err
 	}
-	var answer types.Usage
-	if err := cluster.get(ctx, types.PathUsage, query, &answer); errdefs.IsNotFound(err) {
+	var answer protocol.Usage
+	if err := cluster.get(ctx, protocol.PathUsage, query, &answer); errdefs.IsNotFound(err) {
 		return errors.New("the agent is an older ddocker, which counts no usage: upgrade it, or ask another host with -H")
 	} else if err != nil {
 		return err

@@ -28,8 +28,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 // clockSlack is how far a host's clock may be behind for a new certificate to be valid there.
@@ -80,7 +80,7 @@ func newUser(a *app) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.connect()
 			if err == nil {
-				_, err = cluster.read(c.Context(), http.MethodPost, types.FillPath(types.PathUserRole, args[0]), url.Values{"role": {args[1]}}, nil)
+				_, err = cluster.read(c.Context(), http.MethodPost, protocol.FillPath(protocol.PathUserRole, args[0]), url.Values{"role": {args[1]}}, nil)
 			}
 			return err
 		},
@@ -101,7 +101,7 @@ func (a *app) addUser(c *cobra.Command, name, role, out string, life time.Durati
 	if err != nil {
 		return err
 	}
-	_, err = cluster.read(c.Context(), http.MethodPost, types.PathUsers, url.Values{"name": {name}, "role": {role}}, nil)
+	_, err = cluster.read(c.Context(), http.MethodPost, protocol.PathUsers, url.Values{"name": {name}, "role": {role}}, nil)
 	var refused *apiError
 	if there := errors.As(err, &refused) && refused.status == http.StatusConflict; there && c.Flags().Changed("role") {
 		return fmt.Errorf("%w: to change the role, run \"ddocker user role %s %s\"", err, shellWord(name), role)
@@ -135,8 +135,8 @@ func (cluster *connection) certify(ctx context.Context, name string, life time.D
 	if err != nil {
 		return nil, err
 	}
-	var response types.AddedKey
-	path := types.FillPath(types.PathAddKey, name)
+	var response protocol.AddedKey
+	path := protocol.FillPath(protocol.PathAddKey, name)
 	if err := cluster.decode(ctx, http.MethodPost, path, url.Values{"hash": {key.hash}, "life": {life.String()}}, &response); err != nil {
 		return nil, err
 	}
@@ -270,8 +270,8 @@ func (a *app) users(ctx context.Context, l listing) error {
 	if err != nil {
 		return err
 	}
-	var known []types.User
-	if err := cluster.get(ctx, types.PathUsers, nil, &known); err != nil {
+	var known []protocol.User
+	if err := cluster.get(ctx, protocol.PathUsers, nil, &known); err != nil {
 		return err
 	}
 	rows := make([]userRow, len(known))
@@ -286,8 +286,8 @@ func (a *app) users(ctx context.Context, l listing) error {
 }
 
 func userNames(ctx context.Context, c *connection) ([]string, error) {
-	var known []types.User
-	err := c.get(ctx, types.PathUsers, nil, &known)
+	var known []protocol.User
+	err := c.get(ctx, protocol.PathUsers, nil, &known)
 	names := make([]string, len(known))
 	for i, u := range known {
 		names[i] = u.Name

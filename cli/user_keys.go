@@ -10,7 +10,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func newUserKeys(a *app) *cobra.Command {
@@ -30,7 +30,7 @@ func newUserKeys(a *app) *cobra.Command {
 		Example: "  ddocker user keys revoke ID",
 		Args:    arguments(1, -1), ValidArgsFunction: a.completeNames(0, userKeyIDs),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.eachDone(c.Context(), args, http.MethodDelete, types.PathUserKey)
+			return a.eachDone(c.Context(), args, http.MethodDelete, protocol.PathUserKey)
 		},
 	})
 	return keys
@@ -44,8 +44,8 @@ func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) err
 	if err != nil {
 		return err
 	}
-	var keys []types.UserKey
-	if err := cluster.get(ctx, types.PathUserKeys, query, &keys); refusalKind(err) == types.KindNoRoute {
+	var keys []protocol.UserKey
+	if err := cluster.get(ctx, protocol.PathUserKeys, query, &keys); refusalKind(err) == protocol.KindNoRoute {
 		return errOldAgent
 	} else if err != nil {
 		return err
@@ -68,8 +68,8 @@ func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) err
 }
 
 func userKeyIDs(ctx context.Context, c *connection) ([]string, error) {
-	var keys []types.UserKey
-	err := c.get(ctx, types.PathUserKeys, nil, &keys)
+	var keys []protocol.UserKey
+	err := c.get(ctx, protocol.PathUserKeys, nil, &keys)
 	ids := make([]string, len(keys))
 	for i, k := range keys {
 		ids[i] = k.ID

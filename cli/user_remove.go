@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // maxNamed is how many things of a kind a message names.
@@ -56,16 +56,16 @@ func newUserRemove(a *app) *cobra.Command {
 
 // removeUser removes one user. Standard output gets only the name.
 func (a *app) removeUser(ctx context.Context, cluster *connection, name string, o userRemoval) error {
-	var has types.Things
-	err := cluster.get(ctx, types.FillPath(types.PathUserThings, name), nil, &has)
+	var has protocol.Things
+	err := cluster.get(ctx, protocol.FillPath(protocol.PathUserThings, name), nil, &has)
 	if err == nil && o.to != "" { // first, so that a refusal changes nothing
-		err = cluster.get(ctx, types.PathChown, chownQuery(o.to, name, o.rename), &types.Things{})
+		err = cluster.get(ctx, protocol.PathChown, chownQuery(o.to, name, o.rename), &protocol.Things{})
 	}
 	if err != nil && (o.to != "" || o.purge) {
 		return err
 	}
 	unlisted := err // an older agent cannot tell, which must not keep the user in
-	if _, err := cluster.read(ctx, http.MethodDelete, types.FillPath(types.PathUser, name), nil, nil); err != nil {
+	if _, err := cluster.read(ctx, http.MethodDelete, protocol.FillPath(protocol.PathUser, name), nil, nil); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.Stdout, name)
@@ -73,13 +73,13 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 		a.warn(fmt.Sprintf("cannot list what %s leaves behind (%s): see \"ddocker ps -a\" and \"ddocker queue\"", name, describe(unlisted)))
 	}
 	left := has.Things
-	if waited := slices.DeleteFunc(slices.Clone(left), func(t types.Thing) bool { return !t.Waits }); len(waited) > 0 {
+	if waited := slices.DeleteFunc(slices.Clone(left), func(t protocol.Thing) bool { return !t.Waits }); len(waited) > 0 {
 		fmt.Fprintf(a.Stderr, "Taken out of the line: %s\n", listThings(waited))
 	}
 	var failed error
 	switch {
 	case o.to != "":
-		var given []types.Thing
+		var given []protocol.Thing
 		if given, failed = a.chown(ctx, cluster, chownQuery(o.to, name, o.rename)); failed == nil {
 			a.printThings(o.to+" now has:", given)
 			left = nil
@@ -95,8 +95,8 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 }
 
 // purgeThings deletes things, and returns those that are left. It keeps what all users' containers get.
-func (a *app) purgeThings(ctx context.Context, cluster *connection, all []types.Thing) (left []types.Thing, failed error) {
-	var gone, givenUp []types.Thing
+func (a *app) purgeThings(ctx context.Context, cluster *connection, all []protocol.Thing) (left []protocol.Thing, failed error) {
+	var gone, givenUp []protocol.Thing
 	for _, t := range all { // containers come first
 		if t.Shared {
 			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" give it to the containers of all users", t.Kind, t.Name))
@@ -109,7 +109,7 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, all []types.
 		}
 		var err error
 		if t.Backup {
-			err = cluster.delete(ctx, types.FillPath(types.PathBackup, t.Ref), forced(true))
+			err = cluster.delete(ctx, protocol.FillPath(protocol.PathBackup, t.Ref), forced(true))
 		}
 		if err == nil {
 			err = cluster.delete(ctx, "/"+t.Kind+"s/"+t.Ref, query)
@@ -145,19 +145,19 @@ func (c *connection) delete(ctx context.Context, path string, query url.Values) 
 }
 
 // printThings prints a title and a line for each kind on standard error, or nothing if there are no things.
-func (a *app) printThings(title string, all []types.Thing) {
+func (a *app) printThings(title string, all []protocol.Thing) {
 	if len(all) > 0 {
 		fmt.Fprintln(a.Stderr, title)
 	}
 	for _, kind := range ownedKinds() {
-		if some := slices.DeleteFunc(slices.Clone(all), func(t types.Thing) bool { return t.Kind != kind }); len(some) > 0 {
+		if some := slices.DeleteFunc(slices.Clone(all), func(t protocol.Thing) bool { return t.Kind != kind }); len(some) > 0 {
 			fmt.Fprintf(a.Stderr, "  %s: %s\n", count(len(some), kind), listThings(some))
 		}
 	}
 }
 
 // listThings names the first things, with their hosts.
-func listThings(all []types.Thing) string {
+func listThings(all []protocol.Thing) string {
 	var names []string
 	for _, t := range all[:min(len(all), maxNamed)] {
 		names = append(names, strings.TrimSuffix(oneLine(t.Name)+" on "+t.Host, " on "))

@@ -11,7 +11,7 @@ import (
 	dockertypes "github.com/docker/docker/api/types"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // versions is the value that templates of "version" see.
@@ -101,7 +101,7 @@ func (v versions) printDifference(w io.Writer) {
 	if v.Server == nil {
 		return
 	}
-	program := path.Join(types.ClientsDir, v.Client.OS+"-"+v.Client.Arch, "ddocker")
+	program := path.Join(protocol.ClientsDir, v.Client.OS+"-"+v.Client.Arch, "ddocker")
 	if v.Client.OS == "windows" {
 		program += ".exe"
 	}

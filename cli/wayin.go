@@ -14,8 +14,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/wayin"
+	"ddocker/protocol"
 )
 
 func newForward(a *app) *cobra.Command {
@@ -165,7 +165,7 @@ func (c *connection) openRaw(ctx context.Context, path string, query url.Values)
 		return stream, nil
 	}
 	defer answer.Body.Close()
-	if err = readRefusal(answer); refusalKind(err) == types.KindNoRoute {
+	if err = readRefusal(answer); refusalKind(err) == protocol.KindNoRoute {
 		err = errOldAgent
 	}
 	return nil, err

@@ -20,9 +20,9 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
 	"ddocker/cli/web"
+	"ddocker/protocol"
 )
 
 func newWeb(a *app) *cobra.Command {
@@ -54,7 +54,7 @@ func (a *app) web(ctx context.Context, port int, browse bool) error {
 	}
 	soon, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	first, err := cfg.Send(soon, http.MethodGet, types.PathNow, nil)
+	first, err := cfg.Send(soon, http.MethodGet, protocol.PathNow, nil)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (a *app) webConfig() (web.Config, error) {
 				answer, err = cluster.send(ctx, method, path, query, nil)
 				return err
 			})
-			if refusalKind(err) == types.KindNoRoute {
+			if refusalKind(err) == protocol.KindNoRoute {
 				err = errOldAgent
 			}
 			return answer, err
@@ -123,10 +123,10 @@ func (a *app) webConfig() (web.Config, error) {
 		},
 		Kind: refusalKind,
 		Why:  func(ctx context.Context, f web.Form) (any, error) { return a.whyByForm(ctx, *cluster, f) },
-		Move: func(ctx context.Context, name string, f web.MoveForm) (types.MovePlan, error) {
+		Move: func(ctx context.Context, name string, f web.MoveForm) (protocol.MovePlan, error) {
 			r, err := readMoveForm(f)
 			if err != nil {
-				return types.MovePlan{}, err
+				return protocol.MovePlan{}, err
 			}
 			return (&mover{cluster: cluster, name: name}).ask(ctx, r, nil)
 		},
@@ -174,7 +174,7 @@ func formOptions(f web.Form) (*createOptions, error) {
 	o.serviceType, o.patience = f.Type, patience{wait: f.Wait, detach: true, time: f.Time}
 	h := &container.HostConfig{}
 	o.request.Config, o.request.HostConfig = &container.Config{Tty: true, OpenStdin: true}, h
-	if _, err := numberBelow(types.MaxPorts+1, 0)(o.ports); err != nil {
+	if _, err := numberBelow(protocol.MaxPorts+1, 0)(o.ports); err != nil {
 		return nil, fmt.Errorf("invalid ports: %w", err)
 	}
 	if f.CPUs != "" {
@@ -204,8 +204,8 @@ func formOptions(f web.Form) (*createOptions, error) {
 }
 
 // readMoveForm returns the request that a form stands for. What it leaves empty stays as it is.
-func readMoveForm(f web.MoveForm) (types.MoveRequest, error) {
-	r := types.MoveRequest{Host: f.Host, Type: f.Type, Start: f.Start, DryRun: f.DryRun}
+func readMoveForm(f web.MoveForm) (protocol.MoveRequest, error) {
+	r := protocol.MoveRequest{Host: f.Host, Type: f.Type, Start: f.Start, DryRun: f.DryRun}
 	unlessZero := func(text string) string { // create takes no 0, which here means no limit
 		if text == "0" {
 			return ""
@@ -231,13 +231,13 @@ func readMoveForm(f web.MoveForm) (types.MoveRequest, error) {
 }
 
 // whyByForm takes a copy of the connection, because whyNew changes it.
-func (a *app) whyByForm(ctx context.Context, cluster connection, f web.Form) (*types.Explanation, error) {
+func (a *app) whyByForm(ctx context.Context, cluster connection, f web.Form) (*protocol.Explanation, error) {
 	o, err := formOptions(f)
 	if err != nil {
 		return nil, err
 	}
 	o.command = []string{"true"}
-	x := &types.Explanation{}
+	x := &protocol.Explanation{}
 	if o.image != "" && a.whyNew(ctx, new(cluster), new(*o), x) == nil {
 		return x, nil
 	}

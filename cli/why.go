@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // anyImage stands in a question for an image that does not matter.
@@ -70,9 +70,9 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 	if err != nil {
 		return err
 	}
-	var x types.Explanation
+	var x protocol.Explanation
 	if !asks {
-		err = cluster.get(ctx, types.FillPath(types.PathWhy, names[0]), nil, &x)
+		err = cluster.get(ctx, protocol.FillPath(protocol.PathWhy, names[0]), nil, &x)
 	} else {
 		o.image, o.command, o.name, o.ports = firstOf(o.image, anyImage), []string{"true"}, "", firstOf(o.ports, "0")
 		err = a.whyNew(ctx, cluster, o, &x)
@@ -83,7 +83,7 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 	return a.writeWhy(&x, l)
 }
 
-func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions, x *types.Explanation) error {
+func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions, x *protocol.Explanation) error {
 	cluster.variables = a.variables().Encode()
 	if o.serviceType != "" {
 		if err := askType(ctx, cluster, o, &prompt{out: a.Stderr}); err != nil {
@@ -95,14 +95,14 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 	if err != nil {
 		return fmt.Errorf("write the request: %w", err)
 	}
-	text, err := cluster.read(ctx, http.MethodPost, types.PathWhyNew, nil, body)
+	text, err := cluster.read(ctx, http.MethodPost, protocol.PathWhyNew, nil, body)
 	if err != nil {
 		return err
 	}
-	return understand(types.PathWhyNew, text, x)
+	return understand(protocol.PathWhyNew, text, x)
 }
 
-func (a *app) writeWhy(x *types.Explanation, l listing) error {
+func (a *app) writeWhy(x *protocol.Explanation, l listing) error {
 	now := time.Now()
 	rows := make([]whyRow, len(x.Hosts))
 	for i, h := range x.Hosts {
@@ -134,7 +134,7 @@ func (a *app) writeWhy(x *types.Explanation, l listing) error {
 }
 
 // describeObstacles says what is in the way on the host.
-func describeObstacles(h *types.HostReason, now time.Time) string {
+func describeObstacles(h *protocol.HostReason, now time.Time) string {
 	if h.Reason != "" {
 		return h.Reason
 	}
@@ -148,7 +148,7 @@ func describeObstacles(h *types.HostReason, now time.Time) string {
 			word, w.Until = word+", stopped", nil
 		}
 		notes := turns.ListTerms(w.Until, w.Spare, w.Standing, now)
-		if s := w.Standing; s != nil && s.Exempt != "" && s.Exempt != types.ExemptSmall {
+		if s := w.Standing; s != nil && s.Exempt != "" && s.Exempt != protocol.ExemptSmall {
 			notes = append(notes, "never makes way ("+string(s.Exempt)+")")
 		}
 		words = append(words, strings.Join(append([]string{word}, notes...), ", "))

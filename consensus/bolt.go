@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"ddocker/durable"
+	"ddocker/internal/durable"
 )
 
 // errDamage marks errors that mean a damaged log: entries or votes that are missing or unreadable,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ddocker/clock"
+	"ddocker/internal/clock"
 )
 
 // After a start, raft applies the log beyond its snapshot only when a leader says how much of it is

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // Time limits. They are virtual in a synctest bubble.

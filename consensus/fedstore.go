@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"ddocker/durable"
+	"ddocker/internal/durable"
 )
 
 // fedStore keeps the last state of a reader and a journal of later commands, so that it knows the

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // Raft replicates the log to its servers only. Every other node is a reader: it asks a server for

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // fsm applies committed commands to this replica's ledger. They come from raft and from servers

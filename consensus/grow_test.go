@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/test/vnet"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // The ledger's level is the highest version that entries of the log may have. A node stops

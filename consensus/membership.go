@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // Requests between nodes. Any node answers hello, and any raft server answers feed. All others are

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
+	"ddocker/internal/clock"
 
 	"github.com/hashicorp/raft"
 )

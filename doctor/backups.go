@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // copyPatience is how late a copy may be without a complaint. A keeper makes one copy at a time.
@@ -46,7 +46,7 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 
 // staysInconsistent reports whether a backup has gone a whole period without a consistent copy, and returns the time of the last one.
 func staysInconsistent(l *ledger.Ledger, p *ledger.Placement, now time.Time) (last time.Time, stays bool) {
-	if c := l.CopyOf(p); c == nil || c.Consistency != types.Inconsistent {
+	if c := l.CopyOf(p); c == nil || c.Consistency != protocol.Inconsistent {
 		return time.Time{}, false
 	}
 	sound, _ := l.ChooseCopy(p, true) // the refusal says that there is none

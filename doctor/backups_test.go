@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -57,7 +57,7 @@ func (l *backedUp) deposit(name, why string) {
 
 func (l *backedUp) judge() []complaint { return l.check().Complaints }
 
-func (l *backedUp) check() types.Checks {
+func (l *backedUp) check() protocol.Checks {
 	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: FindBackupFaults(l.Ledger, l.now)["gpu1"]}
 	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true})
 }
@@ -86,20 +86,20 @@ func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
 	l := newBackedUp(t)
 	l.add("db")
 	l.begin("db")
-	copyAfter := func(wait time.Duration, is types.Consistency) {
+	copyAfter := func(wait time.Duration, is protocol.Consistency) {
 		l.now = l.now.Add(wait)
 		l.do(ledger.Command{Deposit: &ledger.Deposit{Placement: "db", Keeper: l.NextStage(l.Placement("db").Backup), Copy: &ledger.Copy{Consistency: is}}})
 		expect(t, "complaints", l.judge(), "")
 	}
 	const cause = ": its files change while they are copied $"
-	copyAfter(time.Minute, types.Inconsistent)
+	copyAfter(time.Minute, protocol.Inconsistent)
 	expect(t, "the first copy", l.check().Notes, "")
-	copyAfter(6*time.Hour, types.Inconsistent)
+	copyAfter(6*time.Hour, protocol.Inconsistent)
 	expect(t, "never consistent", l.check().Notes, "gpu1 backups: the backup of db (kim) has no consistent copy"+cause)
-	copyAfter(time.Hour, types.Consistent)
-	copyAfter(6*time.Hour, types.Inconsistent)
+	copyAfter(time.Hour, protocol.Consistent)
+	copyAfter(6*time.Hour, protocol.Inconsistent)
 	expect(t, "inconsistent once", l.check().Notes, "")
-	copyAfter(6*time.Hour, types.Inconsistent)
+	copyAfter(6*time.Hour, protocol.Inconsistent)
 	expect(t, "inconsistent twice", l.check().Notes, "gpu1 backups: the backup of db (kim) has had no consistent copy since 2026-01-01 07:01 UTC"+cause)
 }
 

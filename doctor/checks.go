@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // check judges the facts of one host, or compares hosts, or does both.
@@ -51,7 +51,7 @@ var checks = []check{
 	{"notify", failingWebhooks, nil},
 }
 
-type complaint = types.Complaint
+type complaint = protocol.Complaint
 
 // maxComplaints bounds the complaints of one check about one host.
 const maxComplaints = 20
@@ -65,7 +65,7 @@ func Names() (names []string) {
 }
 
 // JudgeHost returns what is wrong with one host, and its notes. A fact that could not be read is a complaint, too.
-func JudgeHost(f *Facts) (all []types.Complaint) {
+func JudgeHost(f *Facts) (all []protocol.Complaint) {
 	for _, c := range checks {
 		var found []complaint
 		if why := f.Unread[c.name]; why != "" {
@@ -93,7 +93,7 @@ func limit(found []complaint) []complaint {
 }
 
 // SplitNotes separates the notes from the complaints. Complaints is not nil.
-func SplitNotes(all []types.Complaint) (complaints, notes []types.Complaint) {
+func SplitNotes(all []protocol.Complaint) (complaints, notes []protocol.Complaint) {
 	complaints = []complaint{}
 	for _, x := range all {
 		if x.Note {
@@ -106,8 +106,8 @@ func SplitNotes(all []types.Complaint) (complaints, notes []types.Complaint) {
 }
 
 // JudgeCluster returns the hosts' own complaints, and those that come from comparing them.
-func JudgeCluster(c *Cluster) types.Checks {
-	result := types.Checks{Names: Names()}
+func JudgeCluster(c *Cluster) protocol.Checks {
+	result := protocol.Checks{Names: Names()}
 	for _, h := range c.reporting() {
 		result.Hosts++
 		result.Complaints = append(append(result.Complaints, h.Complaints...), h.Notes...)

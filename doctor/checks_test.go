@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/survey"
-	"ddocker/gpu"
+	"ddocker/machine/engine/survey"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

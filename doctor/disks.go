@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ddocker/engine"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
 )
 
 // portion is a part of a disk.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/survey"
-	"ddocker/gpu"
+	"ddocker/machine/engine/survey"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -141,8 +141,8 @@ type Report struct {
 	Looked time.Time
 	// Age is the time since the look began, Uptime that since the agent started. Clocks may differ.
 	Age, Uptime time.Duration
-	Complaints  []types.Complaint
-	Notes       []types.Complaint `json:",omitempty"`
+	Complaints  []protocol.Complaint
+	Notes       []protocol.Complaint `json:",omitempty"`
 	Paths       []Path
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 const (

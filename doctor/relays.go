@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/firewall"
+	"ddocker/network/firewall"
 	"ddocker/sched"
 )
 

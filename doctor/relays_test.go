@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/firewall"
+	"ddocker/network/firewall"
 	"ddocker/sched"
 )
 

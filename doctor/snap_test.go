@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/engine/survey"
-	"ddocker/gpu"
+	"ddocker/machine/engine/survey"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

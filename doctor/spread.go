@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/firewall"
+	"ddocker/network/firewall"
 	"ddocker/sched"
 )
 

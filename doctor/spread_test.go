@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/firewall"
+	"ddocker/network/firewall"
 )
 
 func TestOneHostsPartInNetworks(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 // maxProblem bounds a problem's text, in characters. It may quote another program.

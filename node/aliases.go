@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/cdi"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
 	"ddocker/node/host"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // A holder chooses the keepers of its containers' backups. A keeper makes one copy at a time: see backup_copy.go.

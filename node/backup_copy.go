@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
-	"ddocker/files"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/protocol"
 )
 
 // backUp renews this host's copy of a container, and records how that has ended.
@@ -108,10 +108,10 @@ func (n *Node) copyFiles(ctx context.Context, p *ledger.Placement, next ledger.K
 		return made, nil
 	}
 	for _, at := range size.Mounts {
-		made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: types.OmitMounted})
+		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
 	}
-	if made.Consistency = types.Consistent; pulled.Change != nil {
-		made.Consistency, made.Changed = types.Inconsistent, pulled.Change.String()
+	if made.Consistency = protocol.Consistent; pulled.Change != nil {
+		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
 	}
 	return made, nil
 }
@@ -132,16 +132,16 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 		v := ledger.MountedVolume{Name: has.Volumes[at], At: at}
 		o, named, why := l.Object(ledger.Volume, v.Name), slices.Contains(p.Volumes, v.Name), l.WhyOmitted(p, v.Name)
 		if why == "" && !named && !engine.AnonymousName.MatchString(v.Name) { // the ledger does not know who else uses it
-			why = types.OmitShared
+			why = protocol.OmitShared
 		}
 		switch {
 		case named && o == nil:
 			return nil, fmt.Errorf(`volume %s is missing on its host: see "ddocker doctor"`, v.Name)
 		case named && hasDevice(o):
-			made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: types.OmitRemote})
-		case why == types.OmitCache:
-			made.Omitted = append(made.Omitted, types.Omission{Path: at, Why: why})
-		case why == "", why == types.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
+			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitRemote})
+		case why == protocol.OmitCache:
+			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: why})
+		case why == "", why == protocol.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
 			made.Volumes = append(made.Volumes, v)
 		default:
 			made.Shared = append(made.Shared, v)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
 )
 
 // originalTimeout is how long a host that leaves waits for the holders of its copies.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
 )
 
 const (

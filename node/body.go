@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/cdi"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
 	"ddocker/node/host"
 	"ddocker/node/images"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -70,9 +70,9 @@ func WriteGrant(body []byte, p *ledger.Placement, shared sched.CPUSet, gpus GPUA
 		labels = map[string]string{}
 	}
 	labels[engine.LabelPlacement] = p.ID
-	delete(labels, types.LabelOwner)
+	delete(labels, protocol.LabelOwner)
 	if p.Owner != "" {
-		labels[types.LabelOwner] = p.Owner
+		labels[protocol.LabelOwner] = p.Owner
 	}
 	top.Set("Labels", labels)
 	top.Set("HostConfig", h)

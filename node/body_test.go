@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node"
 	"ddocker/node/nodetest"
 	"ddocker/sched"

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

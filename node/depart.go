@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

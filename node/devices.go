@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // keepCards makes sure that a container that runs keeps its cards when the engine updates it: see

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 	"ddocker/node"
 	"ddocker/node/nodetest"
 )

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 )
 
 func TestAJobThatItsEngineHasInterruptedIsNoSuccess(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

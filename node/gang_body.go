@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 // Ports of members that have a network to themselves.
@@ -87,7 +87,7 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 		for rank, port := range ports {
 			members = append(members, fmt.Sprint(ledger.MemberHostName(p.Job.Name, rank), ":", port))
 		}
-		y.Variables[types.VariableMembers] = strings.Join(members, " ")
+		y.Variables[protocol.VariableMembers] = strings.Join(members, " ")
 	}
 	return y
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 )
 
 // A called member of a gang is first made ready. It starts when the ledger has launched the round.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 )
 
 // Each holder watches the rounds of its members. It halts a round that cannot go on, and stops its member when a round

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"

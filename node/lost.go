@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // Inventory is what an engine has, listed during one of its runs.

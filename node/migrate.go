@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/files"
-	"ddocker/image"
+	"ddocker/internal/clock"
+	"ddocker/machine/files"
+	"ddocker/machine/image"
 	"ddocker/node/host"
 )
 

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/node/images"
+	"ddocker/protocol"
 )
 
 // arrivalBody returns the body that makes the inspected container anew for a migration that has switched, without its grant.
@@ -68,8 +68,8 @@ func arrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 		}
 	}
 	if p.Type != before.Type {
-		if labels[types.LabelType] = p.Type; p.Type == "" {
-			delete(labels, types.LabelType)
+		if labels[protocol.LabelType] = p.Type; p.Type == "" {
+			delete(labels, protocol.LabelType)
 		}
 	}
 	top.Set("Labels", labels)

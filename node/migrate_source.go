@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 )
 
 // The source's part of a migration: it stops the container, and sees to it that it stays stopped.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
-	"ddocker/files"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
 )
 
 // The target's part of a migration: it copies the files to a stage, and makes the new container with them.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 	"ddocker/node/cards"
 	"ddocker/node/host"
 	"ddocker/node/images"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/sched"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )

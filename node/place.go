@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/node/images"
 	"ddocker/sched"
 )

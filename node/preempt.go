@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/settings"
 )

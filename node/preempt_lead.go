@@ -7,11 +7,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/types"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
 	"ddocker/node/queue"
+	"ddocker/protocol"
 )
 
 // The leader's part of a preemption: it asks the hosts who sleeps, and proposes what package queue decides.
@@ -79,7 +79,7 @@ func (n *Node) examineWaiter(c *ledger.Preempt) *ledger.Rest {
 }
 
 // PlanPreemption is [queue.PlanPreemption] with what this node knows of the others. It proposes nothing.
-func (n *Node) PlanPreemption(l *ledger.Ledger, now time.Time, seen map[string]map[string]types.Activity) (ledger.Command, bool) {
+func (n *Node) PlanPreemption(l *ledger.Ledger, now time.Time, seen map[string]map[string]protocol.Activity) (ledger.Command, bool) {
 	return queue.PlanPreemption(l, now, n.facts(), seen)
 }
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

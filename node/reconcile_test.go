@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/relay"
+	"ddocker/internal/clock"
+	"ddocker/network/relay"
 	"ddocker/sched"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/network/relay"
 	"ddocker/node"
 	"ddocker/node/nodetest"
-	"ddocker/relay"
 	"ddocker/sched"
 )
 

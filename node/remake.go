@@ -9,8 +9,8 @@ import (
 	"maps"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

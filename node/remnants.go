@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
-	"ddocker/files"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
 )
 
 // keepSweeping tries to remove a remnant until it is gone, and logs each new obstacle.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/sched"
 )

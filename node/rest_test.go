@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/files"
-	"ddocker/files/filestest"
+	"ddocker/internal/crash"
+	"ddocker/machine/files"
+	"ddocker/machine/files/filestest"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"

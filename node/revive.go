@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // revive makes the container of a placement from its backup on this host. Like makeArrival, it tries once.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/sched"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // connectGrace is how long a placement and its container may differ in their networks. A connect

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/node/host"
 )
 

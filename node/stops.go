@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/engine"
+	"ddocker/internal/durable"
+	"ddocker/machine/engine"
 )
 
 // stops has how far the stops of preempted containers have come, by placement. It is also in a file, so that the next

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/nodetest"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -26,7 +26,7 @@ func TestANewLifeOfTheAgentRepeatsNeitherSignalNorAudit(t *testing.T) {
 		restart := func() {
 			h.Crash()
 			h.Cfg.StopsFile, h.Cfg.Preempted = file, func(*ledger.Placement) { audits.Add(1) }
-			h.Cfg.Activities = func(context.Context, string) (map[string]types.Activity, error) { return nil, nil }
+			h.Cfg.Activities = func(context.Context, string) (map[string]protocol.Activity, error) { return nil, nil }
 			h.RunBackground()
 		}
 		restart()

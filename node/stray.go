@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/identity"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/sched"
+	"ddocker/trust/identity"
 )
 
 // This host gives each of its strays a placement: see [ledger.Enlist]. While the ledger cannot take one, the host itself keeps

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/cards"
 	"ddocker/node/host"
 )

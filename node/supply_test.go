@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node"
 	"ddocker/sched"
 )

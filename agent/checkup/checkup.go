@@ -9,17 +9,17 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/api/types"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/doctor/look"
-	"ddocker/engine"
-	"ddocker/firewall"
-	"ddocker/mesh"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/network/firewall"
+	"ddocker/network/mesh"
 	"ddocker/node/cards"
 	"ddocker/node/host"
 	"ddocker/node/networks"
+	"ddocker/protocol"
 )
 
 const (
@@ -51,14 +51,14 @@ type Checkup struct {
 // result is the outcome of a look. It is never changed.
 type result struct {
 	report doctor.Report
-	own    types.Checks
+	own    protocol.Checks
 }
 
 // New returns a Checkup that has not looked yet. StartFault returns why the engine starts no containers, or "".
 // Mesh and machine are nil if the machine is simulated.
 func New(links *link.Links, cards *cards.Cards, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *look.Machine) *Checkup {
 	c := &Checkup{links: links, cards: cards, networks: networks, mesh: mesh, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
-	c.last.Store(&result{own: types.Checks{Names: doctor.Names(), Complaints: []types.Complaint{}}})
+	c.last.Store(&result{own: protocol.Checks{Names: doctor.Names(), Complaints: []protocol.Complaint{}}})
 	return c
 }
 
@@ -75,7 +75,7 @@ func (c *Checkup) Run(ctx context.Context) {
 
 // Own returns what the last look found wrong with this host, and with its ways to others. The caller
 // must not change it.
-func (c *Checkup) Own() types.Checks { return c.last.Load().own }
+func (c *Checkup) Own() protocol.Checks { return c.last.Load().own }
 
 // Notice takes an event of the engine. It does not block.
 func (c *Checkup) Notice(e engine.Event) {
@@ -114,7 +114,7 @@ func (c *Checkup) look(ctx context.Context) {
 	cluster.Self.Report = &now.report
 	now.own = doctor.JudgeCluster(cluster)
 	now.own.Hosts, now.own.Looked, now.own.Notes = 1, f.Now, nil
-	now.own.Complaints = slices.DeleteFunc(now.own.Complaints, func(x types.Complaint) bool {
+	now.own.Complaints = slices.DeleteFunc(now.own.Complaints, func(x protocol.Complaint) bool {
 		return x.Host != f.Name && x.Check != "port" // a host cannot see that its own port is closed
 	})
 	c.last.Store(now)

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/agent/link"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
+	"ddocker/protocol"
 )
 
 // The routes on which other nodes call [Checkup.Report] and [Checkup.Echo].
@@ -48,7 +48,7 @@ func (c *Checkup) Report(ctx context.Context, q Question) (*doctor.Report, error
 }
 
 // All returns what is wrong in the whole cluster: at the hosts' last looks, or now.
-func (c *Checkup) All(ctx context.Context, now bool) types.Checks {
+func (c *Checkup) All(ctx context.Context, now bool) protocol.Checks {
 	ctx, cancel := context.WithTimeout(ctx, clusterTime)
 	defer cancel()
 	cluster := c.cluster()

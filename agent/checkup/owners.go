@@ -5,7 +5,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 // correctOwners gives the containers in the facts their present owners. Their labels name the first ones.

@@ -7,7 +7,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 func TestWhatFillsADiskHasTheLedgersOwner(t *testing.T) {

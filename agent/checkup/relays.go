@@ -8,7 +8,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/firewall"
+	"ddocker/network/firewall"
 	"ddocker/sched"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/mesh"
+	"ddocker/network/mesh"
 	"ddocker/sched"
 )
 

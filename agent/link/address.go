@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/clock"
+	"ddocker/internal/clock"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // RPCListener returns the connections of other nodes as links. net/http would close a *tls.Conn

@@ -13,12 +13,12 @@ import (
 	"regexp"
 	"time"
 
-	"ddocker/accounts"
 	"ddocker/api/wish"
 	"ddocker/consensus"
-	"ddocker/crash"
-	"ddocker/files"
-	"ddocker/firewall"
+	"ddocker/internal/crash"
+	"ddocker/machine/accounts"
+	"ddocker/machine/files"
+	"ddocker/network/firewall"
 	"ddocker/node/host"
 	"ddocker/settings"
 )

@@ -10,7 +10,7 @@ import (
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // Links reaches the other nodes of the cluster. Package agent sets the fields while it builds the

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"ddocker/relay"
-	"ddocker/socket"
+	"ddocker/internal/socket"
+	"ddocker/network/relay"
 )
 
 // Network is how the agent listens and connects. It is the machine's own network, or in tests one

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"ddocker/durable"
+	"ddocker/internal/durable"
 )
 
 // PeersFile is the file in the data directory with the addresses of the other nodes.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/internal/durable"
+	"ddocker/trust/identity"
 )
 
 const (

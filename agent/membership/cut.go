@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/trust/identity"
 )
 
 // leaveGrace is how long other nodes still answer a node that has left: it has to learn that its

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/clock"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/trust/identity"
 )
 
 // PathHello is the route for a [Hello]. It is open to clients without a valid certificate.

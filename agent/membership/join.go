@@ -18,10 +18,10 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/crash"
+	"ddocker/internal/durable"
 	"ddocker/settings"
+	"ddocker/trust/identity"
 )
 
 // JoinRequest asks to become a node. The token gives the right to do so.

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/internal/durable"
+	"ddocker/trust/identity"
 )
 
 // Limits of a leave.

@@ -10,7 +10,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // Files in the data directory.

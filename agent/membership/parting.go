@@ -15,9 +15,9 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/crash"
+	"ddocker/internal/durable"
+	"ddocker/trust/identity"
 )
 
 // Departure says why this machine is not in the cluster any more. As an error, it ends the agent.

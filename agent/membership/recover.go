@@ -12,7 +12,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // Summarize writes a summary of the ledger to w.

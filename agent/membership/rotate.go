@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"ddocker/agent/link"
-	"ddocker/api/types"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/clock"
+	"ddocker/internal/durable"
+	"ddocker/protocol"
+	"ddocker/trust/identity"
 )
 
 const (
@@ -42,17 +42,17 @@ type keyStatus struct {
 }
 
 // NodeKeys returns the key status of all live nodes, for "ddocker ca ls".
-func (a *Membership) NodeKeys(ctx context.Context) []types.NodeKeys {
+func (a *Membership) NodeKeys(ctx context.Context) []protocol.NodeKeys {
 	stands, _ := a.keyStatuses(ctx)
 	voters := a.Log.Status().Voters
-	list := []types.NodeKeys{}
+	list := []protocol.NodeKeys{}
 	a.Log.View(func(l *ledger.Ledger) {
 		for id, s := range stands {
 			n := l.Node(id)
 			if n == nil {
 				continue
 			}
-			row := types.NodeKeys{Node: n.Name, Expires: s.Until, Signs: slices.Contains(s.Keys, s.Signs)}
+			row := protocol.NodeKeys{Node: n.Name, Expires: s.Until, Signs: slices.Contains(s.Keys, s.Signs)}
 			if s.Signed {
 				row.Authority = s.Signs
 			}

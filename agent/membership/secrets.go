@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/identity"
+	"ddocker/internal/durable"
+	"ddocker/trust/identity"
 )
 
 // fileSecrets has this node's secretState, in JSON.

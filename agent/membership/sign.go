@@ -10,7 +10,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // CertificateRequest asks a voter to sign a certificate for a node. An empty Node is the node that

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ddocker/api/wire"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/settings"
 )
 

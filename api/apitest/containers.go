@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Busybox is the body of a create that asks for nothing but an image.
@@ -110,7 +110,7 @@ type Listed struct {
 	Names                    []string
 	Created                  int64
 	Labels                   map[string]string
-	Ddocker                  types.ContainerExtra
+	Ddocker                  protocol.ContainerExtra
 }
 
 // Ps returns the list of containers.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ddocker/api/streams"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // Watcher is a client of /events that notes the events of containers.
@@ -68,7 +68,7 @@ func (e *Watcher) read(body io.ReadCloser) {
 			e.err = err
 		}
 		if m.Type == "container" {
-			e.words = append(e.words, m.Action+" "+m.Actor.Attributes["name"]+" on "+m.Actor.Attributes[types.LabelNode])
+			e.words = append(e.words, m.Action+" "+m.Actor.Attributes["name"]+" on "+m.Actor.Attributes[protocol.LabelNode])
 			e.Times = append(e.Times, m.TimeNano)
 		}
 		e.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
 )
 
 // Fail makes the host unreachable, and gossip believe that it is dead.

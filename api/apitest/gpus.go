@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 )
 
 // Card returns a GPU with so many GiB of memory. It has none of the values that some GPUs do not
@@ -35,7 +35,7 @@ func (w *World) InstallRuntimes() {
 }
 
 // Cards returns the list of GPUs.
-func (h *Host) Cards() []types.Card {
+func (h *Host) Cards() []protocol.Card {
 	h.w.Helper()
-	return Read[[]types.Card](h.w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/gpus", ""))
+	return Read[[]protocol.Card](h.w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/gpus", ""))
 }

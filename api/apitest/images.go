@@ -17,10 +17,10 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // imageRow is a row in the list of images, as far as tests look at it.
@@ -29,7 +29,7 @@ type imageRow struct {
 	RepoTags []string
 	Created  int64
 	Size     int64
-	Ddocker  types.ImageExtra
+	Ddocker  protocol.ImageExtra
 }
 
 // Images returns the list of images that pass the filters.

@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"ddocker/api/local"
-	"ddocker/engine"
-	"ddocker/image"
-	"ddocker/image/store"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
+	"ddocker/machine/image/store"
 )
 
 // images returns what carries images from and to the host's engine.

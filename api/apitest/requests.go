@@ -20,7 +20,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // Answer is an answer with its whole body.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -41,8 +41,8 @@ func (w *World) RunAs(user, name, body string) {
 // GiveNotice does once what a leader would do so that containers make way.
 func (w *World) GiveNotice() {
 	w.Helper()
-	h, seen := w.Hosts[0], map[string]map[string]types.Activity{}
-	h.API.AskActivities(context.Background(), fleet.EveryNode, func(node string, activities map[string]types.Activity) { seen[node] = activities })
+	h, seen := w.Hosts[0], map[string]map[string]protocol.Activity{}
+	h.API.AskActivities(context.Background(), fleet.EveryNode, func(node string, activities map[string]protocol.Activity) { seen[node] = activities })
 	var next ledger.Command
 	var due bool
 	if h.Replica.View(func(l *ledger.Ledger) { next, due = h.Node.PlanPreemption(l, time.Now(), seen) }); !due {

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/accounts"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/accounts"
+	"ddocker/protocol"
 )
 
 // As makes the next requests come from another user.
@@ -101,11 +101,11 @@ func (w *World) Remaining(names ...string) (left []string) {
 }
 
 // AuditEntries returns the audit log as the host shows it.
-func (h *Host) AuditEntries(query string) (list []types.AuditEntry) {
+func (h *Host) AuditEntries(query string) (list []protocol.AuditEntry) {
 	h.w.Helper()
 	got := h.Want(http.StatusOK, "", wire.Get, "/ddocker/audit?"+query, "")
 	for line := range strings.Lines(got.Body) {
-		list = append(list, Read[types.AuditEntry](h.w, Answer{Body: line}))
+		list = append(list, Read[protocol.AuditEntry](h.w, Answer{Body: line}))
 	}
 	return list
 }

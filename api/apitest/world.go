@@ -16,28 +16,28 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ddocker/accounts"
 	"ddocker/api"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
 	"ddocker/api/local"
-	"ddocker/api/types"
-	"ddocker/audit"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
-	"ddocker/files"
-	"ddocker/files/filestest"
 	"ddocker/gossip"
+	"ddocker/machine/accounts"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/files"
+	"ddocker/machine/files/filestest"
+	"ddocker/machine/usage"
+	"ddocker/network/relay"
 	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
-	"ddocker/relay"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 	"ddocker/test/vnet"
-	"ddocker/usage"
+	"ddocker/trust/audit"
 )
 
 // World is a cluster of whole nodes in virtual time. Only raft, gossip and TLS are replaced.
@@ -149,7 +149,7 @@ func (w *World) Add(name string) {
 		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    meter.Notice,
 		Start:    func(ctx context.Context, container string) error { return h.API.Containers.StartHere(ctx, container) },
-		Activities: func(ctx context.Context, node string) (map[string]types.Activity, error) {
+		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return h.API.Activities(ctx, node)
 		},
 		Admit: func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
@@ -170,7 +170,9 @@ func (w *World) Add(name string) {
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,
 		Peer: w.Peer, Alive: gossiped{w}.Alive, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
-		Checks: func(context.Context, bool) types.Checks { return types.Checks{Complaints: []types.Complaint{}} },
+		Checks: func(context.Context, bool) protocol.Checks {
+			return protocol.Checks{Complaints: []protocol.Complaint{}}
+		},
 	})
 	running.Go(func() { mover.Run(ctx) })
 	running.Go(func() { h.Node.Run(ctx) })
@@ -294,8 +296,8 @@ func (m fakeMembers) Rotate(ctx context.Context, kind ledger.Secret, by string) 
 	return err
 }
 
-func (fakeMembers) NodeKeys(context.Context) []types.NodeKeys {
-	return []types.NodeKeys{{Node: "n2", Waits: []string{string(ledger.GossipKey)}}, {Node: "n1"}}
+func (fakeMembers) NodeKeys(context.Context) []protocol.NodeKeys {
+	return []protocol.NodeKeys{{Node: "n2", Waits: []string{string(ledger.GossipKey)}}, {Node: "n1"}}
 }
 
 // Idle returns an API without a cluster or an engine, for tests of its table.

@@ -6,8 +6,8 @@ import (
 	"math"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // plan is the commands of a restore, in the order in which they must be proposed.
@@ -28,7 +28,7 @@ type plan struct {
 	// has, and named the images whose names the cluster has.
 	things         ledger.Things
 	present, named map[string]bool
-	types.Restore
+	protocol.Restore
 }
 
 // planRestore compares a snapshot with the present ledger and with what the engines have.
@@ -78,7 +78,7 @@ func (p *plan) closing() []ledger.Command {
 func (p *plan) add(c ledger.Command) { p.commands = append(p.commands, c) }
 
 func (p *plan) did(what, how string) {
-	p.Restored = append(p.Restored, types.RestoredPart{What: what, How: how})
+	p.Restored = append(p.Restored, protocol.RestoredPart{What: what, How: how})
 }
 
 // warn adds a warning about these names, if there are any. Format has one %s for them.

@@ -13,10 +13,10 @@ import (
 
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/usage"
+	"ddocker/machine/usage"
+	"ddocker/protocol"
 )
 
 // MaxSize bounds a snapshot file, in bytes.
@@ -28,8 +28,8 @@ type backups struct{ *fleet.Fleet }
 func Routes(f *fleet.Fleet) []fleet.Route {
 	a := backups{f}
 	return []fleet.Route{
-		{Method: wire.Get, Path: types.PathSnapshot, May: fleet.Admins, Verb: a.save},
-		{Method: wire.Put, Path: types.PathSnapshot, May: fleet.Admins, Verb: a.restore},
+		{Method: wire.Get, Path: protocol.PathSnapshot, May: fleet.Admins, Verb: a.save},
+		{Method: wire.Put, Path: protocol.PathSnapshot, May: fleet.Admins, Verb: a.restore},
 	}
 }
 
@@ -60,17 +60,17 @@ func (a backups) save(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var days []usage.Record
-	var missing []types.MissingUsage
+	var missing []protocol.MissingUsage
 	nodes := ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes)
 	switch old := slices.IndexFunc(nodes, func(n *ledger.Node) bool { return !n.KeepsUsage() }); {
 	case !wire.ParseBool(c.URL.Query().Get("usage")):
 	case old >= 0:
-		missing = []types.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the file has no hours at all: upgrade it"}}
+		missing = []protocol.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the file has no hours at all: upgrade it"}}
 	default:
 		days, missing = figures.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
 	}
 	for _, m := range slices.Compact(missing) {
-		w.Header().Add(types.HeaderMissing, m.Host+" "+m.Why)
+		w.Header().Add(protocol.HeaderMissing, m.Host+" "+m.Why)
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	if _, err = text.WriteTo(w); err == nil && len(days) > 0 {
@@ -81,7 +81,7 @@ func (a backups) save(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-// restore brings back what a snapshot has. With the parameter report it answers with a [types.Restore].
+// restore brings back what a snapshot has. With the parameter report it answers with a [protocol.Restore].
 func (a backups) restore(w http.ResponseWriter, c *fleet.Call) {
 	var saved *ledger.Ledger
 	var days []usage.Record
@@ -111,7 +111,7 @@ func (a backups) restore(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-func (a backups) bringBack(ctx context.Context, saved *ledger.Ledger, days []usage.Record) (*types.Restore, error) {
+func (a backups) bringBack(ctx context.Context, saved *ledger.Ledger, days []usage.Record) (*protocol.Restore, error) {
 	if err := a.Cfg.Log.Read(ctx); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // stock is what one engine has.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -218,7 +218,7 @@ func (p *plan) trustLabels() {
 			c := &s.containers[i]
 			now := cmp.Or(p.now.PlacementOf(c.ID), p.now.Placement(c.Labels[engine.LabelPlacement]))
 			owner := owners[c.ID]
-			switch label := c.Labels[types.LabelOwner]; {
+			switch label := c.Labels[protocol.LabelOwner]; {
 			case owner != "" || label == "" || ours[c.ID] || now != nil && (now.Container == c.ID || !now.IsMade() || now.Had(c.ID)):
 			case s.labelled[c.ID]:
 				owner, p.things.Given[c.ID] = label, label

@@ -7,9 +7,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // oldSnapshot is of version 8. It has no storage of its host, and ann's container job stands in line.
@@ -32,7 +32,7 @@ func engineWith(volumes string, containers ...container.Summary) map[string]*sto
 }
 
 func box(id, name, placement, owner, state string, volumes ...string) container.Summary {
-	c := container.Summary{ID: id, Names: []string{"/" + name}, State: state, Labels: map[string]string{engine.LabelPlacement: placement, types.LabelOwner: owner}}
+	c := container.Summary{ID: id, Names: []string{"/" + name}, State: state, Labels: map[string]string{engine.LabelPlacement: placement, protocol.LabelOwner: owner}}
 	for _, v := range volumes {
 		c.Mounts = append(c.Mounts, container.MountPoint{Name: v})
 	}

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 	"ddocker/node"
+	"ddocker/protocol"
 )
 
 const (
@@ -76,7 +76,7 @@ func (h gpuHost) starts(name, verb, node string) {
 // reasons returns why cards of n1 are withheld.
 func (h gpuHost) reasons() (all []string) {
 	for _, c := range h.Cards() {
-		if c.State != types.CardFree && c.Reason != "" && strings.HasPrefix(c.UUID, "GPU-n1") {
+		if c.State != protocol.CardFree && c.Reason != "" && strings.HasPrefix(c.UUID, "GPU-n1") {
 			all = append(all, c.Reason)
 		}
 	}

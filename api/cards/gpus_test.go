@@ -12,12 +12,12 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/cards"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -141,17 +141,17 @@ func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 			if len(rows) != 3 {
 				t.Fatalf("%d rows", len(rows))
 			}
-			if r := rows[0]; r.State != types.CardFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || time.Since(*r.Idle).Round(time.Minute) != 3*time.Minute {
+			if r := rows[0]; r.State != protocol.CardFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || time.Since(*r.Idle).Round(time.Minute) != 3*time.Minute {
 				t.Errorf("the first row is %+v", r)
 			}
 			r := rows[1]
-			if r.Container == nil || *r.Container != (types.CardHolder{ID: id, Name: "web", Owner: "alice"}) || *r.Utilization != 87 || r.Idle != nil || *r.Used != 3<<30 {
+			if r.Container == nil || *r.Container != (protocol.CardHolder{ID: id, Name: "web", Owner: "alice"}) || *r.Utilization != 87 || r.Idle != nil || *r.Used != 3<<30 {
 				t.Errorf("the second row is %+v", r)
 			}
 			if p := r.Processes; len(p) != 2 || p[0].Name != "web" || p[0].Owner != "alice" || *p[0].Memory != 2<<30 || p[1].Name != "" || p[1].User != "bob" || p[1].Memory != nil {
 				t.Errorf("its processes are %+v", p)
 			}
-			if r := rows[2]; r.Host != "n2" || r.State != types.CardFree || r.Memory != 80<<30 {
+			if r := rows[2]; r.Host != "n2" || r.State != protocol.CardFree || r.Memory != 80<<30 {
 				t.Errorf("the third row is %+v", r)
 			}
 		}
@@ -170,7 +170,7 @@ func TestCardsOfADeadHostAreTheLedgers(t *testing.T) {
 			t.Fatalf("%d rows after %v", len(rows), took)
 		}
 		r := rows[2]
-		if r.State != types.CardUnknown || r.Reason != "host n2 does not answer" || r.UUID != "GPU-n2" || r.Used != nil || r.Container == nil || r.Container.ID != id {
+		if r.State != protocol.CardUnknown || r.Reason != "host n2 does not answer" || r.UUID != "GPU-n2" || r.Used != nil || r.Container == nil || r.Container.ID != id {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -195,15 +195,15 @@ func TestStateOfACardIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
 		held        bool
 		state, want string
 	}{
-		{"", false, types.CardFree, ""},
-		{"", true, types.CardHeld, ""},
-		{"busy: used by python (pid 312, alice), outside any container", false, types.CardBusy, "used by python (pid 312, alice), outside any container"},
-		{"busy: used by container web, which was not granted it", true, types.CardHeld, "used by container web, which was not granted it"},
-		{"lost: it is gone", true, types.CardLost, "it is gone"},
-		{"unknown: no answer: for long", false, types.CardUnknown, "no answer: for long"},
-		{"drained", false, types.CardUnknown, "drained"},
-		{"also registered by host n2, but a card can only be in one machine", false, types.CardUnknown, "also registered by host n2, but a card can only be in one machine"},
-		{"also registered by host n2, but a card can only be in one machine", true, types.CardHeld, "also registered by host n2, but a card can only be in one machine"},
+		{"", false, protocol.CardFree, ""},
+		{"", true, protocol.CardHeld, ""},
+		{"busy: used by python (pid 312, alice), outside any container", false, protocol.CardBusy, "used by python (pid 312, alice), outside any container"},
+		{"busy: used by container web, which was not granted it", true, protocol.CardHeld, "used by container web, which was not granted it"},
+		{"lost: it is gone", true, protocol.CardLost, "it is gone"},
+		{"unknown: no answer: for long", false, protocol.CardUnknown, "no answer: for long"},
+		{"drained", false, protocol.CardUnknown, "drained"},
+		{"also registered by host n2, but a card can only be in one machine", false, protocol.CardUnknown, "also registered by host n2, but a card can only be in one machine"},
+		{"also registered by host n2, but a card can only be in one machine", true, protocol.CardHeld, "also registered by host n2, but a card can only be in one machine"},
 	} {
 		if state, reason := cards.StateOf(closure(c.closed), c.held); state != c.state || reason != c.want {
 			t.Errorf("%q, held %v: got %s: %q", c.closed, c.held, state, reason)
@@ -213,7 +213,7 @@ func TestStateOfACardIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
 
 func TestListSaysHowBusyTheCardsOfAContainerAre(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		if got := w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/containers/json", "").Header.Get(types.HeaderGPUs); got != "" {
+		if got := w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/containers/json", "").Header.Get(protocol.HeaderGPUs); got != "" {
 			t.Errorf("a cluster without GPUs has %q", got)
 		}
 		w.PlugGPUs()
@@ -239,7 +239,7 @@ func TestListSaysHowBusyTheCardsOfAContainerAre(t *testing.T) {
 		apitest.WantList(t, "cards", words(), "/both 0 GPU-n1 87", "/both 1 GPU-n1b -", "/far 0 GPU-n2 -")
 		w.Hosts[0].Fail()
 		apitest.WantList(t, "cards", words(), "/both 0 GPU-n1 -", "/both 1 GPU-n1b -", "/far 0 GPU-n2 -")
-		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Get, "/containers/json", "").Header.Get(types.HeaderGPUs); got != "3" {
+		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Get, "/containers/json", "").Header.Get(protocol.HeaderGPUs); got != "3" {
 			t.Errorf("the cluster has %q GPUs", got)
 		}
 	})
@@ -266,8 +266,8 @@ func TestNodesSayWhichCardsAreFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		w.Hosts[0].Create("web", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
-		rows := apitest.Read[[]types.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
-		want := []types.NodeCard{{UUID: "GPU-n1", Index: "0", Model: "TITAN Xp", Memory: 12 << 30, Free: true}, {UUID: "GPU-n1b", Index: "1", Model: "TITAN Xp", Memory: 12 << 30}}
+		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
+		want := []protocol.NodeCard{{UUID: "GPU-n1", Index: "0", Model: "TITAN Xp", Memory: 12 << 30, Free: true}, {UUID: "GPU-n1b", Index: "1", Model: "TITAN Xp", Memory: 12 << 30}}
 		if !slices.Equal(rows[0].GPUs, want) {
 			t.Errorf("got %+v", rows[0].GPUs)
 		}
@@ -281,12 +281,12 @@ func TestCardsThatAreNotOfferedSayWhy(t *testing.T) {
 		h.Machine.Plug(apitest.Card("GPU-a", "0", "TITAN Xp", 12), apitest.Card("GPU-b", "1", "TITAN Xp", 12))
 		time.Sleep(20 * time.Second)
 		why := `withheld: the Docker Engine does not give GPUs to containers: could not select device driver "" with capabilities: [[gpu]]`
-		rows := apitest.Read[[]types.Node](w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
+		rows := apitest.Read[[]protocol.Node](w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
 		if got := rows[0].Reason; got != "2 GPUs "+why {
 			t.Errorf("the list of nodes says %q", got)
 		}
 		for _, c := range h.Cards() {
-			if c.State != types.CardUnknown || c.Reason != why {
+			if c.State != protocol.CardUnknown || c.Reason != why {
 				t.Errorf("%s is %s: %s", c.UUID, c.State, c.Reason)
 			}
 		}

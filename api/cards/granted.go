@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -23,10 +23,10 @@ func Indexes(cards []sched.Card) map[string]string {
 
 // GrantedCards returns a container's cards for a list of containers. Index maps the UUIDs of the
 // host's cards to their indexes. Busy maps them to their utilization in percent; it may be nil.
-func GrantedCards(uuids []string, index map[string]string, busy map[string]int) []types.GrantedCard {
-	var list []types.GrantedCard
+func GrantedCards(uuids []string, index map[string]string, busy map[string]int) []protocol.GrantedCard {
+	var list []protocol.GrantedCard
 	for _, uuid := range uuids {
-		card := types.GrantedCard{UUID: uuid, Index: index[uuid]}
+		card := protocol.GrantedCard{UUID: uuid, Index: index[uuid]}
 		if percent, known := busy[uuid]; known {
 			card.Utilization = &percent
 		}
@@ -35,7 +35,7 @@ func GrantedCards(uuids []string, index map[string]string, busy map[string]int) 
 	return list
 }
 
-// SetCountHeader sets types.HeaderGPUs in the answer to a list of containers.
+// SetCountHeader sets protocol.HeaderGPUs in the answer to a list of containers.
 func (a *Cards) SetCountHeader(h http.Header) {
 	n := 0
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -44,6 +44,6 @@ func (a *Cards) SetCountHeader(h http.Header) {
 		}
 	})
 	if n > 0 {
-		h.Set(types.HeaderGPUs, strconv.Itoa(n))
+		h.Set(protocol.HeaderGPUs, strconv.Itoa(n))
 	}
 }

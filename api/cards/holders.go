@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -21,7 +21,7 @@ const shownHolders = 4
 
 // holder is a container that holds cards which a refused request could use.
 type holder struct {
-	*types.CardHolder
+	*protocol.CardHolder
 	host string
 }
 

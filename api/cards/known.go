@@ -1,17 +1,17 @@
 package cards
 
 import (
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // knownCards is what the ledger knows about the cards of one host.
 type knownCards struct {
 	list    []knownCard
-	closed  []ledger.ClosedCard          // reported by the host, offered to the cluster or not
-	holders map[string]*types.CardHolder // containers by the UUIDs of their cards
-	users   map[string]*types.CardHolder // containers by their IDs
+	closed  []ledger.ClosedCard             // reported by the host, offered to the cluster or not
+	holders map[string]*protocol.CardHolder // containers by the UUIDs of their cards
+	users   map[string]*protocol.CardHolder // containers by their IDs
 }
 
 // knownCard is a card that a host offers to the cluster.
@@ -22,7 +22,7 @@ type knownCard struct {
 
 // cardsOf returns what the ledger knows about a node's cards.
 func cardsOf(l *ledger.Ledger, node string) *knownCards {
-	k := &knownCards{holders: map[string]*types.CardHolder{}, users: map[string]*types.CardHolder{}}
+	k := &knownCards{holders: map[string]*protocol.CardHolder{}, users: map[string]*protocol.CardHolder{}}
 	n, h := l.Node(node), l.Host(node)
 	if n == nil {
 		return k
@@ -33,16 +33,16 @@ func cardsOf(l *ledger.Ledger, node string) *knownCards {
 	}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
-		k.add(&types.CardHolder{ID: o.ID, Name: o.Name, Owner: l.OutsiderOwners()[o.ID]}, o.Grant.GPUs)
+		k.add(&protocol.CardHolder{ID: o.ID, Name: o.Name, Owner: l.OutsiderOwners()[o.ID]}, o.Grant.GPUs)
 	}
 	for _, p := range l.Placed(node) {
-		k.add(&types.CardHolder{ID: p.Container, Name: p.Name, Owner: p.Owner}, p.Grant.GPUs)
+		k.add(&protocol.CardHolder{ID: p.Container, Name: p.Name, Owner: p.Owner}, p.Grant.GPUs)
 	}
 	return k
 }
 
 // add records that a container was granted the cards.
-func (k *knownCards) add(user *types.CardHolder, cards []string) {
+func (k *knownCards) add(user *protocol.CardHolder, cards []string) {
 	if user.ID != "" {
 		k.users[user.ID] = user
 	}

@@ -9,10 +9,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -21,7 +21,7 @@ type Cards struct{ *fleet.Fleet }
 
 // cardRow is a card with the closure from which its State and Reason were made.
 type cardRow struct {
-	types.Card
+	protocol.Card
 	closed sched.Closure
 }
 
@@ -67,17 +67,17 @@ func (a *Cards) hostCards(one fleet.Answer) (rows []cardRow) {
 
 // shown returns the row of a card that its host shows.
 func (k *knownCards) shown(host string, state *gpu.State, c *gpu.Card) cardRow {
-	r := cardRow{Card: types.Card{
+	r := cardRow{Card: protocol.Card{
 		Host: host, Index: c.Index, UUID: c.UUID, Model: c.Model, Profile: c.Profile,
 		Memory: c.Memory, Used: read64(c.Used), Utilization: reading(c.Utilization), Temperature: reading(c.Temperature),
 		Power: reading(c.Power), Bus: c.Bus, NUMA: reading(c.NUMA), Driver: state.Driver, CUDA: state.CUDA,
-		Container: k.holders[c.UUID], Processes: []types.CardProcess{},
+		Container: k.holders[c.UUID], Processes: []protocol.CardProcess{},
 	}}
 	if !c.Idle.IsZero() {
 		r.Idle = &c.Idle
 	}
 	for _, p := range c.Processes {
-		row := types.CardProcess{PID: p.PID, User: p.User, Command: p.Command, Memory: read64(p.Memory), Container: p.Container}
+		row := protocol.CardProcess{PID: p.PID, User: p.User, Command: p.Command, Memory: read64(p.Memory), Container: p.Container}
 		if user := k.users[p.Container]; user != nil {
 			row.Name, row.Owner = user.Name, user.Owner
 		}
@@ -89,19 +89,19 @@ func (k *knownCards) shown(host string, state *gpu.State, c *gpu.Card) cardRow {
 	} else if at := slices.IndexFunc(k.closed, func(closed ledger.ClosedCard) bool { return closed.UUID == c.UUID }); at >= 0 {
 		r.setState(k.closed[at].Closure())
 	} else {
-		r.State, r.Reason = types.CardUnknown, "not offered to the cluster yet"
+		r.State, r.Reason = protocol.CardUnknown, "not offered to the cluster yet"
 	}
 	return r
 }
 
 // missing returns the row of a card that the ledger knows but its host does not show.
 func (k *knownCards) missing(host string, state *gpu.State, card *knownCard) cardRow {
-	r := cardRow{Card: types.Card{
+	r := cardRow{Card: protocol.Card{
 		Host: host, Index: card.Index, UUID: card.UUID, Model: card.Model, Profile: card.Profile, Memory: card.Memory,
-		Container: k.holders[card.UUID], Processes: []types.CardProcess{}, State: types.CardUnknown, Reason: state.Reason,
+		Container: k.holders[card.UUID], Processes: []protocol.CardProcess{}, State: protocol.CardUnknown, Reason: state.Reason,
 	}}
 	if state.Known {
-		r.State, r.Reason = types.CardLost, cmp.Or(state.Reason, "host "+host+" no longer shows it")
+		r.State, r.Reason = protocol.CardLost, cmp.Or(state.Reason, "host "+host+" no longer shows it")
 	}
 	return r
 }
@@ -118,17 +118,17 @@ func StateOf(closed sched.Closure, held bool) (state, reason string) {
 	}
 	switch {
 	case closed.Fault == sched.CardLost:
-		return types.CardLost, reason
+		return protocol.CardLost, reason
 	case closed.Fault == sched.CardUnknown:
-		return types.CardUnknown, reason
+		return protocol.CardUnknown, reason
 	case held:
-		return types.CardHeld, reason
+		return protocol.CardHeld, reason
 	case closed.Fault == sched.CardBusy:
-		return types.CardBusy, reason
+		return protocol.CardBusy, reason
 	case !closed.IsZero():
-		return types.CardUnknown, reason
+		return protocol.CardUnknown, reason
 	}
-	return types.CardFree, reason
+	return protocol.CardFree, reason
 }
 
 // reading returns a pointer to n, or nil if the driver did not provide the value.
@@ -157,13 +157,13 @@ func (a *Cards) hideOthers(c *fleet.Call, rows []cardRow) {
 	for i := range rows {
 		r := &rows[i]
 		if r.Container != nil && !sees(r.Container.Owner) {
-			r.Container = &types.CardHolder{}
+			r.Container = &protocol.CardHolder{}
 		}
-		r.Processes = slices.DeleteFunc(r.Processes, func(p types.CardProcess) bool { return !sees(p.Owner) })
+		r.Processes = slices.DeleteFunc(r.Processes, func(p protocol.CardProcess) bool { return !sees(p.Owner) })
 		if r.closed.By != "" {
 			r.setState(r.closed.Nameless())
 		}
-		if r.State == types.CardBusy {
+		if r.State == protocol.CardBusy {
 			r.Reason = ""
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/streams"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 const (
@@ -55,7 +55,7 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 	f := &auditFollower{api: a, ask: ask, sees: a.Sight(c), ends: map[string]string{}}
 	lines, silent := f.round(c.Context())
 	if len(silent) > 0 {
-		w.Header().Set(types.HeaderSilent, strings.Join(silent, ","))
+		w.Header().Set(protocol.HeaderSilent, strings.Join(silent, ","))
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	if lines = lines[max(0, len(lines)-tail):]; f.write(w, lines) != nil || query.Get("follow") == "" || query.Get("until") != "" {
@@ -141,11 +141,11 @@ func (f *auditFollower) readFrom(ctx context.Context, id string) (lines []auditL
 	f.ends[id] = header.Get(local.HeaderEnd)
 	f.mu.Unlock()
 	for line := range bytes.Lines(body) {
-		var e types.AuditEntry
+		var e protocol.AuditEntry
 		if json.Unmarshal(line, &e) != nil {
 			continue
 		}
-		if e.User == types.ClusterUser {
+		if e.User == protocol.ClusterUser {
 			if args, _ := url.ParseQuery(e.Args); !f.sees(args.Get("user")) { // what cannot be read is left out
 				e.Args = url.Values{"reason": args["reason"]}.Encode()
 				line = append(wire.Raw(e), '\n')

@@ -17,14 +17,14 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/audit"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/trust/audit"
 )
 
 // deedOf returns an entry in one line, without times and IDs.
-func deedOf(e types.AuditEntry) string {
+func deedOf(e protocol.AuditEntry) string {
 	text := fmt.Sprintf("%s %s %s %s %s %d", e.Node, e.User, e.Method, e.Route, e.Object, e.Status)
 	if e.Open {
 		text += " open"
@@ -32,7 +32,7 @@ func deedOf(e types.AuditEntry) string {
 	return text
 }
 
-func wantDeeds(t *testing.T, got []types.AuditEntry, want ...string) {
+func wantDeeds(t *testing.T, got []protocol.AuditEntry, want ...string) {
 	t.Helper()
 	var have []string
 	for _, e := range got {
@@ -132,7 +132,7 @@ func TestWhatTheSilentHostsKnowIsSaidToBeMissing(t *testing.T) {
 		w.Hosts[1].Fail()
 		began := time.Now()
 		got := w.Hosts[2].Want(http.StatusOK, `"object":"web"`, wire.Get, "/ddocker/audit", "")
-		if got.Header.Get(types.HeaderSilent) != "n2" || strings.Contains(got.Body, `"object":"db"`) || time.Since(began) > time.Second {
+		if got.Header.Get(protocol.HeaderSilent) != "n2" || strings.Contains(got.Body, `"object":"db"`) || time.Since(began) > time.Second {
 			t.Errorf("after %s: %v %s", time.Since(began), got.Header, got.Body)
 		}
 	})
@@ -156,7 +156,7 @@ func TestFollowersSeeWhatHappensOnAllHostsAndWhatGoesOn(t *testing.T) {
 			if !lines.Scan() {
 				t.Fatalf("the log ends before %s: %v", want, lines.Err())
 			}
-			if got := deedOf(apitest.Read[types.AuditEntry](w, apitest.Answer{Body: lines.Text()})); got != want {
+			if got := deedOf(apitest.Read[protocol.AuditEntry](w, apitest.Answer{Body: lines.Text()})); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}

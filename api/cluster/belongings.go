@@ -6,10 +6,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/options"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // showBelongings answers with everything that a user has, also on hosts that are down.
@@ -19,19 +19,19 @@ func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	things := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []ledger.Belonging { return l.Belongings(c.Ref) })
-	wire.Reply(w, http.StatusOK, types.Things{Things: a.thingRows(things, c.Ref)})
+	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, c.Ref)})
 }
 
 // thingRows describes things that belong to the owner by now.
-func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []types.Thing {
-	rows, shared := []types.Thing{}, a.sharedWish()
+func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.Thing {
+	rows, shared := []protocol.Thing{}, a.sharedWish()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		names, lastCopies := l.VolumeNames(owner), map[string]bool{}
 		for _, lost := range l.LastCopies() {
 			lastCopies[lost.Placement.ID] = true
 		}
 		for _, b := range things {
-			row := types.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
+			row := protocol.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
 			switch p := l.Placement(b.Key); {
 			case b.Kind == ledger.Volume && l.RoleOf(owner) != ledger.Admin:
 				row.Called = names[b.Name]

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 // reportTimeout bounds the wait until a host has reported a container that was just made there with plain docker.
@@ -41,7 +41,7 @@ func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) {
 	if c.Method == wire.Post {
 		warnings = append(append(warnings, a.splitWarnings(things)...), a.containerWarnings(c, command.To, things)...)
 	}
-	wire.Reply(w, http.StatusOK, types.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
+	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
 }
 
 // readChown returns the command that a request asks for.

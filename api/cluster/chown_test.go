@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -62,7 +62,7 @@ func TestEverythingFollowsTheNewOwner(t *testing.T) {
 		w.As("carol", ledger.Member)
 		n2.Want(http.StatusNotFound, "", wire.Post, "/containers/diary/stop", "")
 		n2.Want(http.StatusNotFound, "", wire.Get, "/exec/"+session+"/json", "")
-		for _, list := range append(lists, "/images/json", types.PathNow) {
+		for _, list := range append(lists, "/images/json", protocol.PathNow) {
 			if got := n2.Ask(wire.Get, list, ""); strings.Contains(got.Body, secrets[0]) {
 				t.Errorf("carol still sees %s: %s", list, got.Body)
 			}

@@ -9,11 +9,11 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // A container starts only with what its owner may use. Things are given away one kind at a time, so a change
@@ -76,7 +76,7 @@ func (a *Cluster) containerWarnings(c *fleet.Call, owner string, things []ledger
 		}
 		json.Unmarshal(one.Body, &list) // a host that does not answer has none
 		for _, r := range list {
-			if secrets := engine.SecretNames(r.Labels[types.LabelSecrets]); names[r.ID] != "" && len(secrets) > 0 {
+			if secrets := engine.SecretNames(r.Labels[protocol.LabelSecrets]); names[r.ID] != "" && len(secrets) > 0 {
 				warnings = append(warnings, fmt.Sprintf("container %s has the secrets %.200q, which %s can read now: its former owner may want to revoke them", names[r.ID], strings.Join(secrets, ","), owner))
 			}
 			for _, m := range r.Mounts {

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -18,7 +18,7 @@ func TestNodesAreListedWithWhatIsFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Hosts[0].Create("web", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"NanoCpus":1000000000}}`)
 		w.Hosts[1].Fail()
-		rows := apitest.Read[[]types.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
+		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
 		if len(rows) != 2 {
 			t.Fatalf("%d rows", len(rows))
 		}

@@ -13,10 +13,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // logsTimeout is how long a host may take to look at the log files of its containers.
@@ -47,31 +47,31 @@ type hostDisk struct {
 }
 
 // disksByOwner gives the bytes in the engines' answers to their owners, and adds the logs.
-func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) types.Disks {
+func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.Disks {
 	disks, missing := make([]hostDisk, len(answers)), make([]string, len(answers))
 	var asking sync.WaitGroup
 	for i, one := range answers {
 		asking.Go(func() { disks[i], missing[i] = a.readDisk(c.Context(), one) })
 	}
 	asking.Wait()
-	all, sees := types.Disks{Rows: []types.DiskRow{}, Logs: []types.LogRow{}, Missing: []types.MissingUsage{}}, a.Sight(c)
+	all, sees := protocol.Disks{Rows: []protocol.DiskRow{}, Logs: []protocol.LogRow{}, Missing: []protocol.MissingUsage{}}, a.Sight(c)
 	for i, one := range answers {
 		if missing[i] != "" {
-			all.Missing = append(all.Missing, types.MissingUsage{Host: one.Name, Why: missing[i]})
+			all.Missing = append(all.Missing, protocol.MissingUsage{Host: one.Name, Why: missing[i]})
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			rows, logs := disks[i].byOwner(l, one.Host)
 			all.Rows, all.Logs = append(all.Rows, rows...), append(all.Logs, logs...)
 		})
 	}
-	all.Rows = slices.DeleteFunc(all.Rows, func(r types.DiskRow) bool { return !sees(r.Owner) })
-	all.Logs = slices.DeleteFunc(all.Logs, func(r types.LogRow) bool { return !sees(r.Owner) })
-	slices.SortStableFunc(all.Logs, func(x, y types.LogRow) int { return cmp.Compare(y.Size, x.Size) })
+	all.Rows = slices.DeleteFunc(all.Rows, func(r protocol.DiskRow) bool { return !sees(r.Owner) })
+	all.Logs = slices.DeleteFunc(all.Logs, func(r protocol.LogRow) bool { return !sees(r.Owner) })
+	slices.SortStableFunc(all.Logs, func(x, y protocol.LogRow) int { return cmp.Compare(y.Size, x.Size) })
 	return all
 }
 
 // readDisk reads an engine's answer and asks its host for the logs. Missing says what the result lacks, as
-// types.MissingUsage does.
+// protocol.MissingUsage does.
 func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, missing string) {
 	if refusal, answered := errors.AsType[*wire.StatusError](one.Err); answered {
 		a.Log.Debug("engine does not report its disk usage", "host", one.Name, "err", refusal) // it may name files of any user
@@ -94,11 +94,11 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 }
 
 // byOwner returns a row for each owner who keeps something on the host, and one for each log.
-func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []types.DiskRow, logs []types.LogRow) {
-	sums := map[string]*types.DiskRow{}
-	of := func(owner string) *types.DiskRow {
+func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.DiskRow, logs []protocol.LogRow) {
+	sums := map[string]*protocol.DiskRow{}
+	of := func(owner string) *protocol.DiskRow {
 		if sums[owner] == nil {
-			sums[owner] = &types.DiskRow{Host: on.Name, Owner: owner}
+			sums[owner] = &protocol.DiskRow{Host: on.Name, Owner: owner}
 		}
 		return sums[owner]
 	}
@@ -114,7 +114,7 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []types.DiskRo
 		of(owner).Containers += max(0, box.SizeRw)
 		if size := d.logs[box.ID]; size > 0 {
 			of(owner).Logs += size
-			logs = append(logs, types.LogRow{Host: on.Name, Owner: owner, Container: name, Size: size})
+			logs = append(logs, protocol.LogRow{Host: on.Name, Owner: owner, Container: name, Size: size})
 		}
 		for _, m := range box.Mounts {
 			mounters[m.Name] = cmp.Or(mounters[m.Name], owner)
@@ -135,7 +135,7 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []types.DiskRo
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(sums)) {
-		if row := *sums[owner]; row != (types.DiskRow{Host: on.Name, Owner: owner}) {
+		if row := *sums[owner]; row != (protocol.DiskRow{Host: on.Name, Owner: owner}) {
 			rows = append(rows, row)
 		}
 	}

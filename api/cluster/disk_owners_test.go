@@ -8,14 +8,14 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
-func disksOf(w *apitest.World) types.Disks {
+func disksOf(w *apitest.World) protocol.Disks {
 	w.Helper()
-	return apitest.Read[struct{ Ddocker types.Disks }](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/system/df?ddocker.owners=1", "")).Ddocker
+	return apitest.Read[struct{ Ddocker protocol.Disks }](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/system/df?ddocker.owners=1", "")).Ddocker
 }
 
 // answerLogs replaces what other hosts answer when the first one asks for their logs.
@@ -60,12 +60,12 @@ func TestBytesCountOnceForTheirOwner(t *testing.T) {
 		answerLogs(w, func(_ string, out http.ResponseWriter) {
 			wire.Reply(out, http.StatusOK, map[string]int64{ids["bob"]: 100, ids["carol"]: 300})
 		})
-		rows := []types.DiskRow{
+		rows := []protocol.DiskRow{
 			{Host: "n2", Containers: 4, Images: 1000, BuildCache: 7},
 			{Host: "n2", Owner: "bob", Containers: 1, Logs: 100, Volumes: 30, Images: 230},
 			{Host: "n2", Owner: "carol", Containers: 10, Logs: 300, Volumes: 40, Images: 5},
 		}
-		logs := []types.LogRow{{Host: "n2", Owner: "carol", Container: "of-carol", Size: 300}, {Host: "n2", Owner: "bob", Container: "of-bob", Size: 100}}
+		logs := []protocol.LogRow{{Host: "n2", Owner: "carol", Container: "of-carol", Size: 300}, {Host: "n2", Owner: "bob", Container: "of-bob", Size: 100}}
 		w.As("bob", ledger.Member)
 		if got := disksOf(w); !slices.Equal(got.Rows, rows) || !slices.Equal(got.Logs, logs) {
 			t.Errorf("got %+v", got)
@@ -87,13 +87,13 @@ func TestDiskUsageNamesTheHostsThatItLacks(t *testing.T) {
 			}
 		})
 		w.Hosts[2].FailAndSettle()
-		want := []types.MissingUsage{
+		want := []protocol.MissingUsage{
 			{Host: "n1", Why: "could not measure its logs: the journal of host n1 says why"}, // a twin has no files
 			{Host: "n2", Why: "runs an older ddocker, which does not count logs: upgrade it"},
 			{Host: "n3", Why: "does not answer"},
 		}
 		got := disksOf(w)
-		if !slices.Equal(got.Missing, want) || !slices.ContainsFunc(got.Rows, func(r types.DiskRow) bool { return r.Host == "n2" && r.Images > 0 }) {
+		if !slices.Equal(got.Missing, want) || !slices.ContainsFunc(got.Rows, func(r protocol.DiskRow) bool { return r.Host == "n2" && r.Images > 0 }) {
 			t.Errorf("got %+v", got)
 		}
 	})

@@ -13,9 +13,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/images"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // The object types by which clients filter the disk usage, in addition to wire.UsageImages.
@@ -100,7 +100,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 		names.InVolume(r)
 	}
 	answer := a.tellUsage(c, &all, kinds, version)
-	if wire.ParseBool(c.URL.Query().Get(types.QueryOwners)) {
+	if wire.ParseBool(c.URL.Query().Get(protocol.QueryOwners)) {
 		answer["Ddocker"] = a.disksByOwner(c, answers)
 	}
 	wire.Reply(w, http.StatusOK, answer)

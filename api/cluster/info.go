@@ -14,8 +14,8 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // ping answers that the cluster is there, and which newest API version all of its engines speak.
@@ -38,7 +38,7 @@ func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) {
 	if own.Swarm {
 		h.Set("Swarm", "inactive") // see refuseSwarm
 	}
-	h.Set(types.HeaderFeatures, types.Features)
+	h.Set(protocol.HeaderFeatures, protocol.Features)
 	h.Set("Ostype", "linux")
 	h.Set("Cache-Control", "no-cache, no-store, must-revalidate")
 	h.Set("Pragma", "no-cache")

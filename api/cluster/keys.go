@@ -7,19 +7,19 @@ import (
 	"strings"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func (a *Cluster) listKeys(w http.ResponseWriter, c *fleet.Call) {
 	ctx, cancel := context.WithTimeout(c.Context(), fleet.Patience)
 	defer cancel()
-	list := types.Keys{Nodes: a.Cfg.Members.NodeKeys(ctx)}
-	slices.SortFunc(list.Nodes, func(a, b types.NodeKeys) int { return strings.Compare(a.Node, b.Node) })
+	list := protocol.Keys{Nodes: a.Cfg.Members.NodeKeys(ctx)}
+	slices.SortFunc(list.Nodes, func(a, b protocol.NodeKeys) int { return strings.Compare(a.Node, b.Node) })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, r := range slices.Concat(l.Rotations(ledger.AuthorityKey), l.Rotations(ledger.GossipKey)) {
-			row := types.Rotation{
+			row := protocol.Rotation{
 				Kind: string(r.Kind), ID: r.ID, By: r.By, Index: r.Index, Began: r.Began, Stage: string(r.Stage), Ended: r.Ended, Waits: []string{},
 			}
 			for _, n := range list.Nodes {

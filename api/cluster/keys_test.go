@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func TestTheKeysAreListedWithWhomTheirReplacementWaitsFor(t *testing.T) {
@@ -17,7 +17,7 @@ func TestTheKeysAreListedWithWhomTheirReplacementWaitsFor(t *testing.T) {
 		h.Want(http.StatusBadRequest, `the cluster has no key \"wine\": it has ca and gossip`, wire.Post, "/ddocker/ca/rotate?key=wine", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/ca/rotate?key=gossip", "")
 		answer := h.Want(http.StatusOK, "", wire.Get, "/ddocker/ca", "")
-		list := apitest.Read[types.Keys](w, answer)
+		list := apitest.Read[protocol.Keys](w, answer)
 		if len(list.Rotations) != 1 || len(list.Nodes) != 2 || list.Nodes[0].Node != "n1" {
 			t.Fatalf("listed are %+v", list)
 		}

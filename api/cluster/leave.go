@@ -9,17 +9,17 @@ import (
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // handOverTime is how long the departure of a host waits for its last hours to be copied.
 const handOverTime = 5 * time.Second
 
 // departing returns what the cluster would lose with a node.
-func (a *Cluster) departing(n *ledger.Node) types.Departure {
-	d := types.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []types.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
+func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
+	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		d.Containers = append(placementRows(l, n), outsiderRows(l, n)...)
 		for _, p := range l.Placed(n.Node) {

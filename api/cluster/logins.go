@@ -12,9 +12,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // keyIDLength is how many digits of its hash name a key.
@@ -37,7 +37,7 @@ func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) {
 	if !a.ProposeOrReply(w, c, ledger.Command{AddLogin: &add}) {
 		return
 	}
-	login := types.Login{ID: keyID(add.Hash), User: who.Name, CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Spares: spares}
+	login := protocol.Login{ID: keyID(add.Hash), User: who.Name, CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Spares: spares}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if k := l.LoginByKey(add.Hash); k != nil { // it may have been revoked already
 			login.Expires = k.Expires
@@ -65,9 +65,9 @@ func checkLogin(who fleet.Caller, add *ledger.AddLogin) error {
 }
 
 // findSpares returns a few other hosts that run an sshd, with its keys.
-func (a *Cluster) findSpares(ctx context.Context) []types.SSHHost {
+func (a *Cluster) findSpares(ctx context.Context) []protocol.SSHHost {
 	ids := a.StandIns()
-	spares := make([]types.SSHHost, len(ids))
+	spares := make([]protocol.SSHHost, len(ids))
 	var asking sync.WaitGroup
 	for i, id := range ids {
 		asking.Go(func() {
@@ -79,12 +79,12 @@ func (a *Cluster) findSpares(ctx context.Context) []types.SSHHost {
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(spares, func(h types.SSHHost) bool { return len(h.Keys) == 0 || h.Address == "" })
+	return slices.DeleteFunc(spares, func(h protocol.SSHHost) bool { return len(h.Keys) == 0 || h.Address == "" })
 }
 
 // heldKey is a key with its whole hash.
 type heldKey struct {
-	types.UserKey
+	protocol.UserKey
 	hash string
 }
 
@@ -99,7 +99,7 @@ func (a *Cluster) visibleKeys(who fleet.Caller) (keys []heldKey) {
 			}
 			add := func(k ledger.UserKey, host, machine string) {
 				if k.Expires.After(now) {
-					keys = append(keys, heldKey{types.UserKey{ID: keyID(k.Hash), User: u.Name, Expires: k.Expires, Host: host, Machine: machine}, k.Hash})
+					keys = append(keys, heldKey{protocol.UserKey{ID: keyID(k.Hash), User: u.Name, Expires: k.Expires, Host: host, Machine: machine}, k.Hash})
 				}
 			}
 			for _, k := range u.Keys {
@@ -119,7 +119,7 @@ func (a *Cluster) listUserKeys(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, wire.Forbidden("only admins see the keys of other users: \"ddocker user keys\" lists yours"))
 		return
 	}
-	rows := []types.UserKey{}
+	rows := []protocol.UserKey{}
 	for _, k := range a.visibleKeys(who) {
 		if user == "" || k.User == user {
 			rows = append(rows, k.UserKey)

@@ -9,9 +9,9 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
@@ -23,11 +23,11 @@ func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 			defer w.Mu.Unlock()
 			w.Caller = &fleet.Caller{Name: name, Role: role, Proof: proof}
 		}
-		login := func(digit string) string { return types.PathLogin + "?hash=" + strings.Repeat(digit, 64) }
+		login := func(digit string) string { return protocol.PathLogin + "?hash=" + strings.Repeat(digit, 64) }
 		lists := func(query string, want ...string) {
 			t.Helper()
 			var got []string
-			for _, k := range apitest.Read[[]types.UserKey](w, h.Want(http.StatusOK, "", wire.Get, types.PathUserKeys+query, "")) {
+			for _, k := range apitest.Read[[]protocol.UserKey](w, h.Want(http.StatusOK, "", wire.Get, protocol.PathUserKeys+query, "")) {
 				got = append(got, k.ID[:1]+":"+k.User+":"+k.Machine+":"+k.Host)
 			}
 			apitest.WantList(t, "keys", got, want...)
@@ -43,7 +43,7 @@ func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 		as("bob", ledger.Member, fleet.ByAccount)
 		h.Want(http.StatusBadRequest, "SHA-256", wire.Post, login("x"), "")
 		h.Want(http.StatusBadRequest, "name of a machine", wire.Post, login("b")+"&name=%1b[2J", "")
-		got := apitest.Read[types.Login](w, h.Want(http.StatusCreated, "", wire.Post, login("b")+"&name=mac&user=alice&role=admin&life=9000h", ""))
+		got := apitest.Read[protocol.Login](w, h.Want(http.StatusCreated, "", wire.Post, login("b")+"&name=mac&user=alice&role=admin&life=9000h", ""))
 		if got.User != "bob" || got.CA == "" || len(got.Addresses) != 2 || time.Until(got.Expires).Round(time.Hour) != 30*24*time.Hour {
 			t.Errorf("the login is %+v", got)
 		}
@@ -53,15 +53,15 @@ func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 		h.Want(http.StatusCreated, "", wire.Post, login("c"), "")
 		as("carol", ledger.Member, fleet.ByCertificate)
 		lists("", "c:carol::n1")
-		h.Want(http.StatusForbidden, "only admins", wire.Get, types.PathUserKeys+"?user=bob", "")
-		h.Want(http.StatusNotFound, "No such key", wire.Del, types.PathUserKeys+"/"+got.ID, "")
-		w.Hosts[1].Want(http.StatusNoContent, "", wire.Del, types.PathUserKeys+"/cccccccccccc", "")
+		h.Want(http.StatusForbidden, "only admins", wire.Get, protocol.PathUserKeys+"?user=bob", "")
+		h.Want(http.StatusNotFound, "No such key", wire.Del, protocol.PathUserKeys+"/"+got.ID, "")
+		w.Hosts[1].Want(http.StatusNoContent, "", wire.Del, protocol.PathUserKeys+"/cccccccccccc", "")
 
 		as("alice", ledger.Admin, fleet.ByCertificate)
 		h.Want(http.StatusCreated, "", wire.Post, "/ddocker/users/carol/keys?life=1h&hash="+strings.Repeat("f", 64), "")
 		lists("", "b:bob:mac:n1", "f:carol::")
 		lists("?user=bob", "b:bob:mac:n1")
-		h.Want(http.StatusNoContent, "", wire.Del, types.PathUserKeys+"/"+got.ID, "")
+		h.Want(http.StatusNoContent, "", wire.Del, protocol.PathUserKeys+"/"+got.ID, "")
 		lists("", "f:carol::")
 
 		var told []string

@@ -12,18 +12,18 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // nodeRow is a node with what is needed to hide who has its closed cards.
 type nodeRow struct {
-	types.Node
+	protocol.Node
 	nameless string          // Reason without them
 	closures []sched.Closure // from which Closed of each GPU was made
 }
@@ -79,10 +79,10 @@ func (r *nodeRow) hideNames() {
 
 func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]string) nodeRow {
 	h := l.Host(n.Node)
-	r := nodeRow{Node: types.Node{
+	r := nodeRow{Node: protocol.Node{
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
-		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []types.NodeCard{}, Containers: h.Held.Containers, Reason: h.Closed,
+		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeCard{}, Containers: h.Held.Containers, Reason: h.Closed,
 		Store: n.Observed.Store, Labels: map[string]string{}, Order: standing.DescribeOrder(n.Evacuation),
 	}}
 	maps.Copy(r.Labels, n.Labels)
@@ -101,7 +101,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 	}
 	for _, card := range h.Cards {
 		r.Driver, r.CUDA = cmp.Or(r.Driver, card.Traits.Driver), cmp.Or(r.CUDA, card.Traits.CUDA)
-		r.GPUs = append(r.GPUs, types.NodeCard{
+		r.GPUs = append(r.GPUs, protocol.NodeCard{
 			UUID: card.UUID, Index: card.Index, Model: card.Model, Profile: card.Profile, Memory: card.Memory,
 			Free: card.Closed.IsZero() && !h.Held.HasGPU(card.UUID), Closed: card.Closed.String(),
 		})
@@ -149,7 +149,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) {
 	if n == nil {
 		return
 	}
-	d := types.NodeDetail{Outsiders: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []types.PlacedContainer { return outsiderRows(l, n) })}
+	d := protocol.NodeDetail{Outsiders: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.PlacedContainer { return outsiderRows(l, n) })}
 	var row nodeRow
 	roles := a.roles()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -161,27 +161,27 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) {
 	}
 	d.Node = row.Node
 	sees := a.Sight(c)
-	hides := func(r types.PlacedContainer) bool { return !sees(r.Owner) }
+	hides := func(r protocol.PlacedContainer) bool { return !sees(r.Owner) }
 	d.Placements, d.Outsiders = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Outsiders, hides)
 	wire.Reply(w, http.StatusOK, d)
 }
 
 // placementRows returns the containers that the cluster placed on the node, by name.
-func placementRows(l *ledger.Ledger, n *ledger.Node) []types.PlacedContainer {
-	rows := []types.PlacedContainer{}
+func placementRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
+	rows := []protocol.PlacedContainer{}
 	for _, p := range l.Placed(n.Node) {
-		rows = append(rows, types.PlacedContainer{Name: p.Name, ID: p.Container, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs)})
+		rows = append(rows, protocol.PlacedContainer{Name: p.Name, ID: p.Container, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs)})
 	}
-	slices.SortFunc(rows, func(a, b types.PlacedContainer) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(rows, func(a, b protocol.PlacedContainer) int { return strings.Compare(a.Name, b.Name) })
 	return rows
 }
 
 // outsiderRows returns the node's containers that were made outside the cluster.
-func outsiderRows(l *ledger.Ledger, n *ledger.Node) []types.PlacedContainer {
-	rows := []types.PlacedContainer{}
+func outsiderRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
+	rows := []protocol.PlacedContainer{}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
-		rows = append(rows, types.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: wish.TypeWords(&o.Grant, nil)})
+		rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: wish.TypeWords(&o.Grant, nil)})
 	}
 	return rows
 }

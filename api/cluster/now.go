@@ -14,8 +14,8 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // picture is the cluster at one moment, for all who look. It is never changed: the next one shares the
@@ -46,7 +46,7 @@ type look struct {
 
 // hostPart is one host of a picture.
 type hostPart struct {
-	types.NowHost
+	protocol.NowHost
 	number int    // the first picture with this part
 	whole  []byte // as JSON
 	narrow sync.Map
@@ -62,7 +62,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	series := fmt.Sprintf("%s-%t-%t-", p.series, onlyOwn, jobs != nil) // with other rights or wishes, everything is new
-	head := types.Now{Time: p.made, Stamp: series + strconv.Itoa(p.number), User: who.Name, Admin: who.Admin()}
+	head := protocol.Now{Time: p.made, Stamp: series + strconv.Itoa(p.number), User: who.Name, Admin: who.Admin()}
 	has := 0
 	if text, ok := strings.CutPrefix(query.Get("since"), series); ok {
 		if n, err := strconv.Atoi(text); err == nil && n > 0 && n <= p.number {
@@ -108,7 +108,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) {
 // onlyOf returns the JSON for a user who may not see what others have. It is kept in narrow, by user; all
 // who have nothing on the host share one.
 func (h *hostPart) onlyOf(user string) []byte {
-	if !slices.ContainsFunc(h.Containers, func(c types.NowContainer) bool { return c.Owner == user }) {
+	if !slices.ContainsFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Owner == user }) {
 		user = ""
 	}
 	if text, ok := h.narrow.Load(user); ok {
@@ -116,7 +116,7 @@ func (h *hostPart) onlyOf(user string) []byte {
 	}
 	hides := func(owner string) bool { return owner != user || owner == "" }
 	seen := h.NowHost
-	seen.Containers = slices.DeleteFunc(slices.Clone(h.Containers), func(c types.NowContainer) bool { return hides(c.Owner) })
+	seen.Containers = slices.DeleteFunc(slices.Clone(h.Containers), func(c protocol.NowContainer) bool { return hides(c.Owner) })
 	for i := range seen.Containers {
 		c := &seen.Containers[i]
 		c.Why, c.Standing = fleet.Nameless(c.Why), standing.Hide(c.Standing, func(owner string) bool { return !hides(owner) })

@@ -16,10 +16,10 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -35,7 +35,7 @@ type hostFacts struct {
 	said   hostAnswer
 	// running is from said, and standings are those of placed, by their IDs.
 	running   standing.Running
-	standings map[string]*types.Standing
+	standings map[string]*protocol.Standing
 }
 
 // hostAnswer is the outcome of a question to a host.
@@ -70,7 +70,7 @@ func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said h
 		said.tooOld, said.note = n, "its ddocker is too old to tell the memory and the last hour of its GPUs: upgrade it"
 		for uuid, percent := range local.ReadLoads(header) {
 			if slices.ContainsFunc(n.Capacity.Cards, func(c sched.Card) bool { return c.UUID == uuid }) {
-				said.Cards = append(said.Cards, types.CardReading{UUID: uuid, Utilization: &percent})
+				said.Cards = append(said.Cards, protocol.CardReading{UUID: uuid, Utilization: &percent})
 			}
 		}
 	case said.Containers == nil:
@@ -82,12 +82,12 @@ func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said h
 func silentHost() hostAnswer { return hostAnswer{silent: true, note: "it does not answer"} }
 
 // show returns the host as an administrator sees it.
-func (f hostFacts) show() types.NowHost {
+func (f hostFacts) show() protocol.NowHost {
 	if f.gone {
 		f.said = silentHost()
 	}
 	r := &f.row
-	h := types.NowHost{
+	h := protocol.NowHost{
 		Name: r.Name, Address: r.Address, Version: r.Version, State: r.State, Reason: r.Reason, NamelessReason: r.nameless, Note: f.said.note,
 		Drained: f.node.Drained != "", Order: r.Order, Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
 	}
@@ -108,18 +108,18 @@ func (f hostFacts) show() types.NowHost {
 		c.State, c.Reason = cards.StateOf(closed[i], held)
 		_, c.NamelessReason = cards.StateOf(closed[i].Nameless(), held)
 	}
-	slices.SortFunc(h.Containers, func(a, b types.NowContainer) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(h.Containers, func(a, b protocol.NowContainer) int { return strings.Compare(a.Name, b.Name) })
 	return h
 }
 
 // containers returns the host's containers, and which of them holds a card, by its UUID.
-func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]int) {
+func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[string]int) {
 	states := make(map[string]*local.ContainerState, len(f.said.Containers))
 	for i := range f.said.Containers {
 		states[f.said.Containers[i].ID] = &f.said.Containers[i]
 	}
-	list, holders = make([]types.NowContainer, 0, len(f.placed)), map[string]int{}
-	add := func(c types.NowContainer, g *sched.Grant) {
+	list, holders = make([]protocol.NowContainer, 0, len(f.placed)), map[string]int{}
+	add := func(c protocol.NowContainer, g *sched.Grant) {
 		if is := states[c.ID]; is != nil && c.State == "" {
 			c.State, c.Status = is.State, is.Status
 		}
@@ -130,7 +130,7 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 		list = append(list, c)
 	}
 	for _, o := range f.node.Observed.Containers {
-		add(types.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: wish.TypeWords(&o.Grant, nil)}, &o.Grant)
+		add(protocol.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: wish.TypeWords(&o.Grant, nil)}, &o.Grant)
 	}
 	hadTurn := map[string]bool{}
 	for _, p := range f.said.placed {
@@ -142,7 +142,7 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 		if p.Job != nil && p.Rests() { // there may be thousands, and the row of their job stands for them
 			continue
 		}
-		c := types.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
+		c := protocol.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
 		if p.Job != nil {
 			c.Job = p.Job.Name
 		}
@@ -172,25 +172,25 @@ func (f *hostFacts) containers() (list []types.NowContainer, holders map[string]
 
 // cards returns the cards that the host offers, then those that it only shows, and for each why the ledger
 // does not grant it.
-func (f *hostFacts) cards() (list []types.NowCard, closed []sched.Closure) {
-	list = make([]types.NowCard, 0, len(f.row.GPUs))
+func (f *hostFacts) cards() (list []protocol.NowCard, closed []sched.Closure) {
+	list = make([]protocol.NowCard, 0, len(f.row.GPUs))
 	for i, g := range f.row.GPUs {
-		var c types.NowCard
-		if at := slices.IndexFunc(f.said.Cards, func(r types.CardReading) bool { return r.UUID == g.UUID }); at >= 0 {
+		var c protocol.NowCard
+		if at := slices.IndexFunc(f.said.Cards, func(r protocol.CardReading) bool { return r.UUID == g.UUID }); at >= 0 {
 			c.CardReading = f.said.Cards[at]
 		}
 		c.UUID, c.Index, c.Model, c.Profile, c.Memory = g.UUID, g.Index, g.Model, g.Profile, g.Memory
 		list, closed = append(list, c), append(closed, f.row.closures[i])
 	}
 	for _, r := range f.said.Cards {
-		if slices.ContainsFunc(f.row.GPUs, func(g types.NodeCard) bool { return g.UUID == r.UUID }) {
+		if slices.ContainsFunc(f.row.GPUs, func(g protocol.NodeCard) bool { return g.UUID == r.UUID }) {
 			continue
 		}
 		why := sched.Closure{Fault: sched.CardBlocked, Why: "not offered to the cluster yet"}
 		if at := slices.IndexFunc(f.node.Observed.Cards, func(c ledger.ClosedCard) bool { return c.UUID == r.UUID }); at >= 0 {
 			why = f.node.Observed.Cards[at].Closure()
 		}
-		list, closed = append(list, types.NowCard{CardReading: r}), append(closed, why)
+		list, closed = append(list, protocol.NowCard{CardReading: r}), append(closed, why)
 	}
 	return list, closed
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"ddocker/api/containers"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // jobList is the jobs of a picture, as an audience sees them. It is never changed.
 type jobList struct {
-	jobs    []types.Job
+	jobs    []protocol.Job
 	numbers []int // for each job, the first picture that has it like this
 	// whole is the last picture in which a job went, or with which the list began. Whoever has an earlier one needs
 	// all jobs.
@@ -47,7 +47,7 @@ func (p *painter) listJobs(a audience) *jobList {
 }
 
 // compare returns the list that follows l in the picture with this number. L may be nil.
-func (l *jobList) compare(jobs []types.Job, number int) *jobList {
+func (l *jobList) compare(jobs []protocol.Job, number int) *jobList {
 	if l == nil {
 		l = &jobList{whole: number}
 	}
@@ -70,7 +70,7 @@ func (l *jobList) compare(jobs []types.Job, number int) *jobList {
 }
 
 // listChanges returns the jobs for a client that has the picture with this number, and whether it keeps the others.
-func (l *jobList) listChanges(has int) (jobs []types.Job, partial bool) {
+func (l *jobList) listChanges(has int) (jobs []protocol.Job, partial bool) {
 	if has < l.whole {
 		return l.jobs, false
 	}

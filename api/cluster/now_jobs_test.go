@@ -9,10 +9,10 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // submit creates members of a job. Each needs the one card of n2.
@@ -20,8 +20,8 @@ func submit(w *apitest.World, job string, first, last int) {
 	w.Helper()
 	for i := first; i <= last; i++ {
 		time.Sleep(time.Millisecond) // the line goes by time
-		labels := fmt.Sprintf(`%q:%q,%q:"%d"`, types.LabelJob, job, types.LabelJobIndex, i)
-		w.Hosts[0].Create(types.MemberName(job, i), strings.Replace(wantsA100, `"ddocker.wait":""`, labels, 1))
+		labels := fmt.Sprintf(`%q:%q,%q:"%d"`, protocol.LabelJob, job, protocol.LabelJobIndex, i)
+		w.Hosts[0].Create(protocol.MemberName(job, i), strings.Replace(wantsA100, `"ddocker.wait":""`, labels, 1))
 	}
 	w.Settle()
 }
@@ -40,14 +40,14 @@ func call(w *apitest.World, name string) {
 	w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement(name).ID, Candidates: []string{"id-n2"}}})
 }
 
-func formatLine(now types.Now) (rows []string) {
+func formatLine(now protocol.Now) (rows []string) {
 	for _, r := range now.Line {
 		rows = append(rows, fmt.Sprintf("%d: %d of %q, %s of %s", r.Place, r.Count, r.Job, r.Name, r.User))
 	}
 	return rows
 }
 
-func formatJobs(now types.Now) (rows []string) {
+func formatJobs(now protocol.Now) (rows []string) {
 	for _, j := range now.Jobs {
 		rows = append(rows, strings.TrimSpace(fmt.Sprintln(j.Name, j.Waits, j.Runs, j.Done, j.Failed, j.Note)))
 	}

@@ -14,9 +14,9 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -233,7 +233,7 @@ func (p *painter) readStandings() {
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := standing.NewView(l, running, time.Now())
 		for _, h := range p.hosts {
-			standings := map[string]*types.Standing{}
+			standings := map[string]*protocol.Standing{}
 			for _, placed := range h.placed {
 				if s := view.Of(placed); s != nil {
 					standings[placed.ID] = s

@@ -16,18 +16,18 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
 // lookAt returns the picture after a pause in which the last one has expired.
-func lookAt(w *apitest.World, query string) types.Now {
+func lookAt(w *apitest.World, query string) protocol.Now {
 	w.Helper()
 	time.Sleep(1500 * time.Millisecond)
-	return apitest.Read[types.Now](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, types.PathNow+"?"+query, ""))
+	return apitest.Read[protocol.Now](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, protocol.PathNow+"?"+query, ""))
 }
 
 // runOnA100 runs the container "diary" of carol on the one card of n2.
@@ -72,7 +72,7 @@ func TestNowShowsWhoHoldsACardAndItsLastHour(t *testing.T) {
 		if card.State != "held" || card.Container != "diary" || card.Owner != "carol" || card.Until.IsZero() || *card.Utilization != 20 || box.State != "running" {
 			w.Errorf("got %+v and %+v", card, box)
 		}
-		if h := card.Hour; len(h) != 60 || !bytes.Equal([]byte{h[37], h[41], h[47], h[51], h[59]}, []byte{types.NoReading, 90, 90, 20, 20}) {
+		if h := card.Hour; len(h) != 60 || !bytes.Equal([]byte{h[37], h[41], h[47], h[51], h[59]}, []byte{protocol.NoReading, 90, 90, 20, 20}) {
 			w.Errorf("its hour is %v", h)
 		}
 		if same := lookAt(w, "since="+now.Stamp); !same.Partial || len(same.Hosts) > 0 || same.Line != nil {
@@ -130,7 +130,7 @@ func TestNowAsksOnceForAllAndLargeClustersInTurns(t *testing.T) {
 		var looking sync.WaitGroup
 		for i := range 10 {
 			looking.Go(func() {
-				w.AsCaller(fleet.Caller{Name: fmt.Sprint("user", i), Role: ledger.Member}, wire.Get, types.PathNow, "")
+				w.AsCaller(fleet.Caller{Name: fmt.Sprint("user", i), Role: ledger.Member}, wire.Get, protocol.PathNow, "")
 			})
 		}
 		if looking.Wait(); all.Load() != 19 {
@@ -167,7 +167,7 @@ func TestNowNamesHostsThatAreOldHungOrDown(t *testing.T) {
 		}
 		w.Hosts[1].Fail()
 		w.Hosts[2].Twin.Hang()
-		var now types.Now
+		var now protocol.Now
 		for range 4 {
 			began := time.Now()
 			if now = lookAt(w, ""); time.Since(began) > 2*time.Second {
@@ -270,12 +270,12 @@ func TestASleepThatGoesOnIsNoNewsUntilItIsAReason(t *testing.T) {
 		stamp := ""
 		for range 100 {
 			time.Sleep(2300 * time.Millisecond)
-			now := apitest.Read[types.Now](w, h.Want(http.StatusOK, "", wire.Get, types.PathNow+"?since="+stamp, ""))
+			now := apitest.Read[protocol.Now](w, h.Want(http.StatusOK, "", wire.Get, protocol.PathNow+"?since="+stamp, ""))
 			if stamp = now.Stamp; len(now.Hosts) == 0 || now.Hosts[0].Name != "n1" {
 				continue
 			}
 			brief, nb := now.Hosts[0].Containers[0].Standing, now.Hosts[0].Containers[1].Standing
-			if brief == nil || brief.Exempt != types.ExemptAutoRemove || !brief.AsleepSince.IsZero() {
+			if brief == nil || brief.Exempt != protocol.ExemptAutoRemove || !brief.AsleepSince.IsZero() {
 				t.Fatalf("the container with --rm has %+v", brief)
 			}
 			if nb != nil {

@@ -5,17 +5,17 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func (a *Cluster) raftStatus(w http.ResponseWriter, _ *fleet.Call) {
 	st := a.Cfg.Raft.Status()
 	leader := ""
-	servers := []types.RaftServer{}
+	servers := []protocol.RaftServer{}
 	for _, s := range a.Cfg.Raft.Servers() {
-		row := types.RaftServer{ID: s.ID, Name: s.ID, Role: string(s.Role), Alive: s.ID == a.Cfg.Self || a.Cfg.Alive(s.ID)}
+		row := protocol.RaftServer{ID: s.ID, Name: s.ID, Role: string(s.Role), Alive: s.ID == a.Cfg.Self || a.Cfg.Alive(s.ID)}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			if n := l.Node(s.ID); n != nil {
 				row.Name, row.Address = n.Name, n.Address
@@ -33,7 +33,7 @@ func (a *Cluster) raftStatus(w http.ResponseWriter, _ *fleet.Call) {
 	case !st.LastContact.IsZero():
 		contact = time.Since(st.LastContact).Round(time.Millisecond).String()
 	}
-	wire.Reply(w, http.StatusOK, types.Raft{
+	wire.Reply(w, http.StatusOK, protocol.Raft{
 		Leader: leader, Term: st.Term, State: st.State, Index: st.LastIndex, Commit: st.CommitIndex,
 		Applied: st.AppliedIndex, LastContact: contact, Voters: len(st.Voters), Servers: servers,
 	})

@@ -12,9 +12,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -32,7 +32,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	a.ReadSoon(c.Context())
-	trial := types.Trial{Limited: s.Limits != nil, Touched: []types.Touched{}, Warnings: a.warnOfSettings(s)}
+	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}, Warnings: a.warnOfSettings(s)}
 	configure := ledger.Command{Configure: &s.Settings}
 	l, err := copyLedger(ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot))
 	if err != nil {
@@ -46,8 +46,8 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 		}
 		trial.Warnings = append(trial.Warnings, "these settings are refused until ddocker is upgraded on "+strings.Join(names, ", "))
 	}
-	seen, running := map[string]map[string]types.Activity{}, standing.Running{}
-	a.AskActivities(c.Context(), func(string) bool { return trial.Limited }, func(node string, activities map[string]types.Activity) {
+	seen, running := map[string]map[string]protocol.Activity{}, standing.Running{}
+	a.AskActivities(c.Context(), func(string) bool { return trial.Limited }, func(node string, activities map[string]protocol.Activity) {
 		seen[node] = activities
 		running.Add(activities, time.Now())
 	})
@@ -67,12 +67,14 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 			trial.Silent = append(trial.Silent, h.Name)
 		}
 		for _, p := range l.Placed(h.ID) {
-			if is := view.Of(p); is != nil && !p.Rests() && (len(is.Reasons) > 0 || is.Stop != nil && is.Stop.Stage == types.StopNoticed) {
-				trial.Touched = append(trial.Touched, types.Touched{Name: p.Name, User: p.Owner, Host: h.Name, Standing: *is})
+			if is := view.Of(p); is != nil && !p.Rests() && (len(is.Reasons) > 0 || is.Stop != nil && is.Stop.Stage == protocol.StopNoticed) {
+				trial.Touched = append(trial.Touched, protocol.Touched{Name: p.Name, User: p.Owner, Host: h.Name, Standing: *is})
 			}
 		}
 	}
-	slices.SortFunc(trial.Touched, func(x, y types.Touched) int { return cmp.Or(cmp.Compare(x.User, y.User), cmp.Compare(x.Name, y.Name)) })
+	slices.SortFunc(trial.Touched, func(x, y protocol.Touched) int {
+		return cmp.Or(cmp.Compare(x.User, y.User), cmp.Compare(x.Name, y.Name))
+	})
 	wire.Reply(w, http.StatusOK, trial)
 }
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -24,20 +24,20 @@ func TestATrialSaysWhomLimitsWouldTouchAndChangesNothing(t *testing.T) {
 		w.As("carol", ledger.Member)
 		h.Create("train", apitest.BodyWithGPUs(1, `,"ddocker.wait":""`, ""))
 		const file = `{"limits": {"*": {"gpus": 1, "time": "1h"}, "carol": {"gpus": 2}, "karol": {"gpus": 4}}, "stopped": "hold"}`
-		h.Want(http.StatusForbidden, "", wire.Post, types.PathTrial, file)
+		h.Want(http.StatusForbidden, "", wire.Post, protocol.PathTrial, file)
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusBadRequest, "/limits/*/time", wire.Post, types.PathTrial, `{"limits": {"*": {"time": 3}}}`)
+		h.Want(http.StatusBadRequest, "/limits/*/time", wire.Post, protocol.PathTrial, `{"limits": {"*": {"time": 3}}}`)
 		w.Settle()
 		before := ledger.See(h.Replica, (*ledger.Ledger).Index)
-		trial := apitest.Read[types.Trial](w, h.Want(http.StatusOK, "", wire.Post, types.PathTrial, file))
+		trial := apitest.Read[protocol.Trial](w, h.Want(http.StatusOK, "", wire.Post, protocol.PathTrial, file))
 		if len(trial.Touched) != 2 || ledger.See(h.Replica, (*ledger.Ledger).Index) != before {
 			t.Fatalf("the log has grown, or the trial is %s", wire.Raw(trial))
 		}
 		young, old := trial.Touched[0].Standing, trial.Touched[1].Standing
-		if young.Stop == nil || young.Stop.Reason != types.ReasonShare || young.Stop.For != "train" || old.Stop != nil || old.Reasons[0] != types.ReasonTime {
+		if young.Stop == nil || young.Stop.Reason != protocol.ReasonShare || young.Stop.For != "train" || old.Stop != nil || old.Reasons[0] != protocol.ReasonTime {
 			t.Errorf("the trial is %s", wire.Raw(trial))
 		}
-		applied := apitest.Read[types.Settings](w, h.Want(http.StatusOK, "", wire.Post, types.PathSettings, file))
+		applied := apitest.Read[protocol.Settings](w, h.Want(http.StatusOK, "", wire.Post, protocol.PathSettings, file))
 		for _, warnings := range [][]string{trial.Warnings, applied.Warnings} {
 			if w.WantWords(strings.Join(warnings, "\n"), `a line for "karol"`, "stopped containers keep their GPUs"); len(warnings) != 2 {
 				t.Errorf("the warnings are %q", warnings)
@@ -50,7 +50,7 @@ func TestOwnersFindTheStopsOfTheirContainersInTheAuditLog(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		args := url.Values{"reason": {"asleep"}, "owner": {"bob"}, "for": {"train"}, "user": {"carol"}}.Encode()
-		if err := h.Audit.Append(types.AuditEntry{Time: time.Now(), User: types.ClusterUser, Owner: "bob", Object: "nb", Args: args}); err != nil {
+		if err := h.Audit.Append(protocol.AuditEntry{Time: time.Now(), User: protocol.ClusterUser, Owner: "bob", Object: "nb", Args: args}); err != nil {
 			t.Fatal(err)
 		}
 		found := func(user string, role ledger.Role, query string) (all []string) {

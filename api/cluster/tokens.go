@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Default lifetime and uses of a join token: enough time to walk to all machines in a room, and
@@ -41,7 +41,7 @@ func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) {
 	}
 	t := ledger.Token{Hash: hash, Expires: time.Now().Add(life).UTC().Truncate(time.Second), Uses: uses, By: a.Who(c).Name}
 	if a.ProposeOrReply(w, c, ledger.Command{AddToken: &t}) {
-		wire.Reply(w, http.StatusCreated, types.NewToken{Token: text, ID: tokenID(hash), Expires: t.Expires, Uses: uses})
+		wire.Reply(w, http.StatusCreated, protocol.NewToken{Token: text, ID: tokenID(hash), Expires: t.Expires, Uses: uses})
 	}
 }
 
@@ -62,12 +62,12 @@ func tokenWish(lifeText, usesText string) (life time.Duration, uses int, err err
 }
 
 func (a *Cluster) listTokens(w http.ResponseWriter, c *fleet.Call) {
-	rows := []types.Token{}
+	rows := []protocol.Token{}
 	now := time.Now()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, t := range l.Tokens() {
 			if t.Uses > 0 && t.Expires.After(now) {
-				rows = append(rows, types.Token{ID: tokenID(t.Hash), By: t.By, Expires: t.Expires, Uses: t.Uses})
+				rows = append(rows, protocol.Token{ID: tokenID(t.Hash), By: t.By, Expires: t.Expires, Uses: t.Uses})
 			}
 		}
 	})

@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/accounts"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/accounts"
+	"ddocker/protocol"
 )
 
 // rootName is the user who is an administrator without being added.
@@ -23,10 +23,10 @@ const rootName = "root"
 const maxKeyLife = 5 * 366 * 24 * time.Hour
 
 func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) {
-	rows, now := []types.User{}, time.Now()
+	rows, now := []protocol.User{}, time.Now()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, u := range l.Users() {
-			row := types.User{Name: u.Name, Role: string(u.Role), By: u.By, Created: u.Created}
+			row := protocol.User{Name: u.Name, Role: string(u.Role), By: u.By, Created: u.Created}
 			for k := range u.AllKeys {
 				if k.Expires.After(now) {
 					row.Keys++
@@ -142,7 +142,7 @@ func (a *Cluster) addKey(w http.ResponseWriter, c *fleet.Call) {
 	if !a.ProposeOrReply(w, c, ledger.Command{AddKey: &ledger.AddKey{User: c.Ref, Key: key}}) {
 		return
 	}
-	wire.Reply(w, http.StatusCreated, types.AddedKey{CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Expires: key.Expires})
+	wire.Reply(w, http.StatusCreated, protocol.AddedKey{CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Expires: key.Expires})
 }
 
 // addresses returns those of all agents, this one's first.

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // promoteServer gives a node a vote before others.
@@ -57,7 +57,7 @@ func (a *Cluster) outlook(w http.ResponseWriter, c *fleet.Call, want ledger.Suff
 			}
 		}
 	})
-	wire.Reply(w, http.StatusOK, types.Votes{Voters: len(a.Cfg.Raft.Status().Voters), Then: consensus.Seats(nodes, never)})
+	wire.Reply(w, http.StatusOK, protocol.Votes{Voters: len(a.Cfg.Raft.Status().Voters), Then: consensus.Seats(nodes, never)})
 }
 
 // findElector returns the node that the path names. If there is none, or its vote may not change

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // findBackedUp returns the placement that a call means, which may be lost.
@@ -40,11 +40,11 @@ func (a *Containers) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledg
 }
 
 // describeBackup returns the state of a placement's backup as far as other users may see it, or nil.
-func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
+func describeBackup(l *ledger.Ledger, p *ledger.Placement) *protocol.Backup {
 	if p.Backup == nil {
 		return nil
 	}
-	is := &types.Backup{Every: wish.FormatBackup(p.Backup.Every)}
+	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every)}
 	if all := l.CopiesOf(p); len(all) > 0 {
 		is.Copy, is.Lacks = describeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
 		for _, v := range all[0].Shared {
@@ -60,32 +60,32 @@ func describeBackup(l *ledger.Ledger, p *ledger.Placement) *types.Backup {
 	return is
 }
 
-func describeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) types.Copy {
-	return types.Copy{
+func describeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) protocol.Copy {
+	return protocol.Copy{
 		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
 		AtHome: c.Node == p.Node && l.Placement(p.ID) != nil,
 	}
 }
 
 // listOmitted returns all that a placement's owner does not get from a copy.
-func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []types.Omission) {
+func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []protocol.Omission) {
 	for _, v := range c.Shared {
-		list = append(list, types.Omission{Path: v.At, Why: cmp.Or(l.WhyOmitted(p, v.Name), types.OmitShared)})
+		list = append(list, protocol.Omission{Path: v.At, Why: cmp.Or(l.WhyOmitted(p, v.Name), protocol.OmitShared)})
 	}
 	own := l.OwnVolumesIn(p, c)
 	for _, v := range c.Volumes {
 		if !slices.Contains(own, v) {
-			list = append(list, types.Omission{Path: v.At, Why: types.OmitOthers})
+			list = append(list, protocol.Omission{Path: v.At, Why: protocol.OmitOthers})
 		}
 	}
 	for _, name := range c.Added {
-		list = append(list, types.Omission{Path: name, Why: types.OmitAdded})
+		list = append(list, protocol.Omission{Path: name, Why: protocol.OmitAdded})
 	}
 	for _, at := range c.Binds {
-		list = append(list, types.Omission{Path: at, Why: types.OmitBind})
+		list = append(list, protocol.Omission{Path: at, Why: protocol.OmitBind})
 	}
 	if list = append(list, c.Omitted...); len(l.ImageHolders(c.Image)) == 0 {
-		list = append(list, types.Omission{Why: types.OmitImage})
+		list = append(list, protocol.Omission{Why: protocol.OmitImage})
 	}
 	return list
 }
@@ -94,7 +94,7 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 func (a *Containers) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger.Copy, err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
-		if has, refusal = l.ChooseCopy(p, wire.ParseBool(c.URL.Query().Get(types.QueryConsistent))); refusal != nil {
+		if has, refusal = l.ChooseCopy(p, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
 			err = refusal
 		}
 	})
@@ -108,7 +108,7 @@ func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
 }
 
 func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
-	var is *types.Backup
+	var is *protocol.Backup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		is = describeBackup(l, p)
 		if c := l.CopyOf(p); c != nil {
@@ -188,12 +188,12 @@ func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 
 // explainBackup returns a sentence about a placement's backup, or "".
 func (a *Containers) explainBackup(p *ledger.Placement) string {
-	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *types.Backup { return describeBackup(l, p) }); {
+	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return describeBackup(l, p) }); {
 	case is == nil:
 		return ""
 	case !is.Failing.IsZero():
 		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
-	case is.Consistency == types.Inconsistent:
+	case is.Consistency == protocol.Inconsistent:
 		return fmt.Sprintf(` Host %s has an inconsistent copy of it: see "ddocker backup %s".`, is.Host, p.Name)
 	case is.Host != "":
 		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
@@ -205,11 +205,11 @@ func (a *Containers) explainBackup(p *ledger.Placement) string {
 func showBackup(inspection []byte, p *ledger.Placement) []byte {
 	return wire.Edit(inspection, "Config/Labels", func(text []byte) []byte {
 		labels := wire.Row{}
-		if string(text) != "null" && json.Unmarshal(text, &labels) != nil || p.Backup == nil && labels[types.LabelBackup] == nil {
+		if string(text) != "null" && json.Unmarshal(text, &labels) != nil || p.Backup == nil && labels[protocol.LabelBackup] == nil {
 			return text
 		}
-		if delete(labels, types.LabelBackup); p.Backup != nil {
-			labels[types.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
+		if delete(labels, protocol.LabelBackup); p.Backup != nil {
+			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
 		}
 		return wire.Raw(labels)
 	})

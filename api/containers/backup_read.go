@@ -17,11 +17,11 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
+	"ddocker/protocol"
 )
 
 // readBackup answers with files of a copy. It needs only the host that keeps the copy.
@@ -36,7 +36,7 @@ func (a *Containers) readBackup(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	x := files.Excerpt{Path: c.URL.Query().Get("path")}
-	var omitted []types.Omission
+	var omitted []protocol.Omission
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		x.Stage, omitted = has.Stage, listOmitted(l, p, has)
 		for _, v := range l.OwnVolumesIn(p, has) {
@@ -64,14 +64,14 @@ func (a *Containers) readBackup(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
-	w.Header().Set(types.HeaderWarning, url.PathEscape(warnOfCopy(p.Name, has, x, omitted)))
+	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(p.Name, has, x, omitted)))
 	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}
 }
 
 // checkCopied returns an error if the path is in a mount that the copy lacks. The layer has only the empty mount point there.
-func checkCopied(name string, x files.Excerpt, omitted []types.Omission) error {
+func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) error {
 	if x.Path == "" {
 		return wire.Invalid("the path is missing: write %s:PATH", name)
 	}
@@ -105,15 +105,15 @@ func encodePathStat(at string, first *tar.Header) string {
 }
 
 // warnOfCopy returns what the reader of an excerpt should know, or "".
-func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []types.Omission) string {
-	below := func(o types.Omission) bool {
+func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) string {
+	below := func(o protocol.Omission) bool {
 		return o.Path != "" && wish.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
 	}
 	var flaw string
 	switch {
 	case has.Loss == ledger.CopyDamaged:
 		flaw = "is damaged"
-	case has.Consistency == types.Inconsistent:
+	case has.Consistency == protocol.Inconsistent:
 		flaw = "is inconsistent"
 	case slices.ContainsFunc(omitted, below):
 		flaw = "lacks mounts below this path"

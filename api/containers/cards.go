@@ -8,10 +8,10 @@ import (
 
 	"github.com/docker/docker/api/types/system"
 
-	"ddocker/api/types"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -20,7 +20,7 @@ import (
 // not say which cards. It does nothing if the container has a type, or a device request that names
 // cards or asks for none. If the container's environment does not name cards, the image's does.
 func (a *Containers) askEnvironment(ctx context.Context, said *wish.RuntimeWish, w *wish.Wish) {
-	if w.Labels[types.LabelType] != "" {
+	if w.Labels[protocol.LabelType] != "" {
 		return
 	}
 	for i := range w.HostConfig.DeviceRequests {

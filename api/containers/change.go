@@ -12,10 +12,10 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // holder passes the request on to the engine that has the container.
@@ -91,7 +91,7 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 // create's labels.
 func (a *Containers) takeTerms(c *fleet.Call, p *ledger.Placement) (wait bool, err error) {
 	query, said := c.URL.Query(), wish.Wish{Labels: map[string]string{}}
-	for _, name := range []string{types.LabelWait, types.LabelTime, types.LabelSpare} {
+	for _, name := range []string{protocol.LabelWait, protocol.LabelTime, protocol.LabelSpare} {
 		if query.Has(name) {
 			said.Labels[name] = query.Get(name)
 			query.Del(name)

@@ -21,11 +21,11 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/options"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -188,8 +188,8 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		return nil, err
 	}
 	o.hostNetwork = said.HostConfig.NetworkMode == "host"
-	_, typed := said.Labels[types.LabelType]
-	_, ported := said.Labels[types.LabelPorts]
+	_, typed := said.Labels[protocol.LabelType]
+	_, ported := said.Labels[protocol.LabelPorts]
 	if typed || ported {
 		if err := overlay.Apply(top); err != nil {
 			return nil, wire.Invalid("%s", err)
@@ -233,7 +233,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))
-		if err == nil && (typed || ported || w.Labels[types.LabelJobNodes] != "") {
+		if err == nil && (typed || ported || w.Labels[protocol.LabelJobNodes] != "") {
 			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
 		o.body = wire.Raw(top)
@@ -309,7 +309,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 		o.last.took = 0 // the image had to be copied in any case
 	}
 	if err == nil && answer.Status == http.StatusCreated {
-		answer.Headers.Set(types.HeaderWaits, strconv.FormatBool(p.Waits()))
+		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
 		a.addWarnings(answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err

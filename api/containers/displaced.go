@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // A displaced container has the labels of its successor, and the only copy of what was written after the backup. Only a
@@ -54,8 +54,8 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 		return
 	}
 	warning := fmt.Sprintf("container %s may have the network aliases of its successor, so that clients reach either: run %s", t.Name, strings.Join(commands, " and "))
-	if other, _ := url.PathUnescape(h.Get(types.HeaderWarning)); other != "" {
+	if other, _ := url.PathUnescape(h.Get(protocol.HeaderWarning)); other != "" {
 		warning += "; " + other
 	}
-	h.Set(types.HeaderWarning, url.PathEscape(warning))
+	h.Set(protocol.HeaderWarning, url.PathEscape(warning))
 }

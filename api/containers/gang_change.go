@@ -13,21 +13,21 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // A stop, a kill, a start or a restart of one member of a gang means all of them.
 
 // gangPaths are the routes on which the name of a gang stands for its first member.
-var gangPaths = []string{fleet.PathStart, fleet.PathKill, "/containers/{}/stop", "/containers/{}/restart", types.PathWhy, types.PathQueueFirst, types.PathQueueJoin}
+var gangPaths = []string{fleet.PathStart, fleet.PathKill, "/containers/{}/stop", "/containers/{}/restart", protocol.PathWhy, protocol.PathQueueFirst, protocol.PathQueueJoin}
 
 // NameMember returns the reference of a call. If that is the name of a gang and of no container, it returns the
 // name of a member. A keep takes the name of any job.
 func (a *Containers) NameMember(c *fleet.Call) string {
 	find := (*ledger.Ledger).GangNamed
-	if c.Row.Path == types.PathKeep {
+	if c.Row.Path == protocol.PathKeep {
 		find = findKeptMember
 	} else if !slices.Contains(gangPaths, c.Row.Path) {
 		return c.Ref
@@ -132,7 +132,7 @@ func (a *Containers) writeHostfile(ctx context.Context, container string) {
 	}
 	var files bytes.Buffer
 	archive := tar.NewWriter(&files) // cannot fail: it writes to memory
-	archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(types.Hostfile, "/"), Mode: 0o644, Size: int64(text.Len()), ModTime: time.Now()})
+	archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(protocol.Hostfile, "/"), Mode: 0o644, Size: int64(text.Len()), ModTime: time.Now()})
 	archive.Write(text.Bytes())
 	archive.Close()
 	answer, err := a.Request(ctx, wire.Put, a.Cfg.Self, "/containers/"+container+"/archive", url.Values{"path": {"/"}}, files.Bytes())

@@ -7,34 +7,34 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // stateInGang is stateOf for the member of a gang. Only the member that has ended the round counts as failed.
-func (v *jobsView) stateInGang(p *ledger.Placement) types.JobState {
+func (v *jobsView) stateInGang(p *ledger.Placement) protocol.JobState {
 	g, o := p.Gang(), p.Gang().Outcome
 	switch _, lost := v.lost[p]; {
 	case p.Succeeded():
-		return types.JobDone
+		return protocol.JobDone
 	case lost:
-		return types.JobFailed
+		return protocol.JobFailed
 	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank() && !p.Stopped && p.Job.Retried < p.Job.Retries:
-		return types.JobWaits
+		return protocol.JobWaits
 	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
-		return types.JobFailed // it keeps its place until its host is back
+		return protocol.JobFailed // it keeps its place until its host is back
 	case !p.Rests():
-		return types.JobRuns
+		return protocol.JobRuns
 	case o != nil && o.Kind == ledger.OutcomePreempted && g.Phase != "" && !p.Stopped:
-		return types.JobWaits // it stands in line again when its mates have ended
+		return protocol.JobWaits // it stands in line again when its mates have ended
 	case isFailure(o) && o.Rank == p.Rank():
-		return types.JobFailed
+		return protocol.JobFailed
 	case p.Waits() && g.Phase == "":
-		return types.JobWaits
+		return protocol.JobWaits
 	case p.HasFinished() && (o == nil || o.Kind != ledger.OutcomeStopped): // a training may end with 0 when it has saved its state
-		return types.JobDone
+		return protocol.JobDone
 	}
-	return types.JobStopped
+	return protocol.JobStopped
 }
 
 // isFailure reports whether a round has an outcome for which one member is to blame.
@@ -44,23 +44,23 @@ func isFailure(o *ledger.Outcome) bool {
 
 // explainInGang says why the member of a gang has failed or was stopped, if its own end does not tell. Otherwise it
 // returns "".
-func (v *jobsView) explainInGang(p *ledger.Placement, state types.JobState) string {
+func (v *jobsView) explainInGang(p *ledger.Placement, state protocol.JobState) string {
 	switch o := p.Gang().Outcome; {
 	case o == nil || v.lost[p] != nil:
-	case state == types.JobWaits && o.Kind == ledger.OutcomeSilent:
+	case state == protocol.JobWaits && o.Kind == ledger.OutcomeSilent:
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer, and the retry waits for it"
-	case state == types.JobFailed && o.Kind == ledger.OutcomeSilent:
+	case state == protocol.JobFailed && o.Kind == ledger.OutcomeSilent:
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer"
-	case state == types.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):
+	case state == protocol.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):
 		return "was lost for a while"
-	case state == types.JobStopped && isFailure(o):
-		return "ended because of " + types.RankName(p.Job.Name, o.Rank)
+	case state == protocol.JobStopped && isFailure(o):
+		return "ended because of " + protocol.RankName(p.Job.Name, o.Rank)
 	}
 	return ""
 }
 
 // describeGang adds to a job what only a gang has.
-func (v *jobsView) describeGang(job *types.Job, members []types.Member) {
+func (v *jobsView) describeGang(job *protocol.Job, members []protocol.Member) {
 	placements := v.members[job.Name]
 	at := slices.IndexFunc(placements, func(p *ledger.Placement) bool { return p.Gang() != nil && v.lost[p] == nil })
 	g := placements[max(at, 0)].Gang()
@@ -78,9 +78,9 @@ func (v *jobsView) describeGang(job *types.Job, members []types.Member) {
 	case o == nil && job.Note == "" && job.Waits > 0 && len(placements) < g.Size:
 		job.Note = members[0].Why
 	case isFailure(o):
-		job.FailedFirst = types.RankName(job.Name, o.Rank)
+		job.FailedFirst = protocol.RankName(job.Name, o.Rank)
 		job.Note = job.FailedFirst + " was removed"
-		if at := slices.IndexFunc(members, func(m types.Member) bool { return m.Index == o.Rank+1 }); at >= 0 {
+		if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.Index == o.Rank+1 }); at >= 0 {
 			m := members[at]
 			job.FailedFirst, job.Note = m.Name, fmt.Sprintf("%s failed first, on %s", m.Name, m.Host)
 			if m.Why != "" {
@@ -97,7 +97,7 @@ func (v *jobsView) explainMates(p *ledger.Placement) string {
 		return "its members are gone"
 	}
 	if rank := ledger.MissingRank(mates); rank >= 0 {
-		return fmt.Sprintf("lacks %s: the same submit with --name %s adds it", types.RankName(p.Job.Name, rank), p.Job.Name)
+		return fmt.Sprintf("lacks %s: the same submit with --name %s adds it", protocol.RankName(p.Job.Name, rank), p.Job.Name)
 	}
 	if ledger.HasRound(mates) {
 		return "its other members are ending"
@@ -133,7 +133,7 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 }
 
 // describeWaitingGang completes the row of a whole gang in line.
-func (a *Containers) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row types.Waiting, now time.Time) Waiter {
+func (a *Containers) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
 	row.Why = a.explainRoom(l, p, now)
 	var rooms []time.Time
 	for _, h := range l.Hosts() {
@@ -183,7 +183,7 @@ func (a *Containers) explainGang(c *fleet.Call, p *ledger.Placement) (says strin
 		says = fmt.Sprintf(" It is rank %d of job %s", p.Rank(), job.Name)
 		switch {
 		case p.Waits() && l.Gate().Bar(p) == ledger.BarNone:
-			says += ": " + a.describeWaitingGang(l, l.EntryOf(p), types.Waiting{}, time.Now()).Why
+			says += ": " + a.describeWaitingGang(l, l.EntryOf(p), protocol.Waiting{}, time.Now()).Why
 		case len(job.Hosts) > 0:
 			says += ", which spans the hosts " + strings.Join(job.Hosts, ", ")
 		}
@@ -199,14 +199,14 @@ func (a *Containers) explainGang(c *fleet.Call, p *ledger.Placement) (says strin
 
 // fateOfGang says why a gang will not succeed by itself, or returns "" if it may.
 func (v *jobsView) fateOfGang(job string) string {
-	states := map[types.JobState]bool{}
+	states := map[protocol.JobState]bool{}
 	for _, p := range v.members[job] {
 		states[v.stateOf(p)] = true
 	}
 	switch {
-	case states[types.JobWaits], states[types.JobRuns]:
+	case states[protocol.JobWaits], states[protocol.JobRuns]:
 		return ""
-	case states[types.JobFailed]:
+	case states[protocol.JobFailed]:
 		return "has failed"
 	}
 	return "was stopped"

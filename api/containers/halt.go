@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // halt stops a container, or sends it a signal. If it waits for room, it leaves the line, also while its host is down.
@@ -82,7 +82,7 @@ func (a *Containers) forwardHalt(w http.ResponseWriter, c *fleet.Call, t ledger.
 	a.noteStop(c.Context(), t)
 	answer := &wire.Recorder{Headers: http.Header{}}
 	a.Send(answer, c, t.Node, t.Container)
-	if types.Kind(answer.Headers.Get(types.HeaderRefusal)) == types.KindConflict {
+	if protocol.Kind(answer.Headers.Get(protocol.HeaderRefusal)) == protocol.KindConflict {
 		if next, found := a.findSuccessor(c.Context(), t); found {
 			a.haltTarget(w, c, next)
 			return

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -22,14 +22,14 @@ func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 		h := w.Hosts[0]
 		w.RunAs("bob", "first", apitest.BodyWithGPUs(1, "", rm))
 		h.Want(http.StatusServiceUnavailable, why, wire.Post, "/containers/create", apitest.BodyWithGPUs(1, `,"com.docker.compose.project":"x"`, ""))
-		h.Want(http.StatusOK, why, wire.Post, types.PathWhyNew, apitest.BodyWithGPUs(1, "", rm))
+		h.Want(http.StatusOK, why, wire.Post, protocol.PathWhyNew, apitest.BodyWithGPUs(1, "", rm))
 		h.Want(http.StatusServiceUnavailable, "ask for fewer", wire.Post, "/containers/create", apitest.BodyWithGPUs(2, inLine, rm))
 		h.Want(http.StatusCreated, why, wire.Post, "/containers/create?name=second", apitest.BodyWithGPUs(1, inLine, rm))
 		time.Sleep(time.Minute)
 		h.Want(http.StatusOK, why, wire.Get, "/ddocker/why/second", "")
-		h.Want(http.StatusOK, why, wire.Get, types.PathQueue, "")
+		h.Want(http.StatusOK, why, wire.Get, protocol.PathQueue, "")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/first?force=1", "")
-		h.Want(http.StatusOK, "there is room", wire.Get, types.PathQueue, "")
+		h.Want(http.StatusOK, "there is room", wire.Get, protocol.PathQueue, "")
 	})
 }
 
@@ -45,7 +45,7 @@ func TestAStopTimeoutHoldsOthersUpOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 		w.GiveNotice()
 		for range 2 { // within the grace, and after it
 			time.Sleep(40 * time.Second)
-			why, line := get[types.Explanation](w, "/ddocker/why/train"), get[[]types.Waiting](w, types.PathQueue)
+			why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
 			latest := w.Placement("slow").Preemption.At.Add(5 * time.Minute)
 			if !why.Hosts[0].Room.After(time.Now()) || !line[0].Room.After(time.Now()) || !why.Prospect.Latest.Equal(latest) {
 				t.Fatalf("why says %s", wire.Raw(why))

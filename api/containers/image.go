@@ -10,7 +10,7 @@ import (
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // inspectContainer answers as the container's engine does, but with the cluster's IDs of networks
@@ -31,7 +31,7 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 	a.Send(answer, c, t.Node, t.Container)
 	if text := answer.Body.Bytes(); answer.Status == http.StatusOK && json.Valid(text) {
 		text = editInspection(text, t.Placement, ids, names)
-		if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(types.LabelBackup))) {
+		if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
 			text = showBackup(text, p)
 		}
 		if a.isDisplaced(t.Container) {
@@ -48,7 +48,7 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 		}
 		if p := t.Placement; p != nil && p.Job != nil && p.Owner != a.Who(c).Name && strings.HasPrefix(c.UserAgent(), "ddocker/") {
 			// An older submit takes any job for its own whose members have the hash of its command.
-			text = wire.Set(text, "Config/Labels/"+types.LabelSubmit, "")
+			text = wire.Set(text, "Config/Labels/"+protocol.LabelSubmit, "")
 		}
 		answer.Body.Reset()
 		answer.Body.Write(text)
@@ -79,7 +79,7 @@ func (a *Containers) readInspection(ctx context.Context, node, id string, into a
 // hideValues hides the values of variables in an inspection, and the output of health checks, which may repeat
 // a secret.
 func hideValues(inspection []byte) []byte {
-	if labels := wire.Field(inspection, "Config/Labels"); labels != nil && len(wire.Field(labels, types.LabelSecrets)) > len(`""`) {
+	if labels := wire.Field(inspection, "Config/Labels"); labels != nil && len(wire.Field(labels, protocol.LabelSecrets)) > len(`""`) {
 		inspection = wire.Set(inspection, "State/Health/Log/*/Output", wire.Hidden)
 	}
 	return wire.EditString(inspection, "Config/Env/*", wire.HideValue)

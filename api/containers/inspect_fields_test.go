@@ -10,7 +10,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/cdi"
+	"ddocker/machine/engine/cdi"
 	"ddocker/sched"
 )
 

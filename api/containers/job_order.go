@@ -11,10 +11,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/images"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // maxJobBody is the length in bytes up to which the ledger keeps the body of a job's create.
@@ -60,7 +60,7 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		name, value, _ := strings.Cut(variable, "=")
 		return images.LooksSecret(name) || passwordURL.MatchString(value)
 	}
-	if len(o.body) <= maxJobBody && w.Labels[types.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, secret) {
+	if len(o.body) <= maxJobBody && w.Labels[protocol.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, secret) {
 		job.Body = string(o.body)
 	}
 	o.Reserve.Job, o.Reserve.Wait = job, true
@@ -96,8 +96,8 @@ func (a *Containers) checkKeeps(what string, keeps func(*ledger.Ledger) bool) (e
 // expectStart returns whether the client of a create goes on with a start, as Docker's clients do. The commands create
 // and submit and the page do not. In every release they send both variables and the number of ports.
 func expectStart(c *fleet.Call, w *wish.Wish) ledger.ClientStart {
-	said := c.Header.Get(types.HeaderStarts)
-	if _, ported := w.Labels[types.LabelPorts]; said == "false" || said == "" && ported && c.HasVariables() {
+	said := c.Header.Get(protocol.HeaderStarts)
+	if _, ported := w.Labels[protocol.LabelPorts]; said == "false" || said == "" && ported && c.HasVariables() {
 		return ""
 	}
 	return ledger.StartDue

@@ -10,9 +10,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // listJobs lists the jobs that the caller sees. It asks no host.
@@ -39,7 +39,7 @@ func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
 		running = a.askHolders(c.Context(), members)
 	}
-	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) types.Job {
+	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
 		view.standings = standing.NewView(l, running, time.Now())
 		job, members := view.describe(c.Ref)
@@ -61,8 +61,8 @@ func (a *Containers) readJobs(c *fleet.Call) error {
 }
 
 // Jobs returns the jobs of the owners that one sees, oldest first, without their members.
-func (a *Containers) Jobs(sees func(owner string) bool) []types.Job {
-	jobs := []types.Job{}
+func (a *Containers) Jobs(sees func(owner string) bool) []protocol.Job {
+	jobs := []protocol.Job{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := a.viewJobs(l, sees)
 		for name := range view.members {
@@ -70,16 +70,16 @@ func (a *Containers) Jobs(sees func(owner string) bool) []types.Job {
 			jobs = append(jobs, job)
 		}
 	})
-	slices.SortFunc(jobs, func(x, y types.Job) int { return cmp.Or(x.Created.Compare(y.Created), cmp.Compare(x.Name, y.Name)) })
+	slices.SortFunc(jobs, func(x, y protocol.Job) int { return cmp.Or(x.Created.Compare(y.Created), cmp.Compare(x.Name, y.Name)) })
 	return jobs
 }
 
 // EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, with their members.
-func (a *Containers) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []types.Job) {
+func (a *Containers) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []protocol.Job) {
 	view := a.viewJobs(l, sees)
 	isOpen := func(p *ledger.Placement) bool {
 		state := view.stateOf(p)
-		return state == types.JobWaits || state == types.JobRuns
+		return state == protocol.JobWaits || state == protocol.JobRuns
 	}
 	for name, placements := range view.members {
 		if !slices.ContainsFunc(placements, isOpen) {
@@ -127,18 +127,18 @@ func (a *Containers) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *j
 }
 
 // describe sums up a job, and returns its members beside it.
-func (v *jobsView) describe(name string) (job types.Job, members []types.Member) {
+func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.Member) {
 	job.Name = name
-	counts := map[types.JobState]*int{types.JobWaits: &job.Waits, types.JobRuns: &job.Runs, types.JobDone: &job.Done, types.JobFailed: &job.Failed, types.JobStopped: &job.Stopped}
+	counts := map[protocol.JobState]*int{protocol.JobWaits: &job.Waits, protocol.JobRuns: &job.Runs, protocol.JobDone: &job.Done, protocol.JobFailed: &job.Failed, protocol.JobStopped: &job.Stopped}
 	for _, p := range v.members[name] {
 		m := v.describeMember(p)
 		members = append(members, m)
-		if *counts[m.State]++; m.State == types.JobFailed && job.Failed == 1 {
+		if *counts[m.State]++; m.State == protocol.JobFailed && job.Failed == 1 {
 			job.Note = m.Name + ": " + m.Why
-		} else if job.Note == "" && m.State == types.JobWaits && len(p.Job.After) > 0 {
+		} else if job.Note == "" && m.State == protocol.JobWaits && len(p.Job.After) > 0 {
 			job.Note = m.Why
 		}
-		if m.Standing != nil && (m.State == types.JobRuns || m.State == types.JobWaits) && rankStop(m.Standing.Stop) > rankStop(job.Stop) {
+		if m.Standing != nil && (m.State == protocol.JobRuns || m.State == protocol.JobWaits) && rankStop(m.Standing.Stop) > rankStop(job.Stop) {
 			if job.Stop = m.Standing.Stop; p.Gang() == nil {
 				job.StopOf = m.Name
 			}
@@ -158,33 +158,33 @@ func (v *jobsView) describe(name string) (job types.Job, members []types.Member)
 }
 
 // rankStop returns how urgent a stop is, which may be nil.
-func rankStop(s *types.Stop) int {
+func rankStop(s *protocol.Stop) int {
 	if s == nil {
 		return 0
 	}
-	return 1 + slices.Index([]types.StopStage{types.StopStopped, types.StopStopping, types.StopNoticed}, s.Stage)
+	return 1 + slices.Index([]protocol.StopStage{protocol.StopStopped, protocol.StopStopping, protocol.StopNoticed}, s.Stage)
 }
 
-func (v *jobsView) stateOf(p *ledger.Placement) types.JobState {
+func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
 	switch _, lost := v.lost[p]; {
 	case p.Gang() != nil:
 		return v.stateInGang(p)
 	case p.Succeeded():
-		return types.JobDone
+		return protocol.JobDone
 	case lost && p.State() != ledger.StateResting:
-		return types.JobFailed
+		return protocol.JobFailed
 	case p.Waits():
-		return types.JobWaits
+		return protocol.JobWaits
 	case !p.Rests():
-		return types.JobRuns
+		return protocol.JobRuns
 	case p.Stopped, p.LacksEnd(), p.WasPreempted() && p.Why == "":
-		return types.JobStopped
+		return protocol.JobStopped
 	}
-	return types.JobFailed
+	return protocol.JobFailed
 }
 
-func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
-	m := types.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried}
+func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
+	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried}
 	loss, lost := v.lost[p]
 	if lost {
 		m.Host = loss.Host
@@ -196,7 +196,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 			m.ExitCode = &p.End.Code
 		}
 	}
-	if p.End != nil || m.State == types.JobRuns {
+	if p.End != nil || m.State == protocol.JobRuns {
 		m.Started = p.Woke
 	}
 	if lost && p.End == nil && p.State() == ledger.StateHolding { // it ran until then
@@ -207,13 +207,13 @@ func (v *jobsView) describeMember(p *ledger.Placement) types.Member {
 	}
 	switch {
 	case m.Why != "":
-	case p.IsMigrating() && (m.State == types.JobWaits || m.State == types.JobRuns):
+	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
 		m.Why = "moving to host " + nameTarget(v.ledger, p)
-	case m.State == types.JobWaits:
+	case m.State == protocol.JobWaits:
 		m.Why = v.explainBar(p)
-	case m.State == types.JobRuns && !v.answers(p.Node):
+	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
-	case m.State != types.JobFailed:
+	case m.State != protocol.JobFailed:
 	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
 		m.Why = "lost with host " + m.Host
 		if v.ledger.CopyOf(p) != nil {
@@ -266,7 +266,7 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 		fates := v.fatesOf(d.Job)
 		for _, index := range d.Indexes {
 			if fate, exists := fates[index]; fate != "" || !exists {
-				return fmt.Sprintf("runs after %s, which %s", types.MemberName(d.Job, index), cmp.Or(fate, "was removed"))
+				return fmt.Sprintf("runs after %s, which %s", protocol.MemberName(d.Job, index), cmp.Or(fate, "was removed"))
 			}
 		}
 		names = append(names, d.Job)
@@ -278,7 +278,7 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 func (v *jobsView) fatesOf(job string) map[int]string {
 	if v.fates[job] == nil {
 		v.fates[job] = map[int]string{}
-		words := map[types.JobState]string{types.JobFailed: "has failed", types.JobStopped: "was stopped", types.JobDone: "had another owner when it ended"}
+		words := map[protocol.JobState]string{protocol.JobFailed: "has failed", protocol.JobStopped: "was stopped", protocol.JobDone: "had another owner when it ended"}
 		for _, p := range v.members[job] {
 			v.fates[job][p.Job.Index] = words[v.stateOf(p)]
 		}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -29,14 +29,14 @@ func TestJobsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 		w.As("bob", "member")
 		h.Create("secret-1", member("secret", `,"ddocker.job.index":"1","ddocker.job.values":"lr=1"`, ""))
 		h.Create("later", member("later", `,"ddocker.job.after":"secret"`, ""))
-		h.Want(http.StatusOK, `"Values":"lr=1"`, wire.Get, types.PathJobs+"/secret", "")
+		h.Want(http.StatusOK, `"Values":"lr=1"`, wire.Get, protocol.PathJobs+"/secret", "")
 		h.Want(http.StatusOK, "runs after secret", wire.Get, "/ddocker/queue", "")
 		h.Want(http.StatusOK, "runs after secret", wire.Get, "/ddocker/why/later", "")
 		w.As("eve", "member")
-		h.Want(http.StatusNotFound, "No such job", wire.Get, types.PathJobs+"/secret", "")
+		h.Want(http.StatusNotFound, "No such job", wire.Get, protocol.PathJobs+"/secret", "")
 		h.Want(http.StatusBadRequest, "you have no other job", wire.Post, "/containers/create", member("mine", `,"ddocker.job.after":"secret"`, ""))
 		h.Want(http.StatusNotFound, "", wire.Post, "/ddocker/queue/later/join", "")
-		for _, path := range []string{types.PathJobs, "/ddocker/queue"} {
+		for _, path := range []string{protocol.PathJobs, "/ddocker/queue"} {
 			if got := h.Want(http.StatusOK, "", wire.Get, path, "").Body; strings.Contains(got, "secret") || strings.Contains(got, "later") {
 				t.Errorf("%s shows %s", path, got)
 			}
@@ -165,7 +165,7 @@ func TestGangsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 		if got := h.Want(http.StatusNotFound, "", wire.Post, "/containers/secret/stop", "").Body; strings.Contains(got, "secret-0") {
 			t.Errorf("a stop says %s", got)
 		}
-		for _, path := range []string{types.PathJobs, "/ddocker/queue", "/ddocker/why/mine"} {
+		for _, path := range []string{protocol.PathJobs, "/ddocker/queue", "/ddocker/why/mine"} {
 			if got := h.Want(http.StatusOK, "mine", wire.Get, path, "").Body; strings.Contains(got, "secret") || strings.Contains(got, "bob") {
 				t.Errorf("%s shows %s", path, got)
 			}
@@ -178,10 +178,10 @@ func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
 		w.Newest()
 		h := w.Hosts[0]
 		w.As("bob", "member")
-		h.Create("eval", member("eval", `,"`+types.LabelSubmit+`":"cafe1234"`, ""))
+		h.Create("eval", member("eval", `,"`+protocol.LabelSubmit+`":"cafe1234"`, ""))
 		for user, own := range map[string]bool{"bob": true, "boss": false} {
 			w.As(user, map[bool]ledger.Role{true: ledger.Member, false: ledger.Admin}[own])
-			for _, path := range []string{types.PathJobs, types.PathJobs + "/eval"} {
+			for _, path := range []string{protocol.PathJobs, protocol.PathJobs + "/eval"} {
 				h.Want(http.StatusOK, fmt.Sprint(`"Own":`, own), wire.Get, path, "")
 			}
 			r, got := httptest.NewRequest(wire.Get, "http://docker/containers/eval/json", nil), httptest.NewRecorder()

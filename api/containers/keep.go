@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -39,16 +39,16 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 	a.ReadSoon(c.Context())
 	switch {
 	case ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
-		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptNoLimits})
+		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptNoLimits})
 		return
 	case t.Placement == nil:
-		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptOutside})
+		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptOutside})
 		return
 	case t.Placement.AutoRemove:
-		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptAutoRemove})
+		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptAutoRemove})
 		return
 	case ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsComposed(t.Placement) }):
-		wire.Reply(w, http.StatusOK, types.Standing{Exempt: types.ExemptCompose})
+		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptCompose})
 		return
 	}
 	kept := a.listKept(c, t.Placement)
@@ -67,7 +67,7 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	var closest types.Standing
+	var closest protocol.Standing
 	for _, s := range a.readStandings(c, kept...) {
 		if s != nil && closest.Stop == nil && (s.Stop != nil || len(s.Reasons) >= len(closest.Reasons)) {
 			closest = *s

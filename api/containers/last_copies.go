@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // The copy of a container that no host shows may be all that is left of its files. Only a request that says so removes it.
@@ -19,29 +19,29 @@ import (
 // listBackups answers with the caller's backups, also those of lost and removed containers.
 func (a *Containers) listBackups(w http.ResponseWriter, c *fleet.Call) {
 	a.ReadSoon(c.Context())
-	list, who := []types.ListedBackup{}, a.Who(c)
+	list, who := []protocol.ListedBackup{}, a.Who(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		add := func(p *ledger.Placement, state types.BackupState) {
+		add := func(p *ledger.Placement, state protocol.BackupState) {
 			if who.Admin() || p.Owner == who.Name {
-				list = append(list, types.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *describeBackup(l, p)})
+				list = append(list, protocol.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *describeBackup(l, p)})
 			}
 		}
 		for _, p := range l.BackedUp() {
 			if a.Hosts.Answers(p.Node) {
-				add(p, types.BackupPresent)
+				add(p, protocol.BackupPresent)
 			} else {
-				add(p, types.BackupUnreachable)
+				add(p, protocol.BackupUnreachable)
 			}
 		}
 		for _, lost := range l.LastCopies() {
 			if lost.Quiet {
-				add(&lost.Placement, types.BackupRemoved)
+				add(&lost.Placement, protocol.BackupRemoved)
 			} else {
-				add(&lost.Placement, types.BackupLost)
+				add(&lost.Placement, protocol.BackupLost)
 			}
 		}
 	})
-	slices.SortStableFunc(list, func(x, y types.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
 	wire.Reply(w, http.StatusOK, list)
 }
 
@@ -64,7 +64,7 @@ func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if restore != "" {
-		w.Header().Set(types.HeaderWarning, url.PathEscape(fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, ref, restore)))
+		w.Header().Set(protocol.HeaderWarning, url.PathEscape(fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, ref, restore)))
 	}
 	w.WriteHeader(http.StatusNoContent)
 }
@@ -83,7 +83,7 @@ func (a *Containers) endBackup(w http.ResponseWriter, c *fleet.Call) {
 	})
 	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
 	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
-		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: types.KindLastCopy, Message: fmt.Sprintf(
+		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
 			`the backup of %s may have the last copy of its files, because no host shows them all: %s, and "ddocker backup %s off --force" deletes it for good`, ref, restore, ref)})
 		return
 	}

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // loseWithCopy makes bob's containers db and web of one project on n2, gives db a copy on n1, and removes n2.
@@ -36,7 +36,7 @@ func TestRefusalsAboutWhatIsLostNameTheBackupFirst(t *testing.T) {
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/db?force=1", "")
 		h.Want(http.StatusConflict, "in the cluster: the backup of container db has its files", wire.Post, "/volumes/create", `{"Name":"db"}`)
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusOK, `"Lost":true,"Backup":true`, wire.Get, types.FillPath(types.PathUserThings, "bob"), "")
+		h.Want(http.StatusOK, `"Lost":true,"Backup":true`, wire.Get, protocol.FillPath(protocol.PathUserThings, "bob"), "")
 	})
 }
 
@@ -47,9 +47,9 @@ func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
 		h := w.Hosts[0]
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/web?force=1", "")
 		h.Want(http.StatusConflict, "would delete that copy", wire.Del, "/containers/db?force=1", "")
-		h.Want(http.StatusOK, `"State":"lost"`, wire.Get, types.PathBackups, "")
-		h.Want(http.StatusNoContent, "", wire.Del, types.FillPath(types.PathBackup, "db")+"?force=1", "")
-		h.Want(http.StatusNotFound, "", wire.Get, types.FillPath(types.PathBackup, "db"), "")
+		h.Want(http.StatusOK, `"State":"lost"`, wire.Get, protocol.PathBackups, "")
+		h.Want(http.StatusNoContent, "", wire.Del, protocol.FillPath(protocol.PathBackup, "db")+"?force=1", "")
+		h.Want(http.StatusNotFound, "", wire.Get, protocol.FillPath(protocol.PathBackup, "db"), "")
 	})
 }
 

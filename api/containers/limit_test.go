@@ -8,8 +8,8 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 )
 
 func TestLimitsChangeThroughTheLedger(t *testing.T) {

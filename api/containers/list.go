@@ -13,11 +13,11 @@ import (
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -48,7 +48,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
 		return
 	}
-	nodes, owners := f.TakeLabel(types.LabelNode), f.TakeOwner()
+	nodes, owners := f.TakeLabel(protocol.LabelNode), f.TakeOwner()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
 	for i, name := range f["volume"] {
@@ -124,18 +124,18 @@ type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	targets   map[string]string            // names of the hosts to which they are moving, by placement
 	outsiders []ledger.Outsider
-	given     map[string]string        // owners of outsiders, by container
-	index     map[string]string        // indexes of the host's cards, by UUID
-	line      map[string]int           // positions of those that wait, by placement
-	busy      map[string]int           // utilization of the cards in percent, by UUID
-	figures   *turnFigures             // nil for clients that do not read them
-	backups   map[string]*types.Backup // by placement
-	nameless  bool                     // visibility is "own"
+	given     map[string]string           // owners of outsiders, by container
+	index     map[string]string           // indexes of the host's cards, by UUID
+	line      map[string]int              // positions of those that wait, by placement
+	busy      map[string]int              // utilization of the cards in percent, by UUID
+	figures   *turnFigures                // nil for clients that do not read them
+	backups   map[string]*protocol.Backup // by placement
+	nameless  bool                        // visibility is "own"
 }
 
 // holdings returns what the ledger knows about a node's containers.
 func (a *Containers) holdings(node string) *Holdings {
-	held := &Holdings{Placed: map[string]*ledger.Placement{}, backups: map[string]*types.Backup{}}
+	held := &Holdings{Placed: map[string]*ledger.Placement{}, backups: map[string]*protocol.Backup{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		held.targets = map[string]string{}
 		held.nameless, held.given = l.Settings().Visibility == "own", l.OutsiderOwners()
@@ -172,8 +172,8 @@ func (a *Containers) holdings(node string) *Holdings {
 }
 
 // placement returns what the cluster adds to the row of a container that it placed.
-func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
-	x := types.ContainerExtra{
+func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
+	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
 	}
@@ -195,8 +195,8 @@ func (h *Holdings) placement(p *ledger.Placement) types.ContainerExtra {
 }
 
 // outsider returns what the cluster adds to the row of a container that was made outside it.
-func (h *Holdings) outsider(id string, g *sched.Grant) types.ContainerExtra {
-	return types.ContainerExtra{Type: wish.TypeWords(g, nil), Owner: h.given[id], Ports: wish.PortWords(g), GPUs: cards.GrantedCards(g.GPUs, h.index, h.busy)}
+func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
+	return protocol.ContainerExtra{Type: wish.TypeWords(g, nil), Owner: h.given[id], Ports: wish.PortWords(g), GPUs: cards.GrantedCards(g.GPUs, h.index, h.busy)}
 }
 
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
@@ -262,7 +262,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 		}
 		out.Add(parts[0], []byte{':'}, parts[1])
 	}
-	var x types.ContainerExtra
+	var x protocol.ContainerExtra
 	p := known.Placed[done.id]
 	if p == nil {
 		// This replica may learn some milliseconds late that the container was made.
@@ -297,7 +297,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 
 // WithHostLabel returns the labels, a JSON object, with the label that names the host.
 func WithHostLabel(labels []byte, on string) []byte {
-	const name = `"` + types.LabelNode + `"`
+	const name = `"` + protocol.LabelNode + `"`
 	var out wire.Joined
 	out.WriteByte('{')
 	for parts := wire.Members(labels); len(parts) > 1; parts = parts[2:] {
@@ -321,7 +321,7 @@ func withOwnerLabel(labels []byte, owner string) []byte {
 // that the ledger cannot judge, such as status, hides none of them.
 func absentRows(on fleet.Host, known *Holdings, f wire.Filters) []containerRow {
 	var rows []containerRow
-	add := func(is *wire.Facts, image string, created int64, x types.ContainerExtra) {
+	add := func(is *wire.Facts, image string, created int64, x protocol.ContainerExtra) {
 		if !f.MayMatch(is) {
 			return
 		}
@@ -347,9 +347,9 @@ func factsOf(p *ledger.Placement, id string) *wire.Facts {
 }
 
 // bareRow returns the row of a container that no engine reports.
-func bareRow(is *wire.Facts, image string, created int64, x types.ContainerExtra) wire.Row {
+func bareRow(is *wire.Facts, image string, created int64, x protocol.ContainerExtra) wire.Row {
 	labels := wire.WithOwner(is.Labels, x.Owner)
-	labels[types.LabelNode] = x.Node
+	labels[protocol.LabelNode] = x.Node
 	mounts := []map[string]string{} // compose recreates a container that seems to lack a named volume
 	for _, name := range is.Volumes {
 		mounts = append(mounts, map[string]string{"Type": "volume", "Name": name})

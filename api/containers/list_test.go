@@ -14,9 +14,9 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -61,7 +61,7 @@ func TestRowSaysWhatTheContainerHolds(t *testing.T) {
 			t.Fatalf("%d rows", len(rows))
 		}
 		r := rows[0]
-		if r.Ddocker.Type != "2 cpus" || r.Ddocker.Owner != "alice" || r.Labels["mine"] != "1" || r.Labels[types.LabelNode] != "n2" {
+		if r.Ddocker.Type != "2 cpus" || r.Ddocker.Owner != "alice" || r.Labels["mine"] != "1" || r.Labels[protocol.LabelNode] != "n2" {
 			t.Errorf("got %+v", r)
 		}
 		apitest.WantList(t, "ports", r.Ddocker.Ports, "0.0.0.0:25000->25000/tcp")

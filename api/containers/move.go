@@ -12,9 +12,9 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/objects"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // The routes of a move with files only begin, show and cancel it. The two hosts carry it out from the ledger, without the
@@ -32,7 +32,7 @@ const (
 
 // moveContainer plans a move, and begins it.
 func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
-	var r types.MoveRequest
+	var r protocol.MoveRequest
 	body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&r); err != nil && err != io.EOF {
@@ -55,7 +55,7 @@ func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
 	wire.Reply(w, http.StatusOK, plan.MovePlan)
 }
 
-func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r types.MoveRequest) (*PlannedMove, error) {
+func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequest) (*PlannedMove, error) {
 	ctx, host := c.Context(), a.Hosts.Name(t.Node)
 	c.Audit.With(describeMoveForAudit(host, r.Host, &r))
 	if t.Placement == nil {
@@ -82,7 +82,7 @@ func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r types.MoveRe
 	return plan, a.abortMove(ctx, t.Placement.ID, plan.ID) // its client has gone without hearing of it
 }
 
-func describeMoveForAudit(from, to string, r *types.MoveRequest) url.Values {
+func describeMoveForAudit(from, to string, r *protocol.MoveRequest) url.Values {
 	args := url.Values{"from": {from}}
 	if to != "" {
 		args.Set("to", to)
@@ -150,7 +150,7 @@ func (a *Containers) abortMove(ctx context.Context, placement string, migration 
 
 // showMove says where a container is, and how far its move has come.
 func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
-	known := types.MoveStage(c.URL.Query().Get("stage"))
+	known := protocol.MoveStage(c.URL.Query().Get("stage"))
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
 		return
@@ -163,7 +163,7 @@ func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
 		a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return stageOf(p) != known }) // or it answers with the same stage
 	}
 	t = a.Refresh(t)
-	m := types.Move{Host: a.Hosts.Name(t.Node)}
+	m := protocol.Move{Host: a.Hosts.Name(t.Node)}
 	if t.Placement != nil {
 		m = a.DescribeMove(c.Context(), t.Placement)
 	}
@@ -175,25 +175,25 @@ func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // stageOf returns the stage of a placement's latest move, or "".
-func stageOf(p *ledger.Placement) types.MoveStage {
+func stageOf(p *ledger.Placement) protocol.MoveStage {
 	switch {
 	case p.IsFrozen():
-		return types.MoveSwitching
+		return protocol.MoveSwitching
 	case p.IsMigrating():
-		return types.MoveCopying
+		return protocol.MoveCopying
 	case p == nil || p.Migrated == nil:
 		return ""
 	case p.Called() && p.WasResumed():
-		return types.MoveStarting
+		return protocol.MoveStarting
 	}
 	return outcomeOf(p.Migrated)
 }
 
-func outcomeOf(m *ledger.Migrated) types.MoveStage {
+func outcomeOf(m *ledger.Migrated) protocol.MoveStage {
 	if m.Why != "" {
-		return types.MoveFailed
+		return protocol.MoveFailed
 	}
-	return types.MoveDone
+	return protocol.MoveDone
 }
 
 // listSilent returns the names of the hosts that a placement's move waits for. P may be nil.
@@ -216,8 +216,8 @@ func (a *Containers) isStalled(p *ledger.Placement) bool {
 }
 
 // DescribeMove says where a container is and how far its move has come, for a reader who sees everything.
-func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) types.Move {
-	m := types.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
+func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.Move {
+	m := protocol.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		n := l.Node(p.Node)
 		m.Early = p.IsMigrating() && fleet.IsCopiedAhead(p, l.EvacuationOf(p), time.Now())
@@ -226,7 +226,7 @@ func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) type
 		}
 		for _, card := range l.Host(p.Node).Cards {
 			if slices.Contains(p.Grant.GPUs, card.UUID) {
-				m.GPUs = append(m.GPUs, types.NamedCard{Index: card.Index, Model: card.Model})
+				m.GPUs = append(m.GPUs, protocol.NamedCard{Index: card.Index, Model: card.Model})
 			}
 		}
 	})
@@ -237,13 +237,13 @@ func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) type
 		m.ID, m.By, m.From, m.To, m.Ended, m.Why = was.ID, was.By, was.From, was.To, was.At, was.Why
 	}
 	switch {
-	case m.Stage == types.MoveStarting && a.Gone(p.Node) && time.Since(m.Ended) > doubtPatience:
+	case m.Stage == protocol.MoveStarting && a.Gone(p.Node) && time.Since(m.Ended) > doubtPatience:
 		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and starts it when it is back"
-	case m.Stage == types.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
+	case m.Stage == protocol.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
 		if m.Stage, m.Runs = outcomeOf(p.Migrated), a.StateOf(ctx, p) == "running"; !m.Runs {
 			m.Unstarted = "host " + m.Host + ` still tries (see "ddocker doctor")`
 		}
-	case m.Stage == types.MoveCopying && a.Hosts.Answers(p.Target()):
+	case m.Stage == protocol.MoveCopying && a.Hosts.Answers(p.Target()):
 		var progress local.Progress
 		if body, err := a.Hosts.Get(ctx, p.Target(), local.PathProgress, url.Values{local.QueryPlacement: {p.ID}}); err == nil && json.Unmarshal(body, &progress) == nil {
 			m.Received, m.Bytes = progress.Received, progress.Bytes

@@ -15,8 +15,8 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/files"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
 	"ddocker/sched"
 )
 

@@ -14,18 +14,18 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/files"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // PlannedMove is a move that would begin now: the answer for its user, and the command for [Containers.BeginMove].
 type PlannedMove struct {
-	types.MovePlan
+	protocol.MovePlan
 	Migrate ledger.Migrate
 }
 
@@ -34,7 +34,7 @@ type planner struct {
 	*Containers
 	PlannedMove
 	p     *ledger.Placement
-	asked types.MoveRequest
+	asked protocol.MoveRequest
 	by    fleet.Caller
 	owner *fleet.Call // for what depends on the owner's sight and variables
 
@@ -61,10 +61,10 @@ type planner struct {
 }
 
 // PlanMove finds out whether and where a container can move with its files, and changes nothing. The caller has checked that
-// by may move it. A refusal is a *wire.StatusError of [types.KindTied] if the container cannot leave, a *ledger.Refusal
+// by may move it. A refusal is a *wire.StatusError of [protocol.KindTied] if the container cannot leave, a *ledger.Refusal
 // with the code Full if no host can take it, and one with the code Conflict while it is busy. It names nothing that
 // the container's owner may not see. Other errors come from hosts that do not answer.
-func (a *Containers) PlanMove(ctx context.Context, placement string, by fleet.Caller, r types.MoveRequest) (*PlannedMove, error) {
+func (a *Containers) PlanMove(ctx context.Context, placement string, by fleet.Caller, r protocol.MoveRequest) (*PlannedMove, error) {
 	if r.Wait && (r.Host != "" || r.Resizes()) {
 		return nil, wire.Invalid("a container that waits for any host keeps its size: give it another size or host with a move of its own")
 	}
@@ -194,7 +194,7 @@ func (m *planner) resize() (resized bool, err error) {
 	r, was := &m.asked, &m.p.Request
 	var w wish.Wish
 	if r.Type != "" {
-		w.Labels = map[string]string{types.LabelType: r.Type}
+		w.Labels = map[string]string{protocol.LabelType: r.Type}
 	}
 	for _, g := range r.GPUs {
 		if g.Count != 0 || len(g.Devices) > 0 {
@@ -286,21 +286,21 @@ func (m *planner) complete() {
 }
 
 // listOmitted returns the mounts whose files the container will not find on another host.
-func (m *planner) listOmitted() (list []types.Omission) {
+func (m *planner) listOmitted() (list []protocol.Omission) {
 	var tmpfs map[string]string
 	json.Unmarshal(m.inspection.HostConfig["Tmpfs"], &tmpfs) // most have none
 	for _, at := range slices.Sorted(maps.Keys(tmpfs)) {
-		list = append(list, types.Omission{Path: at, Why: types.OmitMemory})
+		list = append(list, protocol.Omission{Path: at, Why: protocol.OmitMemory})
 	}
 	for _, mounted := range m.inspection.Mounts {
 		o := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, mounted.Name) })
 		switch {
 		case mounted.Type == mount.TypeTmpfs:
-			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitMemory})
+			list = append(list, protocol.Omission{Path: mounted.Destination, Why: protocol.OmitMemory})
 		case mounted.Type == mount.TypeVolume && o != nil && o.Cache:
-			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitCache})
+			list = append(list, protocol.Omission{Path: mounted.Destination, Why: protocol.OmitCache})
 		case mounted.Type == mount.TypeBind && slices.Contains(m.unshared, mounted.Source):
-			list = append(list, types.Omission{Path: mounted.Destination, Why: types.OmitBind})
+			list = append(list, protocol.Omission{Path: mounted.Destination, Why: protocol.OmitBind})
 		}
 	}
 	return list

@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 )
 
 // describeRun adds what has become of a container that its move has started.
-func (a *Containers) describeRun(ctx context.Context, p *ledger.Placement, m *types.Move) {
+func (a *Containers) describeRun(ctx context.Context, p *ledger.Placement, m *protocol.Move) {
 	var in struct {
 		State        container.State
 		RestartCount int

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -42,22 +42,22 @@ func runNotebook(h *apitest.Host, host string) (id string) {
 	return id
 }
 
-func askMove(w *apitest.World, body string) types.MovePlan {
+func askMove(w *apitest.World, body string) protocol.MovePlan {
 	w.Helper()
-	return apitest.Read[types.MovePlan](w, w.Hosts[2].Want(http.StatusOK, "", wire.Post, movePath, body))
+	return apitest.Read[protocol.MovePlan](w, w.Hosts[2].Want(http.StatusOK, "", wire.Post, movePath, body))
 }
 
 // finishMove returns the move when everything has settled.
-func finishMove(w *apitest.World) types.Move {
+func finishMove(w *apitest.World) protocol.Move {
 	w.Helper()
 	w.Settle()
-	return apitest.Read[types.Move](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, movePath, ""))
+	return apitest.Read[protocol.Move](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, movePath, ""))
 }
 
-func wantRefusal(w *apitest.World, kind types.Kind, body string, words ...string) {
+func wantRefusal(w *apitest.World, kind protocol.Kind, body string, words ...string) {
 	w.Helper()
 	got := w.Hosts[2].Ask(wire.Post, movePath, body)
-	if is := types.Kind(got.Header.Get(types.HeaderRefusal)); is != kind {
+	if is := protocol.Kind(got.Header.Get(protocol.HeaderRefusal)); is != kind {
 		w.Errorf("a refusal of the kind %q, want %q: %s", is, kind, got.Body)
 	}
 	w.WantWords(got.Body, words...)
@@ -73,7 +73,7 @@ func TestAContainerMovesWithItsFilesAndItsOwnVolumes(t *testing.T) {
 			t.Errorf("the dry run: %+v", plan)
 		}
 		plan = askMove(w, `{"host":"n2"}`)
-		if m := finishMove(w); m.ID != plan.ID || m.Stage != types.MoveDone || m.Host != "n2" || !m.Runs || m.By != "alice" {
+		if m := finishMove(w); m.ID != plan.ID || m.Stage != protocol.MoveDone || m.Host != "n2" || !m.Runs || m.By != "alice" {
 			t.Fatalf("%+v", m)
 		}
 		dirs, err := w.Hosts[1].Disks.Directories(w.Context(), h.Inspect(old).ID, []string{"/data"})
@@ -81,11 +81,11 @@ func TestAContainerMovesWithItsFilesAndItsOwnVolumes(t *testing.T) {
 			t.Error(err, missing)
 		}
 		apitest.WantList(t, "by the old ID", apitest.FormatContainers(h.Ps(`filters={"id":["`+old[:12]+`"]}`)), "nb on n2")
-		if p, label := w.Placement("nb"), h.Inspect("nb").Config.Labels[types.LabelNode]; p.Request.Host != "" || label != "n2" {
+		if p, label := w.Placement("nb"), h.Inspect("nb").Config.Labels[protocol.LabelNode]; p.Request.Host != "" || label != "n2" {
 			t.Errorf("it still asks for host %q, and its label says %q", p.Request.Host, label)
 		}
-		if !slices.ContainsFunc(h.AuditEntries(""), func(e types.AuditEntry) bool {
-			return e.Route == types.PathMove && e.User == "alice" && e.Object == "nb" && e.Args == "from=n1&to=n2"
+		if !slices.ContainsFunc(h.AuditEntries(""), func(e protocol.AuditEntry) bool {
+			return e.Route == protocol.PathMove && e.User == "alice" && e.Object == "nb" && e.Args == "from=n1&to=n2"
 		}) {
 			t.Errorf("the audit log lacks the move: %+v", h.AuditEntries(""))
 		}
@@ -125,10 +125,10 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 			if runNotebook(w.Hosts[0], c.host); c.then != nil {
 				c.then(w)
 			}
-			wantRefusal(w, types.KindTied, `{}`, c.words)
-			wantRefusal(w, types.KindTied, `{"host":"n2","memory":1073741824}`, c.words)
+			wantRefusal(w, protocol.KindTied, `{}`, c.words)
+			wantRefusal(w, protocol.KindTied, `{"host":"n2","memory":1073741824}`, c.words)
 			if !c.resizes {
-				wantRefusal(w, types.KindTied, `{"memory":1073741824}`, c.words)
+				wantRefusal(w, protocol.KindTied, `{"memory":1073741824}`, c.words)
 			} else if plan := askMove(w, `{"memory":1073741824,"dryRun":true}`); plan.To != "n1" {
 				t.Errorf("%s: another size: %+v", c.host, plan)
 			}
@@ -136,7 +136,7 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 	}
 	withMoves(t, func(w *apitest.World, _ *apitest.Host) {
 		w.Hosts[0].CreateOutside("nb")
-		wantRefusal(w, types.KindTied, `{}`, "counts as made outside the cluster")
+		wantRefusal(w, protocol.KindTied, `{}`, "counts as made outside the cluster")
 	})
 }
 
@@ -144,7 +144,7 @@ func TestAMoveKeepsToTheHostsWithItsNetworkFileSystem(t *testing.T) {
 	withHomes(t, func(w *apitest.World, root string) {
 		w.As("alice", ledger.Admin)
 		w.Hosts[0].Create("nb", onN1(`"Binds":["`+root+`/sets:/sets"]`))
-		wantRefusal(w, types.KindUnfit, `{"host":"n2"}`, "n2 does not meet the mount of nas:/sets")
+		wantRefusal(w, protocol.KindUnfit, `{"host":"n2"}`, "n2 does not meet the mount of nas:/sets")
 		if plan := askMove(w, `{"dryRun":true}`); plan.To != "n3" {
 			t.Errorf("%+v", plan)
 		}
@@ -158,7 +158,7 @@ func TestVolumesThatEveryHostHasDoNotTravel(t *testing.T) {
 		w.Configure(s)
 		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"sets","DriverOpts":{"type":"nfs","device":":/sets","o":"addr=nas"}}`)
 		h.Create("nb", onN1(`"Binds":["pip:/pip","sets:/sets"]`))
-		if plan := askMove(w, `{}`); len(plan.Volumes) > 0 || finishMove(w).Stage != types.MoveDone {
+		if plan := askMove(w, `{}`); len(plan.Volumes) > 0 || finishMove(w).Stage != protocol.MoveDone {
 			t.Errorf("%+v, %+v", plan, finishMove(w))
 		}
 	})
@@ -169,13 +169,13 @@ func TestHostsThatCannotTakeAContainerSayWhy(t *testing.T) {
 		h.Create("nb", `{"Image":"busybox","Env":["constraint:node==n1","constraint:node!=n3"],"HostConfig":{"NanoCpus":2000000000}}`)
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 		w.Hosts[1].Disks.SetFull(true)
-		wantRefusal(w, types.KindUnfit, `{}`, "n3 does not meet constraint:node!=n3", "n2: not enough room on the disk")
+		wantRefusal(w, protocol.KindUnfit, `{}`, "n3 does not meet constraint:node!=n3", "n2: not enough room on the disk")
 		w.Hosts[1].Disks.SetFull(false)
 		w.CreatePinned("busy", "n2", 3)
-		wantRefusal(w, types.KindFull, `{"host":"n2"}`, "n2 has 1 core free", "only n2 will do")
-		wantRefusal(w, types.KindUnknown, `{"host":"n9"}`, "No such node: n9")
+		wantRefusal(w, protocol.KindFull, `{"host":"n2"}`, "n2 has 1 core free", "only n2 will do")
+		wantRefusal(w, protocol.KindUnknown, `{"host":"n9"}`, "No such node: n9")
 		for _, wrong := range []string{`{"memory":5}`, `{"nanoCpus":-1}`, `{"type":"none"}`, `{"cores":2}`, `{"wait":true,"host":"n2"}`, `{"gpus":[{"devices":["x y"]}]}`} {
-			wantRefusal(w, types.KindInvalid, wrong)
+			wantRefusal(w, protocol.KindInvalid, wrong)
 		}
 		w.Hosts[0].FailAndSettle()
 		h.Want(http.StatusServiceUnavailable, "host n1, which has its files, does not answer", wire.Post, movePath, `{}`)
@@ -188,7 +188,7 @@ func TestAnAffinityFollowsItsContainerAndEndsWithIt(t *testing.T) {
 		h.Create("nb", `{"Image":"busybox","Env":["affinity:container==`+first+`"]}`)
 		h.Want(http.StatusOK, "", wire.Post, "/ddocker/containers/db/move", `{"host":"n2"}`)
 		w.Settle()
-		wantRefusal(w, types.KindUnfit, `{"host":"n3"}`, "n3 does not meet affinity:container==")
+		wantRefusal(w, protocol.KindUnfit, `{"host":"n3"}`, "n3 does not meet affinity:container==")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/db", "")
 		w.Settle()
 		askMove(w, `{"host":"n3"}`)
@@ -224,8 +224,8 @@ func TestACopyStartsAlthoughARuleNamesOnlyTheDeadHost(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.Hosts[0].FailAndSettle()
 		h.Want(http.StatusServiceUnavailable, "ddocker start --from-backup nb", wire.Post, movePath, `{}`)
-		path := types.FillPath(types.PathRevive, "nb")
-		offer := apitest.Read[types.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
+		path := protocol.FillPath(protocol.PathRevive, "nb")
+		offer := apitest.Read[protocol.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
 		h.Want(http.StatusOK, "", wire.Post, fmt.Sprint(path, "?copy=", offer.Copy), "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 	})
@@ -277,12 +277,12 @@ func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
 		w.SetVisibility("own")
 		h.Want(http.StatusNotFound, "No such container", wire.Get, movePath, "")
 		w.As("bob", ledger.Member)
-		wantRefusal(w, types.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not for users")
+		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not for users")
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary", "")
 		askMove(w, `{}`)
 		w.As("bob", ledger.Member)
-		if m := finishMove(w); m.Stage != types.MoveDone || m.By != "" {
+		if m := finishMove(w); m.Stage != protocol.MoveDone || m.By != "" {
 			t.Errorf("%+v", m)
 		}
 	})
@@ -344,7 +344,7 @@ func TestAMovingContainerIsOneAndCannotBeChanged(t *testing.T) {
 			}
 		}
 		resume()
-		if m := finishMove(w); m.Stage != types.MoveDone || !m.Runs {
+		if m := finishMove(w); m.Stage != protocol.MoveDone || !m.Runs {
 			w.Errorf("%+v", m)
 		}
 	})
@@ -416,7 +416,7 @@ func TestAContainerThatIsStoppedWhileItMovesStaysStopped(t *testing.T) {
 		stop := askLater(h, wire.Post, "/containers/nb/stop?t=0")
 		resume()
 		m := finishMove(w)
-		if got, _ := stop(); got.Status != http.StatusNoContent || m.Stage != types.MoveDone || m.Runs || m.Unstarted != "" {
+		if got, _ := stop(); got.Status != http.StatusNoContent || m.Stage != protocol.MoveDone || m.Runs || m.Unstarted != "" {
 			w.Errorf("%+v, %+v", got, m)
 		}
 	})
@@ -455,7 +455,7 @@ func TestAStopThatReachesTheSourceAfterTheMoveFollowsTheContainer(t *testing.T) 
 				if !c.recorded {
 					askMove(w, `{"host":"n2"}`)
 				}
-				if resume(); finishMove(w).Stage != types.MoveDone {
+				if resume(); finishMove(w).Stage != protocol.MoveDone {
 					t.Fatal("it has not moved")
 				}
 				if c.meanwhile != "" {
@@ -473,9 +473,9 @@ func TestAStopThatReachesTheSourceAfterTheMoveFollowsTheContainer(t *testing.T) 
 
 func TestAMoveIsCancelledUntilItHasArrived(t *testing.T) {
 	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
-		status, stage, host := http.StatusNoContent, types.MoveFailed, "n1"
+		status, stage, host := http.StatusNoContent, protocol.MoveFailed, "n1"
 		if w.Placement("nb").HasReached(ledger.MigrationArrived) {
-			status, stage, host = http.StatusConflict, types.MoveDone, "n2"
+			status, stage, host = http.StatusConflict, protocol.MoveDone, "n2"
 		}
 		h.Want(status, "", wire.Del, movePath, "")
 		if rows := h.Ps("all=1"); len(rows) != 1 || rows[0].Names[0] != "/nb" {
@@ -496,7 +496,7 @@ func TestAMoveEndsAlthoughItsSourceIsDeadAndCannotStartTheContainer(t *testing.T
 		w.Settle()
 		w.Hosts[0].Fail()
 		time.Sleep(2 * time.Minute)
-		if m := finishMove(w); m.Stage != types.MoveFailed || m.Host != "n1" || !strings.Contains(m.Unstarted, "starts it when it is back") {
+		if m := finishMove(w); m.Stage != protocol.MoveFailed || m.Host != "n1" || !strings.Contains(m.Unstarted, "starts it when it is back") {
 			w.Errorf("%+v", m)
 		}
 	})
@@ -535,8 +535,8 @@ func TestARefusalNamesTheContainerThatHasThePort(t *testing.T) {
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 		time.Sleep(time.Minute)
 		w.Hosts[0].FailAndSettle()
-		path := types.FillPath(types.PathRevive, "nb")
-		offer := apitest.Read[types.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
+		path := protocol.FillPath(protocol.PathRevive, "nb")
+		offer := apitest.Read[protocol.Revival](w, h.Want(http.StatusOK, "", wire.Get, path, ""))
 		h.Want(http.StatusOK, "", wire.Post, fmt.Sprint(path, "?copy=", offer.Copy), "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 		w.Mu.Lock()
@@ -545,13 +545,13 @@ func TestARefusalNamesTheContainerThatHasThePort(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		w.SetVisibility("own")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb-on-n1/start", "")
-		wantRefusal(w, types.KindFull, `{"host":"n1"}`, "container nb-on-n1 has port 8888/tcp of n1")
+		wantRefusal(w, protocol.KindFull, `{"host":"n1"}`, "container nb-on-n1 has port 8888/tcp of n1")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb-on-n1?force=1", "")
 		w.Settle()
 		w.As("carol", ledger.Member)
 		h.Create("diary", onN1(port))
 		w.As("bob", ledger.Member)
-		wantRefusal(w, types.KindFull, `{"host":"n1"}`, ledger.HiddenContainer+" has port 8888/tcp of n1")
+		wantRefusal(w, protocol.KindFull, `{"host":"n1"}`, ledger.HiddenContainer+" has port 8888/tcp of n1")
 	})
 }
 
@@ -562,7 +562,7 @@ func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 		w.Settle()
 		h, id := w.Hosts[0], w.Hosts[0].ImageID("model:1")
 		runNotebook(h, `"Mounts":[{"Type":"image","Source":"model:1","Target":"/m"}]`)
-		wantRefusal(w, types.KindUnfit, `{"host":"n3"}`, "n3 does not meet the mount of image model:1")
+		wantRefusal(w, protocol.KindUnfit, `{"host":"n3"}`, "n3 does not meet the mount of image model:1")
 		resume := w.Hosts[1].PauseAt(crash.MigrateCopied)
 		askMove(w, `{}`)
 		w.Settle()
@@ -573,7 +573,7 @@ func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 		}
 		h.Want(http.StatusOK, "", wire.Del, "/images/model:1?force=1", "")
 		w.Settle()
-		wantRefusal(w, types.KindTied, `{}`, "that name does not mean the same image")
+		wantRefusal(w, protocol.KindTied, `{}`, "that name does not mean the same image")
 	})
 }
 
@@ -585,7 +585,7 @@ func TestTheVolumeOfAProjectMovesWithAContainerOfItsOwn(t *testing.T) {
 		w.Hosts[0].Create("nb", service)
 		w.Hosts[0].Create("editor", service)
 		w.CopyFile("nb", "/pages")
-		wantRefusal(w, types.KindTied, `{}`, "container editor uses volume pages, too (stop both", "ddocker cp nb:PATH .")
+		wantRefusal(w, protocol.KindTied, `{}`, "container editor uses volume pages, too (stop both", "ddocker cp nb:PATH .")
 		for _, name := range []string{"nb", "editor"} {
 			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
 		}
@@ -672,7 +672,7 @@ func TestAFailedStartOnTheTargetIsTold(t *testing.T) {
 		runNotebook(h, "")
 		w.Hosts[1].Twin.Break(enginetest.Start, "no such device")
 		askMove(w, `{"host":"n2"}`)
-		if m := finishMove(w); m.Stage != types.MoveDone || m.Runs || !strings.Contains(m.Unstarted, "no such device") {
+		if m := finishMove(w); m.Stage != protocol.MoveDone || m.Runs || !strings.Contains(m.Unstarted, "no such device") {
 			t.Errorf("%+v", m)
 		}
 	})
@@ -688,11 +688,11 @@ func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
 		for _, host := range []string{"n1", "n2", "n3"} {
 			w.CreatePinned("busy-"+host, host, 3)
 		}
-		wantRefusal(w, types.KindFull, `{"start":true}`)
+		wantRefusal(w, protocol.KindFull, `{"start":true}`)
 		askMove(w, `{"wait":true,"start":true}`)
 		start := askLater(h, wire.Post, "/containers/nb/start?ddocker.wait=&joined=1")
-		h.Want(http.StatusOK, "n2 has 1 core free", wire.Get, types.PathQueue, "")
-		h.Want(http.StatusOK, "moves with its files to the host that has room first", wire.Get, types.PathQueue, "")
+		h.Want(http.StatusOK, "n2 has 1 core free", wire.Get, protocol.PathQueue, "")
+		h.Want(http.StatusOK, "moves with its files to the host that has room first", wire.Get, protocol.PathQueue, "")
 		if why := h.Want(http.StatusOK, "It waits for any host", wire.Get, "/ddocker/why/nb", ""); strings.Contains(why.Body, `"Never"`) {
 			t.Error(why.Body)
 		}

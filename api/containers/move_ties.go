@@ -16,11 +16,11 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -33,7 +33,7 @@ const (
 
 // refuseTied returns the refusal of a move for reasons that lie in the container.
 func refuseTied(name, cannot string, reasons []string) error {
-	return &wire.StatusError{Status: http.StatusConflict, Kind: types.KindTied, Message: "container " + name + " " + cannot + ": " + joinReasons(reasons)}
+	return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindTied, Message: "container " + name + " " + cannot + ": " + joinReasons(reasons)}
 }
 
 func joinReasons(reasons []string) string {

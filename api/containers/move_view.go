@@ -15,11 +15,11 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // During a move, engines have an old container under another name, and a new one that has never run. Clients see one
@@ -202,7 +202,7 @@ func showMoveInInspection(text []byte, p *ledger.Placement, host string) []byte 
 		return text
 	}
 	text = wire.Set(text, "Name", "/"+p.Name)
-	text = wire.EditString(text, "Config/Labels/"+types.LabelNode, func(value string) string {
+	text = wire.EditString(text, "Config/Labels/"+protocol.LabelNode, func(value string) string {
 		if rule, err := wish.ParseRule(wish.Constraint + ":node==" + value); err == nil && rule.NamesHost() && !strings.ContainsAny(value, "=!") {
 			return host
 		}

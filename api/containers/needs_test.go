@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 // Rootless engines ignore limits that they cannot enforce, or refuse to start the container.
@@ -27,7 +27,7 @@ func TestContainersWithLimitsAvoidEnginesThatCannotKeepThem(t *testing.T) {
 		w.Hosts[1].Create("large", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"Memory":8388608}}`)
 		w.Hosts[1].Want(http.StatusServiceUnavailable, "n1 does not meet the need for the cgroup controller cpuset, by which cores are pinned",
 			wire.Post, "/v1.41/containers/create?name=here", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"NanoCpus":1000000000}}`)
-		rows := apitest.Read[[]types.Node](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
+		rows := apitest.Read[[]protocol.Node](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
 		if said := rows[0].Reason; !strings.Contains(said, "cannot pin cores (cgroup controller cpuset), limit cores (cpu)") || rows[1].Reason != "" {
 			t.Errorf("the nodes say %q and %q", said, rows[1].Reason)
 		}

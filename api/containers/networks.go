@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // askEndpoints adds to the reservation what the container asks for on the networks that can spread. Names has
@@ -85,7 +85,7 @@ func (a *Containers) warnOfConfined(p *ledger.Placement) (warnings []string) {
 }
 
 // explainNetworks adds each network of the placement that spans several hosts.
-func explainNetworks(x *types.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
+func explainNetworks(x *protocol.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
 	x.Networks = map[string][]string{}
 	for _, e := range p.Endpoints {
 		if o := l.Object(ledger.Network, e.Network); o != nil && sees(o.Owner) && len(l.HostsOf(o)) > 1 {

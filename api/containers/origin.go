@@ -3,11 +3,11 @@ package containers
 import (
 	"encoding/json"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // Tools such as watchtower make a container anew from its inspection, through any host, and may remove the
@@ -72,5 +72,5 @@ func (a *Containers) nodeOf(placement string) string {
 
 // originReason says why a container is restricted to its origin. What is "volume /data", for example.
 func originReason(what string) string {
-	return "the container is made from the inspection of one that has " + what + " there (the label " + types.LabelNode + " chooses another host, without these files)"
+	return "the container is made from the inspection of one that has " + what + " there (the label " + protocol.LabelNode + " chooses another host, without these files)"
 }

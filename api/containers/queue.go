@@ -8,9 +8,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -19,7 +19,7 @@ const hidden = sched.Somebody
 
 // Waiter is a container in line, before it is known who asks.
 type Waiter struct {
-	types.Waiting
+	protocol.Waiting
 	// why is Waiting.Why for readers who see only their own things.
 	why waitReasons
 }
@@ -34,8 +34,8 @@ func (a *Containers) listQueue(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // LineFor returns the line without the names that the caller may not see.
-func (a *Containers) LineFor(c *fleet.Call, line []Waiter) []types.Waiting {
-	rows, onlyOwn, sees := make([]types.Waiting, len(line)), a.OnlyOwn(c), a.Sight(c)
+func (a *Containers) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
+	rows, onlyOwn, sees := make([]protocol.Waiting, len(line)), a.OnlyOwn(c), a.Sight(c)
 	for i, w := range line {
 		switch {
 		case !sees(w.User):
@@ -58,7 +58,7 @@ func (a *Containers) Line() []Waiter {
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
 		view, gate := standing.NewView(l, nil, now), l.Gate()
 		for _, p := range l.Line(now) {
-			row := types.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
+			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}

@@ -9,7 +9,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // waits is a container that needs a GPU of n1, and stands in line if there is none.

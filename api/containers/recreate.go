@@ -16,7 +16,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // Compose reads from the list of containers whether to recreate one, and which anonymous volumes the new one inherits. A

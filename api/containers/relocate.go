@@ -14,7 +14,7 @@ import (
 	"ddocker/api/objects"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/sched"
 )
 

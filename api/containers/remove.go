@@ -12,8 +12,8 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 )
 
 // removeContainer asks the holder to remove a container. A container that was lost with its host

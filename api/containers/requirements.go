@@ -10,10 +10,10 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -71,7 +71,7 @@ func (a *Containers) askSuitedHosts(ctx context.Context, r *sched.Request) (rule
 }
 
 // explainUnsuited adds the way out to an explanation in which a host is ruled out for the image.
-func explainUnsuited(x *types.Explanation, r *sched.Request) {
+func explainUnsuited(x *protocol.Explanation, r *sched.Request) {
 	var hosts []string
 	for _, h := range x.Hosts {
 		if h.Unsuited {

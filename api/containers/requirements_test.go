@@ -9,7 +9,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 const (

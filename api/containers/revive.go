@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
+	"ddocker/protocol"
 )
 
 // revive offers to replace a container by its copy, and with a POST does so.
@@ -35,10 +35,10 @@ func (a *Containers) revive(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
-func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Revival, error) {
+func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revival, error) {
 	if p.IsReviving() {
 		has := p.Backup.Copy
-		return &types.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
+		return &protocol.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
 	}
 	has, err := a.chooseCopy(c, p)
 	if err != nil {
@@ -66,7 +66,7 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*types.Re
 		}
 		return list
 	}
-	offer := &types.Revival{
+	offer := &protocol.Revival{
 		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
 		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
 	}
@@ -169,7 +169,7 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	}
 	if !p.IsReviving() {
 		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}
-		revive.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(types.QueryDiscard))
+		revive.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
 		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &revive}); err != nil {
 			return err
 		}

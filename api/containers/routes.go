@@ -2,8 +2,8 @@ package containers
 
 import (
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // Routes returns the routes of containers. Streams such as logs and attach are in package streams.
@@ -29,26 +29,26 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/containers/{}/resize", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Post, Path: "/containers/{}/rename", May: fleet.OwnContainer, Verb: a.rename},
 		{Method: wire.Post, Path: "/containers/{}/update", May: fleet.OwnContainer, Verb: a.update},
-		{Method: wire.Get, Path: types.PathQueue, May: fleet.Lists, Verb: a.listQueue},
-		{Method: wire.Post, Path: types.PathQueueAwait, May: fleet.OwnContainer, Verb: a.awaitPlace},
-		{Method: wire.Post, Path: types.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinLine},
-		{Method: wire.Post, Path: types.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
-		{Method: wire.Post, Path: types.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
-		{Method: wire.Post, Path: types.PathMove, May: fleet.OwnContainer, Verb: a.moveContainer},
-		{Method: wire.Get, Path: types.PathMove, May: fleet.SeeContainer, Verb: a.showMove},
-		{Method: wire.Del, Path: types.PathMove, May: fleet.OwnContainer, Verb: a.cancelMove},
-		{Method: wire.Get, Path: types.PathBackups, May: fleet.Lists, Verb: a.listBackups},
-		{Method: wire.Get, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.inspectBackup},
-		{Method: wire.Post, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.setBackup},
-		{Method: wire.Del, Path: types.PathBackup, May: fleet.OwnContainer, Verb: a.endBackup},
-		{Method: wire.Head, Path: types.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
-		{Method: wire.Get, Path: types.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
-		{Method: wire.Get, Path: types.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
-		{Method: wire.Post, Path: types.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
-		{Method: wire.Get, Path: types.PathJobs, May: fleet.Lists, Verb: a.listJobs},
-		{Method: wire.Get, Path: types.PathJob, May: fleet.Lists, Verb: a.inspectJob},
-		{Method: wire.Get, Path: types.PathWhy, May: fleet.SeeContainer, Verb: a.explainContainer},
-		{Method: wire.Post, Path: types.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},
+		{Method: wire.Get, Path: protocol.PathQueue, May: fleet.Lists, Verb: a.listQueue},
+		{Method: wire.Post, Path: protocol.PathQueueAwait, May: fleet.OwnContainer, Verb: a.awaitPlace},
+		{Method: wire.Post, Path: protocol.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinLine},
+		{Method: wire.Post, Path: protocol.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
+		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
+		{Method: wire.Post, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.moveContainer},
+		{Method: wire.Get, Path: protocol.PathMove, May: fleet.SeeContainer, Verb: a.showMove},
+		{Method: wire.Del, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.cancelMove},
+		{Method: wire.Get, Path: protocol.PathBackups, May: fleet.Lists, Verb: a.listBackups},
+		{Method: wire.Get, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.inspectBackup},
+		{Method: wire.Post, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.setBackup},
+		{Method: wire.Del, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.endBackup},
+		{Method: wire.Head, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
+		{Method: wire.Get, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
+		{Method: wire.Get, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
+		{Method: wire.Post, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
+		{Method: wire.Get, Path: protocol.PathJobs, May: fleet.Lists, Verb: a.listJobs},
+		{Method: wire.Get, Path: protocol.PathJob, May: fleet.Lists, Verb: a.inspectJob},
+		{Method: wire.Get, Path: protocol.PathWhy, May: fleet.SeeContainer, Verb: a.explainContainer},
+		{Method: wire.Post, Path: protocol.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},
 		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Verb: a.removeContainer},
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -22,8 +22,8 @@ import (
 
 // turnFigures has the standings of placements and the prospects of those in line, by their IDs, as a caller may see them.
 type turnFigures struct {
-	standings map[string]*types.Standing
-	prospects map[string]*types.Prospect
+	standings map[string]*protocol.Standing
+	prospects map[string]*protocol.Prospect
 }
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
@@ -37,7 +37,7 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
 	answer, sees := make(chan standing.Running, 1), a.Sight(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *turnFigures {
-		running, all := <-answer, &turnFigures{prospects: map[string]*types.Prospect{}}
+		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			view := standing.NewView(l, running, time.Now())
 			all.standings = view.All()
@@ -56,8 +56,8 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
 }
 
 // readStandings asks the holders, and returns the standings of placements as the caller may see them. Each may be nil.
-func (a *Containers) readStandings(c *fleet.Call, list ...*ledger.Placement) []*types.Standing {
-	running, all, sees := a.askHolders(c.Context(), list), make([]*types.Standing, len(list)), a.Sight(c)
+func (a *Containers) readStandings(c *fleet.Call, list ...*ledger.Placement) []*protocol.Standing {
+	running, all, sees := a.askHolders(c.Context(), list), make([]*protocol.Standing, len(list)), a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := standing.NewView(l, running, time.Now())
 		for i, p := range list {
@@ -91,7 +91,7 @@ func asWaiter(r *ledger.Reserve) *ledger.Placement {
 
 // explainTurns adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
 // from [asWaiter], it also adds who makes way for it, or why none does.
-func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger.Placement) {
+func (a *Containers) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
 	var nodes []string // those that lack only room
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range x.Hosts {
@@ -130,7 +130,7 @@ func (a *Containers) explainTurns(c *fleet.Call, x *types.Explanation, w *ledger
 }
 
 // chooseRoom returns when there should be room for a container in line. Room and the prospect may be nil.
-func chooseRoom(room *time.Time, is *types.Prospect) *time.Time {
+func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
 	if is == nil || len(is.Leaving) == 0 {
 		return room
 	}
@@ -214,7 +214,7 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning st
 		}
 	})
 	if warning != "" {
-		h.Set(types.HeaderWarning, url.PathEscape(warning))
+		h.Set(protocol.HeaderWarning, url.PathEscape(warning))
 	}
 	return warning
 }

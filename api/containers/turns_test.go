@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -29,14 +29,14 @@ func get[T any](w *apitest.World, path string) T {
 }
 
 // listExtras returns what a client with this User-Agent gets in a list, by the containers' names.
-func listExtras(w *apitest.World, agent string) map[string]types.ContainerExtra {
+func listExtras(w *apitest.World, agent string) map[string]protocol.ContainerExtra {
 	r, got := httptest.NewRequest(wire.Get, "http://docker/containers/json?all=1", nil), httptest.NewRecorder()
 	r.Header.Set("User-Agent", agent)
 	w.Hosts[0].API.ServeHTTP(got, r)
-	all := map[string]types.ContainerExtra{}
+	all := map[string]protocol.ContainerExtra{}
 	for _, row := range apitest.Read[[]struct {
 		Names   []string
-		Ddocker types.ContainerExtra
+		Ddocker protocol.ContainerExtra
 	}](w, apitest.Answer{Body: got.Body.String()}) {
 		all[row.Names[0][1:]] = row.Ddocker
 	}
@@ -51,24 +51,24 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		w.As("carol", ledger.Member)
 		h.Create("train", oneWaiting)
 		h.Want(http.StatusOK, "None makes way for it now", wire.Get, "/ddocker/why/train", "")
-		h.Want(http.StatusOK, "none makes way for it: too few", wire.Get, types.PathQueue, "")
+		h.Want(http.StatusOK, "none makes way for it: too few", wire.Get, protocol.PathQueue, "")
 		time.Sleep(time.Hour)
 		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneCard)
-		h.Want(http.StatusOK, "Others would make way for it", wire.Post, types.PathWhyNew, oneCard)
+		h.Want(http.StatusOK, "Others would make way for it", wire.Post, protocol.PathWhyNew, oneCard)
 		w.GiveNotice()
-		want := types.Stop{Stage: types.StopNoticed, Reason: types.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
-		why, line := get[types.Explanation](w, "/ddocker/why/train"), get[[]types.Waiting](w, types.PathQueue)
-		shown := get[types.Now](w, types.PathNow).Hosts[0].Containers
-		for where, s := range map[string]*types.Standing{
-			"ps": listExtras(w, "ddocker/1")["nb"].Standing, "why": get[types.Explanation](w, "/ddocker/why/nb").Standing,
+		want := protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
+		why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
+		shown := get[protocol.Now](w, protocol.PathNow).Hosts[0].Containers
+		for where, s := range map[string]*protocol.Standing{
+			"ps": listExtras(w, "ddocker/1")["nb"].Standing, "why": get[protocol.Explanation](w, "/ddocker/why/nb").Standing,
 			"in the way": why.Hosts[0].InWay[0].Standing, "now": shown[0].Standing,
 		} {
-			if s == nil || s.Stop == nil || *s.Stop != want || !slices.Equal(s.Reasons, []types.Reason{types.ReasonTime}) {
+			if s == nil || s.Stop == nil || *s.Stop != want || !slices.Equal(s.Reasons, []protocol.Reason{protocol.ReasonTime}) {
 				t.Errorf("%s has %s, want %+v", where, wire.Raw(s), want)
 			}
 		}
-		for where, is := range map[string]*types.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": line[0].Prospect} {
-			if is == nil || !is.At.Equal(want.At) || !slices.Equal(is.Leaving, []types.Leaver{{Name: "nb", User: "bob", Reason: types.ReasonTime}}) {
+		for where, is := range map[string]*protocol.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": line[0].Prospect} {
+			if is == nil || !is.At.Equal(want.At) || !slices.Equal(is.Leaving, []protocol.Leaver{{Name: "nb", User: "bob", Reason: protocol.ReasonTime}}) {
 				t.Errorf("%s has %s", where, wire.Raw(is))
 			}
 		}
@@ -84,7 +84,7 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 			w.As(user, ledger.Member)
 			own := map[string]string{"bob": "nb", "carol": "train"}[user]
 			answers := string(wire.Raw(listExtras(w, "ddocker/1")))
-			for _, path := range []string{types.PathQueue, types.PathNow, "/ddocker/why/" + own} {
+			for _, path := range []string{protocol.PathQueue, protocol.PathNow, "/ddocker/why/" + own} {
 				answers += h.Want(http.StatusOK, "", wire.Get, path, "").Body
 			}
 			if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(answers, word) }) || !strings.Contains(answers, `"Reason":"time"`) {
@@ -96,8 +96,8 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 
 		time.Sleep(settings.DefaultNotice + time.Minute)
 		hides("bob", "carol", "train")
-		x, why := listExtras(w, "ddocker/1")["nb"], get[types.Explanation](w, "/ddocker/why/nb")
-		if x.Failure != "" || x.Standing.Stop.Stage != types.StopStopped || strings.Contains(why.Says, "exit code") || !strings.Contains(why.Says, "ddocker start --wait nb") {
+		x, why := listExtras(w, "ddocker/1")["nb"], get[protocol.Explanation](w, "/ddocker/why/nb")
+		if x.Failure != "" || x.Standing.Stop.Stage != protocol.StopStopped || strings.Contains(why.Says, "exit code") || !strings.Contains(why.Says, "ddocker start --wait nb") {
 			t.Errorf("after its stop, ps has %s, and why says %q", wire.Raw(x), why.Says)
 		}
 		if got := h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "").Body; w.Placement("nb") == nil {
@@ -153,7 +153,7 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 		h.Want(http.StatusServiceUnavailable, "kept for a container that stands in line", wire.Post, "/containers/create", oneCard)
 		h.Create("small", oneWaiting)
 		h.Want(http.StatusOK, "kept for big, for which others make way", wire.Get, "/ddocker/why/small", "")
-		if small := get[[]types.Waiting](w, types.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "kept for another container") {
+		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "kept for another container") {
 			t.Errorf("the line has %s", wire.Raw(small))
 		}
 	})
@@ -173,7 +173,7 @@ func TestAKeepTakesBackTheNoticesOfAJobsMembers(t *testing.T) {
 		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
 		time.Sleep(2 * time.Hour)
 		w.GiveNotice()
-		if job := get[types.Job](w, "/ddocker/jobs/lr"); job.Stop == nil || job.StopOf != "lr-1" || job.Runs != 2 {
+		if job := get[protocol.Job](w, "/ddocker/jobs/lr"); job.Stop == nil || job.StopOf != "lr-1" || job.Runs != 2 {
 			t.Errorf("the job is %s", wire.Raw(job))
 		}
 		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/ddocker/keep/lr", "")
@@ -184,13 +184,13 @@ func TestAKeepTakesBackTheNoticesOfAJobsMembers(t *testing.T) {
 		h.Want(http.StatusOK, `"Kept":1`, wire.Post, "/ddocker/keep/lr-2", "")
 		until := time.Now().Add(8 * time.Hour)
 		h.Want(http.StatusOK, `"KeptUntil"`, wire.Post, "/ddocker/keep/lr?for=8h", "")
-		for i, m := range get[types.Job](w, "/ddocker/jobs/lr?standing=1").Members {
+		for i, m := range get[protocol.Job](w, "/ddocker/jobs/lr?standing=1").Members {
 			if s := m.Standing; s.Stop != nil || s.Reasons != nil || s.Kept != i+1 || !s.OverAt.Equal(until) {
 				t.Errorf("%s has %s", m.Name, wire.Raw(s))
 			}
 		}
-		if !slices.ContainsFunc(h.AuditEntries(""), func(e types.AuditEntry) bool {
-			return e.Route == types.PathKeep && e.Object == "lr" && e.Args == "for=8h"
+		if !slices.ContainsFunc(h.AuditEntries(""), func(e protocol.AuditEntry) bool {
+			return e.Route == protocol.PathKeep && e.Object == "lr" && e.Args == "for=8h"
 		}) {
 			t.Errorf("the audit log has %+v", h.AuditEntries(""))
 		}
@@ -213,22 +213,22 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 				w.As("carol", ledger.Member)
 				h.Create("train", oneWaiting)
 				w.GiveNotice()
-				var job types.Job
+				var job protocol.Job
 				for range 100 {
 					time.Sleep(100 * time.Millisecond)
-					if job = get[types.Job](w, "/ddocker/jobs/lr"); job.HasEnded() || job.FailedFirst != "" || job.Note != "" {
+					if job = get[protocol.Job](w, "/ddocker/jobs/lr"); job.HasEnded() || job.FailedFirst != "" || job.Note != "" {
 						t.Fatalf("the job is %s", wire.Raw(job))
 					}
 				}
-				if m := job.Members[0]; job.Waits != 1 || job.Stop.Stage != types.StopStopped || m.ExitCode != nil || m.Retried != 0 {
+				if m := job.Members[0]; job.Waits != 1 || job.Stop.Stage != protocol.StopStopped || m.ExitCode != nil || m.Retried != 0 {
 					t.Errorf("the job is %s", wire.Raw(job))
 				}
-				if is := get[[]types.Waiting](w, types.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
+				if is := get[[]protocol.Waiting](w, protocol.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
 					t.Errorf("in line it has %s", wire.Raw(is))
 				}
 				w.As("alice", ledger.Admin)
 				h.Want(http.StatusNoContent, "", wire.Post, "/containers/lr-1/stop", "")
-				if job = get[types.Job](w, "/ddocker/jobs/lr"); job.Stopped != 1 || job.Stop != nil {
+				if job = get[protocol.Job](w, "/ddocker/jobs/lr"); job.Stopped != 1 || job.Stop != nil {
 					t.Errorf("after a stop, the job is %s", wire.Raw(job))
 				}
 			})
@@ -252,7 +252,7 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		time.Sleep(time.Second)
 		const beyond = "bob has 1 of 1 GPUs: this one makes way when somebody waits"
 		w.WantWords(warnings("second", oneCard), beyond)
-		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(types.HeaderWarning); got != url.PathEscape(beyond) {
+		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(protocol.HeaderWarning); got != url.PathEscape(beyond) {
 			t.Errorf("its start says %q", got)
 		}
 		w.WantWords(warnings("third", oneWaiting), "bob has 2 GPUs and a share of 1: no other user makes way for this one, and once it runs it makes way when somebody waits")

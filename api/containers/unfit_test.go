@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -38,7 +38,7 @@ func TestACreateWithMorePortsThanAreLeftCannotStandInLine(t *testing.T) {
 			t.Helper()
 			for _, labels := range []string{"", `"ddocker.wait":""`} {
 				got := h.Want(http.StatusServiceUnavailable, "n1 has no port from 65530 up", wire.Post, "/containers/create", asksPorts(ports, labels))
-				if kind := got.Header.Get(types.HeaderRefusal); kind != string(ledger.Unfit) {
+				if kind := got.Header.Get(protocol.HeaderRefusal); kind != string(ledger.Unfit) {
 					t.Errorf("%d ports, labels {%s}: the kind is %q", ports, labels, kind)
 				}
 			}

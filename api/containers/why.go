@@ -15,16 +15,16 @@ import (
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // never reports whether none of the hosts will ever have room.
-func never(hosts []types.HostReason) bool {
-	return !slices.ContainsFunc(hosts, func(h types.HostReason) bool { return !h.Never })
+func never(hosts []protocol.HostReason) bool {
+	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
 }
 
 // shownInWay is the largest number of containers that are named for one host.
@@ -44,7 +44,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusConflict, "container %s was made outside the cluster, on host %s", t.Name, a.Hosts.Name(t.Node))
 		return
 	}
-	x := types.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []types.HostReason{}}
+	x := protocol.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []protocol.HostReason{}}
 	if x.Wants == new(sched.Request).String() {
 		x.Wants = "no particular resources"
 	}
@@ -255,7 +255,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	}
 	r, sees := &o.Reserve, a.Sight(c)
 	r.Spread = r.Spread || o.maySpread()
-	x, waits := types.Explanation{Wants: r.Request.String(), Hosts: []types.HostReason{}}, false
+	x, waits := protocol.Explanation{Wants: r.Request.String(), Hosts: []protocol.HostReason{}}, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
 		for _, h := range l.Hosts() {
@@ -275,8 +275,8 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		case never(x.Hosts):
 			x.Says = "No host could run it, even if the host were empty."
 		case over != nil:
-			x.Says, x.Hosts = explainHardLimit(over), []types.HostReason{}
-		case slices.ContainsFunc(x.Hosts, func(h types.HostReason) bool { return h.OnlyRoom }):
+			x.Says, x.Hosts = explainHardLimit(over), []protocol.HostReason{}
+		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyRoom }):
 			x.Says, waits = fmt.Sprintf("It would be %s in line.", ledger.Ordinal(l.WouldStand(r, now))), true
 		default:
 			x.Says = "No host can take it now, and it cannot stand in line."
@@ -294,7 +294,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // nameVolumes gives volumes the names by which the caller knows them.
-func (a *Containers) nameVolumes(c *fleet.Call, x *types.Explanation) {
+func (a *Containers) nameVolumes(c *fleet.Call, x *protocol.Explanation) {
 	names := a.CallVolumes(c)
 	for i := range x.Hosts {
 		x.Hosts[i].Reason = names.InText(x.Hosts[i].Reason)
@@ -302,7 +302,7 @@ func (a *Containers) nameVolumes(c *fleet.Call, x *types.Explanation) {
 }
 
 // markStopped says which containers are in the way only because stopped containers hold what they had.
-func (a *Containers) markStopped(c *fleet.Call, x *types.Explanation) {
+func (a *Containers) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
 		return
 	}
@@ -329,8 +329,8 @@ func (a *Containers) answering(may map[string]bool) (nodes []string) {
 }
 
 // reasons says for each host what it lacks. P is nil for a new container.
-func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []types.HostReason {
-	list, asks := []types.HostReason{}, &ledger.Placement{Time: r.Time}
+func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
+	list, asks := []protocol.HostReason{}, &ledger.Placement{Time: r.Time}
 	if entry := l.EntryOf(p); entry.IsEarmarked() {
 		asks = entry
 	} else if p != nil {
@@ -345,7 +345,7 @@ func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *
 	for _, host := range l.Hosts() {
 		h, closed := new(*host), host.Closed
 		h.Closed = "" // or that is all that it lacks
-		one := types.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []types.InWay{}}
+		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
 		lack, asked := r.Request.Admits(h)
 		if p != nil && p.Node == h.ID {
 			asked = true // it is there, whatever rule led it there
@@ -441,13 +441,13 @@ func missing(h *sched.Host, r *sched.Request) string {
 }
 
 // obstacles returns the containers on a host that hold most of what the request lacks there.
-func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) []types.InWay {
+func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) []protocol.InWay {
 	kinds := map[sched.Kind]bool{}
 	for _, lack := range sched.Lacks(h, r) {
 		kinds[lack.Kind] = true
 	}
 	type holder struct {
-		types.InWay
+		protocol.InWay
 		weight int64
 	}
 	var list []holder
@@ -480,7 +480,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		if weight == 0 {
 			continue
 		}
-		one := holder{types.InWay{Name: p.Name, User: p.Owner, Spare: p.Spare, ID: p.Container}, weight}
+		one := holder{protocol.InWay{Name: p.Name, User: p.Owner, Spare: p.Spare, ID: p.Container}, weight}
 		if !sees(p.Owner) {
 			one.Name, one.User = "", hidden
 		}
@@ -490,7 +490,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		list = append(list, one)
 	}
 	slices.SortStableFunc(list, func(x, y holder) int { return cmp.Compare(y.weight, x.weight) })
-	out := []types.InWay{}
+	out := []protocol.InWay{}
 	for _, one := range list[:min(len(list), shownInWay)] {
 		out = append(out, one.InWay)
 	}

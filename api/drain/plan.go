@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 const (
@@ -135,7 +135,7 @@ func judge(e *ledger.Evacuation, t task, err error) ledger.HoldupKind {
 		return ""
 	case err == nil, t.runs && e.Due.IsZero() && refusal != nil && refusal.Prospect == ledger.Later: // once it rests, it needs no room
 		return ledger.HoldupRuns
-	case refusal != nil && refusal.Code == ledger.Full, status != nil && status.Kind == types.KindTied:
+	case refusal != nil && refusal.Code == ledger.Full, status != nil && status.Kind == protocol.KindTied:
 		return ledger.HoldupRefused
 	}
 	return ledger.HoldupFailed

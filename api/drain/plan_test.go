@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -86,7 +86,7 @@ func TestPhases(t *testing.T) {
 func TestJudge(t *testing.T) {
 	open, timed := &ledger.Evacuation{}, &ledger.Evacuation{Deadline: ledger.Deadline{Due: time.Unix(1, 0)}}
 	examine, move := task{verb: verbExamine, runs: true}, task{verb: verbMove}
-	full, tied := &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Later}, &wire.StatusError{Kind: types.KindTied}
+	full, tied := &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Later}, &wire.StatusError{Kind: protocol.KindTied}
 	for i, c := range []struct {
 		e    *ledger.Evacuation
 		t    task

@@ -14,10 +14,10 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 const (
@@ -38,9 +38,9 @@ type Drains struct {
 // Routes returns the routes of evacuations. They must stand before that of a node, which would match them.
 func (a *Drains) Routes() []fleet.Route {
 	return []fleet.Route{
-		{Method: wire.Get, Path: types.PathEvacuation, May: fleet.Admins, Verb: a.show},
-		{Method: wire.Post, Path: types.PathEvacuation, May: fleet.Admins, Verb: a.order},
-		{Method: wire.Del, Path: types.PathEvacuation, May: fleet.Admins, Verb: a.callOff},
+		{Method: wire.Get, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.show},
+		{Method: wire.Post, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.order},
+		{Method: wire.Del, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.callOff},
 	}
 }
 
@@ -50,7 +50,7 @@ func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) {
 	if by != "" {
 		due, err := time.Parse(time.RFC3339, by)
 		deadline = ledger.Deadline{Due: due.UTC(), Typed: cmp.Or(c.URL.Query().Get("typed"), by)}
-		if err != nil && by != types.Never || len(deadline.Typed) > maxTyped || due.Year() > time.Now().Year()+1 {
+		if err != nil && by != protocol.Never || len(deadline.Typed) > maxTyped || due.Year() > time.Now().Year()+1 {
 			wire.FailWith(w, wire.Invalid(`invalid time for a drain: write "never", or a date of this year or the next, like 2026-03-01T18:00:00+01:00`))
 			return
 		}
@@ -74,14 +74,14 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 	if n == nil {
 		return
 	}
-	e := types.Evacuation{Host: n.Name, Order: standing.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []types.Evacuee{}}
+	e := protocol.Evacuation{Host: n.Name, Order: standing.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []protocol.Evacuee{}}
 	if n.Evacuation == nil {
 		wire.Reply(w, http.StatusOK, e)
 		return
 	}
 	var resumed map[int]*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers, resumed = listEvacuees(l, n, time.Now()) })
-	isOver := !slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay)
+	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)
 	for i, p := range resumed {
@@ -91,21 +91,21 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		asking.Go(func() error {
 			m := a.Containers.DescribeMove(c.Context(), p)
 			if e.Containers[i].Why = m.Unstarted; m.Stage.IsUnderWay() || m.Watched {
-				e.Containers[i].State = types.EvacueeMoves
+				e.Containers[i].State = protocol.EvacueeMoves
 			}
 			return nil
 		})
 	}
 	asking.Wait()
-	slices.SortFunc(e.Containers, func(a, b types.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
-	if !slices.ContainsFunc(e.Containers, types.Evacuee.IsUnderWay) {
+	slices.SortFunc(e.Containers, func(a, b protocol.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
+	if !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay) {
 		e.Volumes, e.Backups = a.listRest(c.Context(), n.Node)
 	}
 	wire.Reply(w, http.StatusOK, e)
 }
 
 // listRest returns what only a node has besides its containers.
-func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []types.Belonging) {
+func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []protocol.Belonging) {
 	var unused struct{ Volumes []struct{ Name string } }
 	if a.Hosts.Answers(node) {
 		body, _ := a.Hosts.Get(ctx, node, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
@@ -116,16 +116,16 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 			s := wish.SpecOf(o.Spec)
 			isRemote := s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
 			if o.Kind == ledger.Volume && !o.Cache && !isRemote && !l.UsedOn(o, node) {
-				volumes = append(volumes, types.Belonging{Name: o.Name, User: o.Owner})
+				volumes = append(volumes, protocol.Belonging{Name: o.Name, User: o.Owner})
 			}
 		}
 		for _, v := range unused.Volumes {
 			if l.Object(ledger.Volume, v.Name) == nil {
-				volumes = append(volumes, types.Belonging{Name: v.Name})
+				volumes = append(volumes, protocol.Belonging{Name: v.Name})
 			}
 		}
 		for _, p := range fleet.ListCopiesOn(l, node) {
-			backups = append(backups, types.Belonging{Name: p.Name, User: p.Owner})
+			backups = append(backups, protocol.Belonging{Name: p.Name, User: p.Owner})
 		}
 	})
 	return volumes, backups
@@ -133,19 +133,19 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 
 // listEvacuees returns what is on a node, comes to it, or has left it since the order. Resumed has those that have left it
 // and should run again, by their indexes.
-func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types.Evacuee, resumed map[int]*ledger.Placement) {
-	list, resumed = []types.Evacuee{}, map[int]*ledger.Placement{}
+func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []protocol.Evacuee, resumed map[int]*ledger.Placement) {
+	list, resumed = []protocol.Evacuee{}, map[int]*ledger.Placement{}
 	unswept := map[string]bool{}
 	for _, r := range l.Remnants(n.Node) {
 		unswept[r.Placement] = true
 	}
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {
-			one := types.Evacuee{Name: p.Name, User: p.Owner}
+			one := protocol.Evacuee{Name: p.Name, User: p.Owner}
 			switch m := p.Migrated; {
 			case p.IsMigrating() && (p.Source() == n.Node || p.Target() == n.Node):
-				if one.State = types.EvacueeMoves; fleet.IsCopiedAhead(p, n.Evacuation, now) {
-					one.State = types.EvacueeRuns
+				if one.State = protocol.EvacueeMoves; fleet.IsCopiedAhead(p, n.Evacuation, now) {
+					one.State = protocol.EvacueeRuns
 				}
 				if to := l.Node(p.Target()); to != nil {
 					one.To = to.Name
@@ -155,12 +155,12 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types
 			case m == nil || m.ID < n.Evacuation.ID || m.From != n.Name || m.Why != "":
 				continue
 			case unswept[p.ID] && now.Sub(m.At) < sweepPatience:
-				one.State, one.To = types.EvacueeMoves, m.To
+				one.State, one.To = protocol.EvacueeMoves, m.To
 			case unswept[p.ID]:
-				one.State = types.EvacueeStays
+				one.State = protocol.EvacueeStays
 				one.Why = "it is on host " + m.To + ", but host " + n.Name + ` has not removed the old container yet: "journalctl -u ddocker" there says why`
 			default:
-				if one.State, one.To = types.EvacueeMoved, m.To; p.WasResumed() {
+				if one.State, one.To = protocol.EvacueeMoved, m.To; p.WasResumed() {
 					resumed[len(list)] = p
 				}
 			}
@@ -168,19 +168,19 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []types
 		}
 	}
 	for _, t := range l.Outsiders(n.Node) {
-		list = append(list, types.Evacuee{Name: t.Name, User: t.GivenTo, State: types.EvacueeStays, Why: "it was made outside the cluster"})
+		list = append(list, protocol.Evacuee{Name: t.Name, User: t.GivenTo, State: protocol.EvacueeStays, Why: "it was made outside the cluster"})
 	}
 	return list, resumed
 }
 
-func describeHoldup(h *ledger.Holdup) (types.EvacueeState, string) {
+func describeHoldup(h *ledger.Holdup) (protocol.EvacueeState, string) {
 	switch {
 	case h == nil:
-		return types.EvacueeNext, ""
+		return protocol.EvacueeNext, ""
 	case h.Stays():
-		return types.EvacueeStays, h.Why.String()
+		return protocol.EvacueeStays, h.Why.String()
 	case h.Kind == ledger.HoldupFailed:
-		return types.EvacueeRetried, h.Why.String()
+		return protocol.EvacueeRetried, h.Why.String()
 	}
-	return types.EvacueeRuns, ""
+	return protocol.EvacueeRuns, ""
 }

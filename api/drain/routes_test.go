@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/crash"
-	"ddocker/engine/enginetest"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/protocol"
 )
 
 const path = "/ddocker/nodes/n1/evacuation"
 
 // withDrain plays with two hosts, and then orders that all containers leave n1 now.
-func withDrain(t *testing.T, before func(w *apitest.World), play func(w *apitest.World, show func() types.Evacuation)) {
+func withDrain(t *testing.T, before func(w *apitest.World), play func(w *apitest.World, show func() protocol.Evacuation)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Raise()
 		before(w)
 		w.Hosts[1].Want(http.StatusOK, "", wire.Post, path+"?by="+time.Now().UTC().Format(time.RFC3339), "")
-		play(w, func() types.Evacuation {
+		play(w, func() protocol.Evacuation {
 			w.Settle()
-			return apitest.Read[types.Evacuation](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, path, ""))
+			return apitest.Read[protocol.Evacuation](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, path, ""))
 		})
 	})
 }
@@ -33,12 +33,12 @@ func TestAContainerHasMovedWhenItRunsAgain(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Start("nb", "n1")
 		resume = w.Hosts[1].PauseAt(crash.TurnStarted)
-	}, func(w *apitest.World, show func() types.Evacuation) {
-		if c := show().Containers[0]; c.State != types.EvacueeMoves || w.Placement("nb").IsMigrating() {
+	}, func(w *apitest.World, show func() protocol.Evacuation) {
+		if c := show().Containers[0]; c.State != protocol.EvacueeMoves || w.Placement("nb").IsMigrating() {
 			t.Errorf("while it is being started: %+v", c)
 		}
 		resume()
-		if c := show().Containers[0]; c.State != types.EvacueeMoved || c.Why != "" {
+		if c := show().Containers[0]; c.State != protocol.EvacueeMoved || c.Why != "" {
 			t.Errorf("%+v", c)
 		}
 	})
@@ -48,9 +48,9 @@ func TestADrainTellsOfAFailedStart(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Start("nb", "n1")
 		w.Hosts[1].Twin.Break(enginetest.Start, "no such device")
-	}, func(w *apitest.World, show func() types.Evacuation) {
+	}, func(w *apitest.World, show func() protocol.Evacuation) {
 		c := show().Containers[0]
-		if w.WantWords(c.Why, "no such device"); c.State != types.EvacueeMoved {
+		if w.WantWords(c.Why, "no such device"); c.State != protocol.EvacueeMoved {
 			t.Errorf("%+v", c)
 		}
 	})
@@ -66,7 +66,7 @@ func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 		},
 		"does not tell whether it runs": func(h *apitest.Host, _ string) { h.KillEngine() },
 	} {
-		withDrain(t, func(w *apitest.World) { w.Hosts[0].Start("nb", "n1") }, func(w *apitest.World, show func() types.Evacuation) {
+		withDrain(t, func(w *apitest.World) { w.Hosts[0].Start("nb", "n1") }, func(w *apitest.World, show func() protocol.Evacuation) {
 			for p := w.Placement("nb"); !p.WasResumed() || p.Called(); p = w.Placement("nb") {
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -74,10 +74,10 @@ func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 			w.Hosts[0].Want(http.StatusOK, `"State":"moves"`, wire.Get, path, "")
 			after(w.Hosts[1], w.Placement("nb").Container)
 			c := show().Containers[0]
-			if w.WantWords(c.Why, want); c.State != types.EvacueeMoved || want == "" && c.Why != "" {
+			if w.WantWords(c.Why, want); c.State != protocol.EvacueeMoved || want == "" && c.Why != "" {
 				t.Errorf("%+v", c)
 			}
-			move := apitest.Read[types.Move](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/containers/nb/move", ""))
+			move := apitest.Read[protocol.Move](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/containers/nb/move", ""))
 			if move.Unstarted != c.Why {
 				t.Errorf("the move says %q, the drain %q", move.Unstarted, c.Why)
 			}
@@ -89,14 +89,14 @@ func TestAJobMayFinishRightAfterItsMove(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Create("train", `{"Image":"busybox","Labels":{"ddocker.job":"train","ddocker.node":"n1"}}`)
 		w.Settle()
-	}, func(w *apitest.World, show func() types.Evacuation) {
+	}, func(w *apitest.World, show func() protocol.Evacuation) {
 		for deadline := time.Now().Add(time.Minute); !w.Placement("train").WasResumed() || w.Placement("train").Called(); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("it was not started again: %+v", show())
 			}
 		}
 		w.Hosts[1].Twin.Exit(w.Placement("train").Container, 0)
-		if c := show().Containers[0]; c.State != types.EvacueeMoved || c.Why != "" {
+		if c := show().Containers[0]; c.State != protocol.EvacueeMoved || c.Why != "" {
 			t.Errorf("%+v", c)
 		}
 	})
@@ -106,8 +106,8 @@ func TestADrainListsAnOldContainerThatCannotBeRemoved(t *testing.T) {
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Start("nb", "n1")
 		w.Hosts[0].Twin.Break(enginetest.Remove, "device or resource busy")
-	}, func(w *apitest.World, show func() types.Evacuation) {
-		if c := show().Containers[0]; c.State != types.EvacueeMoves {
+	}, func(w *apitest.World, show func() protocol.Evacuation) {
+		if c := show().Containers[0]; c.State != protocol.EvacueeMoves {
 			t.Errorf("at first: %+v", c)
 		}
 		time.Sleep(15 * time.Minute)
@@ -116,7 +116,7 @@ func TestADrainListsAnOldContainerThatCannotBeRemoved(t *testing.T) {
 			t.Errorf("later: %+v", c)
 		}
 		w.Hosts[0].Twin.Break(enginetest.Remove, "")
-		if c := show().Containers[0]; c.State != types.EvacueeMoved {
+		if c := show().Containers[0]; c.State != protocol.EvacueeMoved {
 			t.Errorf("when the engine works again: %+v", c)
 		}
 	})
@@ -131,10 +131,10 @@ func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/idle", "")
 		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.backup":"24h"}}`)
 		w.Settle()
-	}, func(w *apitest.World, show func() types.Evacuation) {
+	}, func(w *apitest.World, show func() protocol.Evacuation) {
 		if e := show(); fmt.Sprint(e.Volumes, e.Backups) != "[{idle alice}] [{nb alice}]" {
 			t.Errorf("%+v", e)
 		}
-		w.Hosts[0].Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, types.PathLeave, "")
+		w.Hosts[0].Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, protocol.PathLeave, "")
 	})
 }

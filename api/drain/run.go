@@ -11,10 +11,10 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 const (
@@ -207,7 +207,7 @@ func (r *round) do(ctx context.Context, t task) outcome {
 func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
 	defer cancel()
-	move, err := r.Containers.PlanMove(ctx, t.ID, fleet.Caller{Name: r.order.By, Role: ledger.Admin}, types.MoveRequest{})
+	move, err := r.Containers.PlanMove(ctx, t.ID, fleet.Caller{Name: r.order.By, Role: ledger.Admin}, protocol.MoveRequest{})
 	if err != nil {
 		return 0, err
 	}
@@ -227,8 +227,8 @@ func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 
 // recordMove writes to the audit log that the drain moves a container.
 func (r *round) recordMove(p *ledger.Placement, to string) {
-	e := types.AuditEntry{
-		Time: time.Now().UTC(), Node: r.Cfg.Name, User: types.ClusterUser, From: "drain", Method: http.MethodPost, Route: types.PathMove,
+	e := protocol.AuditEntry{
+		Time: time.Now().UTC(), Node: r.Cfg.Name, User: protocol.ClusterUser, From: "drain", Method: http.MethodPost, Route: protocol.PathMove,
 		Object: p.Name, Owner: p.Owner, Args: url.Values{"from": {r.Cfg.Name}, "to": {to}, "user": {r.order.By}}.Encode(), Status: http.StatusOK,
 	}
 	if err := r.Cfg.Audit.Append(e); err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
-	"ddocker/usage"
+	"ddocker/machine/usage"
+	"ddocker/protocol"
 )
 
 // recordOverhead is at least the length of a record's line without its day, in bytes.
@@ -23,7 +23,7 @@ const recordOverhead = 100
 
 // Collect returns the days of all meters for a backup, each from the host that has the most of it.
 // Their lines have at most room bytes. Missing names the hosts of which hours may be left out.
-func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record, missing []types.MissingUsage) {
+func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record, missing []protocol.MissingUsage) {
 	a := figures{f}
 	hosts := a.Hosts.All()
 	lists, failures := make([]local.Meters, len(hosts)), make([]error, len(hosts))
@@ -35,7 +35,7 @@ func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record,
 	holders := map[string][]int{} // by meter
 	for i, list := range lists {
 		if failures[i] != nil {
-			missing = append(missing, types.MissingUsage{Host: hosts[i].Name, Why: whyMissing(failures[i])})
+			missing = append(missing, protocol.MissingUsage{Host: hosts[i].Name, Why: whyMissing(failures[i])})
 		}
 		for meter := range list.Sums {
 			holders[meter] = append(holders[meter], i)
@@ -46,13 +46,13 @@ func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record,
 		for _, i := range holders[meter] {
 			records, err := a.readDays(ctx, hosts[i].ID, url.Values{local.QueryMeter: {meter}})
 			if err != nil {
-				missing = append(missing, types.MissingUsage{Host: hosts[i].Name, Why: whyMissing(err)})
+				missing = append(missing, protocol.MissingUsage{Host: hosts[i].Name, Why: whyMissing(err)})
 				continue
 			}
 			if size := encodedSize(records); size <= room {
 				all, room = append(all, records...), room-size
 			} else {
-				missing = append(missing, types.MissingUsage{Host: hosts[i].Name, Why: "has more than fits into the file"})
+				missing = append(missing, protocol.MissingUsage{Host: hosts[i].Name, Why: "has more than fits into the file"})
 			}
 			break
 		}

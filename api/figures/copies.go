@@ -16,9 +16,9 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/usage"
+	"ddocker/internal/clock"
+	"ddocker/machine/usage"
 )
 
 // The days of each meter are kept by the live hosts that rank highest for it, beside the host that

@@ -10,8 +10,8 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/figures"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // counting runs the meters of n hosts, of which n1 and n2 have a free card. Stop ends that of n1.
@@ -38,7 +38,7 @@ func counting(t *testing.T, n int, play func(w *apitest.World, stop func())) {
 func freeSeconds(w *apitest.World) (seconds float64, warnings int) {
 	w.Helper()
 	synctest.Wait()
-	answer := apitest.Read[types.Usage](w, w.Hosts[len(w.Hosts)-1].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?by=host", ""))
+	answer := apitest.Read[protocol.Usage](w, w.Hosts[len(w.Hosts)-1].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?by=host", ""))
 	for _, r := range answer.Rows {
 		if r.Host == "n1" {
 			seconds += r.Free

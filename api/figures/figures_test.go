@@ -13,8 +13,8 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // afterTenMinutes plays in a cluster in which bob has held both cards of n1 for ten minutes, while
@@ -45,7 +45,7 @@ func afterTenMinutes(t *testing.T, play func(w *apitest.World)) {
 
 func wantUsage(w *apitest.World, query string, want ...string) {
 	w.Helper()
-	answer := apitest.Read[types.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?"+query, ""))
+	answer := apitest.Read[protocol.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?"+query, ""))
 	var got []string
 	for _, r := range answer.Rows {
 		got = append(got, fmt.Sprintf("%s: %.0f %.0f %.0f %.0f %.0f", r.User+r.Host+r.Model+r.Day, r.Held/60, r.Measured/60, r.Worked/60, r.Waited/60, r.Free/60))
@@ -85,7 +85,7 @@ func TestHoursAndMetricOfSleepAreThoseOfTheContainer(t *testing.T) {
 		h.Twin.UseCPU("train", 0)
 		time.Sleep(5*time.Minute + 5*time.Second)
 		wantMetrics(w, h, nil, metric+"30")
-		answer := apitest.Read[types.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?user=bob", ""))
+		answer := apitest.Read[protocol.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?user=bob", ""))
 		if len(answer.Rows) != 1 || int(answer.Rows[0].Asleep/60+0.5) != 10 {
 			w.Errorf("two cards have slept for five minutes: %+v", answer)
 		}
@@ -124,8 +124,8 @@ func wantMetrics(w *apitest.World, h *apitest.Host, absent []string, present ...
 func TestMetricsSayWhoHoldsAndWhoWaits(t *testing.T) {
 	afterTenMinutes(t, func(w *apitest.World) {
 		w.Hosts[2].Fail()
-		w.Hosts[0].API.Cfg.OwnChecks = func() types.Checks {
-			return types.Checks{Names: []string{"disk", "clock"}, Looked: time.Now(), Complaints: []types.Complaint{{Check: "disk"}, {Check: "disk", Problem: "private"}}}
+		w.Hosts[0].API.Cfg.OwnChecks = func() protocol.Checks {
+			return protocol.Checks{Names: []string{"disk", "clock"}, Looked: time.Now(), Complaints: []protocol.Complaint{{Check: "disk"}, {Check: "disk", Problem: "private"}}}
 		}
 		const first = `{container="train",gpu="0",host="n1",model="TITAN Xp",user="bob",uuid="GPU-n1"} `
 		wantMetrics(w, w.Hosts[0], []string{"celsius", `ratio{container="train",gpu="1"`, "A100", "private"},

@@ -10,10 +10,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
-	"ddocker/usage"
+	"ddocker/machine/gpu"
+	"ddocker/machine/usage"
+	"ddocker/protocol"
 )
 
 // scrape has the metrics of one request. They are made anew each time: they depend on who asks, and
@@ -119,12 +119,12 @@ func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
 }
 
 // checks adds which checks fail. Why they fail is for administrators, and stays out.
-func (s *scrape) checks(last types.Checks) {
+func (s *scrape) checks(last protocol.Checks) {
 	if last.Looked.IsZero() {
 		return
 	}
 	for _, name := range last.Names {
-		failed := slices.ContainsFunc(last.Complaints, func(c types.Complaint) bool { return c.Check == name })
+		failed := slices.ContainsFunc(last.Complaints, func(c protocol.Complaint) bool { return c.Check == name })
 		s.add("check_failed", "Whether a check of \"ddocker doctor\" failed at the host's last look.", truth(failed), "check", name)
 	}
 }

@@ -2,8 +2,8 @@ package figures
 
 import (
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 type figures struct{ *fleet.Fleet }
@@ -12,7 +12,7 @@ type figures struct{ *fleet.Fleet }
 func Routes(f *fleet.Fleet) []fleet.Route {
 	a := figures{f}
 	return []fleet.Route{
-		{Method: wire.Get, Path: types.PathUsage, May: fleet.Lists, Verb: a.usage},
+		{Method: wire.Get, Path: protocol.PathUsage, May: fleet.Lists, Verb: a.usage},
 		{Method: wire.Get, Path: "/metrics", May: fleet.Lists, Verb: a.metrics},
 		{Method: wire.Get, Path: "/ddocker/metrics/hosts", May: fleet.Open, Verb: a.targets},
 	}

@@ -17,9 +17,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/usage"
+	"ddocker/machine/usage"
+	"ddocker/protocol"
 )
 
 // readingTime is how long a host may take to read its year from a cold disk.
@@ -58,14 +58,14 @@ func (a figures) usage(w http.ResponseWriter, c *fleet.Call) {
 		})
 	}
 	asking.Wait()
-	sums, missing := usage.Sums{}, []types.MissingUsage{}
+	sums, missing := usage.Sums{}, []protocol.MissingUsage{}
 	for _, part := range append(parts, a.readCopies(c.Context(), ask, hosts, parts)...) {
 		for _, r := range part.Rows {
 			sums.Add(r)
 		}
 		missing = append(missing, part.Missing...)
 	}
-	wire.Reply(w, http.StatusOK, types.Usage{Rows: sums.Rows(), Missing: missing})
+	wire.Reply(w, http.StatusOK, protocol.Usage{Rows: sums.Rows(), Missing: missing})
 }
 
 // maxReading is how many copies one report reads at a time.
@@ -106,7 +106,7 @@ func (a figures) readCopies(ctx context.Context, ask url.Values, hosts []fleet.H
 	return best
 }
 
-func seconds(rows []types.UsageRow) (sum float64) {
+func seconds(rows []protocol.UsageRow) (sum float64) {
 	for _, r := range rows {
 		sum += r.Held + r.Waited + r.Free + r.Asleep
 	}
@@ -139,8 +139,8 @@ func (a figures) read(ctx context.Context, node, path string, ask url.Values, in
 	return json.Unmarshal(body, into)
 }
 
-func missingUsage(host string, err error) types.Usage {
-	return types.Usage{Missing: []types.MissingUsage{{Host: host, Why: whyMissing(err)}}}
+func missingUsage(host string, err error) protocol.Usage {
+	return protocol.Usage{Missing: []protocol.MissingUsage{{Host: host, Why: whyMissing(err)}}}
 }
 
 func whyMissing(err error) string {

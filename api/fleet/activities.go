@@ -8,12 +8,12 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/standing"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Activities asks a node which of its containers run and sleep, by their IDs. It is the figure that decides who makes way.
-func (a *Fleet) Activities(ctx context.Context, node string) (running map[string]types.Activity, err error) {
+func (a *Fleet) Activities(ctx context.Context, node string) (running map[string]protocol.Activity, err error) {
 	body, err := a.Hosts.Get(ctx, node, local.PathActivities, nil)
 	if err == nil {
 		err = json.Unmarshal(body, &running)
@@ -26,13 +26,13 @@ func (a *Fleet) Activities(ctx context.Context, node string) (running map[string
 func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) standing.Running {
 	running := standing.Running{}
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits != nil {
-		a.AskActivities(ctx, wanted, func(_ string, activities map[string]types.Activity) { running.Add(activities, time.Now()) })
+		a.AskActivities(ctx, wanted, func(_ string, activities map[string]protocol.Activity) { running.Add(activities, time.Now()) })
 	}
 	return running
 }
 
 // AskActivities is [Fleet.AskRunning] also without limits. It calls take for one answer at a time.
-func (a *Fleet) AskActivities(ctx context.Context, wanted func(node string) bool, take func(node string, activities map[string]types.Activity)) {
+func (a *Fleet) AskActivities(ctx context.Context, wanted func(node string) bool, take func(node string, activities map[string]protocol.Activity)) {
 	var nodes []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range l.Hosts() {

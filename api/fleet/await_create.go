@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 const (

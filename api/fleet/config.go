@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
-	"ddocker/files"
+	"ddocker/machine/files"
+	"ddocker/protocol"
 )
 
 // Raft shows and controls the replicated log itself, for administrators.
@@ -35,7 +35,7 @@ type Members interface {
 	// it.
 	Rotate(ctx context.Context, kind ledger.Secret, by string) error
 	// NodeKeys returns the state of these secrets on the live nodes that answer before ctx ends.
-	NodeKeys(ctx context.Context) []types.NodeKeys
+	NodeKeys(ctx context.Context) []protocol.NodeKeys
 }
 
 // Files asks any node about the files of containers: see [files.Store].
@@ -64,12 +64,12 @@ type Config struct {
 	Caller func(r *http.Request) (Caller, error)
 	// PlanPreemption returns what the leader would propose next so that containers make way, and false if nothing. Seen has
 	// the hosts' activities by node.
-	PlanPreemption func(l *ledger.Ledger, now time.Time, seen map[string]map[string]types.Activity) (ledger.Command, bool)
+	PlanPreemption func(l *ledger.Ledger, now time.Time, seen map[string]map[string]protocol.Activity) (ledger.Command, bool)
 	// Checks returns what is wrong in the cluster: at the last looks of its hosts, or now.
-	Checks func(ctx context.Context, now bool) types.Checks
+	Checks func(ctx context.Context, now bool) protocol.Checks
 	// OwnChecks returns what this host found at its last look. It does not block. Tests may leave it
 	// nil.
-	OwnChecks func() types.Checks
+	OwnChecks func() protocol.Checks
 	// SilentSince returns since when a node has not answered, or zero if that is not known. Tests may leave it nil.
 	SilentSince func(node string) time.Time
 	// NoticesFile remembers what has been told. Tests may leave it empty.

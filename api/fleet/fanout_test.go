@@ -8,7 +8,7 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // fanOuts returns the requests that may ask all hosts: every list and every prune in the table, and

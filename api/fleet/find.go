@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // Resolve finds a container by its name, its ID or the prefix of one. Only the newest state of the
@@ -215,7 +215,7 @@ func (a *Fleet) findLastCopy(c *Call, ref string) *ledger.Lost {
 		if owner = t.Owner(); !a.meansEarlier(c, t) {
 			return nil
 		}
-		if p := t.Placement; p != nil && c.Row.Path == types.PathRevive { // a repeated restore must not replace what it has restored
+		if p := t.Placement; p != nil && c.Row.Path == protocol.PathRevive { // a repeated restore must not replace what it has restored
 			copies = slices.DeleteFunc(copies, func(lost *ledger.Lost) bool { return p.Migrated != nil || lost.At.After(p.Created) })
 		}
 	}
@@ -231,13 +231,13 @@ func (a *Fleet) findLastCopy(c *Call, ref string) *ledger.Lost {
 // meansEarlier reports whether a request about backups passes over a container, for the copy of an earlier one of its name.
 func (a *Fleet) meansEarlier(c *Call, t ledger.Target) bool {
 	p := t.Placement
-	if c.Row.Path != types.PathRevive {
+	if c.Row.Path != protocol.PathRevive {
 		return c.Method != wire.Post && (p == nil || p.Backup == nil)
 	}
 	needsOwnCopy := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 		return l.CopyOf(p) != nil && (p.IsReviving() || !a.Hosts.Answers(t.Node) || l.HasLastCopyOfVolume(p))
 	})
-	return !needsOwnCopy && wire.ParseBool(c.URL.Query().Get(types.QueryEarlier))
+	return !needsOwnCopy && wire.ParseBool(c.URL.Query().Get(protocol.QueryEarlier))
 }
 
 // AdviseCopy returns the words that name the start of a container's copy, or "" if it has none.

@@ -14,7 +14,7 @@ import (
 	"ddocker/api/streams"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 func TestContainerIsFoundByNameIDAndPrefixFromEveryHost(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 // A plain engine on a busy machine answers late. So does the cluster, if no other engine can

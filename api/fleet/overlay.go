@@ -8,22 +8,22 @@ import (
 	"sync"
 
 	"ddocker/api/options"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
 // HasVariables reports whether a create comes with the variables that ddocker's own commands send.
-func (c *Call) HasVariables() bool { return c.Header.Get(types.HeaderVariables) != "" }
+func (c *Call) HasVariables() bool { return c.Header.Get(protocol.HeaderVariables) != "" }
 
 // Overlay returns what additional_options add to the caller's containers.
 func (a *Fleet) Overlay(c *Call) (*options.Overlay, error) {
 	s := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings)
 	overlay, err := a.overlays.of(s.Options)
 	if err == nil && options.UsesVariables(s.Options) {
-		overlay, err = options.ParseFor(s.Options, a.variablesOf(a.Who(c), c.Header.Get(types.HeaderVariables), &s))
+		overlay, err = options.ParseFor(s.Options, a.variablesOf(a.Who(c), c.Header.Get(protocol.HeaderVariables), &s))
 	}
 	if err != nil {
 		return nil, wire.Invalid("additional_options of the cluster: %s", err)

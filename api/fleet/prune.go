@@ -13,9 +13,9 @@ import (
 
 	timestamp "github.com/docker/docker/api/types/time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // Docker's keys for what a prune removed.
@@ -35,7 +35,7 @@ func (a *Fleet) PruneEach(w http.ResponseWriter, c *Call, deleted string, skip f
 		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
 		return
 	}
-	nodes := f.TakeLabel(types.LabelNode)
+	nodes := f.TakeLabel(protocol.LabelNode)
 	if deleted == ContainersDeleted && len(f["label!"]) == 0 { // with two, an engine spares only what has both labels
 		f["label!"] = []string{engine.LabelStarts}
 	}
@@ -166,7 +166,7 @@ func (a *Fleet) PruneOwn(w http.ResponseWriter, c *Call, p OwnPrune) {
 		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
 		return
 	}
-	nodes := f.TakeLabel(types.LabelNode)
+	nodes := f.TakeLabel(protocol.LabelNode)
 	for key := range f {
 		if !slices.Contains(p.Filters, key) {
 			wire.Fail(w, http.StatusBadRequest, "invalid filter '%s'", key)

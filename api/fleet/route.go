@@ -7,9 +7,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Route is one row of the table of routes: a method, and a path in which {} stands for a container,
@@ -74,12 +74,12 @@ func Find(table []Route, method, path string) (row *Route, ref string, ok bool) 
 
 // takesAnyName reports whether {} stands for a network or a user, whose names the cluster does not choose.
 func (row *Route) takesAnyName() bool {
-	return strings.HasPrefix(row.Path, PathNetwork) || strings.HasPrefix(row.Path, types.PathUser)
+	return strings.HasPrefix(row.Path, PathNetwork) || strings.HasPrefix(row.Path, protocol.PathUser)
 }
 
 // isAboutBackups reports whether {} may stand for a lost or removed container, whose copy is meant.
 func (row *Route) isAboutBackups() bool {
-	return strings.HasPrefix(row.Path, types.PathBackup) || row.Path == types.PathRevive
+	return strings.HasPrefix(row.Path, protocol.PathBackup) || row.Path == protocol.PathRevive
 }
 
 // Takes reports whether the route serves a lost container. Compose removes a container only after its stop has found it.
@@ -100,9 +100,9 @@ func (row *Route) flows() bool {
 	switch row.Path {
 	case "/build", "/session", PathGRPC, "/images/load", "/images/create", "/containers/{}/archive":
 		return true
-	case types.PathSnapshot:
+	case protocol.PathSnapshot:
 		return row.Method == wire.Put
-	case types.PathCode:
+	case protocol.PathCode:
 		return row.Method == wire.Post
 	}
 	return false
@@ -113,9 +113,9 @@ func (row *Route) flows() bool {
 // is not worth an entry.
 func (r *Route) Audited() bool {
 	switch r.Path {
-	case PathWait, "/containers/{}/resize", "/exec/{}/resize", types.PathWhyNew:
+	case PathWait, "/containers/{}/resize", "/exec/{}/resize", protocol.PathWhyNew:
 		return false
-	case PathLogs, "/containers/{}/export", "/containers/{}/archive", types.PathBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
+	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
 	}
 	return r.Method != wire.Get && r.Method != wire.Head

@@ -13,7 +13,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // SettleTimeout bounds the time in which engines' names of images are made to agree with the

@@ -13,8 +13,8 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // Claim makes a container ready that is about to start. If it rests, it gets a place again, and may then

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 const (
@@ -33,7 +33,7 @@ type witness struct {
 	late *time.Timer
 
 	mu    sync.Mutex // guards the fields below
-	entry types.AuditEntry
+	entry protocol.AuditEntry
 	words bytes.Buffer // the start of an answer that says what was made, or why not
 }
 
@@ -41,7 +41,7 @@ type witness struct {
 // handed over has its entry there.
 func (a *Fleet) Witness(w http.ResponseWriter, r *http.Request, row *Route, ref string, handedOver bool) *witness {
 	query := r.URL.Query()
-	s := &witness{ResponseWriter: w, api: a, kept: row.Audited() && !Aside(r) && !handedOver, entry: types.AuditEntry{
+	s := &witness{ResponseWriter: w, api: a, kept: row.Audited() && !Aside(r) && !handedOver, entry: protocol.AuditEntry{
 		Time: time.Now().UTC(), Node: a.Cfg.Name, From: r.RemoteAddr, Method: row.Method, Route: row.Path,
 		Object: cmp.Or(ref, query.Get("container"), query.Get("name"), query.Get("fromImage"), query.Get("t")),
 		Args:   Loggable(query),
@@ -126,7 +126,7 @@ func (s *witness) End() {
 	s.write(e)
 }
 
-func (s *witness) write(e types.AuditEntry) {
+func (s *witness) write(e protocol.AuditEntry) {
 	if err := s.api.Cfg.Audit.Append(e); err != nil {
 		s.api.Log.Error("cannot write to the audit log", "user", e.User, "method", e.Method, "route", e.Route, "object", e.Object, "err", err)
 	}

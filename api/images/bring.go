@@ -16,7 +16,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // BringSilence is how long a node may report nothing while it fetches an image: six heartbeats.

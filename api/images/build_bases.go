@@ -17,7 +17,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 )
 
 func TestARefusedBuildHasALength(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/identity"
+	"ddocker/trust/identity"
 )
 
 // settleClaim bounds how long it may take to fulfil or release a claim after the work is done. The

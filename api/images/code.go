@@ -12,16 +12,16 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 const (
 	// MaxCodeLayer is the largest layer of a submitted directory, in bytes: 2 GB of files, and their headers.
 	MaxCodeLayer = 3 * units.GB
-	// firstWithCode is the version of the log that the first hosts read which serve [types.PathCode].
+	// firstWithCode is the version of the log that the first hosts read which serve [protocol.PathCode].
 	firstWithCode = 12
 
 	// labelCodeUser makes the images of two users differ, although they have the same files.
@@ -33,7 +33,7 @@ var codeCommit = regexp.MustCompile(`^([0-9a-f]{40,64}(-dirty)?)?$`)
 
 // codeImage is the image that has a user's directory as one layer on top of a base.
 type codeImage struct {
-	types.CodeImage
+	protocol.CodeImage
 
 	base      ledger.FoundImage
 	extension image.Extension // without its Content
@@ -59,7 +59,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 		return nil, err
 	}
 	return &codeImage{
-		CodeImage: types.CodeImage{Name: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })},
+		CodeImage: protocol.CodeImage{Name: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })},
 		base:      base,
 		extension: image.Extension{
 			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, labelCodeCommit: commit},

@@ -14,13 +14,13 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/images"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func codePath(base, layer string) string {
-	return types.PathCode + "?" + url.Values{"fromImage": {base}, "digest": {digest.FromString(layer).String()}, "size": {strconv.Itoa(len(layer))}}.Encode()
+	return protocol.PathCode + "?" + url.Values{"fromImage": {base}, "digest": {digest.FromString(layer).String()}, "size": {strconv.Itoa(len(layer))}}.Encode()
 }
 
 func findCode(w *apitest.World, h *apitest.Host, base, layer string) string {
@@ -62,13 +62,13 @@ func TestCodeBecomesAnImageWhereItsBaseIs(t *testing.T) {
 		if findCode(w, h, "base:1", "other")+findCode(w, h, "busybox", layer) != "" {
 			t.Error("other files, or another base, count as present")
 		}
-		h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=job", fmt.Sprintf(`{"Image":%q,"Labels":{%q:"n3"}}`, name, types.LabelNode))
+		h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=job", fmt.Sprintf(`{"Image":%q,"Labels":{%q:"n3"}}`, name, protocol.LabelNode))
 		apitest.WantList(t, "hosts", w.HostsWithImage(name), "n2", "n3")
 
 		w.As("alice", ledger.Admin)
 		var made []string
 		for _, e := range h.AuditEntries("") {
-			if e.Route == types.PathCode && e.Status == http.StatusCreated {
+			if e.Route == protocol.PathCode && e.Status == http.StatusCreated {
 				made = append(made, e.User+" "+e.Object+" "+e.Made)
 			}
 		}

@@ -16,11 +16,11 @@ import (
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
 )
 
 // commit makes an image of a container on the container's node. If the image gets a name, the name
@@ -87,7 +87,7 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 	}
 	if answer.Status == http.StatusCreated {
 		if warning := a.warnOfSecrets(c.Context(), t.Node, answer.Body.Bytes()); warning != "" {
-			w.Header().Set(types.HeaderWarning, url.PathEscape(warning))
+			w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
 		}
 	}
 	w.WriteHeader(answer.Status)

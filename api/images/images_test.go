@@ -9,9 +9,9 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func TestImageIsAskedOfAHostThatHasIt(t *testing.T) {
@@ -193,7 +193,7 @@ func TestPushGoesToAHostThatHasTheNames(t *testing.T) {
 
 func TestHostsTellTheirStore(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		rows := apitest.Read[[]types.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
+		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
 		if len(rows) != 1 || !strings.HasPrefix(rows[0].Store, "engine API") {
 			t.Errorf("got %+v", rows)
 		}

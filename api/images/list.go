@@ -15,9 +15,9 @@ import (
 	named "github.com/distribution/reference"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // noTags is how older API versions list an image without names.
@@ -30,7 +30,7 @@ type ListedImage struct {
 	created int64
 	counted bool // an engine has counted the containers that use it
 	tags    []string
-	extra   types.ImageExtra
+	extra   protocol.ImageExtra
 }
 
 // listImages merges the lists of all hosts. Each image is listed once, with the cluster's names. If a
@@ -155,7 +155,7 @@ func MergeImage(byID map[string]*ListedImage, r wire.Row, on fleet.Host) {
 	i := byID[id]
 	if i == nil {
 		maps.DeleteFunc(r, func(name string, _ json.RawMessage) bool { return isManifestField(name) })
-		i = &ListedImage{Row: r, ID: id, extra: types.ImageExtra{Hosts: []string{}, Away: []string{}}}
+		i = &ListedImage{Row: r, ID: id, extra: protocol.ImageExtra{Hosts: []string{}, Away: []string{}}}
 		json.Unmarshal(r["Created"], &i.created)
 		byID[id] = i
 	}
@@ -203,7 +203,7 @@ func addAway(l *ledger.Ledger, byID map[string]*ListedImage, on fleet.Host, f wi
 				continue
 			}
 			created := l.Image(names[0]).Created.Unix()
-			i = &ListedImage{ID: h.ID, created: created, extra: types.ImageExtra{Hosts: []string{}, Away: []string{}}, Row: wire.Row{
+			i = &ListedImage{ID: h.ID, created: created, extra: protocol.ImageExtra{Hosts: []string{}, Away: []string{}}, Row: wire.Row{
 				"Id": wire.Raw(h.ID), "ParentId": wire.Raw(""), "RepoDigests": wire.Raw([]string{}), "Created": wire.Raw(created), "Size": wire.Raw(h.Size),
 				"SharedSize": wire.Raw(-1), "Containers": wire.Raw(-1), "Labels": wire.Raw(nil),
 			}}

@@ -14,7 +14,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image/store"
+	"ddocker/machine/image/store"
 )
 
 // importImage makes an image of a tar archive of files. Its name is claimed first.

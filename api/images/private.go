@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // imageFacts are the parts of an image's inspection that say who may read what.
@@ -42,7 +42,7 @@ func (a *Images) readHistory(ctx context.Context, node, ref string) declared {
 // readsImageEnv reports whether a user may read all values in an image. Its owner may. So may everybody if it
 // is from a registry and no container of the cluster went into it.
 func readsImageEnv(l *ledger.Ledger, user, id string, labels map[string]string) bool {
-	owner := labels[types.LabelOwner] // a commit without a name has the labels of its container
+	owner := labels[protocol.LabelOwner] // a commit without a name has the labels of its container
 	if oldest := l.OldestName(id); oldest.Name != "" {
 		owner = oldest.Owner
 	}
@@ -89,7 +89,7 @@ func dropStatements(attestations []byte) ([]byte, error) {
 	return wire.Raw(list), nil
 }
 
-// firstWithSecrets is the version of the log that the first hosts read which know types.LabelSecrets.
+// firstWithSecrets is the version of the log that the first hosts read which know protocol.LabelSecrets.
 const firstWithSecrets = 12
 
 // checkKeepsSecrets refuses a commit with secrets on a host that would write them into the image.
@@ -107,7 +107,7 @@ func (a *Images) checkKeepsSecrets(c *fleet.Call, t ledger.Target, body []byte) 
 		err = json.Unmarshal(text, &made)
 	}
 	asked := string(body) + strings.Join(c.URL.Query()["changes"], "\n")
-	if err != nil || made.Config.Labels[types.LabelSecrets] == "" && !strings.Contains(asked, types.LabelSecrets) {
+	if err != nil || made.Config.Labels[protocol.LabelSecrets] == "" && !strings.Contains(asked, protocol.LabelSecrets) {
 		return err
 	}
 	return &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(

@@ -18,7 +18,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 func TestProgressIsWhatDockerPullPrints(t *testing.T) {

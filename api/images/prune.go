@@ -8,17 +8,17 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // Pruned is the result of a prune on all hosts.
 type Pruned struct {
 	ImagesDeleted  fleet.Steps
 	SpaceReclaimed uint64
-	Ddocker        types.PruneExtra `json:",omitzero"`
+	Ddocker        protocol.PruneExtra `json:",omitzero"`
 }
 
 // prunable selects the images that a prune removes.

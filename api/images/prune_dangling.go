@@ -13,8 +13,8 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 )
 
 // ClaimSlack is how much the clocks of a host and the leader may differ when an image's age is

@@ -16,7 +16,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // createImage pulls or imports an image, depending on the query.

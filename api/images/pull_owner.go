@@ -15,9 +15,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 )
 
 // An engine tags what it pulls, and its node publishes every tag that has no claim, without an owner and

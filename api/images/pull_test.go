@@ -16,11 +16,11 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/containers"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/nodetest"
+	"ddocker/protocol"
 )
 
 func TestPullOfAKnownNameBringsItFromTheHostThatHasIt(t *testing.T) {
@@ -57,7 +57,7 @@ func TestDockerRunIsToldToPullWhereTheContainerWillBe(t *testing.T) {
 		w.Settle()
 		docker := w.Hosts[0].CLI(apitest.DockerCLI)
 		made := func() (container.CreateResponse, error) {
-			return docker.ContainerCreate(w.Context(), &container.Config{Image: "mine:1", Labels: map[string]string{types.LabelNode: "n3"}}, nil, nil, nil, "web")
+			return docker.ContainerCreate(w.Context(), &container.Config{Image: "mine:1", Labels: map[string]string{protocol.LabelNode: "n3"}}, nil, nil, nil, "web")
 		}
 		if _, err := made(); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "No such image: mine:1") {
 			t.Fatalf("the first create: %v", err)
@@ -88,7 +88,7 @@ func TestClientThatPullsBeforeItCreatesIsNotToldToPull(t *testing.T) {
 		docker := w.Hosts[0].CLI(apitest.DockerCLI)
 		for i, name := range []string{"mine:1", "alpine:3"} {
 			w.Drain(docker.ImagePull(w.Context(), name, image.PullOptions{}))
-			config := container.Config{Image: name, Labels: map[string]string{types.LabelNode: "n2"}}
+			config := container.Config{Image: name, Labels: map[string]string{protocol.LabelNode: "n2"}}
 			if _, err := docker.ContainerCreate(w.Context(), &config, nil, nil, nil, fmt.Sprint("web", i)); err != nil {
 				t.Error(err)
 			}
@@ -100,7 +100,7 @@ func TestCreateWaitsForTheFewBytesThatItsHostLacks(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Hosts[0].Twin.AddLayered("mine:1", []byte("mine"))
 		w.Settle()
-		config := container.Config{Image: "mine:1", Labels: map[string]string{types.LabelNode: "n2"}}
+		config := container.Config{Image: "mine:1", Labels: map[string]string{protocol.LabelNode: "n2"}}
 		if _, err := w.Hosts[0].CLI(apitest.DockerCLI).ContainerCreate(w.Context(), &config, nil, nil, nil, "web"); err != nil {
 			t.Error(err)
 		}
@@ -155,7 +155,7 @@ func TestOtherClientsWaitForTheImageWithinTheCreate(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		id := w.Hosts[0].Twin.AddLayered("mine:1", []byte("mine"))
 		w.Settle()
-		made, err := w.Hosts[0].CLI(apitest.DockerPy).ContainerCreate(w.Context(), &container.Config{Image: "mine:1", Labels: map[string]string{types.LabelNode: "n2"}}, nil, nil, nil, "web")
+		made, err := w.Hosts[0].CLI(apitest.DockerPy).ContainerCreate(w.Context(), &container.Config{Image: "mine:1", Labels: map[string]string{protocol.LabelNode: "n2"}}, nil, nil, nil, "web")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +171,7 @@ func TestPullOfANameThatNobodyHasAsksTheRegistryOnce(t *testing.T) {
 		w.Registry.Publish("alpine:3", []byte("alpine"))
 		docker := w.Hosts[0].CLI(apitest.DockerCLI)
 		create := func() error {
-			_, err := docker.ContainerCreate(w.Context(), &container.Config{Image: "alpine:3", Labels: map[string]string{types.LabelNode: "n2"}}, nil, nil, nil, "web")
+			_, err := docker.ContainerCreate(w.Context(), &container.Config{Image: "alpine:3", Labels: map[string]string{protocol.LabelNode: "n2"}}, nil, nil, nil, "web")
 			return err
 		}
 		if err := create(); !errdefs.IsNotFound(err) {

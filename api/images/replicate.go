@@ -10,10 +10,10 @@ import (
 	"sync"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 // replicate copies an image to more hosts at the same time and streams their progress. If one host
@@ -41,7 +41,7 @@ func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
 	var bringing sync.WaitGroup
 	for _, to := range targets {
 		bringing.Go(func() {
-			end := types.HostMessage{Host: to.Name, Done: true}
+			end := protocol.HostMessage{Host: to.Name, Done: true}
 			if err := a.replicateTo(c, found, to, out); err != nil {
 				end.Done, end.Error = false, wire.Tell(w, err)
 			}
@@ -68,9 +68,9 @@ func (a *Images) replicateTo(c *fleet.Call, found ledger.FoundImage, to fleet.Ho
 		return a.bring(c.Context(), to.ID, found.ID, found.Name, report)
 	}, func(list []image.Progress) {
 		for _, p := range list {
-			out.WriteHost(types.HostMessage{
+			out.WriteHost(protocol.HostMessage{
 				Host: to.Name, Status: p.Status, ID: to.Name + " " + ledger.Short(p.Layer),
-				Progress: &types.Progress{Current: p.Current, Total: p.Total},
+				Progress: &protocol.Progress{Current: p.Current, Total: p.Total},
 			})
 		}
 	})

@@ -3,8 +3,8 @@ package images
 import (
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // Images serves requests about images.
@@ -42,8 +42,8 @@ func (a *Images) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/images/{}/tag", May: fleet.SeeImage, Verb: a.tag},
 		{Method: wire.Del, Path: "/images/{}", May: fleet.OwnImage, Verb: a.removeImage},
 		{Method: wire.Post, Path: fleet.PathCommit, May: fleet.OwnContainer, Verb: a.commit},
-		{Method: wire.Post, Path: types.PathReplicate, May: fleet.OwnImage, Verb: a.replicate},
-		{Method: wire.Get, Path: types.PathCode, May: fleet.Lists, Verb: a.findCode},
-		{Method: wire.Post, Path: types.PathCode, May: fleet.Lists, Verb: a.addCode},
+		{Method: wire.Post, Path: protocol.PathReplicate, May: fleet.OwnImage, Verb: a.replicate},
+		{Method: wire.Get, Path: protocol.PathCode, May: fleet.Lists, Verb: a.findCode},
+		{Method: wire.Post, Path: protocol.PathCode, May: fleet.Lists, Verb: a.addCode},
 	}
 }

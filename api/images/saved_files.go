@@ -7,7 +7,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // CheckFiles refuses to let a user run, mount or name an image that the cluster made of another user's container

@@ -14,7 +14,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 	"ddocker/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"ddocker/api/wire"
 )
 
-// PathActivities returns a [types.Activity] for each running container of the cluster on a node, by its ID.
+// PathActivities returns a [protocol.Activity] for each running container of the cluster on a node, by its ID.
 const PathActivities = "/ddocker/local/activities"
 
 func (l *Local) activities(w http.ResponseWriter, r *http.Request) {

@@ -13,10 +13,10 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 )
 
 // notebook is a running container on n1, which has the first of two cards. It is asked about through n2.
@@ -42,7 +42,7 @@ func (n notebook) do(verb string) {
 	n.Hosts[1].Want(http.StatusNoContent, "", wire.Post, "/containers/nb/"+verb, "")
 }
 
-func (n notebook) activities() map[string]types.Activity {
+func (n notebook) activities() map[string]protocol.Activity {
 	n.Helper()
 	synctest.Wait()
 	running, err := n.Hosts[1].API.Activities(n.Context(), n.on.ID)

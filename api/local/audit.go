@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"ddocker/api/wire"
-	"ddocker/audit"
+	"ddocker/trust/audit"
 )
 
 const (

@@ -4,14 +4,14 @@ import (
 	"context"
 	"log/slog"
 
-	"ddocker/accounts"
-	"ddocker/audit"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
-	"ddocker/gpu"
-	"ddocker/image"
-	"ddocker/usage"
+	"ddocker/internal/crash"
+	"ddocker/machine/accounts"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+	"ddocker/machine/image"
+	"ddocker/machine/usage"
+	"ddocker/trust/audit"
 )
 
 // Log is the replicated ledger, as far as the API needs it.

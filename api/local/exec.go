@@ -10,7 +10,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // execPath matches the route that makes an exec session.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 // HeaderBusyGPUs comes with a host's own list of containers. It has the load of the host's cards,

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ddocker/api/wire"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // An engine with containerd's image store uses the digest of an image's manifest, or of an index of

@@ -10,8 +10,8 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 )
 
 // Paths by which nodes ask each other about images, and their parameters.

@@ -11,7 +11,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // ownIDs are the cluster's IDs of images, by the engine's.

@@ -25,9 +25,9 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/api/wish"
-	"ddocker/crash"
-	"ddocker/engine/inside"
-	"ddocker/gpu"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine/inside"
+	"ddocker/machine/gpu"
 )
 
 // Paths and parameters of the requests that nodes send each other besides Docker's own.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"ddocker/api/wire"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 // PathLogSizes returns the bytes of the logs of a node's containers, by their IDs.

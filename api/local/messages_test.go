@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ddocker/api/wire"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // oneImage is an engine with one image, for which it has an ID of its own.

@@ -8,10 +8,10 @@ import (
 	"net/url"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
 )
 
 // PathReadings returns a node's Readings.
@@ -26,11 +26,11 @@ const (
 
 // Readings is the part of the cluster's picture that only the host knows.
 type Readings struct {
-	Cards []types.CardReading
+	Cards []protocol.CardReading
 	// Containers is nil if the engine does not answer. It may lack members of jobs that wait or have ended.
 	Containers []ContainerState
 	// Activities has the running containers of the cluster, by ID. It is empty if the host cannot tell.
-	Activities map[string]types.Activity `json:",omitempty"`
+	Activities map[string]protocol.Activity `json:",omitempty"`
 }
 
 // ContainerState is a part of a row in an engine's list.
@@ -42,7 +42,7 @@ func (l *Local) readings(w http.ResponseWriter, r *http.Request) {
 		all.Activities, _ = l.Cfg.Usage.Activities(r.Context()) // the cards are sent all the same
 	}
 	for _, c := range l.Cfg.Usage.GPUs().Cards {
-		all.Cards = append(all.Cards, types.CardReading{
+		all.Cards = append(all.Cards, protocol.CardReading{
 			UUID: c.UUID, Index: c.Index, Model: c.Model, Profile: c.Profile, Memory: c.Memory,
 			Used: ifRead(c.Used), Utilization: ifRead(c.Utilization), Temperature: ifRead(c.Temperature), Power: ifRead(c.Power),
 			Idle: c.Idle, Hour: l.Cfg.Usage.LastHour(c.UUID),

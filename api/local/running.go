@@ -12,7 +12,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/inside"
+	"ddocker/machine/engine/inside"
 )
 
 // Each run of a container is judged once, soon after its start or as soon as the agent can. What counts is what

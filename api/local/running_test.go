@@ -17,7 +17,7 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine/inside"
+	"ddocker/machine/engine/inside"
 	"ddocker/node/nodetest"
 )
 

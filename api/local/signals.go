@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ddocker/clock"
-	"ddocker/engine"
-	"ddocker/engine/inside"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/inside"
 )
 
 // sessionTimeout is how long a signal waits for its exec session to start.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/usage"
+	"ddocker/machine/usage"
+	"ddocker/protocol"
 )
 
 // Paths and parameters of the requests about usage.
@@ -31,7 +31,7 @@ const (
 
 // Counted is the answer to PathUsage.
 type Counted struct {
-	types.Usage
+	protocol.Usage
 	Meter  string   `json:",omitempty"` // the ID of the node's own meter
 	Copies []string `json:",omitempty"` // the IDs of those of which it has copies
 }
@@ -58,7 +58,7 @@ func (l *Local) usage(w http.ResponseWriter, r *http.Request) {
 		answer.Meter, err = l.Cfg.Usage.ID(), errors.Join(err, unlisted)
 	}
 	if err != nil {
-		answer.Missing = []types.MissingUsage{{Host: l.Cfg.Name, Why: "has trouble with its records: " + err.Error()}}
+		answer.Missing = []protocol.MissingUsage{{Host: l.Cfg.Name, Why: "has trouble with its records: " + err.Error()}}
 	}
 	wire.Reply(w, http.StatusOK, answer)
 }

@@ -14,7 +14,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // A placement names only the volumes that its container has asked for by name. So the holder asks its engine what a container

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine/inside"
+	"ddocker/machine/engine/inside"
+	"ddocker/protocol"
 )
 
 // PathWay is the request of another node for OpenWay. Its query has "way" and "id" besides the
@@ -123,7 +123,7 @@ func (l *Local) service(c *inside.Container, way string, query url.Values, port 
 		return func(conn io.ReadWriteCloser) { json.NewEncoder(conn).Encode(login) }, err
 	case "ports":
 		return func(conn io.ReadWriteCloser) {
-			c.WatchPorts(whileOpen(conn), func(ports []types.ListeningPort) { json.NewEncoder(conn).Encode(ports) })
+			c.WatchPorts(whileOpen(conn), func(ports []protocol.ListeningPort) { json.NewEncoder(conn).Encode(ports) })
 		}, nil
 	case "listen":
 		var ln net.Listener
@@ -166,7 +166,7 @@ func (l *Local) announce(ctx context.Context, container string, ln net.Listener,
 		if tcp, ok := addr.(*net.TCPAddr); ok {
 			port = tcp.Port
 		}
-		client.Encode(types.Arrival{Connection: connection, Port: uint32(port)}) // after an error, ctx ends
+		client.Encode(protocol.Arrival{Connection: connection, Port: uint32(port)}) // after an error, ctx ends
 	}
 	tell("", ln.Addr())
 	room := make(chan struct{}, maxArrivals)

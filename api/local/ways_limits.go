@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // A way may take a thread of the agent: a connection while it is being made, all others while they last. The

@@ -12,11 +12,11 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
-	"ddocker/api/types"
+	"ddocker/api/notices/notice"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/notice"
+	"ddocker/internal/durable"
+	"ddocker/protocol"
 )
 
 // maxListed bounds an answer. Older notices are left out, unless they can still be answered.
@@ -62,16 +62,16 @@ func New(f *fleet.Fleet, containers *containers.Containers) *Board {
 // Routes returns the routes of notices.
 func (b *Board) Routes() []fleet.Route {
 	return []fleet.Route{
-		{Method: wire.Get, Path: types.PathNotices, May: fleet.Lists, Verb: b.listAll},
-		{Method: wire.Get, Path: types.PathUnseen, May: fleet.Lists, Verb: b.listUnseen},
-		{Method: wire.Post, Path: types.PathUnseen, May: fleet.Open, Verb: b.markSeen},
+		{Method: wire.Get, Path: protocol.PathNotices, May: fleet.Lists, Verb: b.listAll},
+		{Method: wire.Get, Path: protocol.PathUnseen, May: fleet.Lists, Verb: b.listUnseen},
+		{Method: wire.Post, Path: protocol.PathUnseen, May: fleet.Open, Verb: b.markSeen},
 	}
 }
 
 func (b *Board) listAll(w http.ResponseWriter, c *fleet.Call) { reply(w, b.listFor(c)) }
 
 func reply(w http.ResponseWriter, list []notice.Notice) {
-	answer := []types.Notice{}
+	answer := []protocol.Notice{}
 	for i := range list {
 		if len(list)-i <= maxListed || list[i].Keep {
 			answer = append(answer, list[i].ForClient())

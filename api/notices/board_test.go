@@ -13,16 +13,16 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
 	"ddocker/api/notices"
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
 func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.Newest()
-		list := func(h *apitest.Host, path string) []types.Notice {
-			return apitest.Read[[]types.Notice](w, h.Want(http.StatusOK, "", http.MethodGet, path, ""))
+		list := func(h *apitest.Host, path string) []protocol.Notice {
+			return apitest.Read[[]protocol.Notice](w, h.Want(http.StatusOK, "", http.MethodGet, path, ""))
 		}
 		one, other := w.Hosts[1], w.Hosts[2]
 		w.As("bob", ledger.Member)
@@ -30,25 +30,25 @@ func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
 		time.Sleep(time.Second)
 		w.Host(w.Placement("train").Node).Twin.Exit("train", 0)
 		time.Sleep(time.Second)
-		bobs := list(one, types.PathUnseen)
+		bobs := list(one, protocol.PathUnseen)
 		if len(bobs) != 1 || bobs[0].Text != "job train is done" || bobs[0].User != "bob" {
 			t.Fatalf("%+v", bobs)
 		}
 		ids := `["` + bobs[0].ID + `"]`
 		for _, role := range []ledger.Role{ledger.Member, ledger.Admin} {
 			w.As("eve", role)
-			one.Want(http.StatusNoContent, "", http.MethodPost, types.PathUnseen, ids)
-			if got := list(one, types.PathNotices); len(got) > 0 {
+			one.Want(http.StatusNoContent, "", http.MethodPost, protocol.PathUnseen, ids)
+			if got := list(one, protocol.PathNotices); len(got) > 0 {
 				t.Errorf("another %s gets %+v", role, got)
 			}
 		}
 		w.As("bob", ledger.Member)
-		if len(list(other, types.PathUnseen)) != 1 {
+		if len(list(other, protocol.PathUnseen)) != 1 {
 			t.Error("another user has marked the notice")
 		}
-		one.Want(http.StatusBadRequest, "list of the IDs", http.MethodPost, types.PathUnseen, "{}")
-		one.Want(http.StatusNoContent, "", http.MethodPost, types.PathUnseen, ids)
-		if unseen, all := list(other, types.PathUnseen), list(other, types.PathNotices); len(unseen) != 0 || len(all) != 1 {
+		one.Want(http.StatusBadRequest, "list of the IDs", http.MethodPost, protocol.PathUnseen, "{}")
+		one.Want(http.StatusNoContent, "", http.MethodPost, protocol.PathUnseen, ids)
+		if unseen, all := list(other, protocol.PathUnseen), list(other, protocol.PathNotices); len(unseen) != 0 || len(all) != 1 {
 			t.Errorf("on another host %+v of %+v are unseen", unseen, all)
 		}
 	})
@@ -58,9 +58,9 @@ func TestOnlyAdministratorsReadTheAddresses(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		w.Newest()
 		h := w.Hosts[0]
-		h.Want(http.StatusBadRequest, "", http.MethodPost, types.PathSettings, `{"notify": ["http://chat.invalid/hush"]}`)
-		h.Want(http.StatusOK, "", http.MethodPost, types.PathSettings, `{"notify": ["https://chat.invalid/hush"]}`)
-		h.Want(http.StatusOK, `"https://chat.invalid/hush"`, http.MethodGet, types.PathSettings+"?format=file", "")
+		h.Want(http.StatusBadRequest, "", http.MethodPost, protocol.PathSettings, `{"notify": ["http://chat.invalid/hush"]}`)
+		h.Want(http.StatusOK, "", http.MethodPost, protocol.PathSettings, `{"notify": ["https://chat.invalid/hush"]}`)
+		h.Want(http.StatusOK, `"https://chat.invalid/hush"`, http.MethodGet, protocol.PathSettings+"?format=file", "")
 		wantNone := func(paths ...string) {
 			for _, path := range paths {
 				if body := h.Want(http.StatusOK, "", http.MethodGet, path, "").Body; strings.Contains(string(body), "hush") {
@@ -68,9 +68,9 @@ func TestOnlyAdministratorsReadTheAddresses(t *testing.T) {
 				}
 			}
 		}
-		wantNone(types.PathAudit, "/metrics")
+		wantNone(protocol.PathAudit, "/metrics")
 		w.As("bob", ledger.Member)
-		wantNone(types.PathSettings, types.PathSettings+"?format=file", "/info", types.PathNow, types.PathRaft)
+		wantNone(protocol.PathSettings, protocol.PathSettings+"?format=file", "/info", protocol.PathNow, protocol.PathRaft)
 	})
 }
 
@@ -89,9 +89,9 @@ func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
 		h, checks := w.Hosts[0], 0
 		cfg := h.API.Cfg
 		cfg.NoticesFile = filepath.Join(t.TempDir(), "notices.json")
-		cfg.Checks = func(context.Context, bool) types.Checks {
+		cfg.Checks = func(context.Context, bool) protocol.Checks {
 			checks++
-			return types.Checks{Complaints: []types.Complaint{{Host: "n1", Check: "disk", Problem: "it is full"}}}
+			return protocol.Checks{Complaints: []protocol.Complaint{{Host: "n1", Check: "disk", Problem: "it is full"}}}
 		}
 		runAgent := func(d time.Duration, want ...string) {
 			t.Helper()

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/notices/notice"
 	"ddocker/api/wire"
-	"ddocker/notice"
 )
 
 // What a user has seen is kept by the node that was told, and by the leader. So it holds on all the user's machines.

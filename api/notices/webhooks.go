@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
+	"ddocker/api/notices/notice"
+	"ddocker/api/notices/webhook"
 	"ddocker/consensus/ledger"
-	"ddocker/notice"
-	"ddocker/notice/webhook"
+	"ddocker/internal/clock"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // ownerOfVolume returns the owner of a volume that was found, or "". An anonymous volume that an engine made with a

@@ -12,7 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // An engine removes a network that only stopped containers use, and lets its name be taken again. "compose down" leaves

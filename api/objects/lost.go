@@ -11,7 +11,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // A volume is lost while its host is out of the cluster, or its engine runs without it. It keeps its name

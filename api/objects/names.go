@@ -10,7 +10,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // ClusterVolumeName returns the cluster's name of the volume that the caller calls by this name: see

@@ -12,9 +12,9 @@ import (
 	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // pruneNetworks removes unused networks from all hosts that answer. Users who are not admins prune
@@ -147,9 +147,9 @@ func (a *Objects) ownObjects(c *fleet.Call, kind ledger.Kind) (own []fleet.OwnTh
 // pruneObject removes a network or volume if it still has the same owner and is not in use.
 func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Kind, one *fleet.OwnThing) error {
 	f, err := a.lookUp(kind, one.Ref)
-	if err == nil && f.Object == nil && kind == ledger.Network && one.Labels[types.LabelOwner] == "" && a.Who(c).Admin() {
+	if err == nil && f.Object == nil && kind == ledger.Network && one.Labels[protocol.LabelOwner] == "" && a.Who(c).Admin() {
 		f.Node, f.ID = one.ID, one.Ref // it was made with plain docker
-	} else if err == nil && (f.Object == nil || f.Object.Owner != one.Labels[types.LabelOwner] || f.Object.Name != one.Ref) {
+	} else if err == nil && (f.Object == nil || f.Object.Owner != one.Labels[protocol.LabelOwner] || f.Object.Name != one.Ref) {
 		err = &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, one.Ref)}
 	}
 	if err == nil {

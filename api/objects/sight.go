@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // IdentifyObject returns the network or volume that a request names, so that the caller's right to it
@@ -66,7 +66,7 @@ func (a *Objects) AddOwner(r wire.Row, o *ledger.Object) {
 	if o == nil {
 		return
 	}
-	about := types.ObjectFacts{Node: a.Hosts.Name(o.Home), Owner: o.Owner, Confined: o.WhyConfined()}
+	about := protocol.ObjectFacts{Node: a.Hosts.Name(o.Home), Owner: o.Owner, Confined: o.WhyConfined()}
 	if o.Kind == ledger.Network {
 		about.Hosts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.HostNamesOf(o) })
 	}
@@ -94,7 +94,7 @@ func (a *Objects) labelOwner(kind ledger.Kind, r wire.Row, owners wire.OwnerFilt
 	if o := a.RowObject(kind, r); o != nil {
 		owner = o.Owner
 	}
-	if labels[types.LabelOwner] != owner {
+	if labels[protocol.LabelOwner] != owner {
 		r["Labels"] = wire.Raw(wire.WithOwner(labels, owner))
 	}
 	return owners.Matches(owner)

@@ -9,7 +9,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // hideBlock shows a network's row as one engine would: with the network's own gateways, and without the host's block.

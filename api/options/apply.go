@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // object is a JSON object whose values keep their original bytes.
@@ -69,7 +69,7 @@ func overruled(body object) (func(path string) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	ends := !isUnset("", remove) || member(labels, types.LabelJob) != ""
+	ends := !isUnset("", remove) || member(labels, protocol.LabelJob) != ""
 	return func(path string) bool {
 		logs := strings.HasPrefix(path, "HostConfig.LogConfig.")
 		return logs && !isUnset(path, driver) || path == "HostConfig.RestartPolicy" && ends

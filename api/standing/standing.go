@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -22,7 +22,7 @@ type Run struct {
 type Running map[string]Run
 
 // Add adds the answer that a host has given at this time.
-func (r Running) Add(activities map[string]types.Activity, at time.Time) {
+func (r Running) Add(activities map[string]protocol.Activity, at time.Time) {
 	for id, a := range activities {
 		run := Run{AutoRemove: a.AutoRemove}
 		if a.Asleep > 0 {
@@ -46,8 +46,8 @@ func NewView(l *ledger.Ledger, running Running, now time.Time) *View {
 }
 
 // All returns the standings that are not nil, by the IDs of their placements.
-func (v *View) All() map[string]*types.Standing {
-	all := map[string]*types.Standing{}
+func (v *View) All() map[string]*protocol.Standing {
+	all := map[string]*protocol.Standing{}
 	for _, h := range v.ledger.Hosts() {
 		for _, p := range v.ledger.Placed(h.ID) {
 			if s := v.Of(p); s != nil {
@@ -59,12 +59,12 @@ func (v *View) All() map[string]*types.Standing {
 }
 
 // Of returns the standing of a placement, or nil if there is nothing to say.
-func (v *View) Of(p *ledger.Placement) *types.Standing {
+func (v *View) Of(p *ledger.Placement) *protocol.Standing {
 	eviction := v.evictionOf(p)
 	if (v.shares == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
 		return nil
 	}
-	s := &types.Standing{Stop: v.stopOf(p), Eviction: eviction}
+	s := &protocol.Standing{Stop: v.stopOf(p), Eviction: eviction}
 	if p.Kept != nil && v.shares != nil {
 		if s.Kept = p.Kept.Count; p.Kept.Until.After(v.now) {
 			s.KeptUntil = p.Kept.Until
@@ -80,7 +80,7 @@ func (v *View) Of(p *ledger.Placement) *types.Standing {
 }
 
 // addClocks adds what depends on the hosts' answers. What holds for a gang holds for all of its members.
-func (v *View) addClocks(s *types.Standing, p *ledger.Placement) {
+func (v *View) addClocks(s *protocol.Standing, p *ledger.Placement) {
 	together := v.ledger.Together(p)
 	var since time.Time
 	works := false
@@ -90,16 +90,16 @@ func (v *View) addClocks(s *types.Standing, p *ledger.Placement) {
 			return
 		}
 		if run.AutoRemove {
-			s.Exempt = types.ExemptAutoRemove
+			s.Exempt = protocol.ExemptAutoRemove
 		}
 		since, works = later(since, run.AsleepSince), works || run.AsleepSince.IsZero()
 	}
 	switch {
 	case !p.Occupies() && p.Gang() == nil:
-		s.Exempt = types.ExemptSmall
+		s.Exempt = protocol.ExemptSmall
 		return
 	case v.ledger.IsComposed(p):
-		s.Exempt = types.ExemptCompose
+		s.Exempt = protocol.ExemptCompose
 	}
 	var asleep time.Duration
 	if !works {
@@ -119,7 +119,7 @@ func (v *View) addClocks(s *types.Standing, p *ledger.Placement) {
 		}
 	}
 	for _, r := range reasons {
-		s.Reasons = append(s.Reasons, types.Reason(r))
+		s.Reasons = append(s.Reasons, protocol.Reason(r))
 	}
 }
 
@@ -131,12 +131,12 @@ func later(a, b time.Time) time.Time {
 }
 
 // stopOf returns nil also for a notice that has lost its waiter: it is about to be taken back.
-func (v *View) stopOf(p *ledger.Placement) *types.Stop {
+func (v *View) stopOf(p *ledger.Placement) *protocol.Stop {
 	by := p.Preemption
 	if by == nil || p.IsNoticed() && v.ledger.WaiterOf(p) == nil {
 		return nil
 	}
-	stop := &types.Stop{Stage: types.StopStage(by.Stage), Reason: types.Reason(by.Reason), At: by.At, For: by.Name, User: by.Owner}
+	stop := &protocol.Stop{Stage: protocol.StopStage(by.Stage), Reason: protocol.Reason(by.Reason), At: by.At, For: by.Name, User: by.Owner}
 	if p.IsNoticed() {
 		stop.At = v.ledger.DueAt(by.For)
 	}
@@ -144,11 +144,11 @@ func (v *View) stopOf(p *ledger.Placement) *types.Stop {
 }
 
 // Prospect returns who makes way for an entry of the line, or why none does. It is nil if there is nothing to say.
-func (v *View) Prospect(w *ledger.Placement) *types.Prospect {
-	var is types.Prospect
+func (v *View) Prospect(w *ledger.Placement) *protocol.Prospect {
+	var is protocol.Prospect
 	if w.IsEarmarked() {
 		for _, p := range v.ledger.LeavingFor(w.ID) {
-			one := types.Leaver{Name: p.NameInLine(), User: p.Owner, Reason: types.Reason(p.Preemption.Reason)}
+			one := protocol.Leaver{Name: p.NameInLine(), User: p.Owner, Reason: protocol.Reason(p.Preemption.Reason)}
 			if !slices.Contains(is.Leaving, one) {
 				is.Leaving = append(is.Leaving, one)
 			}
@@ -182,7 +182,7 @@ func (v *View) findEnds(w *ledger.Placement) (ends, latest time.Time) {
 }
 
 // Hide returns a standing, which may be nil, without the names that a reader may not see.
-func Hide(s *types.Standing, sees func(owner string) bool) *types.Standing {
+func Hide(s *protocol.Standing, sees func(owner string) bool) *protocol.Standing {
 	if s == nil || s.Stop == nil {
 		return s
 	}
@@ -192,15 +192,15 @@ func Hide(s *types.Standing, sees func(owner string) bool) *types.Standing {
 }
 
 // HideStop is [Hide] for a stop.
-func HideStop(stop *types.Stop, sees func(owner string) bool) *types.Stop {
+func HideStop(stop *protocol.Stop, sees func(owner string) bool) *protocol.Stop {
 	if stop == nil || sees(stop.User) {
 		return stop
 	}
-	return &types.Stop{Stage: stop.Stage, Reason: stop.Reason, At: stop.At}
+	return &protocol.Stop{Stage: stop.Stage, Reason: stop.Reason, At: stop.At}
 }
 
 // HideProspect is [Hide] for a prospect.
-func HideProspect(is *types.Prospect, sees func(owner string) bool) *types.Prospect {
+func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol.Prospect {
 	if is == nil {
 		return nil
 	}
@@ -219,7 +219,7 @@ func HideProspect(is *types.Prospect, sees func(owner string) bool) *types.Prosp
 func (v *View) HasWay(w *ledger.Placement, nodes []string) bool {
 	gone := func(p *ledger.Placement) bool {
 		s := v.Of(p)
-		return s != nil && slices.ContainsFunc(s.Reasons, func(r types.Reason) bool { return ledger.MayPreempt(w, p, ledger.Reason(r)) })
+		return s != nil && slices.ContainsFunc(s.Reasons, func(r protocol.Reason) bool { return ledger.MayPreempt(w, p, ledger.Reason(r)) })
 	}
 	needed, helped := 1, false
 	if g := w.Gang(); g != nil {

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // maxMine bounds how many things a stream of events remembers as its client's own.
@@ -53,7 +53,7 @@ func (o *audience) withOwner(event []byte) (_ []byte, owner string) {
 	given := false
 	o.api.Cfg.Log.View(func(l *ledger.Ledger) { owner, given = l.GivenOwner(e.Actor.ID) })
 	if !given {
-		return event, e.Actor.Attributes[types.LabelOwner]
+		return event, e.Actor.Attributes[protocol.LabelOwner]
 	}
 	return wire.Set(event, "Actor/Attributes", wire.WithOwner(e.Actor.Attributes, owner)), owner
 }
@@ -96,7 +96,7 @@ func (o *audience) MaySee(ctx context.Context, event []byte) bool {
 	}
 	switch e.Type {
 	case "container":
-		return o.ofContainer(e.Actor.ID, e.Actor.Attributes[types.LabelOwner])
+		return o.ofContainer(e.Actor.ID, e.Actor.Attributes[protocol.LabelOwner])
 	case "network":
 		return o.ofObject(ctx, ledger.Network, e.Actor.Attributes["name"], e.Action)
 	case "volume":

@@ -14,8 +14,8 @@ import (
 	timestamp "github.com/docker/docker/api/types/time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 const (
@@ -124,7 +124,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	if err != nil {
 		return nil, wire.Invalid("invalid filter: %s", err)
 	}
-	s.nodes = append(f.TakeLabel(types.LabelNode), f["node"]...)
+	s.nodes = append(f.TakeLabel(protocol.LabelNode), f["node"]...)
 	delete(f, "node")
 	s.owners = f.TakeOwner()
 	s.filters, s.compose = f.String(), f.NamesCompose()
@@ -258,7 +258,7 @@ func decorate(event []byte, on string) (one arrival, key string, err error) {
 	if err != nil {
 		about = wire.Row{}
 	}
-	about[types.LabelNode] = wire.Raw(on)
+	about[protocol.LabelNode] = wire.Raw(on)
 	actor["Attributes"] = wire.Raw(about)
 	e["Actor"] = wire.Raw(actor)
 	if one.at, err = strconv.ParseInt(string(e["timeNano"]), 10, 64); err != nil {

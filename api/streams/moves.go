@@ -12,7 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // A wait, and a log that is followed, end when a move stops the container. They go on with the one that is started then.

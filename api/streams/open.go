@@ -9,7 +9,7 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/clock"
+	"ddocker/internal/clock"
 )
 
 // DeadEvery is how often open streams are checked. A stream ends if its node is dead, which gossip

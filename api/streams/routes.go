@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"ddocker/api/fleet"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Streams serves the requests whose answers last.
@@ -30,12 +30,12 @@ func (a *Streams) Routes() []fleet.Route {
 		{Method: wire.Post, Path: fleet.PathExecStart, May: fleet.OwnSession, Verb: a.startExec},
 		{Method: wire.Post, Path: "/exec/{}/resize", May: fleet.OwnSession, Verb: a.exec},
 		{Method: wire.Get, Path: fleet.PathExec, May: fleet.SeeSession, Verb: a.exec},
-		{Method: wire.Post, Path: types.PathDial, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathListen, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathAccept, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathPorts, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathSessionLogin, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathSFTP, May: fleet.OwnContainer, Verb: a.containerWay},
-		{Method: wire.Post, Path: types.PathSignals, May: fleet.OwnSession, Verb: a.sessionWay},
+		{Method: wire.Post, Path: protocol.PathDial, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathListen, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathAccept, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathPorts, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathSessionLogin, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathSFTP, May: fleet.OwnContainer, Verb: a.containerWay},
+		{Method: wire.Post, Path: protocol.PathSignals, May: fleet.OwnSession, Verb: a.sessionWay},
 	}
 }

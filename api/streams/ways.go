@@ -12,7 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/clock"
+	"ddocker/internal/clock"
 )
 
 // openTimeout is how long the holder may take to open a way.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"ddocker/api/apitest"
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -34,12 +34,12 @@ func TestLabelOfTheClusterIsTakenOutOfFilters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	apitest.WantList(t, "values", f.TakeLabel(types.LabelNode), "n1", "n2")
+	apitest.WantList(t, "values", f.TakeLabel(protocol.LabelNode), "n1", "n2")
 	if got := f.String(); got != `{"label":{"a=1":true},"name":{"x":true}}` {
 		t.Error(got)
 	}
 	f = wire.Filters{"label": {"ddocker.node=n1"}}
-	f.TakeLabel(types.LabelNode)
+	f.TakeLabel(protocol.LabelNode)
 	if got := f.String(); got != `{}` {
 		t.Errorf("the other filters are %s", got)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/docker/pkg/progress"
 	"github.com/docker/docker/pkg/streamformatter"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 // beat is the time between two progress reports to the client that watches a transfer.
@@ -139,7 +139,7 @@ func WriteLayers(out progress.Output, list []image.Progress) {
 }
 
 // WriteHost writes a message about a host.
-func (m *Messages) WriteHost(what types.HostMessage) {
+func (m *Messages) WriteHost(what protocol.HostMessage) {
 	line, err := json.Marshal(what)
 	if err != nil {
 		line = streamformatter.FormatError(err)

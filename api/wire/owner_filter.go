@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
-// OwnerFilter has the filters for the label [types.LabelOwner]. Engines cannot judge them: a label never changes
+// OwnerFilter has the filters for the label [protocol.LabelOwner]. Engines cannot judge them: a label never changes
 // there, and networks and volumes do not have it.
 type OwnerFilter []string
 
 func namesOwner(filter string) bool {
 	key, _, _ := strings.Cut(filter, "=")
-	return key == types.LabelOwner
+	return key == protocol.LabelOwner
 }
 
 // NamesOwner reports whether the filters of a prune depend on owners.
@@ -29,7 +29,7 @@ func (f Filters) TakeOwner() (taken OwnerFilter) {
 			taken = append(taken, filter)
 		}
 	}
-	f.TakeLabel(types.LabelOwner)
+	f.TakeLabel(protocol.LabelOwner)
 	return taken
 }
 
@@ -42,8 +42,8 @@ func (o OwnerFilter) Matches(owner string) bool {
 func WithOwner(labels map[string]string, owner string) map[string]string {
 	with := map[string]string{}
 	maps.Copy(with, labels)
-	if with[types.LabelOwner] = owner; owner == "" {
-		delete(with, types.LabelOwner)
+	if with[protocol.LabelOwner] = owner; owner == "" {
+		delete(with, protocol.LabelOwner)
 	}
 	return with
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/socket"
+	"ddocker/internal/socket"
 )
 
 // goneEvery is how often the client of a raw stream is checked. Reading does not show that it has gone

@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"net/url"
 
-	"ddocker/api/types"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Reply answers with a status and a JSON body.
@@ -27,14 +27,14 @@ func Fail(w http.ResponseWriter, status int, format string, args ...any) {
 
 // FailWith answers with an error, its status and its kind. The message leaves out what an [Audience] may not see.
 func FailWith(w http.ResponseWriter, err error) {
-	status, kind := http.StatusServiceUnavailable, types.Kind("")
+	status, kind := http.StatusServiceUnavailable, protocol.Kind("")
 	if refusal := ledger.RefusalIn(err); refusal != nil {
-		status, kind, err = StatusOf(refusal), types.Kind(refusal.Code), refusal
+		status, kind, err = StatusOf(refusal), protocol.Kind(refusal.Code), refusal
 		switch refusal.Code {
 		case ledger.Busy:
 			w.Header().Set(HeaderBusy, "1")
 		case ledger.Full:
-			if kind = types.Kind(refusal.Prospect); !refusal.OverLimit {
+			if kind = protocol.Kind(refusal.Prospect); !refusal.OverLimit {
 				err = refusal.Between("", `: see "ddocker nodes"`)
 			}
 		}
@@ -46,7 +46,7 @@ func FailWith(w http.ResponseWriter, err error) {
 		err = fmt.Errorf(`%w: see "ddocker doctor"`, err)
 	}
 	if kind != "" {
-		w.Header().Set(types.HeaderRefusal, string(kind))
+		w.Header().Set(protocol.HeaderRefusal, string(kind))
 	}
 	s := SentenceOf(err)
 	if reader, ok := w.(Audience); ok {
@@ -61,7 +61,7 @@ func FailWith(w http.ResponseWriter, err error) {
 
 // PassOn copies the headers that belong to the body of an answer: its type, and what describes a refusal.
 func PassOn(to, from http.Header) {
-	for _, key := range []string{"Content-Type", types.HeaderRefusal, HeaderNameless} {
+	for _, key := range []string{"Content-Type", protocol.HeaderRefusal, HeaderNameless} {
 		if values := from[key]; values != nil {
 			to[key] = values
 		}
@@ -103,7 +103,7 @@ func Forbid(s ledger.Sentence) error {
 type StatusError struct {
 	Status   int
 	Message  string
-	Kind     types.Kind
+	Kind     protocol.Kind
 	Sentence ledger.Sentence // Message with the owners of what it names; may be nil
 }
 
@@ -117,7 +117,7 @@ func ReadError(resp *http.Response) error {
 	if err != nil || json.Unmarshal(body, &m) != nil || m.Message == "" {
 		m.Message = resp.Status
 	}
-	return &StatusError{Status: resp.StatusCode, Message: m.Message, Kind: types.Kind(resp.Header.Get(types.HeaderRefusal)), Sentence: ReadSentence(resp.Header, m.Message)}
+	return &StatusError{Status: resp.StatusCode, Message: m.Message, Kind: protocol.Kind(resp.Header.Get(protocol.HeaderRefusal)), Sentence: ReadSentence(resp.Header, m.Message)}
 }
 
 // IsEngineError reports whether the error is an engine's answer, rather than a failure on the way to the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // To find out whether its engine can use GPUs, or starts containers at all, a host makes a trial container

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -15,14 +15,14 @@ const minBackup = 10 * time.Minute
 
 // Backup returns how often the container's files are to be copied, or 0.
 func (w *Wish) Backup() (time.Duration, error) {
-	switch text, set := w.Labels[types.LabelBackup]; {
+	switch text, set := w.Labels[protocol.LabelBackup]; {
 	case !set || text == "off":
 		return 0, nil
-	case w.Labels[types.LabelOneOff] == "True": // "compose run" passes on the labels of the service
+	case w.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
 		return 0, nil
 	case w.HostConfig.AutoRemove:
 		return 0, errors.New("a container with --rm can have no backup, because it goes with its files when it ends: leave out one of the two")
-	case w.Labels[types.LabelJobNodes] != "":
+	case w.Labels[protocol.LabelJobNodes] != "":
 		return 0, errors.New("a job on several hosts can have no backup: leave out --backup or --nodes")
 	default:
 		return ParseBackup(text)

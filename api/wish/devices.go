@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"ddocker/api/wire"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // devicesBeside has the fields of a HostConfig by which a container could get a card that the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/sched"
 )
 

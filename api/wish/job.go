@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // jobName matches the name of a job. With an index it is the name of a container.
@@ -19,27 +19,27 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 // Job returns what the labels say about the job of which the container is a member, or nil if it is none.
 func (w *Wish) Job() (*ledger.Job, error) {
-	name, member := w.Labels[types.LabelJob]
+	name, member := w.Labels[protocol.LabelJob]
 	if !member {
-		for _, label := range []string{types.LabelJobAfter, types.LabelJobRetries, types.LabelJobParallel, types.LabelJobNodes} {
+		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobNodes} {
 			if w.Labels[label] != "" {
-				return nil, fmt.Errorf("label %s needs the label %s", label, types.LabelJob)
+				return nil, fmt.Errorf("label %s needs the label %s", label, protocol.LabelJob)
 			}
 		}
 		return nil, nil
 	}
-	job := &ledger.Job{Name: name, Values: w.Labels[types.LabelJobValues]}
+	job := &ledger.Job{Name: name, Values: w.Labels[protocol.LabelJobValues]}
 	if !jobName.MatchString(name) {
 		return nil, fmt.Errorf("%q is not a name for a job: use up to 128 letters, digits and _.-", name)
 	}
-	if len(job.Values) > types.MaxValues || strings.ContainsFunc(job.Values, unicode.IsControl) {
-		return nil, fmt.Errorf("the values of a job must be one line of at most %d bytes", types.MaxValues)
+	if len(job.Values) > protocol.MaxValues || strings.ContainsFunc(job.Values, unicode.IsControl) {
+		return nil, fmt.Errorf("the values of a job must be one line of at most %d bytes", protocol.MaxValues)
 	}
 	var errs [5]error
-	job.Index, errs[0] = w.count(types.LabelJobIndex, types.MaxMembers)
-	job.Retries, errs[1] = w.count(types.LabelJobRetries, types.MaxRetries)
-	job.Parallel, errs[2] = w.count(types.LabelJobParallel, types.MaxMembers)
-	job.After, errs[3] = parseAfter(w.Labels[types.LabelJobAfter])
+	job.Index, errs[0] = w.count(protocol.LabelJobIndex, protocol.MaxMembers)
+	job.Retries, errs[1] = w.count(protocol.LabelJobRetries, protocol.MaxRetries)
+	job.Parallel, errs[2] = w.count(protocol.LabelJobParallel, protocol.MaxMembers)
+	job.After, errs[3] = parseAfter(w.Labels[protocol.LabelJobAfter])
 	job.Gang, errs[4] = w.gang(job)
 	if at := slices.IndexFunc(errs[:], func(err error) bool { return err != nil }); at >= 0 {
 		return nil, errs[at]
@@ -51,14 +51,14 @@ func (w *Wish) Job() (*ledger.Job, error) {
 func (w *Wish) gang(job *ledger.Job) (*ledger.Gang, error) {
 	g := &ledger.Gang{}
 	var errs [3]error
-	g.Size, errs[0] = w.count(types.LabelJobNodes, types.MaxNodes)
-	g.MPI, errs[1] = w.flag(types.LabelJobMPI)
-	g.RDMA, errs[2] = w.flag(types.LabelJobRDMA)
+	g.Size, errs[0] = w.count(protocol.LabelJobNodes, protocol.MaxNodes)
+	g.MPI, errs[1] = w.flag(protocol.LabelJobMPI)
+	g.RDMA, errs[2] = w.flag(protocol.LabelJobRDMA)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil || *g == ledger.Gang{}:
 		return nil, err
 	case job.Index < 1 || job.Index > g.Size || job.Parallel > 0:
-		return nil, fmt.Errorf("a job over several hosts needs the label %s, and %s from 1 to that number; it cannot have %s", types.LabelJobNodes, types.LabelJobIndex, types.LabelJobParallel)
+		return nil, fmt.Errorf("a job over several hosts needs the label %s, and %s from 1 to that number; it cannot have %s", protocol.LabelJobNodes, protocol.LabelJobIndex, protocol.LabelJobParallel)
 	}
 	return g, nil
 }
@@ -75,8 +75,8 @@ func (w *Wish) count(label string, most int) (int, error) {
 
 func parseAfter(text string) (after []ledger.Dependency, err error) {
 	names := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	if slices.Sort(names); len(names) > types.MaxAfter {
-		return nil, fmt.Errorf("a job can run after at most %d others", types.MaxAfter)
+	if slices.Sort(names); len(names) > protocol.MaxAfter {
+		return nil, fmt.Errorf("a job can run after at most %d others", protocol.MaxAfter)
 	}
 	for _, name := range slices.Compact(names) {
 		if !jobName.MatchString(name) {

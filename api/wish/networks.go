@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // spreadOptions are the options of a bridge that mean the same on several hosts.
@@ -43,10 +43,10 @@ func Subnets(description []byte) ([]ledger.Subnet, ledger.Confinement, error) {
 	if err := json.Unmarshal(description, &w); err != nil {
 		return nil, ledger.ConfinedDriver, nil
 	}
-	if word, set := w.Labels[types.LabelSpread]; set {
+	if word, set := w.Labels[protocol.LabelSpread]; set {
 		spread, err := strconv.ParseBool(strings.ToLower(word))
 		if err != nil {
-			return nil, "", fmt.Errorf("invalid label %s=%q: it must be true or false", types.LabelSpread, word)
+			return nil, "", fmt.Errorf("invalid label %s=%q: it must be true or false", protocol.LabelSpread, word)
 		}
 		if !spread {
 			return nil, ledger.ConfinedLabel, nil

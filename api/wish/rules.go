@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // Labels with rules in the format of the old Docker Swarm: JSON lists. The environment may have
@@ -136,9 +136,9 @@ func labelRules(labels map[string]string, label string) (texts []string, err err
 // "gpu*" in "ddocker.node=gpu*", "ddocker.node==~gpu1" and "ddocker.node!=gpu1".
 func nodeRules(labels map[string]string) (rules []Rule, err error) {
 	for _, not := range []bool{false, true} {
-		key, operator := types.LabelNode, "=="
+		key, operator := protocol.LabelNode, "=="
 		if not {
-			key, operator = types.LabelNode+"!", "!="
+			key, operator = protocol.LabelNode+"!", "!="
 		}
 		value, given := labels[key]
 		if !given || value == "" {

@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"strings"
 
-	"ddocker/api/types"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // CheckSecrets refuses a label of secrets that has more than names. Every user can read labels, so the
 // error does not repeat it.
 func (w *Wish) CheckSecrets() error {
-	label := w.Labels[types.LabelSecrets]
+	label := w.Labels[protocol.LabelSecrets]
 	if strings.ContainsAny(label, `=;"'[]`) || len(engine.SecretNames(label)) > engine.MaxSecrets {
-		return fmt.Errorf("label %s takes only names of variables, at most %d, such as HF_TOKEN,WANDB_API_KEY: give their values with -e", types.LabelSecrets, engine.MaxSecrets)
+		return fmt.Errorf("label %s takes only names of variables, at most %d, such as HF_TOKEN,WANDB_API_KEY: give their values with -e", protocol.LabelSecrets, engine.MaxSecrets)
 	}
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"ddocker/api/wire"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // SizeSharedMemory gives /dev/shm half of the container's memory unless the body

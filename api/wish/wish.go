@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/api/wire"
-	"ddocker/engine"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -111,7 +111,7 @@ func (w *Wish) KeptLabels() map[string]string {
 // Request turns the wish into what a host must have, and returns the name of the instance type.
 // What the body asks for takes precedence over the type.
 func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, err error) {
-	if name, ok := w.Labels[types.LabelType]; ok {
+	if name, ok := w.Labels[protocol.LabelType]; ok {
 		t, err := s.Type(name)
 		if err != nil {
 			return "", r, err
@@ -146,13 +146,13 @@ func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, e
 // Patience returns what the labels say about the line: whether the container waits for room, how
 // long it needs, and whether it makes way.
 func (w *Wish) Patience() (wait bool, need time.Duration, spare bool, err error) {
-	if wait, err = w.flag(types.LabelWait); err != nil {
+	if wait, err = w.flag(protocol.LabelWait); err != nil {
 		return
 	}
-	if spare, err = w.flag(types.LabelSpare); err != nil {
+	if spare, err = w.flag(protocol.LabelSpare); err != nil {
 		return
 	}
-	if text := w.Labels[types.LabelTime]; text != "" {
+	if text := w.Labels[protocol.LabelTime]; text != "" {
 		need, err = ParseTime(text)
 	}
 	return wait, need, spare, err
@@ -201,9 +201,9 @@ func (w *Wish) Ports() ([]sched.PortWish, error) {
 			return nil, err
 		}
 	}
-	more, err := strconv.ParseUint("0"+w.Labels[types.LabelPorts], 10, 16)
-	if err != nil || more > types.MaxPorts {
-		return nil, fmt.Errorf("%q is not a number of ports from 0 to %d", w.Labels[types.LabelPorts], types.MaxPorts)
+	more, err := strconv.ParseUint("0"+w.Labels[protocol.LabelPorts], 10, 16)
+	if err != nil || more > protocol.MaxPorts {
+		return nil, fmt.Errorf("%q is not a number of ports from 0 to %d", w.Labels[protocol.LabelPorts], protocol.MaxPorts)
 	}
 	for range more {
 		wishes = append(wishes, sched.PortWish{Proto: "tcp"})

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // Row is one row as templates and --format json see it: first in words, then in numbers.
@@ -23,7 +23,7 @@ type Row struct {
 }
 
 // Table returns the rows.
-func Table(a *types.Usage, groups []string) (rows []Row) {
+func Table(a *protocol.Usage, groups []string) (rows []Row) {
 	for _, r := range a.Rows {
 		row := Row{
 			r.User, r.Model, r.Host, r.Day,

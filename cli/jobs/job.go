@@ -5,13 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // ExitCode returns 0 if all members are done. Otherwise it is the code of the first one that has failed, or 1.
-func ExitCode(j *types.Job) int {
+func ExitCode(j *protocol.Job) int {
 	for _, m := range j.Members {
-		if m.State == types.JobFailed && m.ExitCode != nil && *m.ExitCode > 0 && *m.ExitCode < 256 {
+		if m.State == protocol.JobFailed && m.ExitCode != nil && *m.ExitCode > 0 && *m.ExitCode < 256 {
 			return *m.ExitCode
 		}
 	}
@@ -22,14 +22,14 @@ func ExitCode(j *types.Job) int {
 }
 
 // DescribeEnd says how a job has ended, such as "lr: 5 done, 1 failed (lr-4: out of memory)".
-func DescribeEnd(j *types.Job) string {
+func DescribeEnd(j *protocol.Job) string {
 	if j.FailedFirst != "" {
 		return j.Name + ": " + j.Note
 	}
 	var parts []string
 	for i, n := range []int{j.Done, j.Failed, j.Stopped} {
 		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", []types.JobState{types.JobDone, types.JobFailed, types.JobStopped}[i]))
+			parts = append(parts, fmt.Sprint(n, " ", []protocol.JobState{protocol.JobDone, protocol.JobFailed, protocol.JobStopped}[i]))
 		}
 	}
 	text := j.Name + ": " + strings.Join(parts, ", ")
@@ -42,7 +42,7 @@ func DescribeEnd(j *types.Job) string {
 // ChooseName returns the name for a job of this size that its user has not named: base, base.2 and so on. Base must
 // stand for all that is submitted, so a job of such a name that lacks members was interrupted, and is continued,
 // unless it is another user's.
-func ChooseName(base string, size int, known []types.Job) string {
+func ChooseName(base string, size int, known []protocol.Job) string {
 	sizes := make(map[string]int, len(known))
 	for i := range known {
 		if sizes[known[i].Name] = known[i].Size(); known[i].IsForeign() {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // Point is one combination of the values of a sweep.
@@ -29,7 +29,7 @@ var (
 	wholeRange = regexp.MustCompile(`^(-?\d{1,15})\.\.(-?\d{1,15})(?:\.\.0*([1-9]\d{0,14}))?$`)
 	anyRange   = regexp.MustCompile(`^-?\d[\d.eE+-]*\.\.[\d.eE+-]*$`)
 
-	errTooMany = fmt.Errorf("a job has at most %d members: split the sweep into several jobs", types.MaxMembers)
+	errTooMany = fmt.Errorf("a job has at most %d members: split the sweep into several jobs", protocol.MaxMembers)
 )
 
 // Expand returns all combinations of the arguments of --each, such as "lr=1e-3,3e-4" and "seed=1..3". The values of the
@@ -45,7 +45,7 @@ func Expand(arguments []string) ([]Point, error) {
 			return nil, fmt.Errorf("--each %s is given twice: list all its values in one", name)
 		}
 		values, err := parseValues(list)
-		if err == nil && len(values)*len(points) > types.MaxMembers {
+		if err == nil && len(values)*len(points) > protocol.MaxMembers {
 			err = errTooMany
 		}
 		if err != nil {
@@ -59,8 +59,8 @@ func Expand(arguments []string) ([]Point, error) {
 		}
 		points = next
 	}
-	if slices.ContainsFunc(points, func(p Point) bool { return len(p.String()) > types.MaxValues }) {
-		return nil, fmt.Errorf("--each: the values of one member have more than %d bytes: put them into files, and list the files' names", types.MaxValues)
+	if slices.ContainsFunc(points, func(p Point) bool { return len(p.String()) > protocol.MaxValues }) {
+		return nil, fmt.Errorf("--each: the values of one member have more than %d bytes: put them into files, and list the files' names", protocol.MaxValues)
 	}
 	return points, nil
 }
@@ -89,7 +89,7 @@ func parseValues(list string) (values []string, err error) {
 		default:
 			values = append(values, item)
 		}
-		if len(values) > types.MaxMembers {
+		if len(values) > protocol.MaxMembers {
 			return nil, errTooMany
 		}
 	}
@@ -115,13 +115,13 @@ func appendRange(values []string, first, last, by string) []string {
 	if len(first) > 1 && first[0] == '0' || len(last) > 1 && last[0] == '0' {
 		width = max(len(first), len(last))
 	}
-	for n := from; min(from, to) <= n && n <= max(from, to) && len(values) <= types.MaxMembers; n += step {
+	for n := from; min(from, to) <= n && n <= max(from, to) && len(values) <= protocol.MaxMembers; n += step {
 		values = append(values, fmt.Sprintf("%0*d", width, n))
 	}
 	return values
 }
 
-// String returns the values as types.LabelJobValues has them: "lr=1e-3 seed=1".
+// String returns the values as protocol.LabelJobValues has them: "lr=1e-3 seed=1".
 func (p Point) String() string {
 	pairs := make([]string, len(p.Names))
 	for i, value := range p.Values {

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestASweepHasAllCombinations(t *testing.T) {
@@ -31,7 +31,7 @@ func TestASweepHasAllCombinations(t *testing.T) {
 			t.Errorf("%s: %q, %v", arguments, got, err)
 		}
 	}
-	if points, err := Expand([]string{"a=1..100", "b=1..5"}); len(points) != types.MaxMembers {
+	if points, err := Expand([]string{"a=1..100", "b=1..5"}); len(points) != protocol.MaxMembers {
 		t.Errorf("%d points, %v", len(points), err)
 	}
 }
@@ -43,7 +43,7 @@ func TestWrongSweepsAreRefused(t *testing.T) {
 		"a=[2,4],[4,8]": "double quotes", "a=f(1, 2)": "double quotes",
 		"a=0.1..0.5": "no range", "a=1..": "no range", "a=1..5..0": "no range", "a=1..99999999999999999999": "no range",
 		"a=0..500": "at most 500", "a=1..999999999999": "at most 500", "a=1..100;b=1..6": "at most 500",
-		"a=" + strings.Repeat("x", types.MaxValues): "more than 1024 bytes",
+		"a=" + strings.Repeat("x", protocol.MaxValues): "more than 1024 bytes",
 	} {
 		if _, err := Expand(strings.Split(arguments, ";")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v", arguments, err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -26,7 +26,7 @@ type Progress struct {
 	bytes    int64
 	runs     bool
 
-	stage  types.MoveStage // of the last line
+	stage  protocol.MoveStage // of the last line
 	shown  time.Time
 	silent time.Time // since when it waits for hosts; zero if it does not
 }
@@ -34,11 +34,11 @@ type Progress struct {
 // NewProgress returns a Progress for the container with this name. Bytes are those of the plan, or 0, and runs says that the
 // container will be stopped.
 func NewProgress(out io.Writer, terminal bool, name string, bytes int64, runs bool) *Progress {
-	return &Progress{out: out, terminal: terminal, name: name, bytes: bytes, runs: runs, stage: types.MoveCopying}
+	return &Progress{out: out, terminal: terminal, name: name, bytes: bytes, runs: runs, stage: protocol.MoveCopying}
 }
 
 // Show shows the move as it is now.
-func (p *Progress) Show(m *types.Move, now time.Time) {
+func (p *Progress) Show(m *protocol.Move, now time.Time) {
 	if p.bytes = cmp.Or(m.Bytes, p.bytes); p.shown.IsZero() {
 		p.shown = now
 	}
@@ -51,17 +51,17 @@ func (p *Progress) Show(m *types.Move, now time.Time) {
 	switch {
 	case len(m.Silent) > 0:
 		words, done = DescribeSilence(m), 0
-	case m.Stage == types.MoveCopying && m.Received == 0:
+	case m.Stage == protocol.MoveCopying && m.Received == 0:
 		words, done = "waiting for "+m.To+", which first gets what it lacks of the image", 0
-	case m.Stage == types.MoveCopying && m.Received > p.bytes:
+	case m.Stage == protocol.MoveCopying && m.Received > p.bytes:
 		words = FormatSize(m.Received) + ", with what has changed meanwhile"
-	case m.Stage == types.MoveCopying:
+	case m.Stage == protocol.MoveCopying:
 		words, done = FormatSize(m.Received)+"/"+FormatSize(p.bytes), m.Received
-	case m.Stage == types.MoveSwitching && p.runs:
+	case m.Stage == protocol.MoveSwitching && p.runs:
 		words = "stopping for the last bytes"
-	case m.Stage == types.MoveSwitching:
+	case m.Stage == protocol.MoveSwitching:
 		words = "making it on " + m.To
-	case m.Stage == types.MoveStarting:
+	case m.Stage == protocol.MoveStarting:
 		words = "starting on " + m.Host
 	default:
 		return

@@ -8,14 +8,14 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // FormatSize writes bytes as Docker's lists do.
 func FormatSize(bytes int64) string { return units.HumanSizeWithPrecision(float64(bytes), 3) }
 
 // DescribePlan returns the lines that say what travels, and what happens to the container's programs.
-func DescribePlan(p *types.MovePlan, dry bool) []string {
+func DescribePlan(p *protocol.MovePlan, dry bool) []string {
 	if p.Stays {
 		return []string{fmt.Sprintf("%s is on %s already, as you ask: nothing to move", p.Name, p.From)}
 	}
@@ -48,7 +48,7 @@ func ShortenVolume(name string) string {
 	return name
 }
 
-func describeLoad(p *types.MovePlan) string {
+func describeLoad(p *protocol.MovePlan) string {
 	words := FormatSize(p.Bytes) + " of its own"
 	var names []string
 	for _, name := range p.Volumes {
@@ -71,7 +71,7 @@ func pluralize(noun string, n int) string {
 }
 
 // DescribeUnderWay introduces a move that another command has begun.
-func DescribeUnderWay(name string, m *types.Move) string {
+func DescribeUnderWay(name string, m *protocol.Move) string {
 	by := ""
 	if m.By != "" {
 		by = ", as " + m.By + " has asked"
@@ -87,7 +87,7 @@ func DescribeUnderWay(name string, m *types.Move) string {
 }
 
 // DescribeSilence names the hosts that a move waits for. There must be one.
-func DescribeSilence(m *types.Move) string {
+func DescribeSilence(m *protocol.Move) string {
 	if len(m.Silent) == 1 {
 		return "waiting for " + m.Silent[0] + ", which does not answer"
 	}
@@ -95,7 +95,7 @@ func DescribeSilence(m *types.Move) string {
 }
 
 // DescribePlace says where a container is, whether it runs, and on which GPUs.
-func DescribePlace(name string, m *types.Move) string {
+func DescribePlace(name string, m *protocol.Move) string {
 	switch {
 	case m.Waits:
 		return name + " waits for room on " + m.Host
@@ -114,7 +114,7 @@ func DescribePlace(name string, m *types.Move) string {
 }
 
 // DescribeArrival is the last line of a move that is done. Pause is 0 if it is not known.
-func DescribeArrival(name string, m *types.Move, pause time.Duration) string {
+func DescribeArrival(name string, m *protocol.Move, pause time.Duration) string {
 	switch place := DescribePlace(name, m); {
 	case m.Runs && pause > 0:
 		return fmt.Sprintf("%s, after a pause of %v", place, max(pause.Round(time.Second/10), time.Second/10))
@@ -126,9 +126,9 @@ func DescribeArrival(name string, m *types.Move, pause time.Duration) string {
 }
 
 // DescribeFailure says why a move that has ended is no success. It is empty for one that is.
-func DescribeFailure(name string, m *types.Move) string {
+func DescribeFailure(name string, m *protocol.Move) string {
 	switch {
-	case m.Stage == types.MoveFailed:
+	case m.Stage == protocol.MoveFailed:
 		return fmt.Sprintf("%s was not moved: %s. %s%s", name, m.Why, DescribePlace(name, m), describeUnstarted(name, m))
 	case m.Unstarted != "":
 		return fmt.Sprintf("%s has arrived on %s with its files%s", name, m.Host, describeUnstarted(name, m))
@@ -136,21 +136,21 @@ func DescribeFailure(name string, m *types.Move) string {
 	return ""
 }
 
-func describeUnstarted(name string, m *types.Move) string {
+func describeUnstarted(name string, m *protocol.Move) string {
 	switch {
 	case m.Unstarted == "":
 		return ""
 	case m.Waits:
 		return ", but has not started yet: " + m.Unstarted
-	case m.Stage == types.MoveDone && m.From != m.To:
+	case m.Stage == protocol.MoveDone && m.From != m.To:
 		return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again, "ddocker move --start %[2]s %s" takes it back`, m.Unstarted, name, m.From)
 	}
 	return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again`, m.Unstarted, name)
 }
 
 // DescribeCancelled says what has become of a move that was to be cancelled.
-func DescribeCancelled(name string, m *types.Move) string {
-	if m.Stage == types.MoveFailed {
+func DescribeCancelled(name string, m *protocol.Move) string {
+	if m.Stage == protocol.MoveFailed {
 		return "The move is cancelled: " + DescribePlace(name, m) + describeUnstarted(name, m)
 	}
 	if len(m.Silent) > 0 {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // clientFiles is the kind of the clients that is no package.
@@ -86,7 +86,7 @@ func (r *run) planClients() (warnings []string) {
 	}
 	for _, obstacle := range slices.Compact(slices.Sorted(slices.Values(obstacles))) {
 		warnings = append(warnings, fmt.Sprintf("No clients for laptops of version %s are at hand for %s. The cluster works without them. To put them into %s: %s.",
-			r.release.version, names(without[obstacle]), types.ClientsDir, obstacle))
+			r.release.version, names(without[obstacle]), protocol.ClientsDir, obstacle))
 	}
 	return warnings
 }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // ListenTime is how long a new host waits for the knocks of another.
@@ -56,7 +56,7 @@ func (r *run) adviseOnNetworks(ctx context.Context) {
 	}
 	var advice []string // each is said once
 	for line := range strings.Lines(said) {
-		var c types.Complaint
+		var c protocol.Complaint
 		text, ok := strings.CutPrefix(line, "finding=")
 		if !ok || json.Unmarshal([]byte(text), &c) != nil || c.Check != "relay-ports" && !strings.HasPrefix(c.Check, "network-") {
 			continue

@@ -19,7 +19,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 	"github.com/klauspost/compress/gzip"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // bareProgram is the kind of installation that is no package.
@@ -55,7 +55,7 @@ func readRelease(o Options) (*release, error) {
 	}
 	r.archives = map[string]func() ([]byte, error){r.arch + "." + bareProgram: archive(self, o.Packaging)}
 	path, _ := os.Executable() // without it, only the installed clients are found
-	r.clients = findClients(o, filepath.Join(filepath.Dir(path), "clients"), types.ClientsDir)
+	r.clients = findClients(o, filepath.Join(filepath.Dir(path), "clients"), protocol.ClientsDir)
 	if o.Packages == "" {
 		return r, nil
 	}

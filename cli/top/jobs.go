@@ -7,22 +7,22 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // openJob is the job whose members are shown in place of a list.
 type openJob struct {
 	name    string
-	members []types.Member
+	members []protocol.Member
 	stale   error // why members are not the latest
 	place   place
 	filter  []rune // of the list, which gets it back
 }
 
 // mergeJobs returns all jobs by name, given those of the picture before.
-func (p *Picture) mergeJobs(old map[string]types.Job) map[string]types.Job {
-	all := map[string]types.Job{}
+func (p *Picture) mergeJobs(old map[string]protocol.Job) map[string]protocol.Job {
+	all := map[string]protocol.Job{}
 	if p.JobsPartial {
 		maps.Copy(all, old)
 	}
@@ -38,7 +38,7 @@ func jobCell(name string, members int) cell {
 }
 
 // jobRow stands for all members of a job in the list of containers.
-func jobRow(j *types.Job, note string) []cell {
+func jobRow(j *protocol.Job, note string) []cell {
 	state := "done"
 	switch {
 	case j.Runs > 0:
@@ -58,7 +58,7 @@ func jobRow(j *types.Job, note string) []cell {
 }
 
 // describeProgress returns a text such as "2 waiting, 5 done, 1 failed (lr-4: out of memory)".
-func describeProgress(j *types.Job) string {
+func describeProgress(j *protocol.Job) string {
 	var parts []string
 	for i, n := range []int{j.Waits, j.Runs, j.Done, j.Failed, j.Stopped} {
 		if n > 0 {
@@ -74,7 +74,7 @@ func describeProgress(j *types.Job) string {
 
 func (o *openJob) table() table {
 	return table{o.name, strings.Split("NAME,STATE,HOST,TIME,VALUES,NOTE", ","), func(p *Picture, _ []rune) (rows [][]cell) {
-		placed := map[string]*types.Standing{} // the picture knows more about those that run, and sooner
+		placed := map[string]*protocol.Standing{} // the picture knows more about those that run, and sooner
 		for _, h := range p.Hosts {
 			for _, c := range h.Containers {
 				if c.Job == o.name {
@@ -87,7 +87,7 @@ func (o *openJob) table() table {
 				m.Standing = s
 			}
 			took, note := word(""), m.Why
-			if m.State != types.JobWaits && !m.Started.IsZero() {
+			if m.State != protocol.JobWaits && !m.Started.IsZero() {
 				d := max(0, cmp.Or(m.Ended, p.Time).Sub(m.Started)).Round(time.Second)
 				took = cell{text: d.String(), rank: -d.Seconds()}
 			}

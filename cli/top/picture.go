@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // Picture is the state of the cluster that is shown.
 type Picture struct {
-	types.Now
-	jobs map[string]types.Job // all of them, by name; set by after
+	protocol.Now
+	jobs map[string]protocol.Job // all of them, by name; set by after
 }
 
 // after returns the whole picture, given the one before: a partial answer has only what changed.
@@ -25,7 +25,7 @@ func (p Picture) after(old Picture) Picture {
 	if p.Line == nil {
 		p.Line = old.Line
 	}
-	changed := map[string]types.NowHost{}
+	changed := map[string]protocol.NowHost{}
 	for _, h := range p.Hosts {
 		changed[h.Name] = h
 	}
@@ -39,14 +39,14 @@ func (p Picture) after(old Picture) Picture {
 }
 
 // stateOn returns the card's state, or its host's if only that keeps it from being had.
-func stateOn(c *types.NowCard, h *types.NowHost) string {
-	if c.State == types.CardFree && h.State != "alive" {
+func stateOn(c *protocol.NowCard, h *protocol.NowHost) string {
+	if c.State == protocol.CardFree && h.State != "alive" {
 		return h.State
 	}
 	return c.State
 }
 
-func shortModel(c *types.NowCard) string {
+func shortModel(c *protocol.NowCard) string {
 	return strings.TrimPrefix(strings.TrimPrefix(c.Model, "NVIDIA "), "GeForce ")
 }
 
@@ -67,7 +67,7 @@ func (p *Picture) free() string {
 		}
 		for _, c := range h.Cards {
 			n := cards[shortModel(&c)]
-			if stateOn(&c, &h) == types.CardFree {
+			if stateOn(&c, &h) == protocol.CardFree {
 				n++
 			}
 			cards[shortModel(&c)] = n
@@ -91,7 +91,7 @@ func (p *Picture) turn() string {
 		all += max(1, w.Count)
 	}
 	text := count(all, "container")
-	if at := slices.IndexFunc(p.Line, func(w types.Waiting) bool { return w.User == p.User }); at >= 0 {
+	if at := slices.IndexFunc(p.Line, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
 		text += fmt.Sprintf("; your %s is number %d", p.Line[at].Name, cmp.Or(p.Line[at].Place, at+1))
 		if room := p.Line[at].Room; room != nil {
 			text += ", room " + p.room(room).text

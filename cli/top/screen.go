@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 const (
@@ -32,7 +32,7 @@ type Screen struct {
 	// Fetch returns what has changed since the picture with that stamp, or everything for "".
 	Fetch func(ctx context.Context, since string) (Picture, error)
 	// FetchJob returns a job with its members.
-	FetchJob func(ctx context.Context, name string) (types.Job, error)
+	FetchJob func(ctx context.Context, name string) (protocol.Job, error)
 }
 
 // Print writes one picture with all its tables, as plain text and uncut.
@@ -136,7 +136,7 @@ type answer struct {
 }
 
 type membersAnswer struct {
-	members []types.Member
+	members []protocol.Member
 	err     error
 }
 

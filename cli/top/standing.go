@@ -7,16 +7,16 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // rankUrgency returns a number that is the higher the closer a container is to making way. S may be nil.
-func rankUrgency(s *types.Standing) int {
+func rankUrgency(s *protocol.Standing) int {
 	switch {
 	case s == nil:
 		return 0
-	case s.Stop != nil && s.Stop.Stage != types.StopStopped:
+	case s.Stop != nil && s.Stop.Stage != protocol.StopStopped:
 		return 5
 	case len(s.Reasons) > 0:
 		return 4
@@ -29,8 +29,8 @@ func rankUrgency(s *types.Standing) int {
 }
 
 // findStanding returns that of a host's container, or nil.
-func findStanding(h *types.NowHost, name string) *types.Standing {
-	if at := slices.IndexFunc(h.Containers, func(c types.NowContainer) bool { return c.Name == name }); at >= 0 {
+func findStanding(h *protocol.NowHost, name string) *protocol.Standing {
+	if at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == name }); at >= 0 {
 		return h.Containers[at].Standing
 	}
 	return nil
@@ -38,7 +38,7 @@ func findStanding(h *types.NowHost, name string) *types.Standing {
 
 // noteJobs returns, by the names of jobs, the note of the member that is closest to making way.
 func (p *Picture) noteJobs() map[string]string {
-	closest := map[string]types.NowContainer{}
+	closest := map[string]protocol.NowContainer{}
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
 			if c.Job != "" && rankUrgency(c.Standing) > rankUrgency(closest[c.Job].Standing) {
@@ -49,8 +49,8 @@ func (p *Picture) noteJobs() map[string]string {
 	notes := map[string]string{}
 	for name, j := range p.jobs {
 		c := closest[name]
-		if s := (&types.Standing{Stop: j.Stop}); rankUrgency(s) > rankUrgency(c.Standing) { // the picture lacks members that wait
-			c = types.NowContainer{Name: j.StopOf, Standing: s}
+		if s := (&protocol.Standing{Stop: j.Stop}); rankUrgency(s) > rankUrgency(c.Standing) { // the picture lacks members that wait
+			c = protocol.NowContainer{Name: j.StopOf, Standing: s}
 		}
 		if notes[name] = turns.Note(c.Standing, p.Time); notes[name] != "" && j.Nodes == 0 && j.Size() > 1 {
 			notes[name] = c.Name + " " + notes[name]
@@ -61,10 +61,10 @@ func (p *Picture) noteJobs() map[string]string {
 
 // warnOfStops says which of the user's containers stops next and what helps, or returns "".
 func (p *Picture) warnOfStops() string {
-	stops := map[string]*types.Stop{}
+	stops := map[string]*protocol.Stop{}
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
-			if s := c.Standing; c.Owner != p.User || s == nil || s.Stop == nil || s.Stop.Stage == types.StopStopped {
+			if s := c.Standing; c.Owner != p.User || s == nil || s.Stop == nil || s.Stop.Stage == protocol.StopStopped {
 				continue
 			}
 			if p.jobs[c.Job].Nodes > 0 {
@@ -81,7 +81,7 @@ func (p *Picture) warnOfStops() string {
 	})
 	next := stops[name]
 	text := name + " " + turns.DescribeStop(next, p.Time)
-	if next.Stage == types.StopNoticed && turns.NeedsNotice(next.Reason) {
+	if next.Stage == protocol.StopNoticed && turns.NeedsNotice(next.Reason) {
 		text += fmt.Sprintf(`; "ddocker keep %s" keeps it`, name)
 	}
 	if len(stops) > 1 {

@@ -5,29 +5,29 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestEveryListShowsWhoMakesWay(t *testing.T) {
 	at := func(hour, minute int) time.Time { return time.Date(2026, 1, 1, hour, minute, 0, 0, time.Local) }
-	noticed := &types.Stop{Stage: types.StopNoticed, Reason: types.ReasonAsleep, At: at(12, 15), For: "\033[2J", User: "bob"}
-	stopped := &types.Stop{Stage: types.StopStopped, Reason: types.ReasonShare, At: at(11, 0)}
-	p := Picture{Now: types.Now{
+	noticed := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: at(12, 15), For: "\033[2J", User: "bob"}
+	stopped := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: at(11, 0)}
+	p := Picture{Now: protocol.Now{
 		Time: at(12, 0), User: "alice",
-		Line: []types.Waiting{
-			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{At: at(12, 15), Leaving: []types.Leaver{{Name: "nb", User: "alice"}}}},
-			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &types.Prospect{Beyond: true}},
+		Line: []protocol.Waiting{
+			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{At: at(12, 15), Leaving: []protocol.Leaver{{Name: "nb", User: "alice"}}}},
+			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{Beyond: true}},
 		},
-		Jobs: []types.Job{{Name: "lr", Runs: 2, Stop: stopped, StopOf: "lr-3"}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
-		Hosts: []types.NowHost{{
+		Jobs: []protocol.Job{{Name: "lr", Runs: 2, Stop: stopped, StopOf: "lr-3"}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
+		Hosts: []protocol.NowHost{{
 			Name:  "h",
-			Cards: []types.NowCard{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
-			Containers: []types.NowContainer{
-				{Name: "nb", Owner: "alice", Status: "Up", Standing: &types.Standing{AsleepSince: at(9, 30), Stop: noticed}},
-				{Name: "long", Owner: "alice", Standing: &types.Standing{Kept: 2, OverAt: at(20, 0)}},
-				{Name: "old", Owner: "alice", Standing: &types.Standing{Stop: stopped}},
-				{Name: "lr-1", Job: "lr", Standing: &types.Standing{Kept: 1}},
-				{Name: "lr-2", Job: "lr", Standing: &types.Standing{Reasons: []types.Reason{types.ReasonTime}}},
+			Cards: []protocol.NowCard{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
+			Containers: []protocol.NowContainer{
+				{Name: "nb", Owner: "alice", Status: "Up", Standing: &protocol.Standing{AsleepSince: at(9, 30), Stop: noticed}},
+				{Name: "long", Owner: "alice", Standing: &protocol.Standing{Kept: 2, OverAt: at(20, 0)}},
+				{Name: "old", Owner: "alice", Standing: &protocol.Standing{Stop: stopped}},
+				{Name: "lr-1", Job: "lr", Standing: &protocol.Standing{Kept: 1}},
+				{Name: "lr-2", Job: "lr", Standing: &protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonTime}}},
 			},
 		}},
 	}}
@@ -35,7 +35,7 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 	if err := (&Screen{Out: &out}).Print(p); err != nil {
 		t.Fatal(err)
 	}
-	v := &view{picture: p.after(Picture{}), open: &openJob{name: "lr", members: []types.Member{{Name: "lr-2"}, {Name: "lr-3", Standing: &types.Standing{Stop: stopped}}}}}
+	v := &view{picture: p.after(Picture{}), open: &openJob{name: "lr", members: []protocol.Member{{Name: "lr-2"}, {Name: "lr-3", Standing: &protocol.Standing{Stop: stopped}}}}}
 	lines := map[string]bool{}
 	for _, line := range append(strings.Split(out.String(), "\n"), v.frame(24, 200)...) {
 		lines[strings.Join(strings.Fields(strings.ReplaceAll(line, " - ", " ")), " ")] = true

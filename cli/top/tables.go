@@ -10,8 +10,8 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/api/types"
 	"ddocker/cli/turns"
+	"ddocker/protocol"
 )
 
 // table is one of the lists between which the user switches.
@@ -101,7 +101,7 @@ func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 	for _, h := range p.Hosts {
 		free := 0.0
 		for _, c := range h.Cards {
-			if stateOn(&c, &h) == types.CardFree {
+			if stateOn(&c, &h) == protocol.CardFree {
 				free++
 			}
 		}

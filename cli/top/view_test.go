@@ -8,7 +8,7 @@ import (
 	"github.com/mattn/go-runewidth"
 	"pgregory.net/rapid"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestAFrameFitsWhateverIsTypedOrNamed(t *testing.T) {
@@ -16,12 +16,12 @@ func TestAFrameFitsWhateverIsTypedOrNamed(t *testing.T) {
 	names := rapid.StringOfN(rapid.RuneFrom([]rune("a1 界é\033\n\u009b")), 0, 60, -1)
 	rapid.Check(t, func(t *rapid.T) {
 		v := &view{unicode: rapid.Bool().Draw(t, "unicode")}
-		var members []types.Member
+		var members []protocol.Member
 		for _, name := range rapid.SliceOfN(names, 0, 8).Draw(t, "names") {
-			v.picture.Line = append(v.picture.Line, types.Waiting{Name: name, Why: name})
-			v.picture.Hosts = append(v.picture.Hosts, types.NowHost{Name: name, Cards: []types.NowCard{{CardReading: types.CardReading{Model: name, Hour: []byte(name)}}}, Containers: []types.NowContainer{{Image: name}}})
-			v.picture.Jobs = append(v.picture.Jobs, types.Job{Name: name, Runs: 1, Note: name})
-			members = append(members, types.Member{Name: name, Values: name})
+			v.picture.Line = append(v.picture.Line, protocol.Waiting{Name: name, Why: name})
+			v.picture.Hosts = append(v.picture.Hosts, protocol.NowHost{Name: name, Cards: []protocol.NowCard{{CardReading: protocol.CardReading{Model: name, Hour: []byte(name)}}}, Containers: []protocol.NowContainer{{Image: name}}})
+			v.picture.Jobs = append(v.picture.Jobs, protocol.Job{Name: name, Runs: 1, Note: name})
+			members = append(members, protocol.Member{Name: name, Values: name})
 		}
 		v.picture = v.picture.after(Picture{})
 		for _, key := range rapid.SliceOfN(rapid.SampledFrom(keys), 1, 20).Draw(t, "keys") {

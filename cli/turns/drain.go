@@ -3,11 +3,11 @@ package turns
 import (
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // DescribeOrder returns words such as "its containers move, those that run at 18:00".
-func DescribeOrder(o *types.DrainOrder, now time.Time) string {
+func DescribeOrder(o *protocol.DrainOrder, now time.Time) string {
 	switch {
 	case o.Due.IsZero():
 		return "its containers move when they have stopped"
@@ -18,7 +18,7 @@ func DescribeOrder(o *types.DrainOrder, now time.Time) string {
 }
 
 // DescribeEviction returns words such as "moves at 18:00".
-func DescribeEviction(e *types.Eviction, now time.Time) string {
+func DescribeEviction(e *protocol.Eviction, now time.Time) string {
 	switch {
 	case e.Stays:
 		return "cannot move"
@@ -28,7 +28,7 @@ func DescribeEviction(e *types.Eviction, now time.Time) string {
 	return "moves " + formatDue(e.Due, now)
 }
 
-func explainEviction(e *types.Eviction, name string, now time.Time) string {
+func explainEviction(e *protocol.Eviction, name string, now time.Time) string {
 	if e.Due.IsZero() {
 		return `Its host is drained: it moves with its files when it has stopped. Type "ddocker move ` + name + `" to move it now.`
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // shownLeavers is the largest number of containers that are named as making way for one in line.
@@ -33,35 +33,35 @@ func formatDue(at, now time.Time) string {
 }
 
 // DescribeReason returns a reason in the words of a table.
-func DescribeReason(r types.Reason) string {
+func DescribeReason(r protocol.Reason) string {
 	switch r {
-	case types.ReasonShare:
+	case protocol.ReasonShare:
 		return "beyond share"
-	case types.ReasonTime:
+	case protocol.ReasonTime:
 		return "over its time"
 	}
 	return string(r)
 }
 
 // DescribeStop returns words such as "stops at 14:20 for train (alice): asleep".
-func DescribeStop(s *types.Stop, now time.Time) string {
+func DescribeStop(s *protocol.Stop, now time.Time) string {
 	verb := "stops " + formatDue(s.At, now)
 	switch s.Stage {
-	case types.StopStopping:
+	case protocol.StopStopping:
 		verb = "is making way"
-	case types.StopStopped:
+	case protocol.StopStopped:
 		verb = "made way at " + FormatClock(s.At, now)
 	}
 	return fmt.Sprintf("%s for %s: %s", verb, nameWaiter(s), DescribeReason(s.Reason))
 }
 
 // DescribeRecord returns the words of the audit log for the stop of a user's container.
-func DescribeRecord(name, user string, s *types.Stop) string {
+func DescribeRecord(name, user string, s *protocol.Stop) string {
 	return fmt.Sprintf("stop %s for %s: %s", NameContainer(name, user), nameWaiter(s), DescribeReason(s.Reason))
 }
 
 // DescribeJob returns words such as "lr-3 stops at 14:20 for train (alice): asleep", or "" if no member makes way.
-func DescribeJob(j *types.Job, now time.Time) string {
+func DescribeJob(j *protocol.Job, now time.Time) string {
 	switch {
 	case j.Stop == nil:
 		return ""
@@ -71,7 +71,7 @@ func DescribeJob(j *types.Job, now time.Time) string {
 	return j.StopOf + " " + DescribeStop(j.Stop, now)
 }
 
-func nameWaiter(s *types.Stop) string {
+func nameWaiter(s *protocol.Stop) string {
 	if s.For == "" {
 		return "another user"
 	}
@@ -91,7 +91,7 @@ func NameContainer(name, user string) string {
 
 // ListNotes returns what a table notes about a standing, which may be nil: "asleep since 12:00", "kept 2 times" and
 // the like, the most urgent first.
-func ListNotes(s *types.Standing, now time.Time) (notes []string) {
+func ListNotes(s *protocol.Standing, now time.Time) (notes []string) {
 	if s == nil {
 		return nil
 	}
@@ -100,13 +100,13 @@ func ListNotes(s *types.Standing, now time.Time) (notes []string) {
 	}
 	since := " since " + FormatClock(s.AsleepSince, now)
 	switch stop := s.Stop; {
-	case stop != nil && stop.Reason == types.ReasonAsleep && !s.AsleepSince.IsZero():
+	case stop != nil && stop.Reason == protocol.ReasonAsleep && !s.AsleepSince.IsZero():
 		return append(notes, DescribeStop(stop, now)+since)
 	case stop != nil:
 		return append(notes, DescribeStop(stop, now))
 	}
 	for _, r := range s.Reasons {
-		if r != types.ReasonAsleep {
+		if r != protocol.ReasonAsleep {
 			notes = append(notes, DescribeReason(r))
 		}
 	}
@@ -121,24 +121,24 @@ func ListNotes(s *types.Standing, now time.Time) (notes []string) {
 
 // ListTerms is [ListNotes] after what the owner has said: until when the container runs, and that it is spare. It leaves
 // out what the standing says better.
-func ListTerms(until *time.Time, spare bool, s *types.Standing, now time.Time) (notes []string) {
-	var is types.Standing
+func ListTerms(until *time.Time, spare bool, s *protocol.Standing, now time.Time) (notes []string) {
+	var is protocol.Standing
 	if s != nil {
 		is = *s
 	}
-	if until != nil && is.Stop == nil && is.Kept == 0 && !slices.Contains(is.Reasons, types.ReasonTime) {
+	if until != nil && is.Stop == nil && is.Kept == 0 && !slices.Contains(is.Reasons, protocol.ReasonTime) {
 		notes = append(notes, "until "+FormatClock(*until, now))
 	}
-	if spare && is.Stop == nil && !slices.Contains(is.Reasons, types.ReasonSpare) {
+	if spare && is.Stop == nil && !slices.Contains(is.Reasons, protocol.ReasonSpare) {
 		notes = append(notes, "spare")
 	}
 	return append(notes, ListNotes(s, now)...)
 }
 
 // Note returns the notes of [ListNotes] between commas, or "".
-func Note(s *types.Standing, now time.Time) string { return strings.Join(ListNotes(s, now), ", ") }
+func Note(s *protocol.Standing, now time.Time) string { return strings.Join(ListNotes(s, now), ", ") }
 
-func describeKept(s *types.Standing, now time.Time) string {
+func describeKept(s *protocol.Standing, now time.Time) string {
 	words := "kept once"
 	if s.Kept > 1 {
 		words = fmt.Sprintf("kept %d times", s.Kept)
@@ -150,7 +150,7 @@ func describeKept(s *types.Standing, now time.Time) string {
 }
 
 // Explain returns sentences about the standing, which may be nil, of the container or job with this name.
-func Explain(s *types.Standing, name string, now time.Time) string {
+func Explain(s *protocol.Standing, name string, now time.Time) string {
 	if s == nil {
 		return ""
 	}
@@ -171,7 +171,7 @@ func Explain(s *types.Standing, name string, now time.Time) string {
 }
 
 // ExplainOutlook returns those sentences of [Explain] that say whether, and from when, it makes way.
-func ExplainOutlook(s *types.Standing, name string, now time.Time) string {
+func ExplainOutlook(s *protocol.Standing, name string, now time.Time) string {
 	switch {
 	case s.Stop != nil:
 		return explainStop(s.Stop, name, now)
@@ -190,21 +190,23 @@ func ExplainOutlook(s *types.Standing, name string, now time.Time) string {
 }
 
 // NeedsNotice reports whether the owner is asked before a stop for this reason, so that a keep can answer.
-func NeedsNotice(r types.Reason) bool { return r == types.ReasonAsleep || r == types.ReasonTime }
+func NeedsNotice(r protocol.Reason) bool {
+	return r == protocol.ReasonAsleep || r == protocol.ReasonTime
+}
 
-func explainReason(r types.Reason) string {
-	if r == types.ReasonShare {
+func explainReason(r protocol.Reason) string {
+	if r == protocol.ReasonShare {
 		return "beyond its owner's share of GPUs"
 	}
 	return DescribeReason(r)
 }
 
-func explainStop(s *types.Stop, name string, now time.Time) string {
+func explainStop(s *protocol.Stop, name string, now time.Time) string {
 	waiter, reason := nameWaiter(s), explainReason(s.Reason)
 	switch {
-	case s.Stage == types.StopStopped:
+	case s.Stage == protocol.StopStopped:
 		return fmt.Sprintf("It made way at %s for %s: it was %s.", FormatClock(s.At, now), waiter, reason)
-	case s.Stage == types.StopStopping:
+	case s.Stage == protocol.StopStopping:
 		return fmt.Sprintf("It is being stopped for %s: it is %s. Its files stay.", waiter, reason)
 	case NeedsNotice(s.Reason):
 		return fmt.Sprintf(`It stops %s for %s: it is %s. Its files stay, what is only in memory is lost. Type "ddocker keep %s" if you need it.`,
@@ -214,24 +216,24 @@ func explainStop(s *types.Stop, name string, now time.Time) string {
 }
 
 // DescribeExemption says why a container is never stopped, such as "it is a part of a compose project".
-func DescribeExemption(e types.Exemption) string {
+func DescribeExemption(e protocol.Exemption) string {
 	switch e {
-	case types.ExemptNoLimits:
+	case protocol.ExemptNoLimits:
 		return "the cluster has no limits"
-	case types.ExemptOutside:
+	case protocol.ExemptOutside:
 		return "it was made outside the cluster"
-	case types.ExemptAutoRemove:
+	case protocol.ExemptAutoRemove:
 		return "it was made with --rm, so its files would be lost"
-	case types.ExemptCompose:
+	case protocol.ExemptCompose:
 		return "it is a part of a compose project"
-	case types.ExemptSmall:
+	case protocol.ExemptSmall:
 		return "it holds nothing that others need"
 	}
 	return string(e)
 }
 
 // ExplainWait returns why a container in line waits: who makes way for it and when, or else what it lacks and why none does.
-func ExplainWait(w *types.Waiting, now time.Time) string {
+func ExplainWait(w *protocol.Waiting, now time.Time) string {
 	words := DescribeProspect(w.Prospect, now)
 	switch {
 	case words == "":
@@ -243,7 +245,7 @@ func ExplainWait(w *types.Waiting, now time.Time) string {
 }
 
 // DescribeProspect returns words such as "nb (bob) makes way at 14:20", or "" for nil.
-func DescribeProspect(is *types.Prospect, now time.Time) string {
+func DescribeProspect(is *protocol.Prospect, now time.Time) string {
 	if is == nil {
 		return ""
 	}
@@ -263,7 +265,7 @@ func DescribeProspect(is *types.Prospect, now time.Time) string {
 }
 
 // formatLeaving says when the containers of a prospect get their signal, and from then on how long they may take.
-func formatLeaving(is *types.Prospect, now time.Time) string {
+func formatLeaving(is *protocol.Prospect, now time.Time) string {
 	if is.Latest.IsZero() {
 		return formatDue(is.At, now)
 	}
@@ -271,7 +273,7 @@ func formatLeaving(is *types.Prospect, now time.Time) string {
 }
 
 // nameLeavers returns "nb (bob) makes way", or the like for several.
-func nameLeavers(leaving []types.Leaver) string {
+func nameLeavers(leaving []protocol.Leaver) string {
 	var names []string
 	for _, one := range leaving[:min(len(leaving), shownLeavers)] {
 		names = append(names, NameContainer(one.Name, one.User))
@@ -287,7 +289,7 @@ func nameLeavers(leaving []types.Leaver) string {
 }
 
 // ExplainProspect returns sentences about a prospect, which may be nil.
-func ExplainProspect(is *types.Prospect, now time.Time) string {
+func ExplainProspect(is *protocol.Prospect, now time.Time) string {
 	if is == nil {
 		return ""
 	}

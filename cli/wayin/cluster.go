@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/docker/client"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // callTimeout bounds a request that is not a stream.
@@ -43,7 +43,7 @@ func (c Cluster) withOwnerOf(ctx context.Context, container string) Cluster {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if is, err := c.Docker.ContainerInspect(ctx, container); err == nil && is.Config != nil { // otherwise the first way says why
-		c.owner = is.Config.Labels[types.LabelOwner]
+		c.owner = is.Config.Labels[protocol.LabelOwner]
 	}
 	return c
 }
@@ -52,7 +52,7 @@ func (c Cluster) withOwnerOf(ctx context.Context, container string) Cluster {
 func (c Cluster) way(ctx context.Context, container, path string, query url.Values) (Stream, error) {
 	all := url.Values{"owner": {c.owner}}
 	maps.Copy(all, query)
-	return c.Open(ctx, types.FillPath(path, container), all)
+	return c.Open(ctx, protocol.FillPath(path, container), all)
 }
 
 // join copies between the user's side and the container's until both directions have ended, one side

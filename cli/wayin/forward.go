@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 // Mapping is one argument of "ddocker forward".
@@ -43,7 +43,7 @@ func ParseMapping(text string) (Mapping, error) {
 }
 
 // isForJupyter reports whether the port is one of the six by which a notebook's kernel talks with Jupyter.
-func isForJupyter(p types.ListeningPort) bool {
+func isForJupyter(p protocol.ListeningPort) bool {
 	return strings.HasPrefix(p.Program, "ipykernel") && !p.Cell
 }
 
@@ -73,8 +73,8 @@ type forwarder struct {
 	out, news io.Writer
 	find      bool // forward whatever listens
 	open      []*forwarded
-	known     map[int]types.ListeningPort // what last listened on each of these
-	lists     int                         // how many lists of ports have come
+	known     map[int]protocol.ListeningPort // what last listened on each of these
+	lists     int                            // how many lists of ports have come
 	serving   sync.WaitGroup
 
 	mu   sync.Mutex // guards news and said
@@ -87,12 +87,12 @@ type forwarder struct {
 func Forward(ctx context.Context, c Cluster, name string, mappings []Mapping, out, news io.Writer) error {
 	f := &forwarder{
 		Cluster: c.withOwnerOf(ctx, name), name: name, out: out, news: news, find: len(mappings) == 0,
-		known: map[int]types.ListeningPort{}, said: map[string]time.Time{},
+		known: map[int]protocol.ListeningPort{}, said: map[string]time.Time{},
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.serving.Wait()
 	defer cancel()
-	ports, err := f.way(ctx, name, types.PathPorts, nil)
+	ports, err := f.way(ctx, name, protocol.PathPorts, nil)
 	if err != nil {
 		return err
 	}
@@ -119,13 +119,13 @@ func (f *forwarder) follow(ctx context.Context, stream Stream) {
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	for lists := json.NewDecoder(stream); ; {
-		var ports []types.ListeningPort
+		var ports []protocol.ListeningPort
 		if lists.Decode(&ports) != nil {
 			return
 		}
 		f.lists++
 		for _, m := range f.open {
-			if slices.ContainsFunc(ports, func(p types.ListeningPort) bool { return p.Port == m.Port }) {
+			if slices.ContainsFunc(ports, func(p protocol.ListeningPort) bool { return p.Port == m.Port }) {
 				m.alive = f.lists
 			}
 		}
@@ -149,7 +149,7 @@ func (f *forwarder) follow(ctx context.Context, stream Stream) {
 }
 
 // found takes note of a port.
-func (f *forwarder) found(ctx context.Context, p types.ListeningPort) {
+func (f *forwarder) found(ctx context.Context, p protocol.ListeningPort) {
 	open := slices.ContainsFunc(f.open, func(m *forwarded) bool { return m.Port == p.Port })
 	switch {
 	case open:
@@ -190,7 +190,7 @@ func (f *forwarder) makeRoom(port int) bool {
 var notWeb = regexp.MustCompile(`^(postgres|mysqld|mariadbd|mongod|redis-server|valkey-server|memcached|sshd)$`)
 
 // formatAddress returns what the user clicks or copies.
-func formatAddress(p types.ListeningPort, local int) string {
+func formatAddress(p protocol.ListeningPort, local int) string {
 	at := fmt.Sprint("127.0.0.1:", local)
 	switch {
 	case notWeb.MatchString(p.Program):
@@ -234,7 +234,7 @@ func (f *forwarder) reopen(ctx context.Context) (Stream, error) {
 	if is.State == nil || is.State.Status != "running" {
 		return nil, errors.New(`it is not running: see "ddocker ps -a"`)
 	}
-	return f.way(ctx, f.name, types.PathPorts, nil)
+	return f.way(ctx, f.name, protocol.PathPorts, nil)
 }
 
 // listen opens the local port of a mapping, and serves it until ctx ends.
@@ -305,7 +305,7 @@ func (f *forwarder) serve(ctx context.Context, l *net.TCPListener, port int) {
 			continue
 		}
 		f.serving.Go(func() {
-			far, err := f.way(ctx, f.name, types.PathDial, url.Values{"port": {strconv.Itoa(port)}})
+			far, err := f.way(ctx, f.name, protocol.PathDial, url.Values{"port": {strconv.Itoa(port)}})
 			if err == nil {
 				join(ctx, near, far, make(chan struct{}))
 				return

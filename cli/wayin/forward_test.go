@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 func TestParseMapping(t *testing.T) {
@@ -33,13 +33,13 @@ func (*recording) Close() error      { return nil }
 func (*recording) CloseWrite() error { return nil }
 
 // followLists returns what is forwarded after these lists, and the sentences.
-func followLists(t *testing.T, lists ...[]types.ListeningPort) (open []int, news string) {
+func followLists(t *testing.T, lists ...[]protocol.ListeningPort) (open []int, news string) {
 	var stream recording
 	for _, list := range lists {
 		must(t, json.NewEncoder(&stream).Encode(list))
 	}
 	var said strings.Builder
-	f := &forwarder{name: "nb", out: io.Discard, news: &said, find: true, known: map[int]types.ListeningPort{}, said: map[string]time.Time{}}
+	f := &forwarder{name: "nb", out: io.Discard, news: &said, find: true, known: map[int]protocol.ListeningPort{}, said: map[string]time.Time{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	f.follow(ctx, &stream)
 	for _, m := range f.open {
@@ -54,9 +54,9 @@ func followLists(t *testing.T, lists ...[]types.ListeningPort) (open []int, news
 	return open, said.String()
 }
 
-func portsFrom(first, n int) (list []types.ListeningPort) {
+func portsFrom(first, n int) (list []protocol.ListeningPort) {
 	for i := range n {
-		list = append(list, types.ListeningPort{Port: first + i, Program: "ray"})
+		list = append(list, protocol.ListeningPort{Port: first + i, Program: "ray"})
 	}
 	return list
 }
@@ -84,7 +84,7 @@ func TestRandomPortsGiveWayToAChosenOne(t *testing.T) {
 }
 
 func TestAServerInANotebooksCellIsForwarded(t *testing.T) {
-	open, _ := followLists(t, []types.ListeningPort{{Port: 27860, Program: "ipykernel_launcher", Cell: true}, {Port: 29001, Program: "ipykernel_launcher"}})
+	open, _ := followLists(t, []protocol.ListeningPort{{Port: 27860, Program: "ipykernel_launcher", Cell: true}, {Port: 29001, Program: "ipykernel_launcher"}})
 	if !slices.Equal(open, []int{27860}) {
 		t.Error(open)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/shlex"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // wishes is what a client has asked for before it names its command.
@@ -76,7 +76,7 @@ func escapeBytes(text string) string {
 
 // planProgram returns the arguments and the added variables of the exec session for a command, or for the shell if
 // that is empty. Agent is the socket of the user's ssh agent, or "".
-func (w *wishes) planProgram(container string, l types.SessionLogin, agent, command string) (args, env []string, err error) {
+func (w *wishes) planProgram(container string, l protocol.SessionLogin, agent, command string) (args, env []string, err error) {
 	// By DDOCKER_SSH, a new agent finds the sessions that the previous one has left.
 	own := map[string]string{"DDOCKER_SSH": container, "SHELL": l.Shell, "USER": l.Name, "LOGNAME": l.Name, "SSH_AUTH_SOCK": agent}
 	env = slices.Clone(l.Env) // of two settings, the later one counts

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // defaultUser is the name by which ssh asks for the container's own user.
@@ -97,8 +97,8 @@ func newServerConfig(key ssh.Signer) *ssh.ServerConfig {
 }
 
 // login asks the holder about the user. One without a name in the container gets that of its owner.
-func (s *server) login(ctx context.Context, query url.Values) (l types.SessionLogin, err error) {
-	stream, err := s.way(ctx, s.name, types.PathSessionLogin, s.asUser(query))
+func (s *server) login(ctx context.Context, query url.Values) (l protocol.SessionLogin, err error) {
+	stream, err := s.way(ctx, s.name, protocol.PathSessionLogin, s.asUser(query))
 	if err != nil {
 		return l, err
 	}

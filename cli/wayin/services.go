@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // Service is a program that listens in a container.
@@ -43,21 +43,21 @@ func NewServices(ctx context.Context, c Cluster, news io.Writer) *Services {
 // Watch reports what listens in a container, and each change, until the container or ctx ends or report
 // returns false.
 func (s *Services) Watch(ctx context.Context, container string, report func([]Service) bool) error {
-	stream, err := s.cluster.way(ctx, container, types.PathPorts, nil)
+	stream, err := s.cluster.way(ctx, container, protocol.PathPorts, nil)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	for lists := json.NewDecoder(stream); ; {
-		var ports []types.ListeningPort
+		var ports []protocol.ListeningPort
 		if lists.Decode(&ports) != nil || !report(s.describe(container, ports)) {
 			return nil
 		}
 	}
 }
 
-func (s *Services) describe(container string, ports []types.ListeningPort) []Service {
+func (s *Services) describe(container string, ports []protocol.ListeningPort) []Service {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := []Service{}

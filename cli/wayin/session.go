@@ -13,8 +13,8 @@ import (
 	"github.com/docker/docker/pkg/stdcopy"
 	"golang.org/x/crypto/ssh"
 
-	"ddocker/api/types"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 const (
@@ -113,7 +113,7 @@ func (s *session) prepare(r *ssh.Request) bool {
 
 func (s *session) sftp(ctx context.Context) error {
 	go ssh.DiscardRequests(s.requests)
-	far, err := s.way(ctx, s.name, types.PathSFTP, s.asUser(url.Values{}))
+	far, err := s.way(ctx, s.name, protocol.PathSFTP, s.asUser(url.Values{}))
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (s *session) run(ctx context.Context, command string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	signals, err := s.Open(ctx, types.FillPath(types.PathSignals, id), nil)
+	signals, err := s.Open(ctx, protocol.FillPath(protocol.PathSignals, id), nil)
 	if err != nil {
 		return 0, err
 	}

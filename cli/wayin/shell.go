@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // Shell is a container's shell on a terminal, as ssh would start it.
@@ -26,7 +26,7 @@ func OpenShell(ctx context.Context, c Cluster, name string) (*Shell, error) {
 	if err != nil {
 		return nil, err
 	}
-	signals, err := c.Open(ctx, types.FillPath(types.PathSignals, id), nil)
+	signals, err := c.Open(ctx, protocol.FillPath(protocol.PathSignals, id), nil)
 	if err != nil {
 		return nil, err
 	}

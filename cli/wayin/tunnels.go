@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // address is a TCP port or a unix socket, as the client has named it.
@@ -53,7 +53,7 @@ func (s *server) dial(ctx context.Context, wish ssh.NewChannel) {
 		wish.Reject(ssh.UnknownChannelType, "ddocker forwards TCP ports and unix sockets only")
 		return
 	}
-	far, err := s.way(ctx, s.name, types.PathDial, s.asUser(to.query()))
+	far, err := s.way(ctx, s.name, protocol.PathDial, s.asUser(to.query()))
 	if err != nil {
 		wish.Reject(ssh.ConnectionFailed, s.Describe(err))
 		return
@@ -112,7 +112,7 @@ func (s *server) answer(ctx context.Context, requests <-chan *ssh.Request) {
 const agentChannel = "auth-agent@openssh.com"
 
 // forwardAgent returns the socket in the container that leads to the user's ssh agent.
-func (s *server) forwardAgent(ctx context.Context, l types.SessionLogin) (string, error) {
+func (s *server) forwardAgent(ctx context.Context, l protocol.SessionLogin) (string, error) {
 	if l.Temp == "" {
 		return "", fmt.Errorf("container %s has no writable directory for the socket of your ssh agent: create it with --tmpfs /tmp", s.name)
 	}
@@ -129,12 +129,12 @@ func (s *server) listen(ctx context.Context, at address, channel string) (uint32
 	if s.listeners[at] != nil {
 		return at.port, nil
 	}
-	stream, err := s.way(ctx, s.name, types.PathListen, s.asUser(at.query()))
+	stream, err := s.way(ctx, s.name, protocol.PathListen, s.asUser(at.query()))
 	if err != nil {
 		return 0, err
 	}
 	lines := json.NewDecoder(stream)
-	var next types.Arrival
+	var next protocol.Arrival
 	if lines.Decode(&next) != nil {
 		stream.Close()
 		return 0, s.lost()
@@ -160,8 +160,8 @@ func (s *server) listen(ctx context.Context, at address, channel string) (uint32
 }
 
 // accept joins a connection in the container with a new channel to the client.
-func (s *server) accept(ctx context.Context, at address, channel string, from types.Arrival) {
-	far, err := s.way(ctx, s.name, types.PathAccept, url.Values{"connection": {from.Connection}})
+func (s *server) accept(ctx context.Context, at address, channel string, from protocol.Arrival) {
+	far, err := s.way(ctx, s.name, protocol.PathAccept, url.Values{"connection": {from.Connection}})
 	if err != nil {
 		s.complain(s.news, err)
 		return

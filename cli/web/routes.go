@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 const (
@@ -88,7 +88,7 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) answer(w http.ResponseWriter, value any, err error) {
 	if err != nil {
-		w.Header().Set(types.HeaderRefusal, string(s.Kind(err)))
+		w.Header().Set(protocol.HeaderRefusal, string(s.Kind(err)))
 		refuse(w, s.Status(err), s.Describe(err))
 		return
 	}

@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/wayin"
+	"ddocker/protocol"
 )
 
 //go:embed page
@@ -38,13 +38,13 @@ type Config struct {
 	// Kind return.
 	Send   func(ctx context.Context, method, path string, query url.Values) (*http.Response, error)
 	Status func(error) int
-	Kind   func(error) types.Kind
+	Kind   func(error) protocol.Kind
 	// Why and Create do what the commands of these names do. Create writes the progress of a pull to news,
 	// and each warning to warnings.
 	Why    func(ctx context.Context, f Form) (any, error)
 	Create func(ctx context.Context, f Form, news, warnings io.Writer) error
 	// Move begins a move, or only plans it. The cluster goes on with it.
-	Move func(ctx context.Context, name string, f MoveForm) (types.MovePlan, error)
+	Move func(ctx context.Context, name string, f MoveForm) (protocol.MovePlan, error)
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }

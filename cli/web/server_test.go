@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/cli/wayin"
+	"ddocker/protocol"
 )
 
 // echoServer returns a server whose agent answers with the request.
@@ -26,7 +26,7 @@ func echoServer(t *testing.T) *Server {
 			return &http.Response{Body: io.NopCloser(strings.NewReader(method + " " + path + "?" + query.Encode()))}, nil
 		},
 		Status: func(error) int { return http.StatusForbidden },
-		Kind:   func(error) types.Kind { return "conflict" },
+		Kind:   func(error) protocol.Kind { return "conflict" },
 		Create: func(_ context.Context, f Form, news, warnings io.Writer) error {
 			io.WriteString(news, "pulling "+f.Image)
 			io.WriteString(warnings, "a port is taken")

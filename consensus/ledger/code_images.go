@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 var (
@@ -23,7 +23,7 @@ func (l *Ledger) CodeName(owner, content string) string {
 	}
 	for try := 0; ; try++ {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", owner, content, try))
-		name := types.CodePrefix + fmt.Sprintf("%s:%x", words, sum[:8])
+		name := protocol.CodePrefix + fmt.Sprintf("%s:%x", words, sum[:8])
 		if i := l.images[name]; i == nil || i.Owner == owner && i.ID != "" {
 			return name
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // From level 16 on, each copy has a stage of its own, so the ledger alone decides which ones stay: the newest, and beside an
@@ -30,11 +30,11 @@ type Copy struct {
 	Binds   []string        `json:"binds,omitempty"`
 
 	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
-	Consistency types.Consistency `json:"consistency,omitempty"`
-	Changed     string            `json:"changed,omitempty"`
+	Consistency protocol.Consistency `json:"consistency,omitempty"`
+	Changed     string               `json:"changed,omitempty"`
 	// Omitted is what it lacks besides Shared and Binds.
-	Omitted []types.Omission `json:"omitted,omitempty"`
-	Loss    Loss             `json:"loss,omitempty"`
+	Omitted []protocol.Omission `json:"omitted,omitempty"`
+	Loss    Loss                `json:"loss,omitempty"`
 	// Added are the named volumes that a recreate has added since. The container in the copy does not mount them.
 	Added []string `json:"added,omitempty"`
 }
@@ -93,7 +93,7 @@ func (l *Ledger) CopyOf(p *Placement) *Copy {
 // ChooseCopy returns the newest copy of a placement, or the newest that is not inconsistent.
 func (l *Ledger) ChooseCopy(p *Placement, consistent bool) (*Copy, *Refusal) {
 	all := l.CopiesOf(p)
-	if at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != types.Inconsistent }); at >= 0 {
+	if at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != protocol.Inconsistent }); at >= 0 {
 		return all[at], nil
 	}
 	if len(all) > 0 {
@@ -128,9 +128,9 @@ func (l *Ledger) NextStage(b *Backup) Keeper {
 // addCopy makes a copy the newest. The backup must be one from withBackup.
 func (b *Backup) addCopy(made *Copy) {
 	switch {
-	case made.Consistency != types.Inconsistent:
+	case made.Consistency != protocol.Inconsistent:
 		b.Sound = nil
-	case b.Copy != nil && b.Copy.Consistency != types.Inconsistent:
+	case b.Copy != nil && b.Copy.Consistency != protocol.Inconsistent:
 		b.Sound = b.Copy
 	}
 	b.Copy, b.Failure, b.Unfit = made, nil, nil
@@ -205,16 +205,16 @@ func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
 func (p *Placement) isUnusedCopy() bool { return p.Backup != nil && p.Backup.Unused }
 
 // WhyOmitted returns why a new copy of a placement must leave out a volume that its container mounts, or "".
-func (l *Ledger) WhyOmitted(p *Placement, volume string) types.OmissionReason {
+func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason {
 	o := l.Object(Volume, volume)
 	switch {
 	case o == nil:
 	case o.Cache:
-		return types.OmitCache
+		return protocol.OmitCache
 	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
-		return types.OmitOthers
+		return protocol.OmitOthers
 	case l.uses.count(o.key()) > 1:
-		return types.OmitShared
+		return protocol.OmitShared
 	}
 	return ""
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 )
 
 // maxDisplaced is how many displaced containers are remembered. Those that are shelved are forgotten first.
@@ -165,12 +165,12 @@ func (l *Ledger) addDisplaced(d Displaced) {
 // FindComposeTwin returns the placement that compose has created in place of p while that was lost, or nil.
 func (l *Ledger) FindComposeTwin(p *Placement) (twin *Placement) {
 	const labelNumber = "com.docker.compose.container-number"
-	if p.Displaced || p.Labels[labelNumber] == "" || p.Labels[types.LabelOneOff] == "True" { // older versions of compose number those, too
+	if p.Displaced || p.Labels[labelNumber] == "" || p.Labels[protocol.LabelOneOff] == "True" { // older versions of compose number those, too
 		return nil
 	}
 	for _, q := range l.placements {
 		differs := func(label string) bool { return q.Labels[label] != p.Labels[label] }
-		isSameService := q.ID != p.ID && q.Owner == p.Owner && !slices.ContainsFunc([]string{labelProject, labelService, labelNumber, types.LabelOneOff}, differs)
+		isSameService := q.ID != p.ID && q.Owner == p.Owner && !slices.ContainsFunc([]string{labelProject, labelService, labelNumber, protocol.LabelOneOff}, differs)
 		if !isSameService || q.Displaced || q.AutoRemove || !q.IsMade() {
 			continue
 		}

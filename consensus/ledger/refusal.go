@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -27,8 +27,8 @@ type Prospect string
 
 // The prospects.
 const (
-	Later = Prospect(types.KindFull)  // a host could take it if other containers ended
-	Unfit = Prospect(types.KindUnfit) // no host could take it even if it were empty: it cannot stand in line
+	Later = Prospect(protocol.KindFull)  // a host could take it if other containers ended
+	Unfit = Prospect(protocol.KindUnfit) // no host could take it even if it were empty: it cannot stand in line
 )
 
 // Refuse returns the refusal with a sentence.
@@ -88,13 +88,13 @@ type Code string
 
 // The codes of refusals.
 const (
-	Conflict = Code(types.KindConflict) // the name is taken, or the present state forbids it
-	Full     = Code(types.KindFull)     // no candidate has the resources free
-	Unknown  = Code(types.KindUnknown)  // what the command refers to does not exist
-	Invalid  = Code(types.KindInvalid)  // the command is malformed
-	Gone     = Code(types.KindGone)     // the request was carried out before, and its result has been removed since
-	Busy     = Code(types.KindBusy)     // a granted resource was not free after all: another place may be found
-	Newer    = Code(types.KindNewer)    // the entry has a version that this ledger does not read: see Apply
+	Conflict = Code(protocol.KindConflict) // the name is taken, or the present state forbids it
+	Full     = Code(protocol.KindFull)     // no candidate has the resources free
+	Unknown  = Code(protocol.KindUnknown)  // what the command refers to does not exist
+	Invalid  = Code(protocol.KindInvalid)  // the command is malformed
+	Gone     = Code(protocol.KindGone)     // the request was carried out before, and its result has been removed since
+	Busy     = Code(protocol.KindBusy)     // a granted resource was not free after all: another place may be found
+	Newer    = Code(protocol.KindNewer)    // the entry has a version that this ledger does not read: see Apply
 )
 
 func refuse(code Code, format string, args ...any) Result {

@@ -11,7 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 // addContent adds to a disk of the engine what fills it. Device is the disk's. What cannot be measured in

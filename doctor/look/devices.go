@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/doctor"
-	"ddocker/engine"
-	"ddocker/engine/survey"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
+	"ddocker/machine/gpu"
 )
 
 const (

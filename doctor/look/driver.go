@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"ddocker/doctor"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 // cardFiles reads what /sys and /dev have of the cards.

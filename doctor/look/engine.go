@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/doctor"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine/survey"
 )
 
 func (m *Machine) engineSettings(ctx context.Context) (func(*doctor.Facts), error) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ddocker/doctor"
-	"ddocker/engine"
-	"ddocker/engine/survey"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
 )
 
 const (

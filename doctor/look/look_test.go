@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 func TestWhatHangsIsLeftBehindOnce(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // Machine looks at the machine on which the program runs, one look at a time.

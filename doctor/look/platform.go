@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ddocker/doctor"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 // platform finds out whether the machine has GPUs that cannot be given one by one.

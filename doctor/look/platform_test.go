@@ -3,7 +3,7 @@ package look
 import (
 	"testing"
 
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 )
 
 func TestMachinesThatCannotGiveSingleGPUsAreRecognized(t *testing.T) {

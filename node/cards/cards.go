@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/gpu"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 	"ddocker/node/host"
 	"ddocker/sched"
 )

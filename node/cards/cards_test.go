@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 	"ddocker/node"
 	"ddocker/node/cards"
 	"ddocker/node/host"

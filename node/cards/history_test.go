@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/engine/enginetest"
-	"ddocker/gpu"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/gpu"
 	"ddocker/node/cards"
 	"ddocker/node/nodetest"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/engine"
-	"ddocker/engine/cdi"
-	"ddocker/gpu"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

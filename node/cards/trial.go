@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/gpu"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 	"ddocker/node/host"
 )
 

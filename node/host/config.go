@@ -4,17 +4,17 @@ import (
 	"context"
 	"log/slog"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
 	"ddocker/gossip"
-	"ddocker/gpu"
-	"ddocker/image"
-	"ddocker/image/store"
-	"ddocker/mesh"
-	"ddocker/mesh/names"
-	"ddocker/relay"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+	"ddocker/machine/image"
+	"ddocker/machine/image/store"
+	"ddocker/network/mesh"
+	"ddocker/network/mesh/names"
+	"ddocker/network/relay"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -160,7 +160,7 @@ type Config struct {
 	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
 	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
-	Activities func(ctx context.Context, node string) (map[string]types.Activity, error)
+	Activities func(ctx context.Context, node string) (map[string]protocol.Activity, error)
 	Preempted  func(*ledger.Placement)
 	// WhyUnstartable returns why the start of a container in line is bound to fail, or "". Only a leader with limits needs it.
 	WhyUnstartable func(context.Context, *ledger.Placement) string

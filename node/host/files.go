@@ -3,7 +3,7 @@ package host
 import (
 	"context"
 
-	"ddocker/files"
+	"ddocker/machine/files"
 )
 
 // Files copies what containers have of their own to stages on this host, and from there into new containers: see

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 )
 
 // ProvideFrom makes sure that this engine has the image with this ID, for a placement that comes from another node with its

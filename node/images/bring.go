@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 	"ddocker/node/host"
 )
 

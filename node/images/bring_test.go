@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/nodetest"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 	"ddocker/node/host"
 )
 

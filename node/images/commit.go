@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/crash"
-	"ddocker/engine"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/nodetest"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 )
 
 // An engine with containerd's store makes partial images: see package image/store. They run, but the

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/images"
 	"ddocker/node/nodetest"
 )

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 // NoGPUs is the value of NVIDIA_VISIBLE_DEVICES with which a container sees no card.
@@ -46,7 +46,7 @@ type secrets struct {
 }
 
 // marking matches the label in a change of a commit.
-var marking = regexp.MustCompile(`(?s)^\s*(?i:LABEL)\s(?:.*\s)?"?` + regexp.QuoteMeta(types.LabelSecrets) + `"?=(?:"([^"]*)"|'([^']*)'|(\S*))`)
+var marking = regexp.MustCompile(`(?s)^\s*(?i:LABEL)\s(?:.*\s)?"?` + regexp.QuoteMeta(protocol.LabelSecrets) + `"?=(?:"([^"]*)"|'([^']*)'|(\S*))`)
 
 // findSecrets returns the variables that are marked by the container's label, by that of its image (listed), or
 // by the label that the body or the changes of a commit give to the new image.
@@ -56,7 +56,7 @@ func findSecrets(made *engine.Origin, listed string, config host.Object, changes
 		return s, err
 	}
 	lists := []string{listed, made.Secrets}
-	if list, ok := labels[types.LabelSecrets]; ok {
+	if list, ok := labels[protocol.LabelSecrets]; ok {
 		lists = append(lists, list)
 	}
 	for line := range strings.Lines(strings.Join(changes, "\n")) {
@@ -74,7 +74,7 @@ func findSecrets(made *engine.Origin, listed string, config host.Object, changes
 		}
 	}
 	if len(s.values) > engine.MaxSecrets {
-		return s, fmt.Errorf("label %s names more than %d variables", types.LabelSecrets, engine.MaxSecrets)
+		return s, fmt.Errorf("label %s names more than %d variables", protocol.LabelSecrets, engine.MaxSecrets)
 	}
 	return s, nil
 }
@@ -108,13 +108,13 @@ type commitPlan struct {
 	body []byte
 	// private says that values of the container are left out, and must not be anywhere else in the image.
 	private bool
-	// marks is the image's types.LabelSecrets, if it would otherwise lack names.
+	// marks is the image's protocol.LabelSecrets, if it would otherwise lack names.
 	marks string
 }
 
 // planCommit takes out of a commit what belongs to the container alone: its secrets, and the cards that
 // it was granted. With filesOnly, that goes for all of its own variables. From is the environment of the
-// container's image, and listed is its types.LabelSecrets. An engine cannot take a variable out of an image,
+// container's image, and listed is its protocol.LabelSecrets. An engine cannot take a variable out of an image,
 // so a variable gets the value that it has in from, or an empty one.
 func planCommit(made *engine.Origin, from []string, listed string, body []byte, changes []string, filesOnly bool) (commitPlan, error) {
 	var config host.Object
@@ -158,7 +158,7 @@ func planCommit(made *engine.Origin, from []string, listed string, body []byte, 
 	}
 	if slices.ContainsFunc(changes, marked.occurIn) {
 		return commitPlan{}, &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf(
-			"a --change contains the value of a variable in the label %s of container %s, which goes into no image: leave that change out", types.LabelSecrets, made.Name)}
+			"a --change contains the value of a variable in the label %s of container %s, which goes into no image: leave that change out", protocol.LabelSecrets, made.Name)}
 	}
 	if changed {
 		config.Set("Env", env)

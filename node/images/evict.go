@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 )
 
 const evictEvery = time.Minute

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // identity is the cluster's ID of one of the engine's images, or why it is not known, and since

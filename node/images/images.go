@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/image"
+	"ddocker/machine/image"
 	"ddocker/node/host"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 // An engine with a storage driver writes the container's whole configuration into a committed image, as
@@ -50,7 +50,7 @@ func (n *Images) prepareCommit(query url.Values, body []byte, filesOnly bool) (*
 func (n *Images) makeImage(made *engine.Origin, plan commitPlan, version string, query url.Values, files string) (status int, reply []byte, err error) {
 	if plan.marks != "" {
 		query = maps.Clone(query)
-		query.Add("changes", "LABEL "+types.LabelSecrets+"="+plan.marks)
+		query.Add("changes", "LABEL "+protocol.LabelSecrets+"="+plan.marks)
 	}
 	if !plan.private {
 		return n.Cfg.Engine.Commit(n.Life, version, query.Encode(), plan.body)

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
 )
 
 // Stock is what this host's engine has of images. IDs are the cluster's; some engines have their

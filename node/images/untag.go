@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // The list of images may be outdated when a name is changed, because commits, builds and plain docker

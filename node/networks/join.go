@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/consensus/ledger"
-	"ddocker/mesh"
+	"ddocker/network/mesh"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

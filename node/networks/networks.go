@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/clock"
 	"ddocker/consensus/ledger"
-	"ddocker/durable"
-	"ddocker/engine"
+	"ddocker/internal/clock"
+	"ddocker/internal/durable"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 

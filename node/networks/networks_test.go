@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/mesh"
+	"ddocker/machine/engine"
+	"ddocker/network/mesh"
 )
 
 func TestNamesEndTenSecondsAfterTheirContainer(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/engine"
-	"ddocker/mesh/names"
+	"ddocker/machine/engine"
+	"ddocker/network/mesh/names"
 )
 
 // A name that several networks of a container have means what the first of them says. Only the engine knows their

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/mesh"
-	"ddocker/mesh/names"
+	"ddocker/machine/engine"
+	"ddocker/network/mesh"
+	"ddocker/network/mesh/names"
 )
 
 // plan is what a host needs for the networks that spread over it and others.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/mesh"
+	"ddocker/machine/engine"
+	"ddocker/network/mesh"
 	"ddocker/node/host"
 )
 

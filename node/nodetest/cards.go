@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

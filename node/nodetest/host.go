@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
 	"ddocker/gossip"
-	"ddocker/image"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/image"
+	"ddocker/network/relay"
 	"ddocker/node"
 	"ddocker/node/host"
-	"ddocker/relay"
 	"ddocker/test/vnet"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"ddocker/consensus/ledger"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
 

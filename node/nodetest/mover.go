@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/engine"
-	"ddocker/image"
-	"ddocker/image/store"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
+	"ddocker/machine/image/store"
 )
 
 // buildImages creates what a life of the host's agent needs to move images.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/sched"
 	"ddocker/test/vnet"
 )

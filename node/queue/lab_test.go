@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/node/queue"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -234,11 +234,11 @@ func (w *lab) lead() {
 	for range 100 {
 		seen, commands := queue.Activities{}, queue.Plan(w.l, w.now, facts)
 		for _, node := range w.l.NodeIDs() {
-			running := map[string]types.Activity{}
+			running := map[string]protocol.Activity{}
 			for _, p := range w.l.Placed(node) {
 				switch g := p.Gang(); {
 				case p.State() == ledger.StateHolding:
-					running[p.Container] = types.Activity{Asleep: w.asleep[p.ID], AutoRemove: w.removed[p.ID]}
+					running[p.Container] = protocol.Activity{Asleep: w.asleep[p.ID], AutoRemove: w.removed[p.ID]}
 				case !p.Called(), g != nil && g.Phase == ledger.PhaseReady:
 				case !p.IsMade():
 					commands = append(commands, ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Container: fmt.Sprint("id ", w.l.Index(), p.ID)}})

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // Activities has what hosts have said about their running containers: by node, and then by container. A node that
 // has not answered is missing.
-type Activities map[string]map[string]types.Activity
+type Activities map[string]map[string]protocol.Activity
 
 // NeedsActivities reports whether [PlanPreemption] has any use for them.
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {

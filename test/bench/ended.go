@@ -10,8 +10,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/client"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // perSweep is the number of members in each job that has ended.
@@ -36,7 +36,7 @@ func (b *bench) ended(ctx context.Context) error {
 			}
 		}
 		for i := range 3*b.n + 1 {
-			err := errors.Join(f.list(&jobs[side], types.PathJobs, fmt.Sprintf(`"Done":%d,`, perSweep), n/perSweep),
+			err := errors.Join(f.list(&jobs[side], protocol.PathJobs, fmt.Sprintf(`"Done":%d,`, perSweep), n/perSweep),
 				f.list(&ps[side], "/v1.41/containers/json?all=1", `"Names":`, len(f.hosts)*perHost+n))
 			if err != nil {
 				return err
@@ -58,7 +58,7 @@ func (f *mockedFleet) addEnded(ctx context.Context, s *mocked, job *ledger.Job) 
 	if err != nil {
 		return err
 	}
-	name := types.MemberName(job.Name, job.Index)
+	name := protocol.MemberName(job.Name, job.Index)
 	made, err := docker.ContainerCreate(ctx, &container.Config{Image: busybox, Cmd: []string{"echo"}}, nil, nil, nil, name)
 	if err == nil {
 		err = docker.ContainerStart(ctx, made.ID, container.StartOptions{})

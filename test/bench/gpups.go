@@ -8,9 +8,9 @@ import (
 	"ddocker/api"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/gpu"
+	"ddocker/machine/gpu"
+	"ddocker/machine/usage"
 	"ddocker/sched"
-	"ddocker/usage"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 	"ddocker/test/lab"
 )
 
@@ -105,7 +105,7 @@ func (d *desk) runSweep(ctx context.Context, name string, members, cards int, sl
 	}
 	ran = make([]span, members)
 	for i := 0; i < members && err == nil; i++ {
-		ran[i], err = d.worker.spanOf(ctx, types.MemberName(name, i+1))
+		ran[i], err = d.worker.spanOf(ctx, protocol.MemberName(name, i+1))
 	}
 	slices.SortFunc(ran, func(a, b span) int { return a.began.Compare(b.began) })
 	return ran, err
@@ -192,7 +192,7 @@ func (b *bench) sweep(ctx context.Context, d *desk) error {
 // submitMany measures the submit of a large sweep and of a small one. All members but one have to wait.
 func (b *bench) submitMany(ctx context.Context, d *desk) error {
 	var took [2]sample
-	members := [2]int{b.size(types.MaxMembers, 3), b.size(types.MaxMembers/10, 2)}
+	members := [2]int{b.size(protocol.MaxMembers, 3), b.size(protocol.MaxMembers/10, 2)}
 	for range b.few() {
 		for side, n := range members {
 			err := timed(&took[side], func() error { return d.submit(ctx, "many", n, jobCards, time.Hour) })

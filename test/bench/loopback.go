@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/test/lab"
 )
 

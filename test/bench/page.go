@@ -15,10 +15,10 @@ import (
 	"ddocker/api"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/types"
 	"ddocker/api/wire"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -55,7 +55,7 @@ func (b *bench) page(ctx context.Context) error {
 	var first sample
 	for range 3 * b.n {
 		fresh := &mockedFleet{api: api.New(cfg)}
-		if err := fresh.list(&first, types.PathNow, `"State":"running"`, len(f.hosts)*perHost); err != nil {
+		if err := fresh.list(&first, protocol.PathNow, `"State":"running"`, len(f.hosts)*perHost); err != nil {
 			return err
 		}
 	}
@@ -120,10 +120,10 @@ func (a *audience) look(seconds int) error {
 		<-tick.C
 		a.body.Reset()
 		w := &httptest.ResponseRecorder{Body: &a.body}
-		a.api.ServeHTTP(w, httptest.NewRequest(http.MethodGet, types.PathNow+"?since="+a.stamps[i%lookers], nil))
+		a.api.ServeHTTP(w, httptest.NewRequest(http.MethodGet, protocol.PathNow+"?since="+a.stamps[i%lookers], nil))
 		stamp := stampField.FindSubmatch(a.body.Next(200))
 		if stamp == nil {
-			return fmt.Errorf("GET %s: %d, without a stamp", types.PathNow, w.Code)
+			return fmt.Errorf("GET %s: %d, without a stamp", protocol.PathNow, w.Code)
 		}
 		a.stamps[i%lookers] = string(stamp[1])
 	}

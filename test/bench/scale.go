@@ -24,8 +24,8 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/engine"
-	"ddocker/engine/enginetest"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )

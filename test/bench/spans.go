@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"ddocker/consensus/ledger"
-	"ddocker/mesh"
-	"ddocker/mesh/names"
+	"ddocker/network/mesh"
+	"ddocker/network/mesh/names"
 	"ddocker/node/host"
 	"ddocker/node/networks"
 	"ddocker/node/nodetest"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
+	"ddocker/protocol"
 	"ddocker/test/lab"
 )
 
@@ -104,14 +104,14 @@ func (w ward) healthy() {
 }
 
 // complains waits until there are exactly these complaints, as patterns of "HOST CHECK PROBLEM".
-func (w ward) complains(patterns ...string) (all []types.Complaint) {
+func (w ward) complains(patterns ...string) (all []protocol.Complaint) {
 	w.Helper()
 	want := regexp.MustCompile("^" + strings.Join(patterns, ".*\n") + ".*\n$")
 	lab.Eventually(w, patience, func() error {
 		r, got := w.try(1, "ddocker doctor --format json"), ""
 		all = nil
 		for line := range strings.Lines(r.Stdout) {
-			var c types.Complaint
+			var c protocol.Complaint
 			if err := json.Unmarshal([]byte(line), &c); err != nil {
 				return err
 			}

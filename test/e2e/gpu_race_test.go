@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/engine/cdi"
+	"ddocker/machine/engine/cdi"
 	"ddocker/test/lab"
 )
 

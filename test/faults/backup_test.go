@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
-	"ddocker/crash"
-	"ddocker/files/filestest/specimen"
+	"ddocker/internal/crash"
+	"ddocker/machine/files/filestest/specimen"
+	"ddocker/protocol"
 	"ddocker/test/judge"
 	"ddocker/test/lab"
 )
@@ -43,12 +43,12 @@ func TestABackupSurvivesEveryStep(t *testing.T) {
 
 // backUp renews the copy, and returns its keeper.
 func (v *traveller) backUp() int {
-	var is types.Backup
+	var is protocol.Backup
 	lab.Eventually(v.t, settled, func() error {
 		if got := v.Host(asked).Run("ddocker", "backup", "nb", "now"); got.Code != 0 {
 			return errors.New(got.Stderr)
 		}
-		return judge.New(v.Lab).Agent(asked).Ask(v.t.Context(), "GET", types.FillPath(types.PathBackup, "nb"), nil, &is)
+		return judge.New(v.Lab).Agent(asked).Ask(v.t.Context(), "GET", protocol.FillPath(protocol.PathBackup, "nb"), nil, &is)
 	})
 	return v.number(is.Host)
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 	"ddocker/test/lab"
 )
 

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/crash"
+	"ddocker/internal/crash"
 	"ddocker/test/judge"
 	"ddocker/test/lab"
 )

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/types"
-	"ddocker/crash"
-	"ddocker/files/filestest/specimen"
+	"ddocker/internal/crash"
+	"ddocker/machine/files/filestest/specimen"
+	"ddocker/protocol"
 	"ddocker/test/judge"
 	"ddocker/test/lab"
 )
@@ -51,7 +51,7 @@ func newTraveller(t *testing.T) *traveller {
 		}
 	})
 	program := filepath.Join(t.TempDir(), "program")
-	build := exec.Command("go", "build", "-ldflags=-s", "-o", program, "ddocker/files/filestest/specimen/program")
+	build := exec.Command("go", "build", "-ldflags=-s", "-o", program, "ddocker/machine/files/filestest/specimen/program")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -154,8 +154,8 @@ func (v *traveller) check() {
 	var last error
 	lab.Eventually(v.t, settled, func() (err error) {
 		defer func() { last = cmp.Or(err, last) }()
-		var m types.Move
-		if err := j.Agent(asked).Ask(v.t.Context(), "GET", types.FillPath(types.PathMove, "nb"), nil, &m); err != nil || !m.Runs {
+		var m protocol.Move
+		if err := j.Agent(asked).Ask(v.t.Context(), "GET", protocol.FillPath(protocol.PathMove, "nb"), nil, &m); err != nil || !m.Runs {
 			return errors.Join(err, fmt.Errorf("it does not run: %+v", m))
 		}
 		v.at = v.number(m.Host)

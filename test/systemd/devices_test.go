@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ddocker/engine"
+	"ddocker/machine/engine"
 )
 
 // loopControl is the number of a device that every machine has. It stands for a card.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/node/queue"
+	"ddocker/protocol"
 )
 
 const crowdGPUs = 8 // on each host
@@ -27,12 +27,12 @@ type Crowd struct {
 func NewCrowd(size int, limits bool) (*Crowd, error) {
 	c := &Crowd{cluster: newCluster(50*size, crowdGPUs), seen: queue.Activities{}}
 	for h, node := range c.nodes {
-		c.seen[node] = map[string]types.Activity{}
+		c.seen[node] = map[string]protocol.Activity{}
 		for g := range crowdGPUs {
 			name := fmt.Sprint("runs-", h, "-", g)
 			c.apply(ledger.Command{Reserve: newReserve(name, fmt.Sprint("holder", h, "-", g/share), 1, []string{node})})
 			c.confirm(name)
-			c.seen[node][c.Placement(name).Container] = types.Activity{}
+			c.seen[node][c.Placement(name).Container] = protocol.Activity{}
 		}
 	}
 	if err := c.addLine(1000 * size); err != nil {
@@ -42,7 +42,7 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 		c.setLimits()
 		for h, node := range c.nodes[:30*size] {
 			sleeper := c.Placement(fmt.Sprint("runs-", h, "-0"))
-			c.seen[node][sleeper.Container] = types.Activity{Asleep: idle}
+			c.seen[node][sleeper.Container] = protocol.Activity{Asleep: idle}
 			c.apply(ledger.Command{Preempt: &ledger.Preempt{
 				For: fmt.Sprint("waits-", 2*h), Nodes: []string{node}, Victims: []ledger.Victim{{Placement: sleeper.ID, Reason: ledger.ReasonAsleep, Asleep: idle}},
 			}})

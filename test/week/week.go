@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/types"
 	"ddocker/consensus/ledger"
 	"ddocker/node/queue"
+	"ddocker/protocol"
 )
 
 const (
@@ -232,11 +232,11 @@ func (l *lab) callNext() {
 func (l *lab) listActivities() queue.Activities {
 	seen := queue.Activities{}
 	for _, node := range l.cluster.nodes {
-		seen[node] = map[string]types.Activity{}
+		seen[node] = map[string]protocol.Activity{}
 	}
 	for _, t := range l.tasks {
 		for rank := 0; t.state >= running && rank < t.hosts; rank++ {
-			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = types.Activity{Asleep: l.asleep(t)}
+			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = protocol.Activity{Asleep: l.asleep(t)}
 		}
 	}
 	return seen

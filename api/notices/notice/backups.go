@@ -1,0 +1,52 @@
+package notice
+
+import (
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// backupPatience is how long backups must fail to be news, unless they are more frequent.
+const backupPatience = time.Hour
+
+// tellBackupFailure tells that a container's backups keep failing, and again each day.
+func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []Notice {
+	if p.Backup == nil || p.Backup.Failure == nil {
+		return nil
+	}
+	f := p.Backup.Failure
+	first := f.Since.Add(min(p.Backup.Every, backupPatience))
+	if f.At.Before(first) {
+		return nil
+	}
+	text := say("the backup of %s has failed for %s, and there is no copy", p.Name, sayLength(now.Sub(f.Since)))
+	if c := l.CopyOf(p); c != nil {
+		text = say("the backup of %s has failed for %s, and its copy is %s old", p.Name, sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
+	}
+	return tellOwner(p, protocol.NoticeBackup, first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(": %s", command("ddocker backup "+p.Name)))
+}
+
+// tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.
+func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
+	for _, d := range l.Displaced() {
+		old, refusal := l.Resolve(d.Container)
+		restored := !d.Copied.IsZero()
+		isBack := !d.Shelved.IsZero() && refusal == nil && l.RecordOf(old) != nil
+		hasOldName := restored && old.Name == d.Name
+		if !isBack || hasOldName || !r.Gets(old.Owner()) {
+			continue
+		}
+		text := say("host %s is back with the old %s, which is stopped and called %s now", d.Host, d.Name, old.Name)
+		if !restored {
+			text = say("host %s is back with the old %s, whose place a newer container has taken. It is called %s", d.Host, d.Name, old.Name)
+		}
+		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
+			text = text.then(". %s on %s comes from its copy, and lacks what was written after that", p.Name, l.Node(p.Node).Name)
+		}
+		text = text.then(". Nothing was overwritten. Get files with %s, and when you need nothing of the old one: %s",
+			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
+		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + d.Container, Event: protocol.NoticeBoth, At: d.Shelved, User: old.Owner(), Container: old.Name, Text: text})
+	}
+	return list
+}

@@ -1,0 +1,86 @@
+package notice
+
+import (
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// lastCall is how long before a drain's deadline the owners are told once more.
+const lastCall = 15 * time.Minute
+
+// listDrained returns the notices about containers that must leave a drained host, or have left it. Of the members of a
+// job that have the same news, the first one speaks for all.
+func listDrained(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
+	places := map[string]int{} // in list, by topic
+	for _, node := range l.NodeIDs() {
+		for _, p := range l.Placed(node) {
+			if p.Holdup == nil && p.Migrated == nil || !r.Gets(p.Owner) {
+				continue
+			}
+			for _, n := range append(tellMoved(p), tellHoldup(l, p, r, now)...) {
+				if at, has := places[n.Topic]; !has {
+					places[n.Topic], list = len(list), append(list, n)
+				} else if n.At.Before(list[at].At) {
+					list[at] = n
+				}
+			}
+		}
+	}
+	return list
+}
+
+// tellOfHost returns a notice whose text follows the name of the container.
+func tellOfHost(p *ledger.Placement, host string, event protocol.NoticeEvent, at time.Time, text Text) []Notice {
+	told := tellOwner(p, event, at, say("%s %s", p.Name, text))
+	if p.Job != nil && p.Job.Index > 0 {
+		n := &told[0]
+		n.Topic, n.Container = string(event)+"/"+host+"/"+p.Owner+"/"+p.Job.Name, p.Job.Name
+		n.Text = n.Text.then(". Other members of job %s on %s get no notice of their own", p.Job.Name, host)
+	}
+	return told
+}
+
+func tellMoved(p *ledger.Placement) []Notice {
+	m := p.Migrated
+	if m == nil || !m.Drain || m.Why != "" {
+		return nil
+	}
+	return tellOfHost(p, m.From, protocol.NoticeMoved, m.At, say("has moved to %s with its files, because %s has drained %s", m.To, m.By, m.From))
+}
+
+func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
+	h := l.HoldupOf(p)
+	if h == nil || h.Kind == ledger.HoldupCancelled || p.IsFrozen() {
+		return nil
+	}
+	e, host, at := l.EvacuationOf(p), l.Node(p.Node).Name, h.At
+	when := say("now")
+	if left := e.Due.Sub(now); left >= time.Second {
+		when = say("in %s", sayLength(left))
+	}
+	switch {
+	case h.Stays() && !p.IsMigrating():
+		text := say("stays on %s, which %s has drained: %s", host, e.By, h.Why.For(r.Sees))
+		if !h.IsGivenUp() && !p.Rests() && !e.Due.IsZero() {
+			if text = text.then(". If that changes, it is stopped and moved"); e.Due.Sub(now) >= time.Second {
+				text = text.then(", %s at the earliest", when)
+			}
+		}
+		return tellOfHost(p, host, protocol.NoticeNotMoved, at, text)
+	case h.Kind == ledger.HoldupFailed, p.Rests():
+		return nil
+	case e.Due.IsZero():
+		return tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
+			say("runs on %s, which %s has drained: it moves with its files when it has stopped. To move it now: %s", host, e.By, command("ddocker move "+p.Name)))
+	}
+	if again := e.Due.Add(-lastCall); !again.After(now) {
+		at = latest(at, again)
+	}
+	told := tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
+		say("runs on %s, which %s has drained: it is stopped, moved and started again %s, and what is only in memory is lost. To choose the moment: %s",
+			host, e.By, when, command("ddocker move "+p.Name)))
+	told[0].Due = e.Due
+	return told
+}

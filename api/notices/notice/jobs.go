@@ -1,0 +1,97 @@
+package notice
+
+import (
+	"cmp"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// submitTime is how long after its newest member a sweep may still get more. The first ones can have ended by then.
+const submitTime = 10 * time.Second
+
+// ending is how a job has ended.
+type ending struct {
+	// at is when the last member ended by itself, stopped when the last one was stopped.
+	at, stopped, created time.Time
+	starved              int  // members that have run out of memory
+	calledOff            bool // a user has stopped the gang, or it is between two rounds
+}
+
+func findEnding(l *ledger.Ledger, job *protocol.Job) (e ending) {
+	for _, m := range job.Members {
+		at := m.Ended
+		t, refusal := l.Resolve(m.Name)
+		if p := t.Placement; refusal == nil && p != nil && p.Job != nil && p.Job.Name == job.Name {
+			if g := p.Gang(); g != nil {
+				o := cmp.Or(g.Outcome, &ledger.Outcome{})
+				e.calledOff = e.calledOff || p.Stopped || p.Waits() || o.Kind == ledger.OutcomeStopped
+				if o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank() {
+					at = time.Time{} // it ends when its host is back, which is no second end of the job
+				}
+			}
+			if m.State == protocol.JobFailed && p.End != nil && p.End.Cause == ledger.CauseMemory {
+				e.starved++
+			}
+			at, e.created = latest(at, p.Woke), latest(e.created, p.Created)
+		} else if lost := l.LostNamed(m.Name); lost != nil && at.IsZero() {
+			at = lost.At
+		}
+		if m.State == protocol.JobStopped && job.Nodes == 0 {
+			e.stopped = latest(e.stopped, at)
+		} else {
+			e.at = latest(e.at, at)
+		}
+	}
+	return e
+}
+
+// tellEnd tells of a job that has ended, unless a user's stop has ended it.
+func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
+	e, isSweep := findEnding(l, job), job.Nodes == 0 && job.Members[0].Index > 0
+	if e.stopped.After(e.at) || e.calledOff || isSweep && now.Sub(e.created) < submitTime {
+		return nil
+	}
+	n := Notice{Topic: "end/" + job.Name, Event: protocol.NoticeDone, At: e.at, User: job.User, Container: job.Name}
+	if e.starved > 0 {
+		n.Event = protocol.NoticeMemory
+	} else if job.Failed > 0 || job.FailedFirst != "" {
+		n.Event = protocol.NoticeFailed
+	}
+	switch {
+	case isSweep:
+		n.Text = say("sweep %s has ended: %s", job.Name, sayCounts(job, e.starved))
+	case job.Nodes > 0 && n.Event == protocol.NoticeDone:
+		n.Text = say("job %s on %d hosts is done", job.Name, job.Nodes)
+	case job.Nodes > 0:
+		n.Text = say("job %s on %d hosts has failed: %s", job.Name, job.Nodes, sayCounts(job, e.starved))
+	case n.Event == protocol.NoticeDone:
+		n.Text = say("job %s is done", job.Name)
+	case n.Event == protocol.NoticeMemory:
+		n.Text = say("job %s has run out of memory", job.Name)
+	default:
+		n.Text = say("job %s has failed (%s)", job.Name, job.Members[0].Why)
+	}
+	if n.Event != protocol.NoticeDone {
+		if job.Size() > 1 && job.Note != "" {
+			n.Text = n.Text.then("; %s", job.Note)
+		}
+		n.Text = n.Text.then(". See %s", command("ddocker jobs "+job.Name))
+	}
+	return []Notice{n}
+}
+
+func sayCounts(job *protocol.Job, starved int) Text {
+	text := say("%d of %d done", job.Done, job.Size())
+	if job.Failed > 0 {
+		text = text.then(", %d failed", job.Failed)
+	}
+	if starved > 0 {
+		text = text.then(" (%d out of memory)", starved)
+	}
+	if job.Stopped > 0 {
+		text = text.then(", %d stopped", job.Stopped)
+	}
+	return text
+}

@@ -1,0 +1,140 @@
+package notice
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// How long a container must have stood in line for its start to be news. A gang stands there while its members are made.
+const (
+	minWait     = 2 * time.Second
+	minGangWait = time.Minute
+)
+
+// Reader stands for the people who read a list.
+type Reader struct {
+	// Gets reports whether they get the notices of an owner, and Sees whether they may read the names of its things.
+	Gets, Sees func(owner string) bool
+}
+
+// List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended, with
+// their members.
+func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list []Notice) {
+	list = listDrained(l, r, now)
+	hasEnded := make(map[string]bool, len(ended))
+	for i := range ended {
+		hasEnded[ended[i].Name] = true
+		list = append(list, tellEnd(l, &ended[i], now)...)
+	}
+	for _, node := range l.NodeIDs() {
+		for _, p := range l.Placed(node) {
+			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
+				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(p, r), tellFailure(p), tellBackupFailure(l, p, now))...)
+			}
+		}
+	}
+	list = append(list, tellDisplaced(l, r)...)
+	return slices.DeleteFunc(list, func(n Notice) bool { return now.Sub(n.At) > MaxAge })
+}
+
+func tellOwner(p *ledger.Placement, event protocol.NoticeEvent, at time.Time, text Text) []Notice {
+	return []Notice{{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInLine(), Text: text}}
+}
+
+// tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
+func tellTurn(l *ledger.Ledger, p *ledger.Placement) []Notice {
+	if p.Waited < minWait || p.Gang() != nil && p.Waited < minGangWait || p.Job != nil && (p.Job.Index > 1 || p.Job.Retried > 0) {
+		return nil
+	}
+	waited := sayLength(p.Waited)
+	switch isSweep := p.Job != nil && p.Job.Index == 1 && p.Gang() == nil; {
+	case isSweep && !p.Called() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
+		told := tellOwner(p, protocol.NoticeTurn, p.Woke, say("sweep %s has its turn after %s in line", p.Job.Name, waited))
+		told[0].Container = p.Job.Name
+		return told
+	case isSweep, p.State() != ledger.StateHolding, p.Preemption != nil:
+		return nil
+	case p.Gang() != nil:
+		return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %d hosts", p.Job.Name, waited, p.Gang().Size))
+	}
+	return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %s", p.Name, waited, l.Node(p.Node).Name))
+}
+
+// tellMakeWay tells of a stop that is to come. One that comes without notice is told when it is over.
+func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
+	if !p.IsNoticed() || l.WaiterOf(p) == nil || l.Together(p)[0] != p {
+		return nil
+	}
+	by, due := p.Preemption, l.DueAt(p.Preemption.For)
+	if !by.Reason.NeedsNotice() && !due.After(now) {
+		return nil
+	}
+	when := say("now")
+	if left := due.Sub(now); left >= time.Second {
+		when = say("in %s", sayLength(left))
+	}
+	text := say("%s %s and must make way for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
+	if by.Reason.NeedsNotice() {
+		text = text.then(". If you need it: %s", command("ddocker keep "+p.NameInLine()))
+	}
+	told := tellOwner(p, protocol.NoticeMakeWay, by.At, text)
+	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
+	return told
+}
+
+// tellMadeWay tells of a stop that is over. A gang's is over when it stands in line again.
+func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
+	if !p.WasPreempted() || p.Stopped || p.Gang() != nil && (p.Rank() != 0 || !p.HasTurn()) {
+		return nil
+	}
+	by, at := p.Preemption, p.Preemption.At
+	if p.End != nil {
+		at = latest(at, p.End.At)
+	} else if p.HasTurn() {
+		at = latest(at, p.Turn.Since)
+	}
+	text := say("%s has made way for %s, because it %s. Its files stay", p.NameInLine(), sayWaiter(by, r), sayFormerReason(by.Reason))
+	if p.HasTurn() {
+		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in line"))
+	}
+	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(": %s", command("ddocker start --wait "+p.Name)))
+}
+
+func sayWaiter(by *ledger.Preemption, r Reader) Text {
+	switch {
+	case !r.Sees(by.Owner):
+		return say("another user's container")
+	case by.Owner == "":
+		return say("%s", by.Name)
+	}
+	return say("%s of %s", by.Name, by.Owner)
+}
+
+func sayReason(r ledger.Reason) Text {
+	return say(map[ledger.Reason]string{
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "is beyond your share", ledger.ReasonAsleep: "sleeps", ledger.ReasonTime: "is over its time",
+	}[r])
+}
+
+func sayFormerReason(r ledger.Reason) Text {
+	return say(map[ledger.Reason]string{
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "was beyond your share", ledger.ReasonAsleep: "slept", ledger.ReasonTime: "was over its time",
+	}[r])
+}
+
+// tellFailure tells of a container that is no job, and has ended in a way that its owner does not expect.
+func tellFailure(p *ledger.Placement) []Notice {
+	switch why := command("ddocker why " + p.Name); {
+	case p.Job != nil, p.State() != ledger.StateResting, p.Stopped:
+	case p.Why != "":
+		return tellOwner(p, protocol.NoticeFailed, p.Woke, say("%s had its turn and could not start: %s", p.Name, why))
+	case p.End != nil && p.End.Cause == ledger.CauseMemory:
+		return tellOwner(p, protocol.NoticeMemory, p.End.At, say("%s has run out of memory: %s", p.Name, why))
+	case p.End != nil && p.End.Cause == ledger.CauseGPU:
+		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has lost its GPU: %s", p.Name, why))
+	}
+	return nil
+}

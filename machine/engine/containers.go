@@ -1,0 +1,322 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/client"
+
+	"ddocker/protocol"
+)
+
+// LabelPlacement is the label with the ID of the placement for which a container was created.
+const LabelPlacement = "ddocker.placement"
+
+// inspectAge limits how long a `docker update` past ddocker can go unnoticed while no Watch runs.
+const inspectAge = time.Minute
+
+// Container is a container of this host, running or not, with the resources that it holds.
+type Container struct {
+	ID, Name, Image string
+	ImageID         string    // the engine's ID of its image; the name in Image may belong to another image by now
+	Created         time.Time // precise to the second
+	Running         bool      // also true while it is paused or restarting
+	Fresh           bool      // it has never been started
+	Placement       string    // label LabelPlacement; empty if it was not created through ddocker
+	Labels          map[string]string
+	Cores           []int    // IDs of the CPUs that it is pinned to, ascending; nil if it is not pinned
+	NanoCPUs        int64    // CPU limit in 10⁻⁹ CPUs; 0 for none
+	CPUQuota        int64    // CPU limit in µs per period, if it was set in that form
+	CPUPeriod       int64    // length of the period in µs, if it was set
+	Memory          int64    // limit in bytes; 0 for none
+	GPUs            []string // UUIDs or indices as requested, or "all"
+	Alias           string   // the alias by which it gets them, if any: see package cdi
+	// Rules are its rules of GrantRule. It is only AllCards if the engine itself knows the devices
+	// of the container's cards.
+	Rules    []string
+	Restart  string   // its restart policy, such as "always" or "on-failure:3"; empty for none
+	Ports    []Port   // ports that it has bound or, if it does not run, that it binds when started; sorted
+	Networks []string // names of its networks, also if it does not run; sorted
+	// NetworkIDs has their IDs by name, from its first start on. A stopped container keeps that of a removed network.
+	NetworkIDs map[string]string
+}
+
+// Port is a port of the host that is forwarded to a container.
+type Port struct {
+	Host, Container uint16
+	Proto           string // tcp, udp or sctp
+	IP              string // address of the host that it is bound to; 0.0.0.0 and :: mean all
+}
+
+// Containers returns all containers, running or not, newest first. It makes one call for the list,
+// and one for every container that is new, has changed its state, or was last inspected a minute
+// ago. So the cores and limits of a container may be a minute old. While a Watch runs, they are
+// current.
+//
+// Containers that are removed meanwhile are left out, and so are those of trials: see GPUs.
+func (e *Engine) Containers(ctx context.Context) ([]Container, error) {
+	return e.listContainers(ctx, container.ListOptions{All: true})
+}
+
+// ContainersByID is like Containers for those with these whole IDs. Its time does not grow with the number of the others.
+func (e *Engine) ContainersByID(ctx context.Context, ids ...string) ([]Container, error) {
+	wanted := filters.NewArgs()
+	for _, id := range ids {
+		wanted.Add("id", id)
+	}
+	return e.listContainers(ctx, container.ListOptions{All: true, Filters: wanted})
+}
+
+// ContainersOf is like ContainersByID for those that were made for a placement.
+func (e *Engine) ContainersOf(ctx context.Context, placement string) ([]Container, error) {
+	return e.listContainers(ctx, container.ListOptions{All: true, Filters: filters.NewArgs(filters.Arg("label", LabelPlacement+"="+placement))})
+}
+
+// Running is like Containers for those that run. Its time does not grow with the number of the others.
+func (e *Engine) Running(ctx context.Context) ([]Container, error) {
+	return e.listContainers(ctx, container.ListOptions{})
+}
+
+// listContainers limits the time of each request and not of all, because a host may have thousands of containers.
+func (e *Engine) listContainers(ctx context.Context, which container.ListOptions) ([]Container, error) {
+	listing, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := e.docker(listing)
+	if err != nil {
+		return nil, err
+	}
+	list, err := c.ContainerList(listing, which)
+	if err != nil {
+		return nil, fmt.Errorf("list containers: %w", err)
+	}
+	all, resolve := make([]Container, 0, len(list)), e.resolveAliases(ctx)
+	for _, s := range list {
+		if IsTrial(s.Labels, s.Names, s.State) {
+			continue
+		}
+		d, err := e.demand(ctx, c, s)
+		if IsNotFound(err) {
+			continue
+		}
+		if err == nil {
+			err = resolve(&d)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, describe(s, d))
+	}
+	if which.All && which.Filters.Len() == 0 {
+		e.inspected.keep(list)
+	}
+	return all, nil
+}
+
+// Fixed is what a container was made with, and how its last start went.
+type Fixed struct {
+	Cores []int    // see Container
+	GPUs  []string // likewise
+	Alias string   // likewise
+	Rules []string // likewise
+	Ports []Port   // those with a fixed host port
+	// Way is how it asks for its cards, if it has any. ReadsCDI says that the engine then reads NVIDIA's CDI
+	// specification.
+	Way      GPUMethod
+	ReadsCDI bool
+	Runtime  string
+	// Attended says that a client wants to see the output from the start.
+	Attended bool
+	// AutoRemove says that the engine removes it when it has ended, and also when a start has failed.
+	AutoRemove bool
+	// StopTimeout is its --stop-timeout in seconds: 0 if it has none, and negative for no limit.
+	StopTimeout int
+	// Started is when it was last started, as the engine writes it; "" if never.
+	Started string
+	Running bool
+	Layout  string // label LabelLayout
+	// Failure says why its last start failed.
+	Failure string
+	Restart string // see Container
+	// Finished is when its last run has ended. OutOfMemory says that the kernel has killed one of its processes then.
+	Finished    time.Time
+	ExitCode    int
+	OutOfMemory bool
+}
+
+// LabelLayout is on the members of a job over several hosts. It has a hash of what the cluster has told the container
+// about the others, and the names of the variables that the cluster has set.
+const LabelLayout = "ddocker.job.layout"
+
+// Fixed returns what a container was made with. See IsNotFound.
+func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := e.docker(ctx)
+	if err != nil {
+		return f, err
+	}
+	in, err := c.ContainerInspect(ctx, id)
+	if err != nil {
+		return f, fmt.Errorf("inspect container %s: %w", id, err)
+	}
+	d, err := demandOf(in, e.GivesVisibleCards)
+	if err == nil {
+		err = e.resolveAliases(ctx)(&d)
+	}
+	f = Fixed{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
+	if in.Config != nil {
+		f.Layout = in.Config.Labels[LabelLayout]
+		if in.Config.StopTimeout != nil {
+			f.StopTimeout = *in.Config.StopTimeout
+		}
+	}
+	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
+	if err == nil && len(f.GPUs) > 0 {
+		f.Way, f.Runtime = wayOf(in.HostConfig), in.HostConfig.Runtime
+		if f.ReadsCDI = f.Way.ReadsCDI(); f.Way == ByRequest {
+			f.ReadsCDI, err = e.passesRequestsToCDI(ctx)
+		}
+	}
+	if in.State == nil {
+		return f, err
+	}
+	f.Running, f.Failure, f.ExitCode, f.OutOfMemory = in.State.Running, in.State.Error, in.State.ExitCode, in.State.OOMKilled
+	f.Finished, _ = time.Parse(time.RFC3339Nano, in.State.FinishedAt) // zero if it has never ended
+	if !strings.HasPrefix(in.State.StartedAt, "0001-") {
+		f.Started = in.State.StartedAt
+	}
+	return f, err
+}
+
+// Origin is what a container was created with.
+type Origin struct {
+	Env       []string
+	Image     string // the engine's ID of its image
+	Placement string // label LabelPlacement; empty if it was not created through ddocker
+	Name      string
+	Waits     bool            // it has LabelWait
+	Secrets   string          // label LabelSecrets
+	Config    json.RawMessage // its whole configuration, as in an inspection
+}
+
+// Origin returns the Origin of the container with this ID or name. See IsNotFound.
+func (e *Engine) Origin(ctx context.Context, id string) (*Origin, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := e.docker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	in, text, err := c.ContainerInspectWithRaw(ctx, id, false)
+	if err != nil {
+		return nil, fmt.Errorf("inspect container %s: %w", id, err)
+	}
+	var whole struct{ Config json.RawMessage }
+	if in.Config == nil || in.ContainerJSONBase == nil || json.Unmarshal(text, &whole) != nil {
+		return nil, fmt.Errorf("inspect container %s: the engine's reply has no configuration", id)
+	}
+	labels := in.Config.Labels
+	_, waits := labels[protocol.LabelWait]
+	return &Origin{in.Config.Env, in.Image, labels[LabelPlacement], strings.TrimPrefix(in.Name, "/"), waits, labels[protocol.LabelSecrets], whole.Config}, nil
+}
+
+// demand returns what the listed container was created to get, from the cache if possible.
+func (e *Engine) demand(ctx context.Context, c *client.Client, s container.Summary) (demand, error) {
+	if d, ok := e.inspected.get(s.ID, s.State, time.Now()); ok {
+		return d, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	asked := time.Now()
+	generation := e.inspected.generation()
+	in, err := c.ContainerInspect(ctx, s.ID)
+	if err != nil {
+		return demand{}, fmt.Errorf("inspect container %s: %w", s.ID, err)
+	}
+	d, err := demandOf(in, e.GivesVisibleCards)
+	if err != nil {
+		return demand{}, fmt.Errorf("inspect container %s: %w", s.ID, err)
+	}
+	e.inspected.put(s.ID, inspection{s.State, asked, d}, generation)
+	return d, nil
+}
+
+// GivesVisibleCards reports whether a runtime gives containers the cards in VisibleDevices. The empty
+// name means the default runtime.
+func (e *Engine) GivesVisibleCards(runtime string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return ByNVIDIA(runtime) || slices.Contains(e.nvidia, cmp.Or(runtime, e.runtime))
+}
+
+// inspectCache remembers the results of inspections. An inspection is not stored if there was a
+// drop since it was requested, as its result may be outdated. The generation shows that.
+type inspectCache struct {
+	mu    sync.Mutex // guards what follows
+	drops uint64
+	byID  map[string]inspection
+}
+
+type inspection struct {
+	state string
+	at    time.Time
+	demand
+}
+
+func (ic *inspectCache) get(id, state string, now time.Time) (demand, bool) {
+	ic.mu.Lock()
+	defer ic.mu.Unlock()
+	in, ok := ic.byID[id]
+	return in.demand, ok && in.state == state && now.Sub(in.at) < inspectAge
+}
+
+func (ic *inspectCache) generation() uint64 {
+	ic.mu.Lock()
+	defer ic.mu.Unlock()
+	return ic.drops
+}
+
+func (ic *inspectCache) put(id string, in inspection, generation uint64) {
+	ic.mu.Lock()
+	defer ic.mu.Unlock()
+	if ic.drops != generation {
+		return
+	}
+	if ic.byID == nil {
+		ic.byID = make(map[string]inspection)
+	}
+	ic.byID[id] = in
+}
+
+// drop forgets a container. If id is not the ID of a cached container, it may be a name, and drop
+// forgets all containers.
+func (ic *inspectCache) drop(id string) {
+	ic.mu.Lock()
+	defer ic.mu.Unlock()
+	ic.drops++
+	if _, ok := ic.byID[id]; !ok {
+		clear(ic.byID)
+	}
+	delete(ic.byID, id)
+}
+
+// keep forgets all containers that are not in list.
+func (ic *inspectCache) keep(list []container.Summary) {
+	ic.mu.Lock()
+	defer ic.mu.Unlock()
+	listed := make(map[string]inspection, len(list))
+	for _, s := range list {
+		if in, ok := ic.byID[s.ID]; ok {
+			listed[s.ID] = in
+		}
+	}
+	ic.byID = listed
+}

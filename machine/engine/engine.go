@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ddocker/internal/socket"
+)
+
+const (
+	dialTimeout   = 5 * time.Second
+	pingTimeout   = 2 * time.Second
+	callTimeout   = 30 * time.Second // a request that only reads, or changes little
+	createTimeout = 10 * time.Minute // a create on a busy disk; see Create
+	commitTimeout = 30 * time.Minute // a commit writes everything that the container has changed
+	changeTimeout = 2 * time.Minute  // a removal waits for the container to die
+	idleTimeout   = 90 * time.Second
+	readBuffer    = 32 << 10 // bytes
+	maxIdle       = 32
+)
+
+// Config says how to reach the engine.
+type Config struct {
+	// Host is the engine's address: unix:///path, or tcp://host:port without TLS. The default is
+	// unix:///var/run/docker.sock.
+	Host string
+	// Dial opens connections to the engine. If it is set, Host is ignored.
+	Dial func(ctx context.Context) (net.Conn, error)
+	// CPUTime replaces the control groups in [Engine.CPUTime], for an engine that is simulated. It may be nil.
+	CPUTime func(container string) (time.Duration, error)
+	// Logger gets a message when the engine was upgraded. Nil discards the log.
+	Logger *slog.Logger
+}
+
+// Engine is a client of one Docker Engine.
+type Engine struct {
+	dial      func(ctx context.Context) (net.Conn, error)
+	local     bool // dial goes to a unix socket of this machine
+	remote    bool // dial goes to a TCP address
+	transport *http.Transport
+	log       *slog.Logger
+	root      string                                        // directory with /proc and /sys; "/" in production
+	cpuTime   func(container string) (time.Duration, error) // see Config
+	inspected inspectCache
+	aliasing  chan struct{} // has an entry while the aliases of cards are changed
+	doubts    chan struct{} // see Doubts
+	doubted   atomic.Bool   // see Doubted
+	failed    []string      // see TakeFailedStarts; guarded by mu
+	started   atomic.Int64  // how many containers were started, without those of trials
+	lastStart startedTrial  // belongs to TryStart
+
+	mu           sync.Mutex      // guards the fields below
+	dialect      *dialect        // nil while the engine's versions are unknown
+	tag          tag             // from the latest reply
+	nvidia       []string        // names of NVIDIA runtimes, from the last Capacity
+	runtime      string          // the default runtime, likewise
+	dataDir      string          // its data directory, likewise
+	cdiDirs      []string        // where it reads CDI specifications, likewise
+	activeTrials map[string]bool // marks of trial containers that are in use
+	found        foundProcess
+}
+
+// New returns a client of the engine in cfg. It does not connect, as the engine may not be running
+// yet. It fails only if Host is invalid.
+func New(cfg Config) (*Engine, error) {
+	dial, local := cfg.Dial, false
+	if dial == nil {
+		host := cmp.Or(cfg.Host, "unix:///var/run/docker.sock")
+		var err error
+		if dial, err = dialer(host); err != nil {
+			return nil, err
+		}
+		local = strings.HasPrefix(host, "unix://")
+	}
+	log := cfg.Logger
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	e := &Engine{dial: dial, local: local, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
+	e.transport = &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			c, err := dial(ctx)
+			return socket.Gather(c), err
+		},
+		Protocols:           http1(),
+		DisableCompression:  true,
+		ReadBufferSize:      readBuffer, // so that many lines of a log are passed on together
+		MaxIdleConns:        maxIdle,
+		MaxIdleConnsPerHost: maxIdle,
+		IdleConnTimeout:     idleTimeout,
+	}
+	return e, nil
+}
+
+// Close closes the idle connections. Running calls continue, and the Engine may still be used.
+func (e *Engine) Close() { e.transport.CloseIdleConnections() }
+
+func dialer(host string) (func(context.Context) (net.Conn, error), error) {
+	u, err := url.Parse(host)
+	if err != nil {
+		return nil, fmt.Errorf("parse engine address: %w", err)
+	}
+	network, addr := u.Scheme, u.Host
+	switch {
+	case network == "unix" && u.Host == "" && u.Path != "":
+		addr = u.Path
+	case network == "tcp" && u.Port() != "":
+	default:
+		return nil, fmt.Errorf("parse engine address %q: want unix:///path or tcp://host:port", host)
+	}
+	return func(ctx context.Context) (net.Conn, error) {
+		var d net.Dialer
+		return d.DialContext(ctx, network, addr)
+	}, nil
+}
+
+func http1() *http.Protocols {
+	p := new(http.Protocols)
+	p.SetHTTP1(true)
+	return p
+}

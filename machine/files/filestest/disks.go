@@ -1,0 +1,80 @@
+// Package filestest helps to test what moves the files of containers. [Disks] gives the containers of an engine in memory
+// real directories.
+package filestest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/containerd/errdefs"
+
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/files"
+)
+
+// Disks is the [files.Disks] of a Twin. It makes no directory before one is asked for, and syncs nothing.
+type Disks struct {
+	twin *enginetest.Twin
+	dir  string
+	full atomic.Bool
+}
+
+// NewDisks returns disks that keep everything below dir.
+func NewDisks(twin *enginetest.Twin, dir string) *Disks { return &Disks{twin: twin, dir: dir} }
+
+// SetFull sets whether the disks have no room left. Otherwise they have a terabyte.
+func (d *Disks) SetFull(full bool) { d.full.Store(full) }
+
+// Storage implements [files.Disks].
+func (d *Disks) Storage(ctx context.Context) (engine.Storage, error) {
+	if err := ctx.Err(); err != nil {
+		return engine.Storage{}, err
+	}
+	s := engine.Storage{Layers: filepath.Join(d.dir, "layers"), Data: d.dir}
+	return s, os.MkdirAll(s.Layers, 0o700)
+}
+
+// Directories implements [files.Disks]. Tests call it, too, to write and read the files of a container.
+func (d *Disks) Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error) {
+	if err := ctx.Err(); err != nil {
+		return engine.Directories{}, err
+	}
+	has, ok := d.twin.Directories(d.dir, container)
+	if !ok {
+		return engine.Directories{}, errdefs.ErrNotFound.WithMessage("No such container: " + container)
+	}
+	dirs := engine.Directories{
+		Layer: has.Layer, Volumes: map[string]string{},
+		Log: engine.Log{Driver: "twin", Dir: filepath.Dir(has.Log), Prefix: filepath.Base(has.Log)},
+	}
+	for _, at := range volumes {
+		if dirs.Volumes[at] = has.Volumes[at]; has.Volumes[at] == "" {
+			return engine.Directories{}, fmt.Errorf("container %s has no volume at %s", container, at)
+		}
+	}
+	return dirs, nil
+}
+
+// UnusedVolume implements [files.Disks].
+func (d *Disks) UnusedVolume(ctx context.Context, name string) (string, error) {
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
+	return d.twin.UnusedVolume(d.dir, name), nil
+}
+
+// Space implements [files.Disks].
+func (d *Disks) Space(string) (files.Space, error) {
+	const total = 1 << 40
+	if d.full.Load() {
+		return files.Space{Total: total}, nil
+	}
+	return files.Space{Free: total, Total: total}, nil
+}
+
+// Sync implements [files.Disks].
+func (d *Disks) Sync(ctx context.Context, _ string) error { return ctx.Err() }

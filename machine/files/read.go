@@ -1,0 +1,194 @@
+package files
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"ddocker/machine/files/tree"
+)
+
+// maxLinks is how many symbolic links a path may lead through, as on Linux.
+const maxLinks = 40
+
+// Excerpt is a file or directory in a stage.
+type Excerpt struct {
+	Stage string `json:"stage"`
+	// Path is as in the container. With a slash or "/." at its end, a link there is followed.
+	Path string `json:"path"`
+	// Parts are those of the stage that may be read.
+	Parts
+}
+
+// Read returns an excerpt from a node as a tar archive, with the names that Docker's archives have. Its first member is
+// the file at the path. A read fails unless the stage has stayed whole until the end. The caller closes the result.
+func (s *Store) Read(ctx context.Context, node string, x Excerpt) (io.ReadCloser, error) {
+	if node == s.cfg.Self {
+		return s.readHere(x)
+	}
+	body, err := json.Marshal(x)
+	if err != nil {
+		return nil, err
+	}
+	st := &stream{}
+	st.ctx, st.end = context.WithCancelCause(ctx)
+	st.stall = time.AfterFunc(callTimeout, func() { st.end(errStalled) })
+	defer st.stall.Stop()
+	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathRead, bytes.NewReader(body))
+	if err == nil {
+		req.Header["Idempotency-Key"] = nil // see call
+		_, err = st.open(s.cfg.Peer(node), req)
+	}
+	if err != nil {
+		defer st.Close()
+		return nil, st.explain(err)
+	}
+	return st, nil
+}
+
+func (s *Store) serveExcerpt(w http.ResponseWriter, r *http.Request) {
+	var x Excerpt
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessage)).Decode(&x); err != nil {
+		refuse(w, err)
+		return
+	}
+	archive, err := s.readHere(x)
+	if err != nil {
+		refuse(w, err)
+		return
+	}
+	defer archive.Close()
+	if _, err := io.Copy(servedConn{out: w, control: http.NewResponseController(w)}, archive); err != nil {
+		panic(http.ErrAbortHandler) // the reader must not take a part for the whole
+	}
+}
+
+// readHere takes no turn, so that a slow reader holds up neither a restore nor the next pass.
+func (s *Store) readHere(x Excerpt) (io.ReadCloser, error) {
+	r, err := s.readWhole(x.Stage)
+	if err != nil {
+		return nil, err
+	}
+	v := view{r, slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return !slices.Contains(x.Volumes, at) })}
+	name := path.Base(path.Clean("/" + x.Path))
+	if path.Base(x.Path) == "." {
+		name = "."
+	}
+	at, err := v.resolve(x.Path, name == "." || strings.HasSuffix(x.Path, "/"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, &kindError{"the copy has no file " + x.Path, errdefs.ErrNotFound}
+	} else if err != nil {
+		return nil, err
+	}
+	in, out := io.Pipe()
+	go func() {
+		buffered := bufio.NewWriterSize(out, 32<<10)
+		archive := tar.NewWriter(buffered)
+		err := v.archive(archive, at, name)
+		if now, unread := s.readWhole(x.Stage); err == nil && (unread != nil || now.Generation != r.Generation) {
+			err = errors.New("the copy was replaced while it was read: try again")
+		}
+		if err == nil {
+			err = errors.Join(archive.Close(), buffered.Flush())
+		}
+		out.CloseWithError(err)
+	}()
+	return in, nil
+}
+
+// readWhole returns the record of a stage that has the files of a complete pass.
+func (s *Store) readWhole(stage string) (*record, error) {
+	r, err := s.readRecord(stage)
+	if err == nil && (!r.Whole || r.Installation != nil || !r.hasParts()) {
+		err = s.incomplete(stage)
+	}
+	return r, err
+}
+
+// view is a stage as its container saw it: the layer, with some of the volumes mounted.
+type view struct {
+	r       *record
+	volumes []string
+}
+
+// file returns the file at a clean, absolute path without links.
+func (v view) file(at string) tree.File {
+	in := part{name: partLayer}
+	for _, p := range partsOf(v.volumes) {
+		if len(p.volume) > len(in.volume) && (at == p.volume || isBelow(at, p.volume)) {
+			in = p
+		}
+	}
+	names := strings.FieldsFunc(strings.TrimPrefix(at, in.volume), func(r rune) bool { return r == '/' })
+	return tree.File{Source: tree.Source{Dir: v.r.path(v.r.Generation, in), Layer: in.volume == ""}, Names: names}
+}
+
+func isBelow(at, dir string) bool {
+	return at != dir && strings.HasPrefix(at, strings.TrimSuffix(dir, "/")+"/")
+}
+
+// stat describes a file. The directories above a volume exist, also if only the image has them.
+func (v view) stat(at string) (*tar.Header, error) {
+	header, err := v.file(at).Stat()
+	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(v.volumes, func(volume string) bool { return isBelow(volume, at) }) {
+		return &tar.Header{Typeflag: tar.TypeDir}, nil
+	}
+	return header, err
+}
+
+// resolve returns a path without links. They are followed as in the container, so none leads out of the stage.
+func (v view) resolve(asked string, followLast bool) (at string, err error) {
+	at = "/"
+	names := strings.Split(path.Clean("/"+asked), "/")
+	for links := 0; len(names) > 0; {
+		next := path.Join(at, names[0])
+		names = names[1:]
+		header, err := v.stat(next)
+		switch {
+		case err != nil:
+			return "", err
+		case header.Typeflag != tar.TypeSymlink || len(names) == 0 && !followLast:
+			at = next
+			continue
+		case path.IsAbs(header.Linkname):
+			at = "/"
+		}
+		if links++; links > maxLinks {
+			return "", fmt.Errorf("%s leads through more than %d symbolic links", asked, maxLinks)
+		}
+		names = append(strings.Split(header.Linkname, "/"), names...)
+	}
+	return at, nil
+}
+
+// archive writes the file at a resolved path under a name, and then the volumes below it.
+func (v view) archive(out *tar.Writer, at, name string) error {
+	var below, names []string
+	for _, p := range partsOf(v.volumes) {
+		if isBelow(p.volume, at) {
+			below = append(below, p.volume)
+			names = append(names, strings.TrimSuffix(name, "/")+strings.TrimPrefix(p.volume, strings.TrimSuffix(at, "/")))
+		}
+	}
+	err := v.file(at).Archive(out, name, func(name string) bool { return slices.Contains(names, name) })
+	if errors.Is(err, fs.ErrNotExist) && len(below) > 0 {
+		err = out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o755})
+	}
+	for i := 0; i < len(below) && err == nil; i++ {
+		err = v.file(below[i]).Archive(out, names[i], func(name string) bool { return slices.Contains(names[i+1:], name) })
+	}
+	return err
+}

@@ -1,0 +1,95 @@
+package files
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/docker/go-units"
+
+	"ddocker/machine/files/tree"
+)
+
+// A stage leaves a twentieth of a disk to the engine, but no more than this.
+const (
+	reservedBytes = 2 << 30
+	reservedFiles = 100_000
+)
+
+// CheckRoom returns an error unless this host can install files, and has room for a stage of that size. What the stage
+// has already counts as room. Stage may be empty.
+func (s *Store) CheckRoom(ctx context.Context, stage string, size Size) error {
+	storage, err := s.cfg.Disks.Storage(ctx)
+	if err != nil {
+		return s.classify(err)
+	}
+	layers, err := s.cfg.Disks.Space(storage.Layers)
+	if err != nil {
+		return err
+	}
+	data, err := s.cfg.Disks.Space(storage.Data)
+	if err != nil {
+		return err
+	}
+	check := func(size Size) error {
+		if layers.Device == data.Device {
+			return s.checkSpace(data, size.Bytes(), size.Files)
+		}
+		if err := s.checkSpace(layers, size.Layer, size.Files); err != nil || size.Volumes == 0 {
+			return err
+		}
+		return s.checkSpace(data, size.Volumes, size.Files)
+	}
+	if err = check(size); err == nil || stage == "" {
+		return err
+	}
+	r, unread := s.readRecord(stage)
+	if unread != nil || r.Installation != nil {
+		return err
+	}
+	for _, p := range partsOf(r.Volumes) {
+		has, _ := tree.Measure(ctx, tree.Source{Dir: r.path(r.Generation, p), Shared: true}) // a part may be missing
+		size.add(p, -has.Bytes, -has.Files)
+	}
+	return check(Size{Layer: max(size.Layer, 0), Volumes: max(size.Volumes, 0), Files: max(size.Files, 0)})
+}
+
+// CheckRoomOn is [Store.CheckRoom] for a new stage on any node.
+func (s *Store) CheckRoomOn(ctx context.Context, node string, size Size) error {
+	if node == s.cfg.Self {
+		return s.CheckRoom(ctx, "", size)
+	}
+	return s.call(ctx, node, pathRoom, callTimeout, size, &struct{}{})
+}
+
+func (s *Size) add(p part, bytes, files int64) {
+	if s.Files += files; p.volume == "" {
+		s.Layer += bytes
+	} else {
+		s.Volumes += bytes
+	}
+}
+
+func (s *Store) checkSpace(space Space, bytes, files int64) error {
+	need, spare := bytes+files*tree.FileRoom, space.Free-min(space.Total/20, reservedBytes)
+	spareFiles := space.FreeFiles - min(space.TotalFiles/20, reservedFiles)
+	switch {
+	case spare < 0:
+		return fmt.Errorf("%s: %w: the last %s are kept for the engine", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(space.Free)))
+	case need > spare:
+		return fmt.Errorf("%s: %w: the files need %s, and it can spare %s", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
+	case space.TotalFiles > 0 && files > spareFiles:
+		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoRoom, max(spareFiles, 0))
+	}
+	return nil
+}
+
+// watchRoom returns a function that fails once the disk of a directory has only the engine's reserve left.
+func (s *Store) watchRoom(dir string) func() error {
+	return func() error {
+		space, err := s.cfg.Disks.Space(dir)
+		if err != nil {
+			return err
+		}
+		return s.checkSpace(space, 0, 0)
+	}
+}

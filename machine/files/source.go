@@ -1,0 +1,103 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+
+	"ddocker/machine/engine"
+	"ddocker/machine/files/tree"
+)
+
+// Describe asks a node about one of its containers.
+func (s *Store) Describe(ctx context.Context, from Source) (d Description, err error) {
+	if from.Node != s.cfg.Self {
+		err = s.call(ctx, from.Node, pathDescribe, callTimeout, question{Container: from.Container}, &d)
+		return d, err
+	}
+	in, text, err := s.inspect(ctx, from.Container)
+	if err != nil {
+		return d, err
+	}
+	image, err := s.cfg.ImageID(ctx, in.Image)
+	if err != nil {
+		return d, fmt.Errorf("%s: find the image of container %s: %v", s.cfg.Name, from.Container, err) // "not found" would mean the container
+	}
+	return Description{text, image}, nil
+}
+
+// Measure asks a node how much of one of its containers would travel. It reads no file, but looks at each.
+func (s *Store) Measure(ctx context.Context, from Source, parts Parts) (size Size, err error) {
+	if from.Node != s.cfg.Self {
+		err = s.call(ctx, from.Node, pathMeasure, measureTimeout, question{Container: from.Container, Parts: parts}, &size)
+		return size, err
+	}
+	dirs, err := s.cfg.Disks.Directories(ctx, from.Container, parts.Volumes)
+	if err != nil {
+		return Size{}, s.classify(err)
+	}
+	for _, p := range partsOf(parts.Volumes) {
+		has, err := tree.Measure(ctx, sourceOf(dirs, p))
+		if err != nil {
+			return Size{}, s.classify(p.explain(err))
+		}
+		size.add(p, has.Bytes, has.Files)
+		for _, at := range has.Mounts {
+			if p.name != partLog {
+				size.Mounts = append(size.Mounts, path.Join("/", p.volume, at))
+			}
+		}
+	}
+	return size, nil
+}
+
+func sourceOf(dirs engine.Directories, p part) tree.Source {
+	switch {
+	case p.name == partLayer:
+		return tree.Source{Dir: dirs.Layer, Layer: true}
+	case p.name != partLog:
+		return tree.Source{Dir: dirs.Volumes[p.volume]}
+	case !exists(dirs.Log.Dir):
+		return tree.Source{}
+	}
+	return tree.Source{Dir: dirs.Log.Dir, Prefix: dirs.Log.Prefix, As: partLog}
+}
+
+// explain adds the part to an error about a path in it.
+func (p part) explain(err error) error {
+	switch {
+	case p.volume != "":
+		return fmt.Errorf("in the volume at %s: %w", p.volume, err)
+	case p.name == partLog:
+		return fmt.Errorf("in the log: %w", err)
+	}
+	return err
+}
+
+// locate returns the directories that another store wants to pull.
+func (s *Store) locate(ctx context.Context, q question) (engine.Directories, error) {
+	dirs, err := s.cfg.Disks.Directories(ctx, q.Container, q.Volumes)
+	if err == nil {
+		err = checkRemap(dirs.Remap, q.Remap)
+	}
+	return dirs, s.classify(err)
+}
+
+func checkRemap(here, there string) error {
+	if here != there {
+		return &engine.OutOfReachError{Why: fmt.Sprintf("the owners of files differ between the hosts: its engine has userns-remap %q, the other one %q", here, there)}
+	}
+	return nil
+}
+
+// send sends the parts, and tells the receiver of an error. Then it waits until that closes the connection, because
+// closing it here could lose the last bytes.
+func send(conn io.ReadWriter, dirs engine.Directories, volumes []string) {
+	for _, p := range partsOf(volumes) {
+		if tree.Send(conn, sourceOf(dirs, p)) != nil {
+			break
+		}
+	}
+	io.Copy(io.Discard, conn)
+}

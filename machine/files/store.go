@@ -1,0 +1,132 @@
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files/tree"
+)
+
+// Config configures a Store. Only Crash may be missing.
+type Config struct {
+	// Self is this node's ID. Name is its name, for errors.
+	Self, Name string
+	// Dir has the records of the stages. It is made when the first one is written.
+	Dir string
+	// Inspect returns the engine's inspection of a container. ImageID returns the cluster's ID for the engine's ID of an image.
+	Inspect func(ctx context.Context, container string) ([]byte, error)
+	ImageID func(ctx context.Context, engineID string) (string, error)
+	Disks   Disks
+	// IsForeign, unless it is nil, reports whether a stage that has lost its record must be left alone.
+	IsForeign func(stage string) bool
+	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.
+	Ballast bool
+	// Peer returns the way to the [Store.Handler] of another node.
+	Peer  func(node string) http.RoundTripper
+	Crash crash.Point
+}
+
+// Store has the stages of one host, and serves the files of its containers. Its methods may be called at the same time;
+// those that change one stage take turns.
+type Store struct {
+	cfg Config
+	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
+	searched, ballasted atomic.Bool
+
+	mu   sync.Mutex               // guards busy
+	busy map[string]chan struct{} // by stage; closed when its turn is over
+}
+
+// New returns a store. It does nothing until it is called.
+func New(cfg Config) *Store { return &Store{cfg: cfg, busy: map[string]chan struct{}{}} }
+
+// takeTurn waits until no other call changes a stage.
+func (s *Store) takeTurn(ctx context.Context, stage string) (done func(), err error) {
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		over, taken := s.busy[stage]
+		if !taken {
+			over = make(chan struct{})
+			s.busy[stage] = over
+		}
+		s.mu.Unlock()
+		if !taken {
+			return func() {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				delete(s.busy, stage)
+				close(over)
+			}, nil
+		}
+		select {
+		case <-over:
+		case <-ctx.Done():
+		}
+	}
+	return nil, context.Cause(ctx)
+}
+
+// reach reports a step, and returns an error if ctx has ended.
+func (s *Store) reach(ctx context.Context, step crash.Step) error {
+	s.cfg.Crash.At(step)
+	return context.Cause(ctx)
+}
+
+// classify turns the errors of this host's engine and disks into those of this package.
+func (s *Store) classify(err error) error {
+	_, outOfReach := errors.AsType[*engine.OutOfReachError](err)
+	_, refused := errors.AsType[*tree.UnsupportedError](err)
+	switch {
+	case errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNoRoom):
+	case outOfReach:
+		return fmt.Errorf("%s: %w: %w", s.cfg.Name, ErrUnsupported, err)
+	case refused:
+		return &kindError{"the container has a file that cannot be moved: " + err.Error(), ErrUnsupported}
+	case errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT):
+		return fmt.Errorf("%s: %w: %w", s.cfg.Name, ErrNoRoom, err)
+	}
+	return err
+}
+
+// kindError is an error of a kind that its text does not repeat.
+type kindError struct {
+	text string
+	kind error
+}
+
+func (e *kindError) Error() string { return e.text }
+func (e *kindError) Unwrap() error { return e.kind }
+
+// inspection is what this package reads of an engine's inspection.
+type inspection struct {
+	ID, Image string
+	State     struct {
+		Status, StartedAt, FinishedAt string
+		Running                       bool // also while it is paused or restarts
+	}
+}
+
+func readInspection(text []byte) (in inspection, err error) {
+	if err := json.Unmarshal(text, &in); err != nil {
+		return in, fmt.Errorf("read the inspection of a container: %w", err)
+	}
+	return in, nil
+}
+
+func (s *Store) inspect(ctx context.Context, container string) (inspection, []byte, error) {
+	text, err := s.cfg.Inspect(ctx, container)
+	if err != nil {
+		return inspection{}, nil, err
+	}
+	in, err := readInspection(text)
+	return in, text, err
+}

@@ -1,0 +1,366 @@
+package usage
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
+)
+
+const (
+	// freshFor is how old a look may be that answers a question.
+	freshFor = time.Second
+	// maxBlind is the longest time between two looks after which sleep goes on.
+	maxBlind = 10 * time.Second
+	// readsALook is about how many containers have their CPU time read at one look, while there are no questions.
+	// The kernel keeps the sums, so nothing is missed. maxUnread bounds the time between two readings of one.
+	readsALook = 32
+	maxUnread  = 30 * time.Second
+	// pingEvery is how often the engine is asked for a sign of life while containers run. It is also the pause after
+	// an inspection that has failed.
+	pingEvery = 10 * time.Second
+	// inspectEvery is how often a container is inspected that has no CPU time, in case an event was lost.
+	inspectEvery = 5 * time.Minute
+	// maxInspections run at once. A question waits up to inspectPatience for them.
+	maxInspections  = 4
+	inspectPatience = 500 * time.Millisecond
+)
+
+// Engine is what a [Meter] needs of an [engine.Engine].
+type Engine interface {
+	Ping(ctx context.Context) error
+	FindRun(ctx context.Context, container string) (*engine.Run, error)
+	CPUTime(*engine.Run) (time.Duration, error)
+	LastKey(*engine.Run) time.Time
+}
+
+// ErrEngineSilent means that it is not known which containers run.
+var ErrEngineSilent = errors.New("the Docker Engine does not answer")
+
+// watch follows what the cards and containers of a host do. It is the part of a [Meter] that keeps nothing on disk.
+type watch struct {
+	node   string
+	view   func(func(*ledger.Ledger))
+	gpus   func() gpu.State
+	engine Engine
+
+	wake chan struct{} // has an element if a container waits for its inspection
+
+	mu      sync.Mutex // guards what follows
+	cards   cardWatch
+	placed  []*ledger.Placement // as of the last look
+	holders map[string]*holder  // by the container's ID
+	looked  time.Time
+	silent  bool // the engine has not answered the last ping
+}
+
+// holder is a container of the cluster that has its place on this host.
+type holder struct {
+	cards []string
+	run   *engine.Run // nil if it does not run, or has not been inspected
+	cpu   cpuWatch
+	// touched is when a user last did something in it. Key is the last answer of [Engine.LastKey].
+	touched, key time.Time
+	// inspected is closed after its first inspection. The next begins at due, unless one is under way.
+	inspected chan struct{}
+	due       time.Time
+	busy      bool
+}
+
+func newWatch(node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, e Engine) *watch {
+	return &watch{
+		node: node, view: view, gpus: gpus, engine: e, wake: make(chan struct{}, 1),
+		cards: cardWatch{cards: map[string]*cardPast{}, hours: map[string]*cardHour{}}, holders: map[string]*holder{},
+	}
+}
+
+// Watch follows the cards and the containers until ctx ends. Without it, no container sleeps.
+func (w *watch) Watch(ctx context.Context) {
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	helpers.Go(func() { w.keepPinging(ctx) })
+	for range maxInspections {
+		helpers.Go(func() { w.keepInspecting(ctx) })
+	}
+	for clock.Tick(ctx, lookEvery) {
+		placed, cards := w.listPlaced(), w.gpus().Cards
+		w.mu.Lock()
+		w.cards.sample(cards)
+		w.look(placed, cards, w.restingAge())
+		w.mu.Unlock()
+	}
+}
+
+// restingAge returns how old a CPU time may grow while there are no questions. The caller must hold mu.
+func (w *watch) restingAge() time.Duration {
+	return min(lookEvery*time.Duration(len(w.holders)/readsALook), maxUnread)
+}
+
+// listPlaced returns the placements of this host. The caller must not hold mu.
+func (w *watch) listPlaced() []*ledger.Placement {
+	w.mu.Lock()
+	placed := w.placed
+	w.mu.Unlock()
+	w.view(func(l *ledger.Ledger) {
+		if !l.StillPlaced(w.node, placed) {
+			placed = l.Placed(w.node)
+		}
+	})
+	return placed
+}
+
+// look takes the present readings, except for CPU times that are not older than maxAge. The caller must hold mu.
+func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.Duration) {
+	now := time.Now()
+	blind := now.Sub(w.looked) > maxBlind
+	w.looked = now
+	w.cards.note(cards, now)
+	w.follow(placed)
+	for _, h := range w.holders {
+		if blind {
+			h.touched = now
+		}
+		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
+			w.readRun(h, now)
+		}
+		if h.isDue(now) {
+			w.wakeInspector()
+		}
+	}
+}
+
+// follow makes the holders those of these placements. The caller must hold mu.
+func (w *watch) follow(placed []*ledger.Placement) {
+	if slices.Equal(placed, w.placed) {
+		return
+	}
+	before := w.holders
+	w.placed, w.holders = placed, map[string]*holder{}
+	for _, p := range placed {
+		if p.Rests() || !p.IsMade() {
+			continue
+		}
+		h := before[p.Container]
+		if h == nil || !slices.Equal(h.cards, p.Grant.GPUs) {
+			h = newHolder(p.Grant.GPUs)
+		}
+		w.holders[p.Container] = h
+	}
+}
+
+func newHolder(cards []string) *holder { return &holder{cards: cards, inspected: make(chan struct{})} }
+
+// readRun reads the CPU time and the terminals of a running container. The caller must hold mu.
+func (w *watch) readRun(h *holder, now time.Time) {
+	used, err := w.engine.CPUTime(h.run)
+	if err != nil && !h.cpu.read.IsZero() {
+		h.due = now // it may have ended
+	}
+	h.cpu.note(used, err, now)
+	if key := w.engine.LastKey(h.run); !key.Equal(h.key) { // only the change counts, because the wall clock may jump
+		h.touched, h.key = now, key
+	}
+}
+
+// isDue reports whether the container needs an inspection. One whose CPU time can be read still runs.
+func (h *holder) isDue(now time.Time) bool {
+	return !h.busy && h.cpu.read.IsZero() && !now.Before(h.due)
+}
+
+func (w *watch) wakeInspector() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (w *watch) keepInspecting(ctx context.Context) {
+	for ctx.Err() == nil {
+		if id, h := w.takeDue(); h != nil {
+			w.wakeInspector()
+			w.inspect(ctx, id, h)
+			continue
+		}
+		select {
+		case <-w.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// takeDue returns a container that the caller must inspect, or nil.
+func (w *watch) takeDue() (string, *holder) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	for id, h := range w.holders {
+		if h.isDue(now) {
+			h.busy = true
+			return id, h
+		}
+	}
+	return "", nil
+}
+
+// inspect finds the run of a container. If an event has replaced h meanwhile, the answer has no effect.
+func (w *watch) inspect(ctx context.Context, id string, h *holder) {
+	run, err := w.engine.FindRun(ctx, id)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if h.due.IsZero() {
+		close(h.inspected)
+	}
+	now := time.Now()
+	h.run, h.cpu, h.busy, h.due = run, cpuWatch{}, false, now.Add(inspectEvery)
+	if err != nil {
+		h.due = now.Add(pingEvery)
+	}
+	if run != nil {
+		w.readRun(h, now)
+	}
+}
+
+// keepPinging takes the time in which the engine does not answer out of all sleep.
+func (w *watch) keepPinging(ctx context.Context) {
+	for last := time.Now(); clock.Tick(ctx, pingEvery); last = time.Now() {
+		w.mu.Lock()
+		needed := slices.ContainsFunc(slices.Collect(maps.Values(w.holders)), func(h *holder) bool { return h.run != nil })
+		w.mu.Unlock()
+		silent := needed && w.engine.Ping(ctx) != nil
+		w.mu.Lock()
+		if now := time.Now(); silent || w.silent {
+			for _, h := range w.holders {
+				h.touched = now.Add(-max(0, w.asleep(h, now)-now.Sub(last)))
+			}
+		}
+		w.silent = silent
+		w.mu.Unlock()
+	}
+}
+
+// Notice takes an event of the engine. It does not block.
+func (w *watch) Notice(e engine.Event) {
+	if e.Kind != "container" || e.Action != "start" && e.Action != "die" {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch h := w.holders[e.ID]; {
+	case h == nil:
+	case e.Action == "die":
+		w.holders[e.ID] = &holder{cards: h.cards, due: time.Now().Add(inspectEvery)}
+	default:
+		w.holders[e.ID] = newHolder(h.cards)
+		w.wakeInspector()
+	}
+}
+
+// NoticeGap records that events of the engine were missed. All sleep begins anew.
+func (w *watch) NoticeGap() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, h := range w.holders {
+		w.holders[id] = newHolder(h.cards)
+	}
+}
+
+// Touch ends the sleep of the container with this whole ID: a user has pressed a key in it, or moves files.
+func (w *watch) Touch(container string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if h := w.holders[container]; h != nil {
+		h.touched = time.Now()
+	}
+}
+
+// asleep is the one answer to how long a container has done no work. The caller must hold mu.
+func (w *watch) asleep(h *holder, now time.Time) time.Duration {
+	awake := later(h.touched, later(h.cpu.lastAwake(now), w.cards.lastAwake(h.cards, now)))
+	if h.run == nil || !w.looked.After(awake) || now.Sub(w.looked) > maxBlind {
+		return 0
+	}
+	return now.Sub(awake)
+}
+
+// Activities returns what each running container of the cluster does, by its ID. The readings are at most a second
+// old. The engine is asked only about containers that have just started.
+func (w *watch) Activities(ctx context.Context) (map[string]protocol.Activity, error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectPatience)
+	defer cancel()
+	for _, inspected := range w.refresh() {
+		select {
+		case <-inspected:
+		case <-ctx.Done():
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.silent {
+		return nil, ErrEngineSilent
+	}
+	running, now := map[string]protocol.Activity{}, time.Now()
+	for id, h := range w.holders {
+		if h.run != nil {
+			running[id] = protocol.Activity{Asleep: w.asleep(h, now), AutoRemove: h.run.AutoRemove}
+		}
+	}
+	return running, nil
+}
+
+// refresh looks now, and returns the first inspections that are still to come.
+func (w *watch) refresh() (pending []chan struct{}) {
+	placed, cards := w.listPlaced(), w.gpus().Cards
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.look(placed, cards, freshFor)
+	for _, h := range w.holders {
+		if h.due.IsZero() {
+			pending = append(pending, h.inspected)
+		}
+	}
+	return pending
+}
+
+// GPUs returns the state of the cards, with the time since when each has been idle.
+func (w *watch) GPUs() gpu.State {
+	state := w.gpus()
+	state.Cards = slices.Clone(state.Cards)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := range state.Cards {
+		if c := &state.Cards[i]; w.cards.cards[c.UUID] != nil && !isInUse(c) {
+			c.Idle = w.cards.cards[c.UUID].idle
+		}
+	}
+	return state
+}
+
+// LastHour returns the utilization of a card by the minute, as in [protocol.CardReading].
+func (w *watch) LastHour(uuid string) []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if h := w.cards.hours[uuid]; h != nil {
+		return slices.Clone(h.minutes)
+	}
+	return nil
+}
+
+// markSleepers sets Asleep of the cards whose holder is a running container of the cluster.
+func (w *watch) markSleepers(m *Moment) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	for i := range m.Cards {
+		if c := &m.Cards[i]; w.holders[c.id] != nil && w.holders[c.id].run != nil {
+			c.asleep, c.runs = w.asleep(w.holders[c.id], now), true
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package usage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+)
+
+func TestIdleIsSinceWhenNothingRan(t *testing.T) {
+	w, start := newWatch("", nil, nil, nil).cards, time.Now()
+	used := []gpu.Process{{PID: 1}}
+	for _, step := range []struct {
+		at    time.Duration
+		cards []gpu.Card
+		idle  string // of each card, in seconds after the start
+	}{
+		{0, []gpu.Card{{UUID: "a", Processes: []gpu.Process{{PID: 2, Graphics: true}}}, {UUID: "b", Processes: used}, {UUID: "m", Utilization: gpu.Unread}}, "0 - 0"},
+		{2, []gpu.Card{{UUID: "a"}, {UUID: "b"}, {UUID: "m", Utilization: gpu.Unread}}, "0 2 0"},
+		{4, []gpu.Card{{UUID: "a", Utilization: 3}, {UUID: "b"}}, "- 2"},
+		{6, []gpu.Card{{UUID: "b"}, {UUID: "a"}}, "2 6"},
+		{30, []gpu.Card{{UUID: "b"}, {UUID: "m"}}, "2 0"}, // m was missing for 28 seconds
+		{70, []gpu.Card{{UUID: "b"}, {UUID: "m"}}, "70 70"},
+		{72, []gpu.Card{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "- 70"},
+		{74, []gpu.Card{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "74 70"},
+	} {
+		w.note(step.cards, start.Add(step.at*time.Second))
+		var idle []string
+		for _, c := range step.cards {
+			said := "-"
+			if since := w.cards[c.UUID].idle; !since.IsZero() {
+				said = fmt.Sprint(since.Sub(start).Seconds())
+			}
+			idle = append(idle, said)
+		}
+		if got := strings.Join(idle, " "); got != step.idle {
+			t.Errorf("after %d s the cards are idle since %s, want %s", step.at, got, step.idle)
+		}
+	}
+	if len(w.cards) != 2 {
+		t.Errorf("cards that are gone are remembered: %v", w.cards)
+	}
+}
+
+func TestTicksAreSleepAndACellIsWork(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		what  string
+		used  func(second int) time.Duration // in the two seconds before
+		awake int                            // the last second of ten minutes that shows work
+	}{
+		{"a heavy start", func(s int) time.Duration { return map[int]time.Duration{2: time.Minute}[s] }, 2},
+		{"a server's ticks", func(s int) time.Duration { return 10*ms + map[int]time.Duration{0: 400 * ms}[s%30] }, 0},
+		{"one cell", func(s int) time.Duration { return map[int]time.Duration{300: time.Second}[s] }, 300},
+		{"just below a twentieth", func(int) time.Duration { return 99 * ms }, 0},
+		{"just above", func(int) time.Duration { return 101 * ms }, 600},
+		{"a counter that begins anew", func(s int) time.Duration { return map[int]time.Duration{100: -time.Second}[s] }, 100},
+	} {
+		var w cpuWatch
+		start, used := time.Now(), time.Second
+		w.note(used, nil, start)
+		for second := 2; second <= 600; second += 2 {
+			used += c.used(second)
+			w.note(used, nil, start.Add(time.Duration(second)*time.Second))
+		}
+		if got := int(w.awake.Sub(start).Seconds()); got != c.awake {
+			t.Errorf("%s: awake at %d s, want %d", c.what, got, c.awake)
+		}
+	}
+}
+
+// restingEngine has containers that use no CPU. It counts the readings.
+type restingEngine struct {
+	Engine
+	readings int
+}
+
+func (*restingEngine) LastKey(*engine.Run) time.Time                { return time.Time{} }
+func (e *restingEngine) CPUTime(*engine.Run) (time.Duration, error) { e.readings++; return 0, nil }
+
+func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWatch("", nil, nil, new(restingEngine))
+		h := &holder{cards: []string{"a"}, run: new(engine.Run)}
+		w.holders["nb"] = h
+		for i, step := range []struct {
+			after  time.Duration
+			bursts int
+			want   time.Duration
+		}{{0, 0, 0}, {2, 0, 2}, {2, 0, 4}, {2, 1, 0}, {2, 1, 2}, {20, 1, 0}, {2, 1, 2}} {
+			time.Sleep(step.after * time.Second)
+			w.look(nil, []gpu.Card{{UUID: "a", Bursts: step.bursts}}, 0)
+			if got := w.asleep(h, time.Now()); got != step.want*time.Second {
+				t.Errorf("step %d: asleep for %s, want %d s", i, got, step.want)
+			}
+		}
+	})
+}
+
+func TestManyContainersAreReadSeldomAndStillSleep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := new(restingEngine)
+		w := newWatch("", nil, nil, e)
+		for i := range 400 {
+			w.holders[fmt.Sprint(i)] = &holder{run: new(engine.Run)}
+		}
+		const looks = 300
+		for range looks {
+			time.Sleep(lookEvery)
+			w.look(nil, nil, w.restingAge())
+		}
+		if got := w.asleep(w.holders["7"], time.Now()); e.readings > looks*(readsALook+1) || got != (looks-1)*lookEvery {
+			t.Errorf("%d readings, asleep for %s", e.readings, got)
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package protocol
+
+import "time"
+
+// The paths of a container's backup. They also take the name of a lost container, and of a removed one that has a copy.
+const (
+	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, and "now", which waits for a new
+	// copy. A DELETE ends the backup; it needs the query "force" if the copy may be the last one of the container's files.
+	PathBackup = "/ddocker/containers/{}/backup"
+	// PathRevive answers with a [Revival]. A POST with its Copy as the query "copy" carries that out, and returns when the
+	// new container is there. It does not start it.
+	PathRevive = "/ddocker/containers/{}/revive"
+	// PathBackupArchive reads a copy as Docker's /containers/{}/archive reads a container, with a GET or a HEAD.
+	PathBackupArchive = "/ddocker/containers/{}/backup-archive"
+	// QueryConsistent makes a GET of PathRevive and PathBackupArchive mean the last copy that is not inconsistent.
+	QueryConsistent = "consistent"
+	// QueryDiscard makes a POST of PathRevive give up the copy that it does not restore.
+	QueryDiscard = "discard"
+)
+
+// LabelBackup says how often a container's files are copied to another host, such as 24h.
+const LabelBackup = "ddocker.backup"
+
+// LabelOneOff is "True" on the containers of "compose run", which have no backup.
+const LabelOneOff = "com.docker.compose.oneoff"
+
+// Backup is the state of the copies of a container.
+type Backup struct {
+	Every string
+	// Copy is the last complete one. Its Host is empty if there is none.
+	Copy
+	// Changed names files that changed while they were copied; it is not in lists. Sound is the last copy that was not
+	// inconsistent, if this one is.
+	Changed string `json:",omitempty"`
+	Sound   *Copy  `json:",omitempty"`
+	// Omitted is all that the copy lacks; it is not in lists. Lacks has the paths of the shared volumes and of the directories
+	// of the host among that.
+	Omitted []Omission `json:",omitempty"`
+	Lacks   []string   `json:",omitempty"`
+	// LacksVolume says that a volume is among Lacks.
+	LacksVolume bool `json:",omitempty"`
+	// Failing is since when all tries have failed. Why is not in lists.
+	Failing time.Time `json:",omitzero"`
+	Why     string    `json:",omitempty"`
+}
+
+// Consistency says whether the files of a copy fit each other.
+type Consistency string
+
+// The results of the check.
+const (
+	Consistent   Consistency = "consistent"   // the container's disk had this state, as after a power cut
+	Inconsistent Consistency = "inconsistent" // files changed while they were copied
+)
+
+// Copy is a copy of a container's files, which a host began to make at the time At.
+type Copy struct {
+	Host  string    `json:",omitempty"`
+	At    time.Time `json:",omitzero"`
+	Bytes int64     `json:",omitempty"`
+	// Consistency is empty if it was not checked. Damaged says that the host has lost some of the copy's files.
+	Consistency Consistency `json:",omitempty"`
+	Damaged     bool        `json:",omitempty"`
+	// AtHome says that the container has moved to that host, so that one dead disk would take both.
+	AtHome bool `json:",omitempty"`
+}
+
+// Omission is something of a container that a backup or a move does not copy. The ledger stores it.
+type Omission struct {
+	// Path is in the container. It is empty for the log and the image.
+	Path string `json:",omitempty"`
+	Why  OmissionReason
+}
+
+// OmissionReason says why something is not copied.
+type OmissionReason string
+
+// The reasons.
+const (
+	OmitBind    OmissionReason = "bind"
+	OmitShared  OmissionReason = "shared"
+	OmitOthers  OmissionReason = "other-owner"
+	OmitCache   OmissionReason = "cache"
+	OmitRemote  OmissionReason = "remote"
+	OmitMemory  OmissionReason = "tmpfs"
+	OmitMounted OmissionReason = "mounted"
+	OmitImage   OmissionReason = "image"
+	OmitLog     OmissionReason = "log"
+	OmitAdded   OmissionReason = "added" // Path is the name of the volume
+)
+
+// String returns words such as "/sets (a volume that other containers use, too)".
+func (o Omission) String() string {
+	why := string(o.Why) // of a later release
+	switch o.Why {
+	case OmitBind:
+		why = "a directory of the host"
+	case OmitShared:
+		why = "a volume that is shared with other containers"
+	case OmitOthers:
+		why = "a volume of another user"
+	case OmitCache:
+		why = "a cache, of which each host has its own"
+	case OmitRemote:
+		why = "a volume that is mounted from elsewhere"
+	case OmitMemory:
+		why = "a tmpfs, which is in memory"
+	case OmitMounted:
+		why = "a file system that the host has mounted there"
+	case OmitAdded:
+		why = "a volume that the service has got since"
+	case OmitLog:
+		return "the log (its log driver keeps it elsewhere)"
+	case OmitImage:
+		if why = "a mounted image"; o.Path == "" {
+			return "the image (no host has it, so the copy can be read but not started)"
+		}
+	}
+	return o.Path + " (" + why + ")"
+}
+
+// Revival is the offer to replace a container whose host is dead by its copy.
+type Revival struct {
+	Name string
+	// From is its host, and Since when that fell silent, if known. Lost says that it has lost the container, or was removed.
+	From  string
+	Since time.Time `json:",omitzero"`
+	Lost  bool      `json:",omitempty"`
+	// Copy identifies the copy, which host To has made at the time At.
+	Copy uint64
+	To   string
+	At   time.Time
+	// Consistency, Damaged and Omitted are those of that copy. Other is the backup's other copy, if it has two.
+	Consistency Consistency `json:",omitempty"`
+	Damaged     bool        `json:",omitempty"`
+	Omitted     []Omission  `json:",omitempty"`
+	Other       *Copy       `json:",omitempty"`
+	// Empty are the shared volumes that are not in the copy, and Unnamed those that are. The container gets anonymous volumes
+	// in their place. Binds are the paths at which it mounts directories of its host.
+	Empty, Unnamed, Binds []string `json:",omitempty"`
+	// Formerly is the old name, if another user's container has that by now. Newer is the ID of the owner's own container that
+	// has the name or the place in a compose project by now, which the client must stop and rename first.
+	Formerly, Newer string `json:",omitempty"`
+	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
+	// volumes that cannot have their old ones. Both are by the old names.
+	Replaced, Beside map[string]string `json:",omitempty"`
+	// Done says that the container is a job that has succeeded.
+	Done bool `json:",omitempty"`
+}

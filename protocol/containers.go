@@ -1,0 +1,26 @@
+package protocol
+
+import "time"
+
+// ContainerExtra is what the cluster adds to a container in a list, under "Ddocker".
+type ContainerExtra struct {
+	Node, Type, Owner string
+	Ports             []string
+	GPUs              []GrantedCard `json:",omitempty"`
+	// Waits is the container's position in line, if it waits for room. Until is when it ends, as its
+	// owner says. Why says why it could not start when its turn had come.
+	Waits int        `json:",omitempty"`
+	Until *time.Time `json:",omitempty"`
+	Spare bool       `json:",omitempty"`
+	Why   string     `json:",omitempty"`
+	// MovesTo is the host to which it is moving with its files, which may be its own.
+	MovesTo string `json:",omitempty"`
+	// Failure says why its last run has failed, if the exit code does not.
+	Failure     string `json:",omitempty"`
+	Unreachable bool
+	Lost        bool    `json:",omitempty"` // its host was removed from the cluster
+	Backup      *Backup `json:",omitempty"`
+	// Standing and Prospect are only in the lists that ddocker's own command line asks for.
+	Standing *Standing `json:",omitempty"`
+	Prospect *Prospect `json:",omitempty"`
+}

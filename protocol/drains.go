@@ -1,0 +1,65 @@
+package protocol
+
+import "time"
+
+// PathEvacuation answers with the [Evacuation] of a host. A POST drains the host and gives the order, or repeats it. Its
+// query "by" is a time as in RFC 3339, or [Never], and "typed" is as in [DrainOrder]. A DELETE ends the order, and leaves
+// the host drained.
+const PathEvacuation = "/ddocker/nodes/{}/evacuation"
+
+// Never is the deadline of a drain that stops no container.
+const Never = "never"
+
+// DrainOrder says that the containers of a drained host move to other hosts.
+type DrainOrder struct {
+	By string
+	// Due is when those that run are stopped and moved. Without it they move when they have ended.
+	Due time.Time `json:",omitzero"`
+	// Typed is how the user has written Due. If the order is repeated with the same words, or without any, Due stays.
+	Typed string `json:",omitempty"`
+}
+
+// Evacuation is how far a [DrainOrder] has come.
+type Evacuation struct {
+	Host  string
+	Order *DrainOrder `json:",omitempty"` // nil if there is none
+	// Silent says that the host does not answer. Nothing moves then.
+	Silent     bool      `json:",omitempty"`
+	Containers []Evacuee // by name
+	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
+	// missing while containers are under way.
+	Volumes, Backups []Belonging `json:",omitempty"`
+}
+
+// Belonging is something of a user's, or with an empty User of the machine's.
+type Belonging struct{ Name, User string }
+
+// Evacuee is a container that must leave a host, or has left it.
+type Evacuee struct {
+	Name, User string
+	State      EvacueeState
+	To         string `json:",omitempty"` // the host to which it moves, or has moved
+	Why        string `json:",omitempty"` // it stays, its last try has failed, or it has moved and did not start again
+}
+
+// EvacueeState is the state of an [Evacuee].
+type EvacueeState string
+
+// The states.
+const (
+	EvacueeNext    EvacueeState = "next"
+	EvacueeRuns    EvacueeState = "runs" // until the order is due
+	EvacueeMoves   EvacueeState = "moves"
+	EvacueeMoved   EvacueeState = "moved"
+	EvacueeRetried EvacueeState = "retried"
+	EvacueeStays   EvacueeState = "stays"
+)
+
+// IsUnderWay reports whether the drain still has work with the container.
+func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State != EvacueeStays }
+
+// Eviction says what a [DrainOrder] means for a container that runs, or cannot go.
+type Eviction struct {
+	Due   time.Time `json:",omitzero"` // as in DrainOrder
+	Stays bool      `json:",omitempty"`
+}

@@ -1,0 +1,19 @@
+package protocol
+
+// HeaderFeatures comes with the answer to /_ping, and lists the agent's features between commas.
+const HeaderFeatures = "Ddocker-Features"
+
+// Feature is something that a request on an old route asks for, and that an older agent would ignore without a word.
+// A new route needs none: an older agent refuses it with [KindNoRoute].
+type Feature string
+
+// The features.
+const (
+	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
+	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
+	FeatureNodes       Feature = "nodes"        // LabelJobNodes
+	FeatureBackup      Feature = "backup"       // LabelBackup
+)
+
+// Features is the value of [HeaderFeatures] in this release.
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup)

@@ -1,0 +1,25 @@
+package protocol
+
+// HeaderVariables comes with a create. It has the variables of the shell in which the command was
+// typed, in the form of a URL's query.
+const HeaderVariables = "Ddocker-Variables"
+
+// HeaderStarts says with a create whether the client will start the container if it stands in line: true or false.
+const HeaderStarts = "Ddocker-Starts"
+
+// HeaderWaits comes with the answer to a create. It is "true" if the container stands in line, otherwise "false".
+const HeaderWaits = "Ddocker-Waits"
+
+// HeaderWarning comes with the answer to a commit, a start or a removal, which have no place for a warning. It is escaped
+// like a path. With a create it repeats the one of its warnings that is about the owner's share.
+const HeaderWarning = "Ddocker-Warning"
+
+// HeaderGPUs is the header of a container list that contains the number of GPUs in the cluster.
+// It is absent if there are none.
+const HeaderGPUs = "Ddocker-Gpus"
+
+// HeaderMissing names a host whose hours may be missing from a snapshot, and the reason. It may come several times.
+const HeaderMissing = "Ddocker-Missing"
+
+// HeaderSilent lists the hosts whose entries are missing from the audit log, separated by commas.
+const HeaderSilent = "Ddocker-Silent"

@@ -1,0 +1,41 @@
+package protocol
+
+// ImageExtra is what the cluster adds to an image in a list, under the key "Ddocker".
+type ImageExtra struct {
+	// Hosts have the image. Away are hosts that had it and do not answer.
+	Hosts, Away []string
+	// Owners maps the image's names to the users who own them, if there are any.
+	Owners map[string]string
+	// Replicas is the number of hosts on which the cluster keeps the image; 0 if it has no name.
+	Replicas int
+}
+
+// PruneExtra is what the cluster adds to the result of a prune of images, under the key "Ddocker".
+type PruneExtra struct {
+	Away []string // the hosts that did not answer
+}
+
+// CodePrefix begins the names of the images that have a user's directory.
+const CodePrefix = "code.ddocker/"
+
+// CodeImage is the image that has a user's directory. It has no name if it must be sent first.
+type CodeImage struct {
+	Name string `json:",omitempty"`
+}
+
+// HostMessage is one of Docker's messages, with the host that it is about. The last message about a
+// host has either Done or Error.
+type HostMessage struct {
+	Host     string    `json:"host"`
+	Status   string    `json:"status,omitempty"`
+	Progress *Progress `json:"progressDetail,omitempty"`
+	ID       string    `json:"id,omitempty"`
+	Error    string    `json:"error,omitempty"`
+	Done     bool      `json:"done,omitempty"`
+}
+
+// Progress says how many bytes of how many have arrived.
+type Progress struct {
+	Current int64 `json:"current,omitempty"`
+	Total   int64 `json:"total,omitempty"`
+}

@@ -1,0 +1,123 @@
+package protocol
+
+import (
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Labels that make a container a member of a job. Such a container stands in line if it must, and the cluster
+// starts it.
+const (
+	LabelJob         = "ddocker.job"          // the job's name
+	LabelJobIndex    = "ddocker.job.index"    // the member's number in a sweep, from 1
+	LabelJobValues   = "ddocker.job.values"   // its values, such as "lr=1e-3 seed=1"
+	LabelJobAfter    = "ddocker.job.after"    // jobs that must succeed before it starts, separated by commas
+	LabelJobRetries  = "ddocker.job.retries"  // how often it is started again after a failure
+	LabelJobParallel = "ddocker.job.parallel" // how many members of the job may run at once
+	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
+	// member is its rank plus one. The next two labels need it, and have no value.
+	LabelJobNodes = "ddocker.job.nodes"
+	LabelJobMPI   = "ddocker.job.mpi"  // the job is over when rank 0 has ended
+	LabelJobRDMA  = "ddocker.job.rdma" // the members get the devices of InfiniBand or RoCE
+)
+
+// What the members of a job with LabelJobNodes find in their containers, beside the variables of frameworks.
+const (
+	Hostfile = "/ddocker/job/hostfile" // a line "HOST slots=N" for each member
+	// VariableMembers, with LabelJobMPI, has HOST:PORT for each member by rank, between spaces. The port is free for an sshd.
+	VariableMembers = "DDOCKER_JOB_MEMBERS"
+)
+
+// Limits of the labels above.
+const (
+	MaxMembers = 500
+	MaxNodes   = 64
+	MaxRetries = 100
+	MaxAfter   = 16   // jobs
+	MaxValues  = 1024 // bytes
+)
+
+// JobState is how far a member of a job has come.
+type JobState string
+
+// The states of a member.
+const (
+	JobWaits   JobState = "waits"
+	JobRuns    JobState = "runs"
+	JobDone    JobState = "done"    // it has ended with the code 0
+	JobFailed  JobState = "failed"  // it has ended with another code, could not start, or was lost with its host
+	JobStopped JobState = "stopped" // by a user, or because a member that runs with it has failed
+)
+
+// Job is a group of containers that were submitted together.
+type Job struct {
+	Name, User string
+	Created    time.Time
+	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it, and not those of older agents.
+	Own *bool `json:",omitempty"`
+	// How many members are in each state.
+	Waits, Runs, Done, Failed, Stopped int
+	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
+	// what the job waits for, if that is another job.
+	Note string `json:",omitempty"`
+	// Nodes is the number of members if they run together. Hosts are then their hosts by rank, once they have had
+	// places, and FailedFirst is the member because of which the others were stopped.
+	Nodes       int      `json:",omitempty"`
+	Hosts       []string `json:",omitempty"`
+	FailedFirst string   `json:",omitempty"`
+	// Ended is when the last member ended. It is zero while one waits or runs.
+	Ended   time.Time `json:",omitzero"`
+	Members []Member  `json:",omitempty"` // by Index
+	// Stop is that of the first member that must make way, or else of the first that has done so and waits. StopOf is
+	// that member's name, unless the members run together.
+	Stop   *Stop  `json:",omitempty"`
+	StopOf string `json:",omitempty"`
+}
+
+// Member is a container of a job.
+type Member struct {
+	Name, ID, Host string // ID is empty while the container is being made
+	Index          int    // from 1; 0 if the job is no sweep and has no Nodes
+	Values         string `json:",omitempty"`
+	State          JobState
+	// ExitCode is that of its last run, if that has ended.
+	ExitCode *int `json:",omitempty"`
+	// Why says why it has failed, or what it waits for.
+	Why string `json:",omitempty"`
+	// Retried is how often the cluster has started it again after a failure.
+	Retried        int       `json:",omitempty"`
+	Started, Ended time.Time `json:",omitzero"`
+	// Standing has only Kept and Stop, unless [PathJob] is asked with "standing=1": then the hosts are asked, too.
+	Standing *Standing `json:",omitempty"`
+}
+
+// MemberName returns the name that submit gives to the container of a job with this index.
+func MemberName(job string, index int) string {
+	if index == 0 {
+		return job
+	}
+	return job + "-" + strconv.Itoa(index)
+}
+
+// RankName returns the name that submit gives to the member of this rank, in a job with [LabelJobNodes].
+func RankName(job string, rank int) string { return job + "-" + strconv.Itoa(rank) }
+
+// Size returns the number of members.
+func (j *Job) Size() int { return j.Waits + j.Runs + j.Done + j.Failed + j.Stopped }
+
+// HasEnded reports whether no member waits or runs.
+func (j *Job) HasEnded() bool { return j.Waits+j.Runs == 0 }
+
+// ListMembers returns the names of the members that are in one of the states.
+func (j *Job) ListMembers(states ...JobState) (names []string) {
+	for _, m := range j.Members {
+		if slices.Contains(states, m.State) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// IsForeign reports whether the job is known to be another user's than the caller's.
+func (j *Job) IsForeign() bool { return j.Own != nil && !*j.Own }

@@ -1,0 +1,53 @@
+package protocol
+
+// Node is one node in the answer of /ddocker/nodes.
+type Node struct {
+	ID, Name, Address  string
+	State              string // alive, drained, unready (see Reason) or down
+	Role               string // leader, voter or nonvoter; reader if it has no copy of the log
+	Version, Engine    string
+	Driver, CUDA       string // versions of NVIDIA's driver and of the newest CUDA that it supports; empty: unknown
+	Cores              int
+	FreeMilliCPU       int64
+	Memory, FreeMemory int64 // bytes
+	GPUs               []NodeCard
+	Containers         int
+	Reason             string // why it takes no new containers, or does not offer its GPUs
+	Store              string // how images are read from its engine
+	Labels             map[string]string
+	Order              *DrainOrder `json:",omitempty"` // to move its containers
+}
+
+// NodeCard is one GPU of a node.
+type NodeCard struct {
+	UUID, Index, Model string
+	Profile            string // of a MIG device
+	Memory             int64  // bytes
+	Free               bool
+	Closed             string // why no new container gets it, even if it is free
+}
+
+// NodeDetail is the answer of /ddocker/nodes/NAME.
+type NodeDetail struct {
+	Node
+	Placements []PlacedContainer // by name
+	Outsiders  []PlacedContainer // containers that were made outside the cluster
+}
+
+// PlacedContainer is a container on a node. Type says what it holds.
+type PlacedContainer struct {
+	Name, ID, Owner, Type string
+}
+
+// Departure is what the cluster loses with a host. It is the answer of /ddocker/leave, and of the
+// removal of a node.
+type Departure struct {
+	Node, Role string
+	Containers []PlacedContainer // first the cluster's by name, then those made outside it
+	Networks   []string          // those that no other host has
+	Volumes    []string          // likewise, with their data
+	Images     []string          // names of images that no other host has
+	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
+	Copied     []string          `json:",omitempty"` // names of those of its containers that have a copy on another host
+	Warnings   []string          `json:",omitempty"`
+}

@@ -1,0 +1,41 @@
+package protocol
+
+import "time"
+
+// Notice is something that a user waits for, or can still change.
+type Notice struct {
+	// ID is the same for as long as it is the same news.
+	ID    string
+	Event NoticeEvent
+	At    time.Time
+	// User is empty for a notice to the administrators. Container is the name of a container or job, if it is about one.
+	User, Container string `json:",omitempty"`
+	// Text is one line of plain text for that user. A time in it is counted from the answer.
+	Text string
+	// Due is when the container of a [NoticeMakeWay] or a [NoticeDrain] is stopped, and Keep says that [PathKeep] answers it.
+	Due  time.Time `json:",omitzero"`
+	Keep bool      `json:",omitempty"`
+}
+
+// NoticeEvent is what a [Notice] is about.
+type NoticeEvent string
+
+// The events. The last two are for administrators.
+const (
+	NoticeTurn     NoticeEvent = "turn"     // it has waited in line, and runs
+	NoticeMakeWay  NoticeEvent = "make-way" // it will be stopped for another container
+	NoticeMadeWay  NoticeEvent = "made-way"
+	NoticeDone     NoticeEvent = "done" // a job has ended, and no member has failed
+	NoticeFailed   NoticeEvent = "failed"
+	NoticeMemory   NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
+	NoticeBackup   NoticeEvent = "backup-fails"
+	NoticeBoth     NoticeEvent = "old-and-copy" // a container is back whose copy was started
+	NoticeDrain    NoticeEvent = "drain"        // it runs on a drained host, and will be moved
+	NoticeMoved    NoticeEvent = "moved"
+	NoticeNotMoved NoticeEvent = "not-moved"
+	NoticeHostDown NoticeEvent = "host-down"
+	NoticeDoctor   NoticeEvent = "doctor"
+)
+
+// WarnsOfStop reports whether the event comes before the cluster stops a container.
+func (e NoticeEvent) WarnsOfStop() bool { return e == NoticeMakeWay || e == NoticeDrain }

@@ -1,0 +1,106 @@
+package protocol
+
+import "time"
+
+// Now is the picture of the cluster, as far as the caller may see it. A client that asks [PathNow] again and again,
+// about once a second, passes the last answer's Stamp as "since" and gets only what has changed. In a large cluster
+// hosts are asked in turns; "watch" names one that is asked next. With "jobs=1" the answer has Jobs, and the
+// members of a job share one row of Line.
+type Now struct {
+	Time  time.Time // when it was made
+	Stamp string
+	User  string // the caller
+	Admin bool
+	// Partial says that Hosts has only those that changed after "since", and that Line is null unless it
+	// changed. No host has come or gone then.
+	Partial bool
+	Line    []Waiting // the next one first
+	Hosts   []NowHost `json:",omitempty"` // by name
+	// Jobs are without their members, oldest first. JobsPartial says that it has only those that came or changed
+	// after "since". No job has gone then.
+	Jobs        []Job `json:",omitempty"`
+	JobsPartial bool  `json:",omitempty"`
+}
+
+// Waiting is a container in line. If the caller may not see it, its Name is "-" and its User "somebody".
+type Waiting struct {
+	Name, ID, User string
+	Wants          string
+	Since          time.Time
+	// Room is when there should be room, if that is known.
+	Room *time.Time `json:",omitempty"`
+	Why  string
+	// Prospect is only set in a cluster with limits.
+	Prospect *Prospect `json:",omitempty"`
+	// Nodes is the number of members if the row stands for a job whose members run together. Name is then the job's,
+	// and ID that of rank 0.
+	Nodes int `json:",omitempty"`
+	// Only in a Now with jobs: the row stands for Count containers and describes the first, which is at Place
+	// in line, from 1. Job is the job of which they are members, if the caller may see that.
+	Job          string `json:",omitempty"`
+	Place, Count int    `json:",omitempty"`
+}
+
+// NowHost is a host with its cards and containers.
+type NowHost struct {
+	Name, Address, Version string
+	State                  string      // alive, drained, unready or down
+	Reason                 string      // why it takes no new containers, or does not offer its GPUs
+	NamelessReason         string      `json:"-"` // Reason without who has closed cards
+	Note                   string      // why readings are missing: it does not answer, or is too old
+	Drained                bool        // also while it is unready or down
+	Order                  *DrainOrder `json:",omitempty"`
+	Role                   string      // leader, voter, nonvoter or reader
+	Cores                  int
+	FreeMilliCPU           int64
+	Memory, FreeMemory     int64 // bytes
+	Cards                  []NowCard
+	// Containers are sorted by name. Members of jobs are left out while they wait, and when they have ended.
+	Containers []NowContainer
+}
+
+// NowCard is a GPU or a MIG device. A free one can be had only if its host is alive.
+type NowCard struct {
+	CardReading
+	State  string // free, held, busy, unknown or lost
+	Reason string `json:",omitempty"`
+	// NamelessReason is Reason without who has the card.
+	NamelessReason string `json:"-"`
+	// Container is the name of its holder. It is empty, like Owner and Until, if the caller may not see that.
+	Container string    `json:",omitempty"`
+	Owner     string    `json:",omitempty"`
+	Until     time.Time `json:",omitzero"` // when the holder ends, as its owner says
+}
+
+// CardReading is what a host says about a card. What could not be read is left out.
+type CardReading struct {
+	UUID, Index, Model string
+	Profile            string    `json:",omitempty"` // of a MIG device
+	Memory             int64     // bytes
+	Used               *int64    `json:",omitempty"` // bytes
+	Utilization        *int      `json:",omitempty"` // percent
+	Temperature        *int      `json:",omitempty"` // degrees Celsius
+	Power              *int      `json:",omitempty"` // milliwatts
+	Idle               time.Time `json:",omitzero"`  // since when no process has run on it
+	// Hour has the mean utilization of each of the last 60 minutes, the present one last: percent, or
+	// NoReading. In JSON it is base64.
+	Hour []byte `json:",omitempty"`
+}
+
+// NoReading stands in CardReading.Hour for a minute in which the card was not read.
+const NoReading = 255
+
+// NowContainer is a container of a host.
+type NowContainer struct {
+	ID, Name, Image string
+	Owner           string // empty if it was made outside the cluster
+	// State is Docker's, such as running or exited, or waiting (in line), or starting (its turn has come), or
+	// unknown. Status is Docker's sentence, such as "Up 2 hours".
+	State, Status string
+	Type          string    // what it holds while it runs
+	Ports         []string  `json:",omitempty"`
+	Until         time.Time `json:",omitzero"`
+	Why           string    `json:",omitempty"` // why it could not start when its turn had come
+	Job           string    `json:",omitempty"` // of which it is a member
+	Standing      *Standing `json:",omitempty"`
+}

@@ -1,0 +1,11 @@
+package protocol
+
+// ObjectFacts is what the cluster adds to a network or volume, under the key "Ddocker".
+type ObjectFacts struct {
+	// Node is the name of its home.
+	Node, Owner string
+	// Hosts are the hosts on which containers use a network, sorted.
+	Hosts []string `json:",omitempty"`
+	// Confined says why a network cannot spread over several hosts.
+	Confined string `json:",omitempty"`
+}

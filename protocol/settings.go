@@ -1,0 +1,31 @@
+package protocol
+
+// Settings is what clients read of the cluster's settings. The answer has all of them, as the log stores them.
+type Settings struct {
+	Types    []ServiceType // in the order of the menu
+	Warnings []string      `json:",omitempty"` // about settings that were just applied
+}
+
+// ServiceType is a size of container that users choose by its name or number.
+type ServiceType struct {
+	Name   string
+	Cores  int
+	Memory int64    // bytes
+	GPUs   []string // the model of each card
+}
+
+// Trial says what settings would do if they were applied now.
+type Trial struct {
+	Limited bool // they have limits
+	// Touched are the containers that would have a reason to make way, by owner and name. Those with a Stop would be
+	// asked at once.
+	Touched []Touched
+	// Silent are the hosts whose containers are left out, because they do not answer or are too old.
+	Silent, Warnings []string `json:",omitempty"`
+}
+
+// Touched is a container of a [Trial].
+type Touched struct {
+	Name, User, Host string
+	Standing         Standing
+}

@@ -1,0 +1,98 @@
+package protocol
+
+import "time"
+
+// Activity is what a host says about a running container of the cluster.
+type Activity struct {
+	// Asleep is for how long it has done no work. It is 0 while it works, and if a reading is missing.
+	Asleep time.Duration `json:",omitempty"`
+	// AutoRemove says that its engine would remove it at its end. It is never preempted.
+	AutoRemove bool `json:",omitempty"`
+}
+
+// Reason is why a container makes way.
+type Reason string
+
+// The reasons.
+const (
+	ReasonSpare  Reason = "spare"
+	ReasonShare  Reason = "share" // it runs on more GPUs than its owner can count on
+	ReasonAsleep Reason = "asleep"
+	ReasonTime   Reason = "time" // it is over its time
+)
+
+// Standing has the figures that decide whether a container makes way. The members of a job over several hosts all
+// have those of the job.
+type Standing struct {
+	// AsleepSince is zero while it works, for a pause of less than a minute, and if it is not known.
+	AsleepSince time.Time `json:",omitzero"`
+	// Reasons are those for which it would make way if somebody waited for its place, the one that counts first.
+	Reasons []Reason `json:",omitempty"`
+	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never,
+	// and SleepsAt also without AsleepSince.
+	SleepsAt time.Time `json:",omitzero"`
+	OverAt   time.Time `json:",omitzero"`
+	// Kept is how often its owner has kept it in this run, and KeptUntil the time that was given.
+	Kept      int       `json:",omitempty"`
+	KeptUntil time.Time `json:",omitzero"`
+	// Stop is set from its notice until it is started again.
+	Stop *Stop `json:",omitempty"`
+	// Exempt says why it never makes way.
+	Exempt Exemption `json:",omitempty"`
+	// Eviction is set while a drain waits for it, or cannot move it.
+	Eviction *Eviction `json:",omitempty"`
+}
+
+// Exemption is why a container never makes way.
+type Exemption string
+
+// The exemptions. Only [PathKeep] answers with the last two.
+const (
+	ExemptAutoRemove Exemption = "rm" // its files would go with it
+	ExemptCompose    Exemption = "compose"
+	ExemptSmall      Exemption = "small" // it holds nothing that others need
+	ExemptOutside    Exemption = "outside"
+	ExemptNoLimits   Exemption = "no-limits"
+)
+
+// Prospect says who makes way for a container in line, or why none does.
+type Prospect struct {
+	// Leaving get SIGTERM at At, or have got it then.
+	Leaving []Leaver  `json:",omitempty"`
+	At      time.Time `json:",omitzero"`
+	// From At on, Latest is when they are killed whatever their stop timeouts are. Ends is the end of their grace, and Latest
+	// once that is over.
+	Ends, Latest time.Time `json:",omitzero"`
+	// None makes way for one that would be Beyond its owner's share, or is Spare.
+	Beyond, Spare bool `json:",omitempty"`
+	// MadeWay is set if it stands in line because it has made way itself.
+	MadeWay *Stop `json:",omitempty"`
+}
+
+// Leaver is a container, or a job over several hosts, that makes way. If the caller may not see it, its Name is empty
+// and its User "somebody".
+type Leaver struct {
+	Name, User string
+	Reason     Reason
+}
+
+// Stop says that a container must make way, or has done so.
+type Stop struct {
+	Stage  StopStage
+	Reason Reason
+	// At is when it gets SIGTERM, or has got it.
+	At time.Time
+	// For is the container or job that waits for its place, and User its owner. Both are empty if the caller may not
+	// see them.
+	For, User string `json:",omitempty"`
+}
+
+// StopStage is how far a [Stop] has come.
+type StopStage string
+
+// The stages.
+const (
+	StopNoticed  StopStage = "noticed"
+	StopStopping StopStage = "stopping"
+	StopStopped  StopStage = "stopped"
+)

@@ -1,0 +1,31 @@
+package protocol
+
+// Usage is the answer of GET /ddocker/usage. Without parameters it has the last seven days by user.
+type Usage struct {
+	Rows []UsageRow
+	// Missing are the hosts whose hours are not in the rows, or not all of them.
+	Missing []MissingUsage
+}
+
+// MissingUsage names a host whose hours are missing. Why continues "host NAME": "does not answer".
+type MissingUsage struct{ Host, Why string }
+
+// UsageGroup says what a row is about. Fields by which the query does not group are empty. So is the
+// User of cards that were free.
+type UsageGroup struct {
+	User, Model, Host string
+	Day               string // 2006-01-02
+}
+
+// UsageRow has the sums of a group, in seconds. Two cards for one second are two seconds.
+type UsageRow struct {
+	UsageGroup
+	Held float64
+	// Measured is the part of Held for which the driver reported a utilization, and Worked the part
+	// of Measured in which a kernel ran.
+	Measured, Worked float64
+	Waited           float64 // by containers in line, each counted by itself
+	Free             float64
+	// Asleep is the part of Held in which the container slept: see [Activity]. Older hosts count none.
+	Asleep float64
+}

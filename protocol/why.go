@@ -1,0 +1,43 @@
+package protocol
+
+import "time"
+
+// Explanation says why a container runs where it does, or why it does not run.
+type Explanation struct {
+	Name  string `json:",omitempty"`
+	Wants string
+	// Says is one sentence about its state, Change the smallest change with which it would run now.
+	Says, Change string
+	Hosts        []HostReason
+	// Networks has the hosts of those of its networks that span several, by the networks' names.
+	Networks map[string][]string `json:",omitempty"`
+	// Standing is that of a container that runs or has made way, Prospect that of one in line.
+	Standing *Standing `json:",omitempty"`
+	Prospect *Prospect `json:",omitempty"`
+}
+
+// HostReason says why a host does not take a container now.
+type HostReason struct {
+	Host, Free, Lacks string
+	// Reason is set if the host cannot take it for another reason than what it lacks.
+	Reason string `json:",omitempty"`
+	InWay  []InWay
+	// Room is when there should be room; Never says that there never will be.
+	Room  *time.Time `json:",omitempty"`
+	Never bool       `json:",omitempty"`
+	// OnlyRoom says that the host lacks nothing but room.
+	OnlyRoom bool `json:"-"`
+	// Unsuited says that its cards cannot run the image.
+	Unsuited bool `json:"-"`
+}
+
+// InWay is a container that holds what another one needs.
+type InWay struct {
+	Name, User string
+	Until      *time.Time `json:",omitempty"`
+	Spare      bool       `json:",omitempty"`
+	// Stopped says that it does not run, and keeps its place until it is removed.
+	Stopped  bool      `json:",omitempty"`
+	ID       string    `json:"-"`
+	Standing *Standing `json:",omitempty"`
+}
