@@ -210,14 +210,14 @@ TIME ?= 30m
 soak: engines
 	go run ./test/soak -time $(TIME)
 
+# The seeds are fixed and decide everything, so a commit that passes once passes always.
 sim:
-	@nice -n 5 $(call gotest,-count=1 -short -run '$(STEPS)',./agent)
-	nice -n 5 go run ./test/sim -n $(N) -turns $(TURNS) -moves $(MOVES)
+	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -twice 5
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:
 	@$(call gotest,-count=1 -tags moves -run 'HappensToAMove|DrainOfHundreds',./agent)
-	go run ./test/sim -n 0 -moves 1000
+	go run ./test/sim -moves 1000
 
 mutants:
 	nice go run ./test/mutants

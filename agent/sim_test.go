@@ -26,8 +26,7 @@ import (
 	"ddocker/test/vnet"
 )
 
-// Environment variables: the seeds to play as "FIRST,COUNT", and the directory for the traces of
-// failures.
+// Environment variables that test/sim sets: the seeds to play as "FIRST,COUNT", and the directory for their traces.
 const (
 	envSim    = "DDOCKER_SIM"
 	envTraces = "DDOCKER_SIM_TRACES"
@@ -325,8 +324,13 @@ func (s *simulation) setPlan(plan schedule) {
 
 // report prints the outcome, and fails the test if a promise was broken.
 func (s *simulation) report() {
+	trace := s.trace.String()
+	if dir := os.Getenv(envTraces); dir != "" {
+		s.writeTrace(dir)
+		trace = ""
+	}
 	if s.outcome.print(); len(s.outcome.Wrong) > 0 {
-		s.t.Errorf("seed %d: %s\n%s", s.plan.Seed, strings.Join(s.outcome.Wrong, "\n"), s.write())
+		s.t.Errorf("seed %d: %s\n%s", s.plan.Seed, strings.Join(s.outcome.Wrong, "\n"), trace)
 	}
 }
 
@@ -410,27 +414,20 @@ func (s *simulation) live() {
 	s.batch.pause(true)
 }
 
-// write writes the trace of a failure to a file, and returns where it is. Without a directory it
-// returns the trace.
-func (s *simulation) write() string {
-	dir := os.Getenv(envTraces)
-	if dir == "" {
-		return s.trace.String()
-	}
+// writeTrace writes SEED.trace, and after a violation SEED.stacks. The stacks have a file of their own because their
+// addresses differ from run to run.
+func (s *simulation) writeTrace(dir string) {
 	plan, _ := json.Marshal(s.plan)
-	file := filepath.Join(dir, fmt.Sprintf("%d.trace", s.plan.Seed))
-	if s.rivalry != nil {
-		file = filepath.Join(dir, fmt.Sprintf("turns-%d.trace", s.plan.Seed))
-	} else if s.caravan != nil {
-		file = filepath.Join(dir, fmt.Sprintf("moves-%d.trace", s.plan.Seed))
+	file := filepath.Join(dir, fmt.Sprint(s.plan.Seed))
+	text := fmt.Appendf(nil, "%s\n%s\n%s\n%s", plan, strings.Join(s.outcome.Wrong, "\n"), s.trace.String(), s.logs.all())
+	err := os.WriteFile(file+".trace", text, 0o666)
+	if err == nil && len(s.outcome.Wrong) > 0 {
+		stacks := make([]byte, 4<<20)
+		err = os.WriteFile(file+".stacks", stacks[:runtime.Stack(stacks, true)], 0o666)
 	}
-	stacks := make([]byte, 4<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	text := fmt.Sprintf("%s\n%s\n%s\n%s\n%s", plan, strings.Join(s.outcome.Wrong, "\n"), s.trace.String(), s.logs.all(), stacks)
-	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
-		return err.Error()
+	if err != nil {
+		s.t.Error(err)
 	}
-	return "the trace is in " + file
 }
 
 // Clusters under random clients and faults keep the invariants.

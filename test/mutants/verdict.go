@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -121,7 +120,7 @@ func (c *catcher) look(ctx context.Context, root, overlay string) (verdict, erro
 func (c *catcher) simulate(ctx context.Context, root, overlay string) (verdict, error) {
 	args, wanted := []string{"run", "./test/sim", "-n", c.args[0]}, regexp.MustCompile("(?s).+")
 	if c.where != simulator {
-		args = []string{"run", "./test/sim", "-n", "0", "-" + c.where, c.args[0]}
+		args = []string{"run", "./test/sim", "-" + c.where, c.args[0]}
 	}
 	if overlay != "" {
 		var err error
@@ -129,9 +128,6 @@ func (c *catcher) simulate(ctx context.Context, root, overlay string) (verdict, 
 			return verdict{}, err
 		}
 		args = append(args, "-until", strings.Join(c.args[1:], " "))
-		if out, err := output(ctx, root, []string{"build", "-o", os.DevNull, "-overlay", overlay, "."}); err != nil {
-			return verdict{}, fmt.Errorf("it does not compile: %s", out)
-		}
 		args = append(args, "-overlay", overlay, "-traces", filepath.Dir(overlay))
 	}
 	out, failure := output(ctx, root, args)
@@ -140,6 +136,9 @@ func (c *catcher) simulate(ctx context.Context, root, overlay string) (verdict, 
 	}
 	if failure == nil {
 		return verdict{}, nil
+	}
+	if bytes.Contains(out, []byte("build the simulator: ")) {
+		return verdict{}, fmt.Errorf("it does not compile: %s", out)
 	}
 	said := wanted.Find(out)
 	if said == nil { // it failed for another reason

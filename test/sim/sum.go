@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -27,8 +28,14 @@ type sum struct {
 	agree, orphans, createAfter, listed, alone                []float64
 	cpu                                                       map[string]time.Duration // by family
 	played                                                    map[string]int           // likewise
-	firsts                                                    []string                 // the first violation of each failure
+	memory                                                    map[string]int64         // likewise: the peak of a process, in KiB
+	replayed                                                  int                      // schedules whose second trace was equal to the first
+	passed, failedTests, skipped                              int                      // tests and subtests
+	failures                                                  []failure
 }
+
+// failure is the first thing that went wrong in a schedule or a process, and the command that shows it again.
+type failure struct{ what, repeat string }
 
 func (s *sum) add(o *outcome) {
 	if s.faults == nil {
@@ -61,11 +68,12 @@ func (s *sum) add(o *outcome) {
 
 func (s *sum) spent(family string, played int, p *os.ProcessState) {
 	if s.cpu == nil {
-		s.cpu, s.played = map[string]time.Duration{}, map[string]int{}
+		s.cpu, s.played, s.memory = map[string]time.Duration{}, map[string]int{}, map[string]int64{}
 	}
 	if p != nil && played > 0 {
 		s.cpu[family] += p.UserTime() + p.SystemTime()
 		s.played[family] += played
+		s.memory[family] = max(s.memory[family], p.SysUsage().(*syscall.Rusage).Maxrss)
 	}
 }
 
@@ -87,15 +95,29 @@ func (s *sum) slow() error {
 	return nil
 }
 
-// write sorts the figures and prints them.
+// write prints the results.
 func (s *sum) write(w io.Writer, took time.Duration) {
-	if s.schedules == 0 {
-		return
+	if s.schedules > 0 {
+		s.writeFigures(w, took)
 	}
+	if s.replayed > 0 {
+		fmt.Fprintf(w, "played again with the same trace: %d schedules\n", s.replayed)
+	}
+	// The remaining lines have the forms that test/suites.sh repeats at its end.
+	for _, f := range s.failures {
+		fmt.Fprintf(w, "failed: %.300s\nfailed:   repeat: %s\n", strings.ReplaceAll(f.what, "\n", " "), f.repeat)
+	}
+	if s.passed+s.failedTests+s.skipped > 0 {
+		fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", s.passed, s.failedTests, s.skipped)
+	}
+}
+
+// writeFigures sorts the figures of the schedules and prints them.
+func (s *sum) writeFigures(w io.Writer, took time.Duration) {
 	fmt.Fprintf(w, "%d schedules (%d machines, %d requests, %d containers made, %d stood in line, %d runs of jobs), %d broke a promise\n", s.schedules, s.machines, s.asked, s.created, s.waited, s.runs, s.failed)
 	fmt.Fprintf(w, "%.0f a minute", float64(s.schedules)/took.Minutes())
 	for _, family := range slices.Sorted(maps.Keys(s.played)) {
-		fmt.Fprintf(w, "; %s: %d, %.2f CPU seconds each", family, s.played[family], s.cpu[family].Seconds()/float64(s.played[family]))
+		fmt.Fprintf(w, "; %s: %d, %.2f CPU seconds each, up to %d MiB", family, s.played[family], s.cpu[family].Seconds()/float64(s.played[family]), s.memory[family]>>10)
 	}
 	fmt.Fprintln(w)
 	for _, row := range []struct {
@@ -120,8 +142,5 @@ func (s *sum) write(w io.Writer, took time.Duration) {
 	fmt.Fprintln(w)
 	for _, event := range slices.Sorted(maps.Keys(s.counts)) {
 		fmt.Fprintf(w, "%8d %s\n", s.counts[event], event)
-	}
-	for _, wrong := range s.firsts { // in the form that test/suites.sh repeats at its end
-		fmt.Fprintf(w, "failed: %.300s\n", strings.ReplaceAll(wrong, "\n", " "))
 	}
 }
