@@ -133,7 +133,7 @@ var floors = map[string]int{
 	"api/drain":             13,
 	"api/notices":           13,
 	"api/containers":        12,
-	"api/backup":            11,
+	"api/snapshots":         11,
 	"api/images":            11,
 	"api/cards":             10,
 	"api/figures":           10,

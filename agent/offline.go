@@ -12,7 +12,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
-	"ddocker/api/backup"
+	"ddocker/api/snapshots"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/usage"
@@ -37,13 +37,13 @@ func inspectCommand() *cobra.Command {
 			var book *ledger.Ledger
 			var days []usage.Record
 			info, err := f.Stat()
-			if err == nil && info.Size() > backup.MaxSize {
+			if err == nil && info.Size() > snapshots.MaxSize {
 				err = &http.MaxBytesError{}
 			} else if err == nil {
-				book, days, err = backup.Read(http.MaxBytesReader(nil, f, backup.MaxSize))
+				book, days, err = snapshots.Read(http.MaxBytesReader(nil, f, snapshots.MaxSize))
 			}
 			if _, large := errors.AsType[*http.MaxBytesError](err); large {
-				return fmt.Errorf("%s is larger than %dMiB, which is the limit for a snapshot", args[0], backup.MaxSize>>20)
+				return fmt.Errorf("%s is larger than %dMiB, which is the limit for a snapshot", args[0], snapshots.MaxSize>>20)
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"ddocker/api/backup"
 	"ddocker/api/cards"
 	"ddocker/api/cluster"
 	"ddocker/api/containers"
@@ -16,6 +15,7 @@ import (
 	"ddocker/api/images"
 	"ddocker/api/notices"
 	"ddocker/api/objects"
+	"ddocker/api/snapshots"
 	"ddocker/api/streams"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -84,7 +84,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), backup.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -1,4 +1,4 @@
-package backup
+package snapshots
 
 import (
 	"cmp"
@@ -27,7 +27,7 @@ const (
 
 // handOutThings proposes the plan's records, and waits until the hosts that have the things have adopted them.
 // Networks and volumes come first: a container that comes without its volume would be taken for its owner.
-func (a backups) handOutThings(ctx context.Context, p *plan) error {
+func (a snapshots) handOutThings(ctx context.Context, p *plan) error {
 	var late []string
 	round := func(all []ledger.Things) error {
 		for _, t := range all {
@@ -77,7 +77,7 @@ func inRounds[T any](list []T, wrap func([]T) ledger.Things) (rounds [][]ledger.
 }
 
 // awaitAdoption returns the hosts that have some of the things, and have not adopted them in time.
-func (a backups) awaitAdoption(ctx context.Context, p *plan, all []ledger.Things) (late []string) {
+func (a snapshots) awaitAdoption(ctx context.Context, p *plan, all []ledger.Things) (late []string) {
 	ctx, cancel := context.WithTimeout(ctx, adoptionTime)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -93,7 +93,7 @@ func (a backups) awaitAdoption(ctx context.Context, p *plan, all []ledger.Things
 	return late
 }
 
-func (a backups) askToAdopt(ctx context.Context, h fleet.Host) {
+func (a snapshots) askToAdopt(ctx context.Context, h fleet.Host) {
 	if _, err := a.Hosts.Do(ctx, http.MethodPost, h.ID, local.PathReconcile, nil); err != nil {
 		a.Log.Debug("host not asked to adopt its things: it does so within a minute", "host", h.Name, "err", err)
 	}

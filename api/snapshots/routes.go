@@ -1,4 +1,4 @@
-package backup
+package snapshots
 
 import (
 	"bytes"
@@ -22,11 +22,11 @@ import (
 // MaxSize bounds a snapshot file, in bytes.
 const MaxSize = 256 << 20
 
-type backups struct{ *fleet.Fleet }
+type snapshots struct{ *fleet.Fleet }
 
 // Routes returns the routes that save and restore a snapshot.
 func Routes(f *fleet.Fleet) []fleet.Route {
-	a := backups{f}
+	a := snapshots{f}
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathSnapshot, May: fleet.Admins, Verb: a.save},
 		{Method: wire.Put, Path: protocol.PathSnapshot, May: fleet.Admins, Verb: a.restore},
@@ -49,7 +49,7 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 
 // save sends the present ledger, whose bytes are the same on all hosts. With the parameter usage the GPU-hours
 // follow, if all hosts could read such a file.
-func (a backups) save(w http.ResponseWriter, c *fleet.Call) {
+func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) {
 	var text bytes.Buffer
 	err := a.Cfg.Log.Read(c.Context())
 	if err == nil {
@@ -82,7 +82,7 @@ func (a backups) save(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // restore brings back what a snapshot has. With the parameter report it answers with a [protocol.Restore].
-func (a backups) restore(w http.ResponseWriter, c *fleet.Call) {
+func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) {
 	var saved *ledger.Ledger
 	var days []usage.Record
 	var err error = &http.MaxBytesError{}
@@ -111,7 +111,7 @@ func (a backups) restore(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-func (a backups) bringBack(ctx context.Context, saved *ledger.Ledger, days []usage.Record) (*protocol.Restore, error) {
+func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []usage.Record) (*protocol.Restore, error) {
 	if err := a.Cfg.Log.Read(ctx); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package backup
+package snapshots
 
 import (
 	"context"
@@ -29,7 +29,7 @@ func (s *stock) has(ref ledger.ObjectRef) bool {
 }
 
 // takeStock returns what the engines have, by the names of their hosts. It leaves out those that do not answer.
-func (a backups) takeStock(ctx context.Context, saved *ledger.Ledger) map[string]*stock {
+func (a snapshots) takeStock(ctx context.Context, saved *ledger.Ledger) map[string]*stock {
 	stocks := map[string]*stock{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -52,7 +52,7 @@ func (a backups) takeStock(ctx context.Context, saved *ledger.Ledger) map[string
 	return stocks
 }
 
-func (a backups) get(ctx context.Context, node, path string, into any) error {
+func (a snapshots) get(ctx context.Context, node, path string, into any) error {
 	body, err := a.Hosts.GetOf(ctx, node, path, 0)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (a backups) get(ctx context.Context, node, path string, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-func (a backups) listObjects(ctx context.Context, node string, s *stock) error {
+func (a snapshots) listObjects(ctx context.Context, node string, s *stock) error {
 	var volumes volume.ListResponse
 	if err := a.get(ctx, node, "/volumes", &volumes); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (a backups) listObjects(ctx context.Context, node string, s *stock) error {
 
 // checkLabels fills s.labelled for the containers that neither ledger knows. A container that root made of a committed
 // image has the labels of the image, and must not become that user's.
-func (a backups) checkLabels(ctx context.Context, node string, s *stock, saved *ledger.Ledger) {
+func (a snapshots) checkLabels(ctx context.Context, node string, s *stock, saved *ledger.Ledger) {
 	type image struct {
 		Config struct{ Labels map[string]string }
 	}
