@@ -13,10 +13,12 @@ import (
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/moves"
 	"ddocker/api/notices"
 	"ddocker/api/objects"
 	"ddocker/api/snapshots"
 	"ddocker/api/streams"
+	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/protocol"
 )
@@ -30,6 +32,8 @@ type API struct {
 	Objects    *objects.Objects
 	Images     *images.Images
 	Containers *containers.Containers
+	Moves      *moves.Moves
+	Why        *why.Explainer
 	Cluster    *cluster.Cluster
 	Drains     *drain.Drains
 	Notices    *notices.Board
@@ -42,11 +46,13 @@ func New(cfg fleet.Config) *API {
 	a := &API{Fleet: f, Cards: &cards.Cards{Fleet: f}, Streams: &streams.Streams{Fleet: f}, Objects: &objects.Objects{Fleet: f}}
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
+	a.Moves = moves.New(f, a.Containers)
+	a.Why = why.New(f, a.Cards, a.Containers, a.Images)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Streams.RecallExecs()
-	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams)
-	a.Drains = &drain.Drains{Fleet: f, Containers: a.Containers}
-	a.Notices = notices.New(f, a.Containers)
+	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
+	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves}
+	a.Notices = notices.New(f, a.Why)
 	a.Table = a.routes()
 	return a
 }
@@ -84,7 +90,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"ddocker/api/fleet"
@@ -49,4 +50,20 @@ func (w *World) GiveNotice() {
 		w.Fatal("no container has to make way")
 	}
 	w.Propose(next)
+}
+
+// BodyWithPorts returns the body of a create with n ports that the cluster chooses.
+func BodyWithPorts(n int, labels string) string {
+	var ports []string
+	for i := range n {
+		ports = append(ports, fmt.Sprintf(`"%d/tcp":[{}]`, 80+i))
+	}
+	return `{"Image":"busybox","Labels":{` + labels + `},"HostConfig":{"PortBindings":{` + strings.Join(ports, ",") + `}}}`
+}
+
+// LeaveSixPorts leaves the cluster six ports to choose from.
+func (w *World) LeaveSixPorts() {
+	s := settings.Default()
+	s.ImageReplicas, s.StartPort = 1, 65530
+	w.Configure(s)
 }

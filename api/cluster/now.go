@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
+	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/protocol"
 )
@@ -32,7 +32,7 @@ type picture struct {
 
 // linePart is the line of a picture.
 type linePart struct {
-	rows   []containers.Waiter
+	rows   []why.Waiter
 	number int // the first picture with these rows
 }
 
@@ -75,7 +75,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) {
 		head.Jobs, head.JobsPartial = jobs.listChanges(has)
 	}
 	if line.number > has {
-		head.Line = a.containers.LineFor(c, line.rows)
+		head.Line = a.why.LineFor(c, line.rows)
 	}
 	for i := range head.Line {
 		if onlyOwn && line.rows[i].User != who.Name {

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"ddocker/api/containers"
+	"ddocker/api/why"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -39,7 +39,7 @@ func (p *painter) listJobs(a audience) *jobList {
 	maps.DeleteFunc(p.jobs, func(_ audience, w watchedJobs) bool { return time.Since(w.asked) >= longPause })
 	list := p.jobs[a].list
 	if list == nil || list.index != p.index {
-		list = list.compare(p.containers.Jobs(a.sees), p.last.number)
+		list = list.compare(p.why.Jobs(a.sees), p.last.number)
 		list.index = p.index
 	}
 	p.jobs[a] = watchedJobs{list, time.Now()}
@@ -83,7 +83,7 @@ func (l *jobList) listChanges(has int) (jobs []protocol.Job, partial bool) {
 }
 
 // foldLine returns the line with one row for each job, where its first member stands.
-func (p *painter) foldLine(line []containers.Waiter) (folded []containers.Waiter) {
+func (p *painter) foldLine(line []why.Waiter) (folded []why.Waiter) {
 	placements, gangs := make(map[string]*ledger.Placement, len(line)), map[string]*ledger.Placement{}
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, waiting := range l.Line(time.Now()) {

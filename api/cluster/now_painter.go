@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
+	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -104,7 +104,7 @@ func (p *painter) paint(ctx context.Context) *picture {
 	p.readLedger()
 	if p.index != index || time.Since(p.lineMade) >= longPause {
 		p.lineMade = next.made
-		line := p.containers.Line()
+		line := p.why.Line()
 		next.line.update(line, next.number)
 		next.folded.update(p.foldLine(line), next.number)
 	}
@@ -127,7 +127,7 @@ func (p *painter) paint(ctx context.Context) *picture {
 	return &next
 }
 
-func (l *linePart) update(rows []containers.Waiter, number int) {
+func (l *linePart) update(rows []why.Waiter, number int) {
 	if l.number == 0 || !reflect.DeepEqual(rows, l.rows) {
 		l.rows, l.number = rows, number
 	}

@@ -11,10 +11,10 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// admitCreate returns an error if the caller may not use a field of the body. It replaces the
+// AdmitCreate returns an error if the caller may not use a field of the body. It replaces the
 // names of other containers by their IDs, because another user's container may have the name by
 // the time the engine looks it up. For the same reason, it refuses networks that do not exist.
-func (a *Containers) admitCreate(c *fleet.Call, top map[string]json.RawMessage) error {
+func (a *Containers) AdmitCreate(c *fleet.Call, top map[string]json.RawMessage) error {
 	if a.Who(c).Admin() {
 		return nil
 	}

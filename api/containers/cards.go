@@ -61,9 +61,9 @@ func (a *Containers) obeysVariable(ctx context.Context, runtime string, told boo
 	return slices.Contains(engine.NVIDIARuntimes(info), cmp.Or(runtime, info.DefaultRuntime))
 }
 
-// findCards completes UUIDs of which only a prefix is given, as NVIDIA's tools do. A prefix that
+// FindCards completes UUIDs of which only a prefix is given, as NVIDIA's tools do. A prefix that
 // matches no card stays as it is: a host may be about to report that card.
-func (a *Containers) findCards(r *sched.Request) (err error) {
+func (a *Containers) FindCards(r *sched.Request) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i := range r.GPUs {
 			if w := &r.GPUs[i]; w.UUID != "" && err == nil {

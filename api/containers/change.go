@@ -70,7 +70,7 @@ const queryJoined = "joined"
 // started it from the line: a second start could run a short job twice.
 func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Target, started bool, err error) {
 	joined := t.Placement != nil && wire.ParseBool(c.URL.Query().Get(queryJoined))
-	wait, err := a.takeTerms(c, t.Placement)
+	wait, err := a.TakeTerms(c, t.Placement)
 	if err != nil {
 		return t, false, err
 	}
@@ -87,9 +87,9 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 	return now, p.HasTurn() || p != nil && !now.Placement.Woke.Equal(p.Woke), err
 }
 
-// takeTerms takes from a start's query what it says about the container's place, in the words of a
+// TakeTerms takes from a start's query what it says about the container's place, in the words of a
 // create's labels.
-func (a *Containers) takeTerms(c *fleet.Call, p *ledger.Placement) (wait bool, err error) {
+func (a *Containers) TakeTerms(c *fleet.Call, p *ledger.Placement) (wait bool, err error) {
 	query, said := c.URL.Query(), wish.Wish{Labels: map[string]string{}}
 	for _, name := range []string{protocol.LabelWait, protocol.LabelTime, protocol.LabelSpare} {
 		if query.Has(name) {

@@ -17,9 +17,9 @@ import (
 	"ddocker/sched"
 )
 
-// applyRules turns placement rules into sets of hosts: those that the container must go to, and
+// ApplyRules turns placement rules into sets of hosts: those that the container must go to, and
 // those that it prefers. Only the containers and images that the caller sees count.
-func (a *Containers) applyRules(c *fleet.Call, rules []wish.Rule, r *sched.Request) error {
+func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, r *sched.Request) error {
 	ctx := c.Context()
 	if slices.ContainsFunc(rules, func(one wish.Rule) bool { return one.Kind == wish.Affinity }) {
 		a.Cfg.Log.Read(ctx) // to see containers made a moment ago; without a quorum, the known ones must do
@@ -218,4 +218,14 @@ func factsMeet(r *wish.Rule, facts []hostFacts) (map[string]bool, error) {
 		return nil, wire.Invalid("%s: no host has a value for %q: use node, storagedriver, operatingsystem, kernelversion, architecture, engineversion, or a label of the hosts (\"ddocker node label\") or of their Docker Engines", r.Text, r.Key)
 	}
 	return has, nil
+}
+
+// HasLostPartner reports whether a rule asks for the host of a container that is gone. Compose 1 gives each container that it
+// makes anew such a rule for the one that it replaces.
+func (a *Containers) HasLostPartner(c *fleet.Call, r *wish.Rule) bool {
+	if r.Kind != wish.Affinity || r.Key != "container" || r.Not {
+		return false
+	}
+	on, err := a.meeting(c, r, nil)
+	return err == nil && len(on) == 0
 }

@@ -71,9 +71,9 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 			answer = order.refusals.First
 		case wire.IsRefused(err, ledger.Conflict) && try < fleet.Tries && a.goneOutside(c.Context(), order.Reserve.Name):
 			continue
-		case !order.freed && lacksRoom(err):
+		case !order.freed && LacksRoom(err):
 			order.freed = true
-			a.freePlaces(c.Context(), &order.Reserve)
+			a.FreePlaces(c.Context(), &order.Reserve)
 			try--
 			continue
 		case isFull(err) && (try < fleet.Tries || order.maySpread()):
@@ -142,7 +142,7 @@ type Order struct {
 	binds    bool // it mounts paths of the host
 	// hostNetwork says that the client asks for the network of the host, and means the one that it has asked.
 	hostNetwork bool
-	freed       bool // see freePlaces
+	freed       bool // see FreePlaces
 	// retry is the key under which the create is remembered if its client is told to pull the image
 	// and to create again. It is empty if the client waits for the image instead.
 	retry string
@@ -232,7 +232,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
-		err = errors.Join(a.findCards(&o.Reserve.Request), wish.StripCardFiles(top))
+		err = errors.Join(a.FindCards(&o.Reserve.Request), wish.StripCardFiles(top))
 		if err == nil && (typed || ported || w.Labels[protocol.LabelJobNodes] != "") {
 			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
@@ -269,7 +269,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 // chooseHosts adds to the reservation which hosts may take the container, and which it prefers.
 func (a *Containers) chooseHosts(c *fleet.Call, rules []wish.Rule, w *wish.Wish, overlay *options.Overlay, o *Order) error {
 	ctx, r := c.Context(), &o.Reserve.Request
-	if err := a.applyRules(c, rules, r); err != nil {
+	if err := a.ApplyRules(c, rules, r); err != nil {
 		return err
 	}
 	a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.AllGPUs || len(r.GPUs) > 0)))
@@ -458,4 +458,15 @@ func (a *Containers) randomName() string {
 			return name + strconv.Itoa(rand.IntN(1e9))
 		}
 	}
+}
+
+// DraftReservation returns the most that a create with this body would ask of the ledger, and changes nothing. The body
+// must have passed [Containers.AdmitCreate].
+func (a *Containers) DraftReservation(c *fleet.Call, body map[string]json.RawMessage) (*ledger.Reserve, error) {
+	o, err := a.order(c, body)
+	if err != nil {
+		return nil, err
+	}
+	o.Reserve.Spread = o.Reserve.Spread || o.maySpread()
+	return &o.Reserve, nil
 }

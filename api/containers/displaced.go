@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -58,4 +59,33 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 		warning += "; " + other
 	}
 	h.Set(protocol.HeaderWarning, url.PathEscape(warning))
+}
+
+// checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means
+// that one, and would make both run.
+func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
+	if ref == t.Name {
+		return nil
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if d := l.RecordOf(t); d != nil && strings.HasPrefix(d.Container, ref) && l.Placement(d.Placement) != nil {
+			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+				`container %s on host %s was replaced by its backup, and its ID starts neither: use "ddocker start %s", or for the old one "ddocker start %s" without -a and -i`,
+				t.Name, d.Host, l.Placement(d.Placement).Name, t.Name)}
+		}
+	})
+	return err
+}
+
+// findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.
+func (a *Containers) findOldVolumes(c *fleet.Call, was ledger.Target) (names []string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if d := l.DisplacedAs(was.Container); d != nil {
+			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
+				o := l.Object(ledger.Volume, name)
+				return o == nil || o.Home == was.Node || o.Owner != a.Who(c).Name && !a.Who(c).Admin()
+			})
+		}
+	})
+	return names
 }

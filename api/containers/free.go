@@ -10,14 +10,14 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// lacksRoom reports whether a create was refused for room that other containers hold.
-func lacksRoom(err error) bool {
+// LacksRoom reports whether a create was refused for room that other containers hold.
+func LacksRoom(err error) bool {
 	refusal := ledger.RefusalIn(err)
 	return refusal != nil && refusal.Code == ledger.Full && refusal.Prospect == ledger.Later
 }
 
-// freePlaces asks the hosts that could hold a container to free the places of those that have ended a moment ago.
-func (a *Containers) freePlaces(ctx context.Context, r *ledger.Reserve) {
+// FreePlaces asks the hosts that could hold a container to free the places of those that have ended a moment ago.
+func (a *Containers) FreePlaces(ctx context.Context, r *ledger.Reserve) {
 	var nodes []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range l.Hosts() {

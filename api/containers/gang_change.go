@@ -88,7 +88,7 @@ func (a *Containers) haltMember(w http.ResponseWriter, c *fleet.Call, t ledger.T
 
 // startGang puts the gang of a member in line unless it runs or waits, and returns when the member has been started.
 func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
-	if _, err := a.takeTerms(c, t.Placement); err != nil {
+	if _, err := a.TakeTerms(c, t.Placement); err != nil {
 		return err
 	}
 	if err := a.checkHostsOpen(t.Placement); err != nil && (c.Row.Path != fleet.PathStart || t.Placement.State() == ledger.StateResting) {

@@ -40,7 +40,7 @@ func (a *Containers) gatherOrder(c *fleet.Call, body map[string]json.RawMessage)
 		}
 		return a.order(&fresh, top)
 	}
-	order, err := read(a.admitCreate)
+	order, err := read(a.AdmitCreate)
 	apart, ok := errors.AsType[*scattered](err)
 	if !ok {
 		return order, err
@@ -51,7 +51,7 @@ func (a *Containers) gatherOrder(c *fleet.Call, body map[string]json.RawMessage)
 	if a.Who(c).Admin() {
 		return read(a.ownContainers) // engines do not know the IDs from before the move
 	}
-	return read(a.admitCreate)
+	return read(a.AdmitCreate)
 }
 
 // gather moves the companions to one host. It returns s if they cannot meet.

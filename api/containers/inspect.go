@@ -2,7 +2,6 @@ package containers
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -57,23 +56,6 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	answer.CopyTo(w)
-}
-
-// readInspection decodes an engine's inspection of a container. It waits for a host that is merely late.
-func (a *Containers) readInspection(ctx context.Context, node, id string, into any) error {
-	if a.Gone(node) {
-		return fleet.ErrSilent
-	}
-	ctx, cancel := context.WithTimeout(ctx, fleet.PingLateness)
-	defer cancel()
-	if a.Silent(ctx, node, fleet.PingLateness) {
-		return fleet.ErrSilent
-	}
-	body, err := a.Hosts.Do(ctx, wire.Get, node, "/containers/"+id+"/json", nil)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, into)
 }
 
 // hideValues hides the values of variables in an inspection, and the output of health checks, which may repeat

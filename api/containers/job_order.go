@@ -68,14 +68,11 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		o.Reserve.Project = ""
 		delete(o.Reserve.Labels, wire.LabelProject)
 	}
-	return a.checkKeepsJobs()
+	return a.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
-// checkKeepsJobs returns an error unless all hosts know jobs.
-func (a *Containers) checkKeepsJobs() error { return a.checkKeeps("jobs", (*ledger.Ledger).KeepsJobs) }
-
-// checkKeeps returns an error unless the ledger keeps something.
-func (a *Containers) checkKeeps(what string, keeps func(*ledger.Ledger) bool) (err error) {
+// CheckKeeps returns an error unless the ledger keeps something.
+func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if keeps(l) {
 			return

@@ -68,7 +68,7 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var closest protocol.Standing
-	for _, s := range a.readStandings(c, kept...) {
+	for _, s := range a.ReadStandings(c, kept...) {
 		if s != nil && closest.Stop == nil && (s.Stop != nil || len(s.Reasons) >= len(closest.Reasons)) {
 			closest = *s
 		}

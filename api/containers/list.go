@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -151,7 +152,7 @@ func (a *Containers) holdings(node string) *Holdings {
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
 			if p.Backup != nil {
-				held.backups[p.ID] = describeBackup(l, p)
+				held.backups[p.ID] = DescribeBackup(l, p)
 			}
 		}
 		if n := l.Node(node); n != nil {
@@ -186,7 +187,7 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 		}
 	}
 	if p.End != nil && p.End.Cause != "" && p.End.Cause != ledger.CausePreempted {
-		x.Failure = describeEnd(p.End)
+		x.Failure = DescribeEnd(p.End)
 	}
 	if end := p.EndsAt(); !end.IsZero() && !p.Rests() {
 		x.Until = &end
@@ -368,4 +369,21 @@ func (h *Holdings) ownerOf(container string) string {
 		return p.Owner
 	}
 	return h.given[container]
+}
+
+// DescribeEnd says in a few words why a run has failed.
+func DescribeEnd(end *ledger.End) string {
+	switch end.Cause {
+	case ledger.CauseMemory:
+		return "out of memory"
+	case ledger.CauseGPU:
+		return "lost its GPU"
+	case ledger.CausePreempted:
+		return "made way"
+	case ledger.CauseGang:
+		return "ended with its job"
+	case ledger.CauseEngine:
+		return "interrupted by its Docker Engine"
+	}
+	return fmt.Sprint("exit code ", end.Code)
 }

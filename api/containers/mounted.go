@@ -34,7 +34,7 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 		}
 		o.Reserve.Mounted = append(o.Reserve.Mounted, found.ID)
 	}
-	able := a.findMounters(c.Context(), refs[0])
+	able := a.FindMounters(c.Context(), refs[0])
 	if len(able.Hosts) == 0 {
 		return wire.Invalid("image %s cannot be mounted: no host has a Docker Engine 28 or later", refs[0])
 	}
@@ -53,8 +53,8 @@ func findCreatePath(c fleet.Call, o *Order) string {
 	return c.EnginePath("")
 }
 
-// findMounters returns the rule for the hosts whose engines can mount an image.
-func (a *Containers) findMounters(ctx context.Context, ref string) sched.Rule {
+// FindMounters returns the rule for the hosts whose engines can mount an image.
+func (a *Containers) FindMounters(ctx context.Context, ref string) sched.Rule {
 	return sched.Rule{Words: "the mount of image " + ref + ", which needs Docker Engine 28 or later", Hosts: a.Hosts.Speaking(ctx, mountsImages)}
 }
 

@@ -28,7 +28,7 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	case c.Row.Path == fleet.PathKill && now.IsFrozen() && now.Migration.Stage == ledger.MigrationStopping:
 		a.Send(&wire.Recorder{Headers: http.Header{}}, c, now.Node, now.Container) // cuts its grace short; it may have ended
 	}
-	now, err = a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.isStalled(p) })
+	now, err = a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) })
 	if err == nil && now.IsFrozen() {
 		wire.Fail(w, http.StatusServiceUnavailable, `container %s is moving to host %s, which does not answer: see "ddocker nodes". The move will not start it again`, p.Name, a.Hosts.Name(now.Target()))
 	} else if err == nil {
@@ -49,4 +49,9 @@ func (a *Containers) pause(w http.ResponseWriter, c *fleet.Call) {
 	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
 		a.Send(w, c, t.Node, t.Container)
 	}
+}
+
+// IsStalled reports whether a placement's move can neither go on nor give up until a host is back. P may be nil.
+func (a *Containers) IsStalled(p *ledger.Placement) bool {
+	return p.IsMigrating() && a.Gone(p.Target()) && (a.Gone(p.Source()) || p.HasReached(ledger.MigrationArrived))
 }

@@ -224,31 +224,3 @@ func showMoveInInspection(text []byte, p *ledger.Placement, host string) []byte 
 	}
 	return text
 }
-
-// explainMove says how far the move of a container has come.
-func (a *Containers) explainMove(p *ledger.Placement) string {
-	from, to := a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
-	what, how := fmt.Sprintf("It is moving from host %s to host %s", from, to), "its files are being copied"
-	if from == to {
-		what = "It is getting another size on host " + to
-	}
-	if p.IsFrozen() {
-		how = "it is stopped for the last bytes"
-	} else if p.Migration.Early {
-		how = "its files are being copied, and it runs on until the time of the drain"
-	}
-	return fmt.Sprintf(`%s: %s. "ddocker move %s %s" follows that, "ddocker move --cancel %[3]s" ends it.`, what, how, p.Name, to)
-}
-
-// roamWords say that a container in line may leave with its files.
-const roamWords = "it moves with its files to the host that has room first"
-
-// asRoaming returns a container in line with what it asks of any host.
-func asRoaming(p *ledger.Placement) *ledger.Placement {
-	if !p.Waits() || p.Turn.Roam == nil {
-		return p
-	}
-	anywhere := *p
-	anywhere.Request.Host, anywhere.Request.HostReason, anywhere.Request.Only = "", "", nil
-	return &anywhere
-}

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
-	"ddocker/protocol"
 )
 
 // askEndpoints adds to the reservation what the container asks for on the networks that can spread. Names has
@@ -82,16 +80,4 @@ func (a *Containers) warnOfConfined(p *ledger.Placement) (warnings []string) {
 		}
 	})
 	return warnings
-}
-
-// explainNetworks adds each network of the placement that spans several hosts.
-func explainNetworks(x *protocol.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
-	x.Networks = map[string][]string{}
-	for _, e := range p.Endpoints {
-		if o := l.Object(ledger.Network, e.Network); o != nil && sees(o.Owner) && len(l.HostsOf(o)) > 1 {
-			if x.Networks[o.Name] = l.HostNamesOf(o); !ledger.IsJobNetwork(o.Name) { // see explainGang
-				x.Says += fmt.Sprintf(" Its network %s spans the hosts %s.", o.Name, strings.Join(x.Networks[o.Name], ", "))
-			}
-		}
-	}
 }

@@ -121,13 +121,13 @@ func (a *Containers) pinShared(ctx context.Context, paths, everywhere []string, 
 		if reach.Tie != fleet.Untied {
 			return a.explainTie(reach.Tie, source, o), nil
 		}
-		addRules(r, reach.Rules)
+		AddRules(r, reach.Rules)
 	}
 	return "", nil
 }
 
-// addRules restricts a request by those of the rules that it does not have yet.
-func addRules(r *sched.Request, rules []sched.Rule) {
+// AddRules restricts a request by those of the rules that it does not have yet.
+func AddRules(r *sched.Request, rules []sched.Rule) {
 	for _, rule := range rules {
 		if !slices.ContainsFunc(r.Only, func(known sched.Rule) bool { return known.Words == rule.Words }) {
 			r.Only = append(r.Only, rule)

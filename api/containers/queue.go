@@ -1,161 +1,12 @@
 package containers
 
 import (
-	"fmt"
 	"net/http"
-	"sync"
-	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
-	"ddocker/sched"
 )
-
-// hidden stands for users whose containers the caller may not see.
-const hidden = sched.Somebody
-
-// Waiter is a container in line, before it is known who asks.
-type Waiter struct {
-	protocol.Waiting
-	// why is Waiting.Why for readers who see only their own things.
-	why waitReasons
-}
-
-// waitReasons says why a container waits: for its owner without who has closed cards, and for other users also
-// without its rules.
-type waitReasons struct{ owner, others string }
-
-// listQueue lists the containers that wait for room, the next one first.
-func (a *Containers) listQueue(w http.ResponseWriter, c *fleet.Call) {
-	wire.Reply(w, http.StatusOK, a.LineFor(c, a.Line()))
-}
-
-// LineFor returns the line without the names that the caller may not see.
-func (a *Containers) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
-	rows, onlyOwn, sees := make([]protocol.Waiting, len(line)), a.OnlyOwn(c), a.Sight(c)
-	for i, w := range line {
-		switch {
-		case !sees(w.User):
-			w.Name, w.ID, w.User, w.Why = "-", "", hidden, w.why.others
-		case onlyOwn:
-			w.Why = w.why.owner
-		}
-		if rows[i] = w.Waiting; onlyOwn {
-			rows[i].Prospect = standing.HideProspect(w.Prospect, sees)
-		}
-	}
-	return rows
-}
-
-// Line returns everybody's containers that wait for room, the next one first.
-func (a *Containers) Line() []Waiter {
-	rows, now := []Waiter{}, time.Now()
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		known := map[string]outlook{} // many ask for the same
-		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		view, gate := standing.NewView(l, nil, now), l.Gate()
-		for _, p := range l.Line(now) {
-			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
-			if g := p.Gang(); g != nil {
-				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
-			}
-			if over := gate.CheckHardLimit(p); over != nil {
-				row.Why = over.Message
-				rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for its owner's hard limit"}})
-				continue
-			}
-			if p.Job != nil {
-				if row.Why = jobs().explainBar(p); row.Why != "" {
-					rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for other jobs"}})
-					continue
-				}
-			}
-			if p.Gang() != nil {
-				rows = append(rows, a.describeWaitingGang(l, p, row, now))
-				noteUnaided(l, p, &rows[len(rows)-1], now)
-				continue
-			}
-			hosts := l.MayTake(p)
-			key := string(wire.Raw(p.Request))
-			if len(hosts) == 1 {
-				key += hosts[0].ID
-			}
-			if p.IsEarmarked() || p.Turn.Roam != nil {
-				key += p.ID
-			}
-			all, ok := known[key]
-			if !ok {
-				all = a.outlookOf(l, asRoaming(p), hosts, now)
-				known[key] = all
-			}
-			why := all.why
-			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
-				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
-			}
-			if roams := "; " + roamWords; p.Turn.Roam != nil {
-				row.Why, why = row.Why+roams, waitReasons{why.owner + roams, why.others + roams}
-			}
-			if rows = append(rows, Waiter{row, why}); all.lacks {
-				noteUnaided(l, p, &rows[len(rows)-1], now)
-			}
-		}
-	})
-	for i := range rows {
-		rows[i].Room = chooseRoom(rows[i].Room, rows[i].Prospect)
-	}
-	return rows
-}
-
-// outlook is what can be said about all that wait for the same.
-type outlook struct {
-	room  *time.Time
-	lacks bool   // none of the hosts has room
-	whole string // why they wait, for readers who see everything
-	why   waitReasons
-}
-
-// outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
-func (a *Containers) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
-	const room = "there is room: it is about to start"
-	all := outlook{whole: room, why: waitReasons{room, room}}
-	misfit, earmarked := sched.Misfit{Request: &p.Request}, len(l.Earmarked()) > 0
-	for _, h := range hosts {
-		if lack, ok := sched.Fit(h, &p.Request); !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
-		} else if earmarked && l.KeptFor(h.ID, p, &p.Request, now).IsEarmarked() {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "kept for another container in line"})
-			continue
-		}
-		if at, ok := l.RoomAt(p, h.ID, now); ok && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
-			all.room = &at
-		}
-	}
-	if all.room != nil && all.room.Before(now) {
-		all.room = &now // it only waits for those before it
-	}
-	if all.lacks = len(misfit.Lacks) == len(hosts); len(misfit.Lacks) > 0 {
-		nameless := misfit.Nameless()
-		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
-	}
-	return all
-}
-
-// whyWaiting says why a container waits that cannot be called, or for which a host is kept.
-func (a *Containers) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
-	kept := l.Node(p.Turn.Host)
-	switch {
-	case !a.Hosts.Answers(p.Node) && p.NeedsItsHost():
-		return "host " + l.Node(p.Node).Name + ", which has its container, does not answer"
-	case p.Turn.Away:
-		return "no host with room can get its image now"
-	case kept != nil:
-		return "host " + kept.Name + " is kept for it; " + lacks
-	}
-	return lacks
-}
 
 // awaitPlace answers when a container that does not run has a place, and can be started at once.
 func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) {
@@ -163,7 +14,7 @@ func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	_, err := a.takeTerms(c, t.Placement)
+	_, err := a.TakeTerms(c, t.Placement)
 	if err == nil {
 		_, err = a.Claim(c.Context(), t, true, ledger.StartDue)
 	}

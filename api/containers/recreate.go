@@ -97,7 +97,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	}
 	host = a.Hosts.Name(old.Node)
 	var in struct{ Mounts []container.MountPoint }
-	if err := a.readInspection(c.Context(), old.Node, old.Container, &in); err != nil {
+	if err := a.ReadInspection(c.Context(), old.Node, old.Container, &in); err != nil {
 		return "", a.refuseRecreate(http.StatusServiceUnavailable, old.Name, "its files are on host "+host+", which does not answer",
 			repeat+` when "ddocker nodes" shows that the host is back`)
 	}

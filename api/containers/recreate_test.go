@@ -25,7 +25,9 @@ func composeDB(labels, volume string) string {
 // withDB plays with a database on n2. Recreate is the path of compose's next create, and volume is the anonymous one.
 func withDB(t *testing.T, labels string, play func(w *apitest.World, h *apitest.Host, recreate, volume string)) {
 	t.Helper()
-	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.Raise()
+		h := w.Hosts[2]
 		id := h.Create("db", composeDB(`,"ddocker.node":"n2"`+labels, ""))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/db/start", "")
 		w.Settle()

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/moves"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -32,7 +32,7 @@ const (
 // Drains serves and carries out evacuations.
 type Drains struct {
 	*fleet.Fleet
-	Containers *containers.Containers
+	Moves *moves.Moves
 }
 
 // Routes returns the routes of evacuations. They must stand before that of a node, which would match them.
@@ -89,7 +89,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 			continue // its engine is asked at the end, and not every second of a drain that takes hours
 		}
 		asking.Go(func() error {
-			m := a.Containers.DescribeMove(c.Context(), p)
+			m := a.Moves.DescribeMove(c.Context(), p)
 			if e.Containers[i].Why = m.Unstarted; m.Stage.IsUnderWay() || m.Watched {
 				e.Containers[i].State = protocol.EvacueeMoves
 			}

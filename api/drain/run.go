@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/moves"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
@@ -71,7 +71,7 @@ func (r *round) run(ctx context.Context) {
 	defer cancel()
 	var running, stopped []task
 	var stale time.Time
-	var neighbours containers.Neighbours
+	var neighbours moves.Neighbours
 	planned := ctx
 	for e := r.order; e != nil && e.Round == r.order.Round; e = r.findOrder() {
 		if !time.Now().Before(stale) {
@@ -207,7 +207,7 @@ func (r *round) do(ctx context.Context, t task) outcome {
 func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
 	defer cancel()
-	move, err := r.Containers.PlanMove(ctx, t.ID, fleet.Caller{Name: r.order.By, Role: ledger.Admin}, protocol.MoveRequest{})
+	move, err := r.Moves.PlanMove(ctx, t.ID, fleet.Caller{Name: r.order.By, Role: ledger.Admin}, protocol.MoveRequest{})
 	if err != nil {
 		return 0, err
 	}
@@ -218,7 +218,7 @@ func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 	if untried := slices.DeleteFunc(slices.Clone(move.Migrate.Candidates), t.WasTried); len(untried) > 0 {
 		move.Migrate.Candidates = untried
 	}
-	if err := r.Containers.BeginMove(ctx, move); err != nil {
+	if err := r.Moves.BeginMove(ctx, move); err != nil {
 		return 0, err
 	}
 	r.recordMove(t.Placement, move.To)

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/notices/notice"
+	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/durable"
@@ -25,7 +25,7 @@ const maxListed = 200
 // Board has this node's notices. It is safe for concurrent use.
 type Board struct {
 	*fleet.Fleet
-	containers *containers.Containers
+	jobs *why.Explainer
 
 	saving   sync.Mutex // held while the file is written
 	mu       sync.Mutex // guards the fields below
@@ -43,8 +43,8 @@ type memory struct {
 }
 
 // New returns a Board. Before Run it has no notices for administrators, and sends none.
-func New(f *fleet.Fleet, containers *containers.Containers) *Board {
-	b := &Board{Fleet: f, containers: containers}
+func New(f *fleet.Fleet, jobs *why.Explainer) *Board {
+	b := &Board{Fleet: f, jobs: jobs}
 	text, err := os.ReadFile(f.Cfg.NoticesFile)
 	if err == nil {
 		err = json.Unmarshal(text, &b.memory)
@@ -96,7 +96,7 @@ func (b *Board) listFor(c *fleet.Call) []notice.Notice {
 func (b *Board) list(r notice.Reader) []notice.Notice {
 	now := time.Now()
 	list := ledger.See(b.Cfg.Log, func(l *ledger.Ledger) []notice.Notice {
-		return notice.List(l, b.containers.EndedJobs(l, r.Gets), r, now)
+		return notice.List(l, b.jobs.EndedJobs(l, r.Gets), r, now)
 	})
 	if r.Gets("") {
 		b.mu.Lock()

@@ -98,7 +98,7 @@ func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
 			ctx, cancel := context.WithTimeout(w.Context(), d)
 			defer cancel()
 			got := &chat{}
-			notices.New(&fleet.Fleet{Cfg: cfg, Log: cfg.Logger}, h.API.Containers).Run(ctx, got)
+			notices.New(&fleet.Fleet{Cfg: cfg, Log: cfg.Logger}, h.API.Why).Run(ctx, got)
 			if !slices.EqualFunc(got.bodies, want, strings.Contains) {
 				t.Errorf("got %q, want %q", got.bodies, want)
 			}

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/notices/notice"
+	"ddocker/api/why"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 	"ddocker/settings"
@@ -106,7 +106,7 @@ func (s *site) yield(name string) {
 // list returns bob's notices.
 func (s *site) list() []notice.Notice {
 	r := notice.Reader{Gets: func(owner string) bool { return owner == "bob" }, Sees: s.sees}
-	jobs := &containers.Containers{Fleet: &fleet.Fleet{Cfg: fleet.Config{Alive: func(string) bool { return true }}}}
+	jobs := &why.Explainer{Fleet: &fleet.Fleet{Cfg: fleet.Config{Alive: func(string) bool { return true }}}}
 	list := notice.List(s.Ledger, jobs.EndedJobs(s.Ledger, r.Gets), r, s.now)
 	notice.Sort(list)
 	return list

@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"archive/tar"
@@ -25,7 +25,7 @@ import (
 )
 
 // readBackup answers with files of a copy. It needs only the host that keeps the copy.
-func (a *Containers) readBackup(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) {
 	p, ok := a.findBackedUp(w, c)
 	if !ok {
 		return
@@ -87,7 +87,7 @@ func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) erro
 	return nil
 }
 
-func (a *Containers) explainUnread(p *ledger.Placement, has *ledger.Copy, at string, err error) error {
+func (a *Moves) explainUnread(p *ledger.Placement, has *ledger.Copy, at string, err error) error {
 	if errors.Is(err, errdefs.ErrNotFound) {
 		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
 			"the copy of container %s has no file %s: it has the volumes and what the container has written, but not the files of the image", p.Name, at)}

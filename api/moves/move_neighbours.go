@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -23,7 +23,7 @@ type neighbourView struct {
 
 type neighboursKey struct{}
 
-// Share returns a context for [Containers.PlanMove], with which the host's containers are listed only once.
+// Share returns a context for [Moves.PlanMove], with which the host's containers are listed only once.
 func (n *Neighbours) Share(ctx context.Context) context.Context {
 	return context.WithValue(ctx, neighboursKey{}, &neighbourView{Neighbours: n, listing: make(chan struct{}, 1)})
 }

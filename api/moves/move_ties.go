@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/api/admission"
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -105,7 +106,7 @@ func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) 
 	case state.Dead || state.Status == container.StateRemoving:
 		m.addBar("it is being removed")
 	}
-	if (m.Running || m.asked.Start || m.asked.Wait) && m.isStartRefused(ctx, m.p.Node, m.p.Container) {
+	if (m.Running || m.asked.Start || m.asked.Wait) && m.IsStartRefused(ctx, m.p.Node, m.p.Container) {
 		m.addBar(`it would not start again because of a mount, network or volume (see "ddocker why %s")`, m.Name)
 	}
 	if _, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json"); isMissing(err) {
@@ -213,7 +214,7 @@ func (m *planner) examineImages(ctx context.Context) {
 		}
 	}
 	if len(refs) > 0 {
-		addRules(&m.Migrate.Request, []sched.Rule{m.findMounters(ctx, refs[0])})
+		containers.AddRules(&m.Migrate.Request, []sched.Rule{m.containers.FindMounters(ctx, refs[0])})
 	}
 }
 
@@ -270,7 +271,7 @@ func (m *planner) examinePaths(ctx context.Context) error {
 		if reach.Tie == fleet.Untied && len(reach.Rules) == 0 { // every host has this path, but perhaps with files of its own
 			m.unshared = append(m.unshared, source)
 		}
-		addRules(r, reach.Rules)
+		containers.AddRules(r, reach.Rules)
 	}
 	return nil
 }
@@ -341,7 +342,7 @@ func (m *planner) examineRights() error {
 }
 
 // findRefusedRights returns why a user could not give a new container of the owner the powers in a HostConfig.
-func (a *Containers) findRefusedRights(by fleet.Caller, owner *fleet.Call, hostConfig map[string]json.RawMessage) (refused []error, err error) {
+func (a *Moves) findRefusedRights(by fleet.Caller, owner *fleet.Call, hostConfig map[string]json.RawMessage) (refused []error, err error) {
 	if by.Admin() {
 		return nil, nil
 	}

@@ -1,4 +1,4 @@
-package containers
+package why
 
 import (
 	"fmt"
@@ -106,7 +106,7 @@ func (v *jobsView) explainMates(p *ledger.Placement) string {
 }
 
 // explainRoom says how far a whole gang that waits is from its places.
-func (a *Containers) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
+func (a *Explainer) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
 	room, size := l.CountRoom(p, now, a.Hosts.Answers), p.Gang().Size
 	needs := fmt.Sprintf("it needs %d hosts", size)
 	switch {
@@ -133,7 +133,7 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 }
 
 // describeWaitingGang completes the row of a whole gang in line.
-func (a *Containers) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
+func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
 	row.Why = a.explainRoom(l, p, now)
 	var rooms []time.Time
 	for _, h := range l.Hosts() {
@@ -170,7 +170,7 @@ func nameOf(l *ledger.Ledger, node string) string {
 }
 
 // explainGang returns more sentences about the gang of a placement, or "" if it has none.
-func (a *Containers) explainGang(c *fleet.Call, p *ledger.Placement) (says string) {
+func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string) {
 	if p.Gang() == nil {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -24,6 +24,8 @@ import (
 const stagePatience = 500 * time.Millisecond
 
 const (
+	// decideTimeout is how long the ledger may take to decide on a move, and an engine to list its containers.
+	decideTimeout = 30 * time.Second
 	// startPatience is how long the start of the container counts as a part of its move.
 	startPatience = 2 * time.Minute
 	// doubtPatience is the same if the move has failed, or if the host does not answer.
@@ -31,7 +33,7 @@ const (
 )
 
 // moveContainer plans a move, and begins it.
-func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) moveContainer(w http.ResponseWriter, c *fleet.Call) {
 	var r protocol.MoveRequest
 	body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
 	body.DisallowUnknownFields()
@@ -55,7 +57,7 @@ func (a *Containers) moveContainer(w http.ResponseWriter, c *fleet.Call) {
 	wire.Reply(w, http.StatusOK, plan.MovePlan)
 }
 
-func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequest) (*PlannedMove, error) {
+func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequest) (*PlannedMove, error) {
 	ctx, host := c.Context(), a.Hosts.Name(t.Node)
 	c.Audit.With(describeMoveForAudit(host, r.Host, &r))
 	if t.Placement == nil {
@@ -68,7 +70,7 @@ func (a *Containers) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.Mov
 	if c.Audit.With(describeMoveForAudit(plan.From, plan.To, &r)); r.DryRun || plan.Stays {
 		return plan, nil
 	}
-	if _, err := a.takeTerms(c, t.Placement); err != nil {
+	if _, err := a.containers.TakeTerms(c, t.Placement); err != nil {
 		return nil, err
 	}
 	if r.Wait {
@@ -95,9 +97,9 @@ func describeMoveForAudit(from, to string, r *protocol.MoveRequest) url.Values {
 	return args
 }
 
-// BeginMove proposes a move that [Containers.PlanMove] has planned, and completes the plan's ID and target. It goes on
+// BeginMove proposes a move that [Moves.PlanMove] has planned, and completes the plan's ID and target. It goes on
 // if ctx ends.
-func (a *Containers) BeginMove(ctx context.Context, plan *PlannedMove) error {
+func (a *Moves) BeginMove(ctx context.Context, plan *PlannedMove) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -114,7 +116,7 @@ func (a *Containers) BeginMove(ctx context.Context, plan *PlannedMove) error {
 }
 
 // joinLineForAny puts a resting container in line for its own host and for the candidates of a move.
-func (a *Containers) joinLineForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
+func (a *Moves) joinLineForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Start: ledger.StartDue}
 	if wake.Roam = (&ledger.Roam{Nodes: m.Candidates, Request: m.Request, By: m.By, Volumes: m.Volumes}); start {
 		wake.Start = ledger.StartArrived
@@ -124,7 +126,7 @@ func (a *Containers) joinLineForAny(ctx context.Context, p *ledger.Placement, m 
 }
 
 // cancelMove ends a move that has not arrived.
-func (a *Containers) cancelMove(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
 		return
@@ -143,13 +145,13 @@ func (a *Containers) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (a *Containers) abortMove(ctx context.Context, placement string, migration uint64) error {
+func (a *Moves) abortMove(ctx context.Context, placement string, migration uint64) error {
 	_, err := a.Decide(ctx, ledger.Command{Abort: &ledger.Abort{Placement: placement, Migration: migration, Cancel: true}})
 	return err
 }
 
 // showMove says where a container is, and how far its move has come.
-func (a *Containers) showMove(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) showMove(w http.ResponseWriter, c *fleet.Call) {
 	known := protocol.MoveStage(c.URL.Query().Get("stage"))
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
@@ -197,11 +199,11 @@ func outcomeOf(m *ledger.Migrated) protocol.MoveStage {
 }
 
 // listSilent returns the names of the hosts that a placement's move waits for. P may be nil.
-func (a *Containers) listSilent(p *ledger.Placement) (hosts []string) {
+func (a *Moves) listSilent(p *ledger.Placement) (hosts []string) {
 	if !p.IsMigrating() {
 		return nil
 	}
-	if from := p.Source(); from != p.Target() && a.Gone(from) && (!p.HasReached(ledger.MigrationSwitched) || a.isStalled(p) && !p.IsMade() && !p.IsReviving()) {
+	if from := p.Source(); from != p.Target() && a.Gone(from) && (!p.HasReached(ledger.MigrationSwitched) || a.containers.IsStalled(p) && !p.IsMade() && !p.IsReviving()) {
 		hosts = append(hosts, a.Hosts.Name(from))
 	}
 	if a.Gone(p.Target()) {
@@ -210,13 +212,8 @@ func (a *Containers) listSilent(p *ledger.Placement) (hosts []string) {
 	return hosts
 }
 
-// isStalled reports whether a placement's move can neither go on nor give up until a host is back. P may be nil.
-func (a *Containers) isStalled(p *ledger.Placement) bool {
-	return p.IsMigrating() && a.Gone(p.Target()) && (a.Gone(p.Source()) || p.HasReached(ledger.MigrationArrived))
-}
-
 // DescribeMove says where a container is and how far its move has come, for a reader who sees everything.
-func (a *Containers) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.Move {
+func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.Move {
 	m := protocol.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		n := l.Node(p.Node)

@@ -1,4 +1,4 @@
-package containers_test
+package why_test
 
 import (
 	"net/http"
@@ -25,11 +25,11 @@ func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
 				w.Raise()
 				w.PlugGPUs()
-				leaveSixPorts(w)
+				w.LeaveSixPorts()
 				c.shut(w)
 				h, onN2 := w.Hosts[0], strings.Replace(waits(""), "n1", "n2", 1)
 				h.Want(http.StatusOK, "No host could run it", wire.Post, "/ddocker/why", asksGPUs(3))
-				for body, reason := range map[string]string{onN2: c.reason, asksPorts(7, `"ddocker.wait":""`): "it has no port from 65530 up"} {
+				for body, reason := range map[string]string{onN2: c.reason, apitest.BodyWithPorts(7, `"ddocker.wait":""`): "it has no port from 65530 up"} {
 					h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", body)
 					w.WantWords(h.Want(http.StatusOK, "it cannot stand in line", wire.Post, "/ddocker/why", body).Body, reason)
 				}
@@ -81,5 +81,50 @@ func TestWhySaysThatAContainerWithoutLimitsWantsNothingInParticular(t *testing.T
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		w.Hosts[0].Start("db", "n1")
 		w.Hosts[0].Want(http.StatusOK, `"Wants":"no particular resources"`, wire.Get, "/ddocker/why/db", "")
+	})
+}
+
+// waits is a container that needs a GPU of n1, and stands in line if there is none.
+func waits(labels string) string {
+	return strings.TrimSuffix(asksGPUs(1), "}") + `,"Labels":{"ddocker.node":"n1","ddocker.wait":""` + labels + `}}`
+}
+
+func asksGPUs(n int) string {
+	return `{"Image":"busybox","HostConfig":{"DeviceRequests":[{"Driver":"nvidia","Count":` + string(rune('0'+n)) + `,"Capabilities":[["gpu"]]}]}}`
+}
+
+func TestWhoWaitsIsToldWhy(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		w.PlugGPUs()
+		h := w.Hosts[1]
+		w.As("bob", "member")
+		h.Create("train", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
+		h.Create("sweep", waits(`,"ddocker.time":"2h"`))
+		w.As("carol", "member")
+		h.Create("eval", waits(""))
+		h.Want(http.StatusOK, `"Name":"sweep"`, wire.Get, "/ddocker/queue", "")
+		h.Want(http.StatusOK, "It is 2nd in line, after eval: its owner has fewer GPUs.", wire.Get, "/ddocker/why/sweep", "")
+		h.Want(http.StatusOK, `"Lacks":"1× GPU"`, wire.Get, "/ddocker/why/eval", "")
+		h.Want(http.StatusOK, "It would run now, on host n2.", wire.Post, "/ddocker/why", asksGPUs(1))
+		h.Want(http.StatusOK, "No host could run it", wire.Post, "/ddocker/why", asksGPUs(9))
+		h.Want(http.StatusForbidden, "", wire.Post, "/ddocker/queue/sweep/first", "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/queue/eval/first", "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/eval/stop", "")
+		if h.Want(http.StatusOK, "sweep", wire.Get, "/ddocker/queue", ""); w.Placement("eval").Turn != nil {
+			t.Error("it was stopped, and still stands in line")
+		}
+		h.Want(http.StatusBadRequest, "write it like 90m, 8h or 3d", wire.Post, "/containers/eval/start?ddocker.time=soon", "")
+	})
+}
+
+func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		w.PlugGPUs()
+		h := w.Hosts[1]
+		h.Create("old", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
+		h.Want(http.StatusOK, `"Stopped":true`, wire.Post, "/ddocker/why", waits(""))
+		h.Want(http.StatusOK, "Stopped containers keep their places until they are removed", wire.Post, "/ddocker/why", waits(""))
 	})
 }

@@ -1,13 +1,13 @@
-package containers
+package moves
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -16,7 +16,7 @@ import (
 )
 
 // findBackedUp returns the placement that a call means, which may be lost.
-func (a *Containers) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledger.Placement, ok bool) {
+func (a *Moves) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledger.Placement, ok bool) {
 	a.ReadSoon(c.Context())
 	if lost := a.FindLost(c); lost != nil {
 		c.Audit.On(lost.Placement.Name)
@@ -37,34 +37,6 @@ func (a *Containers) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledg
 		p = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
 	}
 	return cmp.Or(p, t.Placement), ok
-}
-
-// describeBackup returns the state of a placement's backup as far as other users may see it, or nil.
-func describeBackup(l *ledger.Ledger, p *ledger.Placement) *protocol.Backup {
-	if p.Backup == nil {
-		return nil
-	}
-	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every)}
-	if all := l.CopiesOf(p); len(all) > 0 {
-		is.Copy, is.Lacks = describeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
-		for _, v := range all[0].Shared {
-			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
-		}
-		if len(all) > 1 {
-			is.Sound = new(describeCopy(l, p, all[1]))
-		}
-	}
-	if f := p.Backup.Failure; f != nil {
-		is.Failing = f.Since
-	}
-	return is
-}
-
-func describeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) protocol.Copy {
-	return protocol.Copy{
-		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
-		AtHome: c.Node == p.Node && l.Placement(p.ID) != nil,
-	}
 }
 
 // listOmitted returns all that a placement's owner does not get from a copy.
@@ -91,7 +63,7 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 }
 
 // chooseCopy returns the copy of a placement that a call asks for.
-func (a *Containers) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger.Copy, err error) {
+func (a *Moves) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger.Copy, err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
 		if has, refusal = l.ChooseCopy(p, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
@@ -101,16 +73,16 @@ func (a *Containers) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger
 	return has, err
 }
 
-func (a *Containers) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
 	if p, ok := a.findBackedUp(w, c); ok {
 		a.replyBackup(w, p)
 	}
 }
 
-func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
+func (a *Moves) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 	var is *protocol.Backup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		is = describeBackup(l, p)
+		is = containers.DescribeBackup(l, p)
 		if c := l.CopyOf(p); c != nil {
 			is.Changed, is.Omitted = c.Changed, listOmitted(l, p, c)
 		}
@@ -126,7 +98,7 @@ func (a *Containers) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 }
 
 // setBackup begins or changes a backup, or asks for a copy and waits for it.
-func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	p, ok := a.findBackedUp(w, c)
 	if !ok {
 		return
@@ -163,12 +135,12 @@ func (a *Containers) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
-func (a *Containers) placement(id string) *ledger.Placement {
+func (a *Moves) placement(id string) *ledger.Placement {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(id) })
 }
 
 // awaitCopy returns when the copy that was asked for is made, or has failed.
-func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
+func (a *Moves) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 	var failure error
 	_, err := a.AwaitPlacement(ctx, p.ID, func(now *ledger.Placement) bool {
 		switch {
@@ -176,7 +148,7 @@ func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s or its backup was removed meanwhile", p.Name)}
 		case now.Backup.Asked == 0:
 			return true
-		case now.IsMigrating() && now.Migration.Early, a.isStalled(now): // that may take hours
+		case now.IsMigrating() && now.Migration.Early, a.containers.IsStalled(now): // that may take hours
 			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`container %s is moving, and is copied after that: see "ddocker why %s"`, p.Name, p.Name)}
 		case a.Gone(now.Node):
 			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)}
@@ -186,31 +158,68 @@ func (a *Containers) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 	return cmp.Or(err, failure)
 }
 
-// explainBackup returns a sentence about a placement's backup, or "".
-func (a *Containers) explainBackup(p *ledger.Placement) string {
-	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return describeBackup(l, p) }); {
-	case is == nil:
-		return ""
-	case !is.Failing.IsZero():
-		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
-	case is.Consistency == protocol.Inconsistent:
-		return fmt.Sprintf(` Host %s has an inconsistent copy of it: see "ddocker backup %s".`, is.Host, p.Name)
-	case is.Host != "":
-		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
-	}
-	return " Its backup has no copy yet."
+// listBackups answers with the caller's backups, also those of lost and removed containers.
+func (a *Moves) listBackups(w http.ResponseWriter, c *fleet.Call) {
+	a.ReadSoon(c.Context())
+	list, who := []protocol.ListedBackup{}, a.Who(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		add := func(p *ledger.Placement, state protocol.BackupState) {
+			if who.Admin() || p.Owner == who.Name {
+				list = append(list, protocol.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *containers.DescribeBackup(l, p)})
+			}
+		}
+		for _, p := range l.BackedUp() {
+			if a.Hosts.Answers(p.Node) {
+				add(p, protocol.BackupPresent)
+			} else {
+				add(p, protocol.BackupUnreachable)
+			}
+		}
+		for _, lost := range l.LastCopies() {
+			if lost.Quiet {
+				add(&lost.Placement, protocol.BackupRemoved)
+			} else {
+				add(&lost.Placement, protocol.BackupLost)
+			}
+		}
+	})
+	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
+	wire.Reply(w, http.StatusOK, list)
 }
 
-// showBackup makes the label say how often the container is copied now.
-func showBackup(inspection []byte, p *ledger.Placement) []byte {
-	return wire.Edit(inspection, "Config/Labels", func(text []byte) []byte {
-		labels := wire.Row{}
-		if string(text) != "null" && json.Unmarshal(text, &labels) != nil || p.Backup == nil && labels[protocol.LabelBackup] == nil {
-			return text
-		}
-		if delete(labels, protocol.LabelBackup); p.Backup != nil {
-			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
-		}
-		return wire.Raw(labels)
+// endBackup ends a backup, and removes its copy.
+func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) {
+	p, ok := a.findBackedUp(w, c)
+	if !ok {
+		return
+	}
+	var ref, restore string
+	var isLost, lacksVolume, keeps bool
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		ref, restore = l.CopyRef(p), l.AdviseRestore(p)
+		isLost, lacksVolume, keeps = l.Placement(p.ID) == nil, l.HasLastCopyOfVolume(p), l.KeepsLastCopies()
 	})
+	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
+	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
+		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
+			`the backup of %s may have the last copy of its files, because no host shows them all: %s, and "ddocker backup %s off --force" deletes it for good`, ref, restore, ref)})
+		return
+	}
+	command := ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Off: true}}
+	if isLost { // below level 16 the container goes off the lists, too
+		command = ledger.Command{Forget: &ledger.Forget{Placement: p.ID, Backup: keeps}}
+	}
+	if a.ProposeOrReply(w, c, command) {
+		w.WriteHeader(http.StatusNoContent)
+	}
+}
+
+// isShown reports whether a placement's host answers, and has its files.
+func (a *Moves) isShown(ctx context.Context, p *ledger.Placement) bool {
+	node, container := p.Node, p.Container
+	if p.HasReached(ledger.MigrationSwitched) && !p.IsMade() {
+		node, container = p.Migration.Other.Node, p.Migration.Other.Container
+	}
+	_, err := a.Hosts.Get(ctx, node, "/containers/"+container+"/json", nil)
+	return err == nil
 }

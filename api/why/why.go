@@ -1,4 +1,4 @@
-package containers
+package why
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/cards"
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -31,7 +32,7 @@ func never(hosts []protocol.HostReason) bool {
 const shownInWay = 3
 
 // explainContainer says why a container runs where it does, or why it waits.
-func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
 	if ok && !t.Placement.HasTurn() {
 		t, ok = a.Reach(w, c, t)
@@ -55,7 +56,7 @@ func (a *Containers) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	}
 	now, sees := time.Now(), a.Sight(c)
 	if !p.Waits() {
-		x.Standing = a.readStandings(c, p)[0]
+		x.Standing = a.containers.ReadStandings(c, p)[0]
 	}
 	if !p.Rests() {
 		x.Says = fmt.Sprintf("It is on host %s.", a.Hosts.Name(p.Node))
@@ -129,7 +130,7 @@ func explainHardLimit(over *ledger.Refusal) string {
 }
 
 // explainEnd returns a sentence that says why the container's last run has failed, or "".
-func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string {
+func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string {
 	end := p.End
 	if p.IsStopping() || p.WasPreempted() { // its exit code means nothing
 		return ""
@@ -160,7 +161,7 @@ func (a *Containers) explainEnd(ctx context.Context, p *ledger.Placement) string
 }
 
 // explainHost returns one more sentence for the owner and admins if something ties the container to its host, or "".
-func (a *Containers) explainHost(c *fleet.Call, t ledger.Target) string {
+func (a *Explainer) explainHost(c *fleet.Call, t ledger.Target) string {
 	h := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Holdup { return l.HoldupOf(t.Placement) })
 	if h.Stays() && !t.Placement.IsMigrating() && a.ReadsEnv(c, t) {
 		return fmt.Sprintf(" Its host is drained, but it stays there: %s.", a.CallVolumes(c).InText(h.Why.For(a.Sight(c))))
@@ -174,21 +175,12 @@ func (a *Containers) explainHost(c *fleet.Call, t ledger.Target) string {
 
 // explainRefusedStart returns more sentences for the owner and admins if the container's host would refuse to start
 // it, or "".
-func (a *Containers) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
-	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) || !a.isStartRefused(c.Context(), t.Node, t.Container) {
+func (a *Explainer) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
+	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) || !a.IsStartRefused(c.Context(), t.Node, t.Container) {
 		return ""
 	}
 	return fmt.Sprintf(` Host %s refuses its next start because of a mount, network or volume: "ddocker start %s" says which.`+
 		` If it ended with exit code 137 just after a start, the host has probably killed it for that.`, a.Hosts.Name(t.Node), t.Placement.Name)
-}
-
-// isStartRefused reports whether a node would refuse to start its container. It checks a copy like a start, and its engine
-// does nothing for a copy without a path.
-func (a *Containers) isStartRefused(ctx context.Context, node, container string) bool {
-	ctx, cancel := context.WithTimeout(ctx, guardPatience)
-	defer cancel()
-	answer, err := a.Request(ctx, wire.Head, node, "/containers/"+container+"/archive", nil, nil)
-	return err == nil && answer.Status == http.StatusForbidden
 }
 
 // reservationOf returns what a placement asks for, as a new container would.
@@ -197,7 +189,7 @@ func reservationOf(p *ledger.Placement) *ledger.Reserve {
 }
 
 // standing says in a sentence where a container stands.
-func (a *Containers) standing(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees func(owner string) bool) string {
+func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees func(owner string) bool) string {
 	if !p.Waits() {
 		if p.Why != "" {
 			return "It could not start when its turn had come: " + fleet.ParseSentence(l, p.Why).For(sees) + "."
@@ -236,25 +228,24 @@ func shownName(p *ledger.Placement, sees func(owner string) bool) string {
 }
 
 // explainCreate says where a new container could run. The body is that of a create.
-func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
-	var o *Order
+func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
+	var r *ledger.Reserve
 	c.Request = c.WithContext(fleet.WithLookups(c.Context()))
 	c.Header.Set("Content-Type", wire.TypeJSON)
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
 	if err == nil {
-		err = a.admitCreate(c, body)
+		err = a.containers.AdmitCreate(c, body)
 	}
 	var hiddenImage string
 	if err == nil {
 		hiddenImage = a.takeHiddenImage(c, body)
-		o, err = a.order(c, body)
+		r, err = a.containers.DraftReservation(c, body)
 	}
 	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
-	r, sees := &o.Reserve, a.Sight(c)
-	r.Spread = r.Spread || o.maySpread()
+	sees := a.Sight(c)
 	x, waits := protocol.Explanation{Wants: r.Request.String(), Hosts: []protocol.HostReason{}}, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
@@ -286,7 +277,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	explainUnsuited(&x, &r.Request)
 	x.Says += a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
 	if waits {
-		a.explainTurns(c, &x, asWaiter(r))
+		a.explainTurns(c, &x, containers.AsWaiter(r))
 	}
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
@@ -294,7 +285,7 @@ func (a *Containers) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // nameVolumes gives volumes the names by which the caller knows them.
-func (a *Containers) nameVolumes(c *fleet.Call, x *protocol.Explanation) {
+func (a *Explainer) nameVolumes(c *fleet.Call, x *protocol.Explanation) {
 	names := a.CallVolumes(c)
 	for i := range x.Hosts {
 		x.Hosts[i].Reason = names.InText(x.Hosts[i].Reason)
@@ -302,7 +293,7 @@ func (a *Containers) nameVolumes(c *fleet.Call, x *protocol.Explanation) {
 }
 
 // markStopped says which containers are in the way only because stopped containers hold what they had.
-func (a *Containers) markStopped(c *fleet.Call, x *protocol.Explanation) {
+func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
 		return
 	}
@@ -318,7 +309,7 @@ func (a *Containers) markStopped(c *fleet.Call, x *protocol.Explanation) {
 }
 
 // answering returns those of the nodes that answer, sorted.
-func (a *Containers) answering(may map[string]bool) (nodes []string) {
+func (a *Explainer) answering(may map[string]bool) (nodes []string) {
 	for id := range may {
 		if a.Hosts.Answers(id) {
 			nodes = append(nodes, id)
@@ -329,7 +320,7 @@ func (a *Containers) answering(may map[string]bool) (nodes []string) {
 }
 
 // reasons says for each host what it lacks. P is nil for a new container.
-func (a *Containers) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
+func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
 	list, asks := []protocol.HostReason{}, &ledger.Placement{Time: r.Time}
 	if entry := l.EntryOf(p); entry.IsEarmarked() {
 		asks = entry
@@ -502,7 +493,7 @@ const mostAdvised = 16
 
 // change returns the smallest change with which the container would run now, with the next command, or
 // "". P is nil for a container that is not made yet.
-func (a *Containers) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) string {
+func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) string {
 	nodes := a.answering(may)
 	roomFor := func(c *ledger.Reserve) string {
 		if p == nil {
@@ -586,4 +577,46 @@ func otherModels(l *ledger.Ledger, r *sched.Request) (models []string) {
 		}
 	}
 	return models
+}
+
+// explainBackup returns a sentence about a placement's backup, or "".
+func (a *Explainer) explainBackup(p *ledger.Placement) string {
+	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return containers.DescribeBackup(l, p) }); {
+	case is == nil:
+		return ""
+	case !is.Failing.IsZero():
+		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
+	case is.Consistency == protocol.Inconsistent:
+		return fmt.Sprintf(` Host %s has an inconsistent copy of it: see "ddocker backup %s".`, is.Host, p.Name)
+	case is.Host != "":
+		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
+	}
+	return " Its backup has no copy yet."
+}
+
+// explainMove says how far the move of a container has come.
+func (a *Explainer) explainMove(p *ledger.Placement) string {
+	from, to := a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
+	what, how := fmt.Sprintf("It is moving from host %s to host %s", from, to), "its files are being copied"
+	if from == to {
+		what = "It is getting another size on host " + to
+	}
+	if p.IsFrozen() {
+		how = "it is stopped for the last bytes"
+	} else if p.Migration.Early {
+		how = "its files are being copied, and it runs on until the time of the drain"
+	}
+	return fmt.Sprintf(`%s: %s. "ddocker move %s %s" follows that, "ddocker move --cancel %[3]s" ends it.`, what, how, p.Name, to)
+}
+
+// explainNetworks adds each network of the placement that spans several hosts.
+func explainNetworks(x *protocol.Explanation, l *ledger.Ledger, p *ledger.Placement, sees func(owner string) bool) {
+	x.Networks = map[string][]string{}
+	for _, e := range p.Endpoints {
+		if o := l.Object(ledger.Network, e.Network); o != nil && sees(o.Owner) && len(l.HostsOf(o)) > 1 {
+			if x.Networks[o.Name] = l.HostNamesOf(o); !ledger.IsJobNetwork(o.Name) { // see explainGang
+				x.Says += fmt.Sprintf(" Its network %s spans the hosts %s.", o.Name, strings.Join(x.Networks[o.Name], ", "))
+			}
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -18,7 +18,7 @@ import (
 )
 
 // revive offers to replace a container by its copy, and with a POST does so.
-func (a *Containers) revive(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
 	p, ok := a.findBackedUp(w, c)
 	if !ok {
 		return
@@ -35,7 +35,7 @@ func (a *Containers) revive(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
-func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revival, error) {
+func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revival, error) {
 	if p.IsReviving() {
 		has := p.Backup.Copy
 		return &protocol.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
@@ -73,7 +73,7 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
 		for _, other := range l.CopiesOf(p) {
-			if is := describeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
+			if is := containers.DescribeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
 				offer.Other = &is
 			}
 		}
@@ -97,7 +97,7 @@ func (a *Containers) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol
 }
 
 // checkRevival asks the hosts what the ledger cannot know.
-func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) error {
+func (a *Moves) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) error {
 	p, keeper := &plan.Before.Placement, plan.Copy.Node
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
@@ -120,7 +120,7 @@ func (a *Containers) checkRevival(ctx context.Context, plan *ledger.RevivalPlan)
 }
 
 // checkRestoredRights refuses to take powers over a host to another one, if the caller could not give them to a new container.
-func (a *Containers) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) error {
+func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) error {
 	if a.Who(c).Admin() {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (a *Containers) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan
 }
 
 // refuseKeepersVolume refuses a restore whose keeper has a volume of a name that it needs. Another restore may just have made that.
-func (a *Containers) refuseKeepersVolume(ctx context.Context, p *ledger.Placement, keeper, volume string) error {
+func (a *Moves) refuseKeepersVolume(ctx context.Context, p *ledger.Placement, keeper, volume string) error {
 	if err := a.Cfg.Log.Read(ctx); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (a *Containers) refuseKeepersVolume(ctx context.Context, p *ledger.Placemen
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, volume)}
 }
 
-func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
+func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
 	return &wire.StatusError{
 		Status:  http.StatusServiceUnavailable,
 		Message: fmt.Sprintf(`the copy of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(keeper)),
@@ -162,7 +162,7 @@ func (a *Containers) refuseSilentKeeper(p *ledger.Placement, keeper string) erro
 }
 
 // carryOutRevival begins a revival unless it is under way, and waits for its end.
-func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
+func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
 	if err != nil {
 		return wire.Invalid(`the query "copy" must have the number of the copy, as a GET of this path tells it`)
@@ -192,33 +192,4 @@ func (a *Containers) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the copy of container %s was not started: %s", p.Name, now.Migrated.Why)}
 	}
 	return nil
-}
-
-// checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means
-// that one, and would make both run.
-func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
-	if ref == t.Name {
-		return nil
-	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.RecordOf(t); d != nil && strings.HasPrefix(d.Container, ref) && l.Placement(d.Placement) != nil {
-			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`container %s on host %s was replaced by its backup, and its ID starts neither: use "ddocker start %s", or for the old one "ddocker start %s" without -a and -i`,
-				t.Name, d.Host, l.Placement(d.Placement).Name, t.Name)}
-		}
-	})
-	return err
-}
-
-// findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.
-func (a *Containers) findOldVolumes(c *fleet.Call, was ledger.Target) (names []string) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.DisplacedAs(was.Container); d != nil {
-			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
-				o := l.Object(ledger.Volume, name)
-				return o == nil || o.Home == was.Node || o.Owner != a.Who(c).Name && !a.Who(c).Admin()
-			})
-		}
-	})
-	return names
 }

@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -19,12 +19,12 @@ const (
 )
 
 // describeRun adds what has become of a container that its move has started.
-func (a *Containers) describeRun(ctx context.Context, p *ledger.Placement, m *protocol.Move) {
+func (a *Moves) describeRun(ctx context.Context, p *ledger.Placement, m *protocol.Move) {
 	var in struct {
 		State        container.State
 		RestartCount int
 	}
-	if err := a.readInspection(ctx, p.Node, p.Container, &in); err != nil {
+	if err := a.ReadInspection(ctx, p.Node, p.Container, &in); err != nil {
 		m.Unstarted = "host " + m.Host + " does not tell whether it runs"
 		return
 	}

@@ -1,4 +1,4 @@
-package containers_test
+package moves_test
 
 import (
 	"fmt"
@@ -141,9 +141,15 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 }
 
 func TestAMoveKeepsToTheHostsWithItsNetworkFileSystem(t *testing.T) {
-	withHomes(t, func(w *apitest.World, root string) {
-		w.As("alice", ledger.Admin)
-		w.Hosts[0].Create("nb", onN1(`"Binds":["`+root+`/sets:/sets"]`))
+	sets, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		w.Hosts[0].Machine.Mount(ledger.Mount{Path: sets, Source: "nas:/sets"})
+		h.Machine.Mount(ledger.Mount{Path: sets, Source: "nas:/sets"})
+		time.Sleep(3 * time.Minute) // until the hosts have reported their mounts
+		w.Hosts[0].Create("nb", onN1(`"Binds":["`+sets+`:/sets"]`))
 		wantRefusal(w, protocol.KindUnfit, `{"host":"n2"}`, "n2 does not meet the mount of nas:/sets")
 		if plan := askMove(w, `{"dryRun":true}`); plan.To != "n3" {
 			t.Errorf("%+v", plan)

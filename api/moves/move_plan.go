@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 	"ddocker/sched"
 )
 
-// PlannedMove is a move that would begin now: the answer for its user, and the command for [Containers.BeginMove].
+// PlannedMove is a move that would begin now: the answer for its user, and the command for [Moves.BeginMove].
 type PlannedMove struct {
 	protocol.MovePlan
 	Migrate ledger.Migrate
@@ -31,7 +31,7 @@ type PlannedMove struct {
 
 // planner plans one move.
 type planner struct {
-	*Containers
+	*Moves
 	PlannedMove
 	p     *ledger.Placement
 	asked protocol.MoveRequest
@@ -64,12 +64,12 @@ type planner struct {
 // by may move it. A refusal is a *wire.StatusError of [protocol.KindTied] if the container cannot leave, a *ledger.Refusal
 // with the code Full if no host can take it, and one with the code Conflict while it is busy. It names nothing that
 // the container's owner may not see. Other errors come from hosts that do not answer.
-func (a *Containers) PlanMove(ctx context.Context, placement string, by fleet.Caller, r protocol.MoveRequest) (*PlannedMove, error) {
+func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller, r protocol.MoveRequest) (*PlannedMove, error) {
 	if r.Wait && (r.Host != "" || r.Resizes()) {
 		return nil, wire.Invalid("a container that waits for any host keeps its size: give it another size or host with a move of its own")
 	}
 	ctx = fleet.WithLookups(ctx)
-	m := &planner{Containers: a, asked: r, by: by}
+	m := &planner{Moves: a, asked: r, by: by}
 	if err := m.readPlacement(ctx, placement); err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (m *planner) readPlacement(ctx context.Context, id string) (err error) {
 	if err := m.Cfg.Log.Read(ctx); err != nil {
 		return err
 	}
-	if err := m.checkKeeps("moves", (*ledger.Ledger).KeepsMigrations); err != nil {
+	if err := m.containers.CheckKeeps("moves", (*ledger.Ledger).KeepsMigrations); err != nil {
 		return err
 	}
 	owner := fleet.Caller{Role: ledger.Admin}
@@ -203,7 +203,7 @@ func (m *planner) resize() (resized bool, err error) {
 	}
 	kind, now, err := w.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
 	if err == nil {
-		err = m.findCards(&now)
+		err = m.containers.FindCards(&now)
 	}
 	switch {
 	case err != nil:

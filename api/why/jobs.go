@@ -1,4 +1,4 @@
-package containers
+package why
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
@@ -16,7 +17,7 @@ import (
 )
 
 // listJobs lists the jobs that the caller sees. It asks no host.
-func (a *Containers) listJobs(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) {
 	if err := a.readJobs(c); err != nil {
 		wire.FailWith(w, err)
 		return
@@ -29,7 +30,7 @@ func (a *Containers) listJobs(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // inspectJob answers with one job and its members.
-func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 	if err := a.readJobs(c); err != nil {
 		wire.FailWith(w, err)
 		return
@@ -37,7 +38,7 @@ func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 	sees, running := a.Sight(c), standing.Running(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
-		running = a.askHolders(c.Context(), members)
+		running = a.containers.AskHolders(c.Context(), members)
 	}
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
@@ -55,13 +56,13 @@ func (a *Containers) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.
-func (a *Containers) readJobs(c *fleet.Call) error {
+func (a *Explainer) readJobs(c *fleet.Call) error {
 	a.ReadSoon(c.Context())
-	return a.checkKeepsJobs()
+	return a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
 // Jobs returns the jobs of the owners that one sees, oldest first, without their members.
-func (a *Containers) Jobs(sees func(owner string) bool) []protocol.Job {
+func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job {
 	jobs := []protocol.Job{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := a.viewJobs(l, sees)
@@ -75,7 +76,7 @@ func (a *Containers) Jobs(sees func(owner string) bool) []protocol.Job {
 }
 
 // EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, with their members.
-func (a *Containers) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []protocol.Job) {
+func (a *Explainer) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []protocol.Job) {
 	view := a.viewJobs(l, sees)
 	isOpen := func(p *ledger.Placement) bool {
 		state := view.stateOf(p)
@@ -103,7 +104,7 @@ type jobsView struct {
 	standings *standing.View
 }
 
-func (a *Containers) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
+func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
 	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(),
 		lost: map[*ledger.Placement]*ledger.Lost{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
@@ -208,7 +209,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	switch {
 	case m.Why != "":
 	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
-		m.Why = "moving to host " + nameTarget(v.ledger, p)
+		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
 	case m.State == protocol.JobWaits:
 		m.Why = v.explainBar(p)
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
@@ -222,26 +223,9 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case p.Why != "":
 		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)
 	default:
-		m.Why = describeEnd(p.End)
+		m.Why = containers.DescribeEnd(p.End)
 	}
 	return m
-}
-
-// describeEnd says in a few words why a run has failed.
-func describeEnd(end *ledger.End) string {
-	switch end.Cause {
-	case ledger.CauseMemory:
-		return "out of memory"
-	case ledger.CauseGPU:
-		return "lost its GPU"
-	case ledger.CausePreempted:
-		return "made way"
-	case ledger.CauseGang:
-		return "ended with its job"
-	case ledger.CauseEngine:
-		return "interrupted by its Docker Engine"
-	}
-	return fmt.Sprint("exit code ", end.Code)
 }
 
 // explainBar says which other jobs a container waits for, or returns "" if it waits only for room.

@@ -1,4 +1,4 @@
-package containers
+package moves
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/containerd/platforms"
 
+	"ddocker/api/containers"
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -48,10 +49,10 @@ func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) 
 	for len(left) > 0 && len(m.Migrate.Candidates) < most && !slices.Contains(m.Migrate.Candidates, m.p.Node) {
 		var side *ledger.Side
 		if side, refusal = m.tryHosts(left, m.Migrate.Start); refusal != nil {
-			if freed || len(m.Migrate.Candidates) > 0 || !lacksRoom(refusal) {
+			if freed || len(m.Migrate.Candidates) > 0 || !containers.LacksRoom(refusal) {
 				break
 			}
-			m.freePlaces(ctx, &ledger.Reserve{Request: *r})
+			m.containers.FreePlaces(ctx, &ledger.Reserve{Request: *r})
 			m.ReadSoon(ctx)
 			freed = true
 			continue
@@ -135,8 +136,8 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
-	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.hasLostPartner(&one) })
-	if err := m.applyRules(m.owner, rules, r); err != nil {
+	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.containers.HasLostPartner(m.owner, &one) })
+	if err := m.containers.ApplyRules(m.owner, rules, r); err != nil {
 		return err
 	}
 	if h := &m.wish.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {
@@ -154,16 +155,6 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	return m.requireProcessor(ctx)
 }
 
-// hasLostPartner reports whether a rule asks for the host of a container that is gone. Compose 1 gives each container that it
-// makes anew such a rule for the one that it replaces.
-func (m *planner) hasLostPartner(r *wish.Rule) bool {
-	if r.Kind != wish.Affinity || r.Key != "container" || r.Not {
-		return false
-	}
-	on, err := m.meeting(m.owner, r, nil)
-	return err == nil && len(on) == 0
-}
-
 // requireProcessor rules out the hosts whose processors are neither the source's nor the image's.
 func (m *planner) requireProcessor(ctx context.Context) error {
 	image, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json")
@@ -179,7 +170,7 @@ func (m *planner) requireProcessor(ctx context.Context) error {
 		}
 	}
 	if slices.Sort(rule.Hosts); len(rule.Hosts) < len(all) {
-		addRules(&m.Migrate.Request, []sched.Rule{rule})
+		containers.AddRules(&m.Migrate.Request, []sched.Rule{rule})
 	}
 	return nil
 }

@@ -1,0 +1,54 @@
+package containers
+
+import (
+	"encoding/json"
+	"slices"
+
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// DescribeBackup returns the state of a placement's backup as far as other users may see it, or nil.
+func DescribeBackup(l *ledger.Ledger, p *ledger.Placement) *protocol.Backup {
+	if p.Backup == nil {
+		return nil
+	}
+	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every)}
+	if all := l.CopiesOf(p); len(all) > 0 {
+		is.Copy, is.Lacks = DescribeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
+		for _, v := range all[0].Shared {
+			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
+		}
+		if len(all) > 1 {
+			is.Sound = new(DescribeCopy(l, p, all[1]))
+		}
+	}
+	if f := p.Backup.Failure; f != nil {
+		is.Failing = f.Since
+	}
+	return is
+}
+
+// DescribeCopy returns what clients are told about one copy of a placement.
+func DescribeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) protocol.Copy {
+	return protocol.Copy{
+		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
+		AtHome: c.Node == p.Node && l.Placement(p.ID) != nil,
+	}
+}
+
+// showBackup makes the label say how often the container is copied now.
+func showBackup(inspection []byte, p *ledger.Placement) []byte {
+	return wire.Edit(inspection, "Config/Labels", func(text []byte) []byte {
+		labels := wire.Row{}
+		if string(text) != "null" && json.Unmarshal(text, &labels) != nil || p.Backup == nil && labels[protocol.LabelBackup] == nil {
+			return text
+		}
+		if delete(labels, protocol.LabelBackup); p.Backup != nil {
+			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
+		}
+		return wire.Raw(labels)
+	})
+}

@@ -1,0 +1,36 @@
+package moves
+
+import (
+	"ddocker/api/containers"
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/protocol"
+)
+
+// Moves serves the routes that move containers, and those of their backups.
+type Moves struct {
+	*fleet.Fleet
+	containers *containers.Containers
+}
+
+// New returns a Moves that chooses hosts by the same rules as the creates of c.
+func New(f *fleet.Fleet, c *containers.Containers) *Moves {
+	return &Moves{Fleet: f, containers: c}
+}
+
+// Routes returns the routes of moves and backups.
+func (a *Moves) Routes() []fleet.Route {
+	return []fleet.Route{
+		{Method: wire.Post, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.moveContainer},
+		{Method: wire.Get, Path: protocol.PathMove, May: fleet.SeeContainer, Verb: a.showMove},
+		{Method: wire.Del, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.cancelMove},
+		{Method: wire.Get, Path: protocol.PathBackups, May: fleet.Lists, Verb: a.listBackups},
+		{Method: wire.Get, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.inspectBackup},
+		{Method: wire.Post, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.setBackup},
+		{Method: wire.Del, Path: protocol.PathBackup, May: fleet.OwnContainer, Verb: a.endBackup},
+		{Method: wire.Head, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
+		{Method: wire.Get, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
+		{Method: wire.Get, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
+		{Method: wire.Post, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
+	}
+}

@@ -1,0 +1,34 @@
+package why
+
+import (
+	"ddocker/api/cards"
+	"ddocker/api/containers"
+	"ddocker/api/fleet"
+	"ddocker/api/images"
+	"ddocker/api/wire"
+	"ddocker/protocol"
+)
+
+// Explainer serves the routes that explain containers, the line and jobs.
+type Explainer struct {
+	*fleet.Fleet
+	cards      *cards.Cards
+	containers *containers.Containers
+	images     *images.Images
+}
+
+// New returns an Explainer that uses the other packages' parts of the same API.
+func New(f *fleet.Fleet, cards *cards.Cards, containers *containers.Containers, images *images.Images) *Explainer {
+	return &Explainer{Fleet: f, cards: cards, containers: containers, images: images}
+}
+
+// Routes returns the routes of explanations, and of the lists of the line and of jobs.
+func (a *Explainer) Routes() []fleet.Route {
+	return []fleet.Route{
+		{Method: wire.Get, Path: protocol.PathQueue, May: fleet.Lists, Verb: a.listQueue},
+		{Method: wire.Get, Path: protocol.PathJobs, May: fleet.Lists, Verb: a.listJobs},
+		{Method: wire.Get, Path: protocol.PathJob, May: fleet.Lists, Verb: a.inspectJob},
+		{Method: wire.Get, Path: protocol.PathWhy, May: fleet.SeeContainer, Verb: a.explainContainer},
+		{Method: wire.Post, Path: protocol.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},
+	}
+}

@@ -1,0 +1,102 @@
+package why
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/standing"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// explainTurns adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
+// from [containers.AsWaiter], it also adds who makes way for it, or why none does.
+func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
+	var nodes []string // those that lack only room
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, h := range x.Hosts {
+			if n := l.NodeNamed(h.Host); n != nil && len(h.InWay) > 0 {
+				nodes = append(nodes, n.Node)
+			}
+		}
+	})
+	running, sees := a.AskRunning(c.Context(), func(string) bool { return len(nodes) > 0 }), a.Sight(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		view := standing.NewView(l, running, time.Now())
+		for _, h := range x.Hosts {
+			for i := range h.InWay {
+				if p := l.PlacementOf(h.InWay[i].ID); p != nil {
+					h.InWay[i].Standing = standing.Hide(view.Of(p), sees)
+				}
+			}
+		}
+		if w.ID != "" {
+			if w = l.EntryOf(l.Placement(w.ID)); !w.Waits() {
+				return
+			}
+		}
+		is := view.Prospect(w)
+		if x.Prospect = standing.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
+			for i := range x.Hosts {
+				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.Turn.Earmarked, n.Node) {
+					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)
+				}
+			}
+		} else if shares := l.Shares(); shares != nil && shares.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
+			hasWay := view.HasWay(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
+			x.Says += explainWay(l, w, hasWay && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
+		}
+	})
+}
+
+// chooseRoom returns when there should be room for a container in line. Room and the prospect may be nil.
+func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
+	if is == nil || len(is.Leaving) == 0 {
+		return room
+	}
+	if at := cmp.Or(is.Ends, is.At); at.After(time.Now()) && (room == nil || at.Before(*room)) {
+		return &at
+	}
+	return room
+}
+
+// explainWay returns a sentence about a container within its owner's share for which none is making way.
+func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
+	switch {
+	case hasWay && w.ID == "":
+		return " Others would make way for it."
+	case hasWay:
+		return " Others can make way for it, unless those before it in line need that room."
+	}
+	return " None makes way for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of those in its way have slept long enough, are over their time, spare or beyond a share") + "."
+}
+
+// findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
+func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
+	if w.Waits() && w.HasFailedAfterStop(now) {
+		return "its start has failed after others had made way, and it gets no more for an hour"
+	}
+	for _, try := range w.Tried {
+		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
+			return "host " + n.Name + " could not get its image or make it, and is left alone for an hour"
+		}
+	}
+	switch {
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
+		return "it has slept itself, so only containers that are spare or beyond a share go for it"
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
+		return "it was over its time itself, so none goes for it for that reason"
+	}
+	return ""
+}
+
+// noteUnaided adds to a row of the line why none makes way for an entry within its owner's share that lacks room.
+func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
+	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
+		return
+	}
+	more := "; none makes way for it: " + cmp.Or(findHindrance(l, w, now), "too few in its way have a reason to")
+	row.Why, row.why.owner = row.Why+more, row.why.owner+more
+}
