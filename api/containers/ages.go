@@ -2,7 +2,6 @@ package containers
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -37,7 +36,7 @@ func (a *Containers) takeAges(ctx context.Context, f wire.Filters) (ages []age, 
 // answer, takes the time from the placement. The zero time means that it is not known.
 func (a *Containers) madeAt(ctx context.Context, node, id string, p *ledger.Placement) time.Time {
 	var in struct{ Created time.Time }
-	if body, err := a.Hosts.Get(ctx, node, "/containers/"+id+"/json", nil); err == nil && json.Unmarshal(body, &in) == nil {
+	if a.Inspect(ctx, node, id, &in) == nil {
 		return in.Created
 	}
 	if p != nil {

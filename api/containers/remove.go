@@ -2,7 +2,6 @@ package containers
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
@@ -66,7 +65,7 @@ func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Target) 
 		return nil
 	}
 	var in struct{ HostConfig struct{ Binds []string } }
-	if body, err := a.Hosts.Get(ctx, t.Node, "/containers/"+t.Container+"/json", nil); err != nil || json.Unmarshal(body, &in) != nil {
+	if a.Inspect(ctx, t.Node, t.Container, &in) != nil {
 		return nil
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

@@ -2,7 +2,6 @@ package containers
 
 import (
 	"context"
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -52,8 +51,7 @@ func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner str
 		var in struct {
 			Config struct{ Labels map[string]string }
 		}
-		body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
-		if err != nil || json.Unmarshal(body, &in) != nil {
+		if a.Inspect(ctx, p.Node, p.Container, &in) != nil {
 			continue
 		}
 		same := func(label string) bool { return in.Config.Labels[label] == w.Labels[label] }

@@ -46,8 +46,7 @@ func (a *Containers) WhyUnstartable(ctx context.Context, p *ledger.Placement) st
 		return ""
 	}
 	var in container.InspectResponse
-	body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
-	if err != nil || json.Unmarshal(body, &in) != nil || in.ContainerJSONBase == nil || in.Config == nil || in.State == nil || in.State.Status != container.StateCreated {
+	if a.Inspect(ctx, p.Node, p.Container, &in) != nil || in.ContainerJSONBase == nil || in.Config == nil || in.State == nil || in.State.Status != container.StateCreated {
 		return ""
 	}
 	return whyUnstartable(&in, archive(func(method, name string) (*wire.Recorder, error) {

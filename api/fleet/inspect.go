@@ -9,7 +9,16 @@ import (
 	"ddocker/api/wire"
 )
 
-// ReadInspection decodes an engine's inspection of a container. It waits for a host that is merely late.
+// Inspect decodes an engine's inspection of a container. Like [Hosts.Get], it waits no longer than a list does.
+func (a *Fleet) Inspect(ctx context.Context, node, id string, into any) error {
+	body, err := a.Hosts.Get(ctx, node, "/containers/"+id+"/json", nil)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// ReadInspection is like [Fleet.Inspect], but waits for a host that is merely late.
 func (a *Fleet) ReadInspection(ctx context.Context, node, id string, into any) error {
 	if a.Gone(node) {
 		return ErrSilent

@@ -3,7 +3,6 @@ package why
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -137,8 +136,7 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	}
 	if end == nil && !p.HasTurn() { // it may not rest yet, or never
 		var in struct{ State container.State }
-		body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
-		if err != nil || json.Unmarshal(body, &in) != nil || in.State.Status != container.StateExited && in.State.Status != container.StateCreated {
+		if a.Inspect(ctx, p.Node, p.Container, &in) != nil || in.State.Status != container.StateExited && in.State.Status != container.StateCreated {
 			return ""
 		}
 		if end = (&ledger.End{Code: in.State.ExitCode}); in.State.Status == container.StateCreated {
