@@ -4,6 +4,7 @@
 //	go run ./test/mutants              # all: "make mutants"
 //	go run ./test/mutants -only port   # those with "port" in their names
 //	go run ./test/mutants -only ./node # those that the tests of ./node must find
+//	go run ./test/mutants -since main  # those in files that differ from this commit
 //
 // The defects are mistakes that people make: a port is released too early, a request is carried
 // out twice. Each one says which promise it breaks and which test must fail. If no test fails, a

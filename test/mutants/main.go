@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"slices"
 	"strings"
@@ -17,17 +18,18 @@ import (
 
 func main() {
 	only := flag.String("only", "", "run only the mutants with this `text` in their names, or those that this package must find (./node, sim, turns, moves)")
+	since := flag.String("since", "", "run only the mutants in files that have changed since this `commit`")
 	jobs := flag.Int("j", 2, "run this `number` of mutants at a time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *only, max(1, *jobs)); err != nil {
+	if err := run(ctx, *only, *since, max(1, *jobs)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, only string, jobs int) error {
+func run(ctx context.Context, only, since string, jobs int) error {
 	root, err := lab.Root()
 	if err != nil {
 		return err
@@ -39,6 +41,12 @@ func run(ctx context.Context, only string, jobs int) error {
 	all = slices.DeleteFunc(all, func(m mutant) bool { return !strings.Contains(m.name, only) && m.caught.where != only })
 	if len(all) == 0 {
 		return fmt.Errorf("no mutant has %q in its name or as its package", only)
+	}
+	if since != "" {
+		if all, err = changedSince(root, since, all); err != nil {
+			return err
+		}
+		fmt.Printf("mutants in files that have changed since %s: %d\n", since, len(all))
 	}
 	dir, err := os.MkdirTemp("", "mutants")
 	if err != nil {
@@ -57,6 +65,25 @@ func run(ctx context.Context, only string, jobs int) error {
 		return errors.New("not every mutant was caught")
 	}
 	return nil
+}
+
+// changedSince returns the mutants that edit a file which is untracked or differs from its state in a commit.
+func changedSince(root, commit string, all []mutant) ([]mutant, error) {
+	var files []string
+	for _, args := range [][]string{
+		{"diff", "-z", "--name-only", "--end-of-options", commit, "--"},
+		{"ls-files", "-z", "--others", "--exclude-standard"},
+	} {
+		git := exec.Command("git", args...)
+		git.Dir, git.Stderr = root, os.Stderr
+		out, err := git.Output()
+		if err != nil {
+			return nil, fmt.Errorf("list the files that have changed since %s: %w", commit, err)
+		}
+		files = append(files, strings.Split(string(out), "\x00")...)
+	}
+	changed := func(e edit) bool { return slices.Contains(files, e.file) }
+	return slices.DeleteFunc(slices.Clone(all), func(m mutant) bool { return !slices.ContainsFunc(m.edits, changed) }), nil
 }
 
 // hunt is one run over the mutants.

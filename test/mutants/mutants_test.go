@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -155,6 +156,30 @@ func TestOnlyAFailingTestCatches(t *testing.T) {
 		v, err := judge([]byte(c.out))
 		if v.failed != (c.test != "") || v.test != c.test || v.says != c.says || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %+v, %v", name, v, err)
+		}
+	}
+}
+
+func TestSinceSelectsTheMutantsOfChangedFiles(t *testing.T) {
+	root := t.TempDir()
+	script := exec.Command("sh", "-ec", `commit() { git add -A; git -c user.name=a -c user.email=a@b commit -qm a; }
+		git init -q; touch same committed edited; commit; echo >committed; commit; echo >edited; touch new`)
+	script.Dir = root
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	var list []mutant
+	for _, file := range []string{"same", "committed", "edited", "new"} {
+		list = append(list, mutant{name: file, edits: []edit{{file: "same"}, {file: file}}})
+	}
+	for commit, want := range map[string]string{"HEAD": "edited new", "HEAD~": "committed edited new", "unknown": ""} {
+		some, err := changedSince(root, commit, list)
+		var names []string
+		for _, m := range some {
+			names = append(names, m.name)
+		}
+		if strings.Join(names, " ") != want || (err != nil) != (want == "") {
+			t.Errorf("since %s: %q, %v", commit, names, err)
 		}
 	}
 }
