@@ -1,8 +1,9 @@
 # make demo      a cluster of three hosts on this machine, to play with
-# make quick     after each edit: all tests that need neither root nor an engine
+# make quick     after each edit: the tests of the changed packages, and fifteen of whole clusters
+# make test-packages  all tests that need neither root nor an engine
 # make test      every package's tests, and the main job on real engines; installs what it needs
 # make check     formatting, vet, staticcheck, the house rules
-# make test-all  every suite of SUITES, and a line for each; docs/testing.md describes them
+# make test-all  every suite of SUITES that has not passed on this tree yet; docs/testing.md describes them
 # make bench     all measurements, with the flags in BENCH
 # make clients   the program without agent and setup for each of SYSTEMS, in bin/clients
 # make packages  a .deb and an .rpm for each of ARCHS (amd64 arm64) and for the clients, in bin/packages
@@ -61,7 +62,7 @@ gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress 
 # debug data needs a quarter less time. The programs under test keep the usual GOGC.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
-.PHONY: build clients tools engines quick test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
+.PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -84,8 +85,15 @@ check: tools
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
 	go test -count=1 -vet=off -run '^TestHouse' .
 
-# Go does not repeat the tests of a package if nothing that they depend on has changed.
+# -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
 quick:
+	@unset CI DDOCKER_TEST_ENGINES; changed=$$(test/changed.sh); short=-short; \
+	  if grep -qx ddocker/agent <<<"$$changed"; then short=; fi; \
+	  others=$$(grep -vxFf <(printf '%s\n' ddocker/agent $(LABS)) <<<"$$changed" || true); \
+	  $(call gotest,$$short -skip '$(STEPS)',$$others ddocker/agent)
+
+# Go does not repeat the tests of a package if nothing that they depend on has changed.
+test-packages:
 	@unset CI DDOCKER_TEST_ENGINES; $(call gotest,-cpu 1 -skip '$(STEPS)',$(call except,$(LABS)))
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
@@ -93,14 +101,16 @@ quick:
 test test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
 test: tools
-	@test/lab/with-engine.sh $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)',$(call except,ddocker/test/e2e ddocker/test/docker))
+	@test/lab/with-engine.sh $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
 	@$(call gotest,-count=1 -run '$(MAIN)',./test/e2e)
 
 test-all:
-	@test/suites.sh $(SUITES)
+	@test/suites.sh --resume $(SUITES)
 
 # Elsewhere, property tests draw new cases at each run.
 ci: export RAPID_SEED := 1
+# With Go's own runtime, a schedule runs differently each time. sim plays the same seeds.
+ci: export UNREPLAYED := |^TestSimulation
 ci:
 	@test/suites.sh $(CI_SUITES)
 
@@ -112,7 +122,7 @@ test-race: engines
 
 # The clusters in agent run the code of api and node, whose own tests would take as long again.
 test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/...)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/...)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)

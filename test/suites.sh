@@ -1,12 +1,32 @@
 #!/usr/bin/env bash
-# suites TARGET… [-- TARGET…]…: makes each target, also after one has failed, and ends with the
+# suites [--resume] TARGET… [-- TARGET…]…: makes each target, also after one has failed, and ends with the
 # failed tests, a line for each target and the count of all tests. Those before the first -- run alone.
 # Each further list is a lane, and the lanes run beside each other. What a target prints is kept in
 # bin/logs/TARGET.log.
+# With --resume, a target that has passed on a work tree with the same content is not made again. bin/passed has their logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 logs=bin/logs
 rm -rf $logs; mkdir -p $logs
+
+# tree: print a hash of all files that git does not ignore. An index of its own leaves the user's alone.
+tree() (
+  dir=$(mktemp -d); trap 'rm -rf "$dir"' EXIT
+  export GIT_INDEX_FILE=$dir/index
+  git add -A && git write-tree
+)
+
+passed=
+if [ "${1-}" = --resume ]; then
+  shift
+  if hash=$(tree); then
+    passed=bin/passed/$hash
+    mkdir -p "$passed"
+    find bin/passed -mindepth 1 -maxdepth 1 ! -name "$hash" -exec rm -r {} +
+  else
+    echo "without git, every suite runs"
+  fi
+fi
 
 # count LOG…: add up the closing lines of test/progress, and print nothing if there is none.
 count() {
@@ -19,11 +39,20 @@ run() {
   local suite log began verdict took totals
   for suite; do
     log=$logs/$suite.log began=$SECONDS verdict=PASS
+    if [ -n "$passed" ] && [ -f "$passed/$suite.line" ]; then
+      cp "$passed/$suite.log" "$log"
+      sed 's/$/ (earlier)/' "$passed/$suite.line" | tee "$logs/$suite.line"
+      continue
+    fi
     make --no-print-directory "$suite" 2>&1 | tee "$log" | sed -u "s/^/$suite| /" || verdict=FAIL
     took=$((SECONDS - began))
     # The simulator and the mutants have totals of their own.
     totals=$({ count "$log"; grep -E '^[0-9]+ (schedules|mutants)\b' "$log" | tail -1; } | paste -sd';')
     printf '%s %-18s %3d:%02d  %s\n' $verdict "$suite" $((took / 60)) $((took % 60)) "${totals/;/; }" | tee "$logs/$suite.line"
+    # After an edit, nobody knows which content the suite has seen.
+    if [ $verdict = PASS ] && [ -n "$passed" ] && [ "$passed" = "bin/passed/$(tree)" ]; then
+      cp "$log" "$logs/$suite.line" "$passed"
+    fi
   done
 }
 
@@ -32,7 +61,7 @@ IFS=/ read -ra lanes <<<"$(sed 's| -- |/|g' <<<" $*")"
 {
   run ${lanes[0]}
   # Unlike commands in the background, those of xargs end with Ctrl-C.
-  export -f run count; export logs
+  export -f run count tree; export logs passed
   printf '%s\n' "${lanes[@]:1}" | xargs -r -P 0 -L 1 bash -o pipefail -c 'run "$@"' lane
 }
 
