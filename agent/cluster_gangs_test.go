@@ -17,7 +17,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine/enginetest"
-	"ddocker/node"
+	"ddocker/node/runner"
 	"ddocker/protocol"
 )
 
@@ -151,9 +151,9 @@ func TestAGangOutlivesAnAgentButNotAMachine(t *testing.T) {
 		first, second := w.runningGang("llm")
 		second.off()
 		<-second.ended
-		first.wantJob(2*node.SilentFor, "llm", "runs", "runs: host "+second.name+" does not answer")
+		first.wantJob(2*runner.SilentFor, "llm", "runs", "runs: host "+second.name+" does not answer")
 		second.kill()
-		first.wantJob(node.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "failed: host "+second.name+" did not answer")
+		first.wantJob(runner.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "failed: host "+second.name+" did not answer")
 		second.start()
 		w.whole()
 		if time.Sleep(10 * time.Second); second.inspectOwn("llm-1").State.Running {
@@ -175,7 +175,7 @@ func TestAGangWithRetriesWaitsForItsMachineAndAStoppedOneIsNotDone(t *testing.T)
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		first, second := w.runningGang("llm", "retries=1")
 		second.kill()
-		first.wantJob(node.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "waits: host "+second.name+" did not answer, and the retry waits for it")
+		first.wantJob(runner.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "waits: host "+second.name+" did not answer, and the retry waits for it")
 		second.start()
 		w.whole()
 		first.wantJob(time.Minute, "llm", "runs", "runs")
@@ -210,7 +210,7 @@ func TestAGangGoesOnWhileOnlyItsAgentsAreApart(t *testing.T) {
 			h.kernel.change(func() { h.kernel.pings = true })
 		}
 		w.split(second)
-		time.Sleep(node.SilentFor + time.Minute)
+		time.Sleep(runner.SilentFor + time.Minute)
 		w.net.Heal()
 		first.wantJob(time.Minute, "llm", "runs", "runs")
 	})

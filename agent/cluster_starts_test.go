@@ -16,7 +16,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
-	"ddocker/node"
+	"ddocker/node/create"
 	"ddocker/node/host"
 )
 
@@ -83,7 +83,7 @@ func TestAHostThatStartsNothingIsClosedUntilItIsMended(t *testing.T) {
 				}
 
 				fault.set(bad.twin, false)
-				time.Sleep(node.StartTrialEvery + engine.TrialStep + 2*host.Debounce)
+				time.Sleep(create.StartTrialEvery + engine.TrialStep + 2*host.Debounce)
 				if why := w.closed(bad); why != "" {
 					t.Errorf("after the repair the host is %s", why)
 				}
@@ -206,7 +206,7 @@ func TestAStartOfAUserSavesATrial(t *testing.T) {
 		time.Sleep(time.Minute)
 		began := time.Now()
 		h.inside().engine.Doubt()
-		time.Sleep(node.StartTrialEvery / 2)
+		time.Sleep(create.StartTrialEvery / 2)
 		h.inside().engine.Doubt() // in the pause after the first trial
 		h.mustRun(wanted{name: "good"})
 		if time.Sleep(time.Minute); h.trials(began) != 1 {

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"ddocker/consensus/ledger"
-	"ddocker/node"
+	"ddocker/node/runner"
 )
 
 // simClient uses a broken cluster like a person or a script: it creates and removes containers and
@@ -284,7 +284,7 @@ func (c *simClient) stop() { c.stopIt(c.some()) }
 func (c *simClient) nap() {
 	w := c.some()
 	c.stopIt(w)
-	time.Sleep(node.RestAfter + time.Duration(c.rng.IntN(3000))*time.Millisecond)
+	time.Sleep(runner.RestAfter + time.Duration(c.rng.IntN(3000))*time.Millisecond)
 	if w == nil {
 		return
 	}

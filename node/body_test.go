@@ -5,7 +5,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
-	"ddocker/node"
+	"ddocker/node/create"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )
@@ -16,7 +16,7 @@ type written struct {
 	body   string
 	grant  sched.Grant
 	shared string
-	gpus   node.GPUAccess
+	gpus   create.GPUAccess
 	want   string
 }
 
@@ -25,7 +25,7 @@ func (c written) judge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := node.WriteGrant([]byte(c.body), &ledger.Placement{ID: "p1", Name: "web", Grant: c.grant}, shared, c.gpus)
+	got, err := create.WriteGrant([]byte(c.body), &ledger.Placement{ID: "p1", Name: "web", Grant: c.grant}, shared, c.gpus)
 	if err != nil || string(got) != c.want {
 		t.Errorf("got  %s, %v\nwant %s", got, err, c.want)
 	}
@@ -90,7 +90,7 @@ func TestGrantedDevicesAndPortsAreTheOnlyOnes(t *testing.T) {
 			name:  "granted GPUs are the only ones asked for and the only ones seen",
 			body:  `{"Env":["A=1","NVIDIA_VISIBLE_DEVICES=all"],"HostConfig":{"DeviceRequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`,
 			grant: sched.Grant{GPUs: []string{"GPU-a", "GPU-b"}},
-			gpus:  node.GPUAccess{Way: engine.ByRequest, Hide: true},
+			gpus:  create.GPUAccess{Way: engine.ByRequest, Hide: true},
 			want: `{"Env":["A=1","NVIDIA_VISIBLE_DEVICES=GPU-a,GPU-b"],"HostConfig":{"DeviceRequests":[{"Driver":"","DeviceIDs":["GPU-a","GPU-b"],` +
 				`"Capabilities":[["gpu"]]}]},"Labels":{"ddocker.placement":"p1"}}`,
 		},
@@ -98,7 +98,7 @@ func TestGrantedDevicesAndPortsAreTheOnlyOnes(t *testing.T) {
 			name:  "the engine knows of the devices that NVIDIA's hook lets in",
 			body:  `{"HostConfig":{"DeviceCgroupRules":["c 10:200 rwm"],"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`,
 			grant: sched.Grant{GPUs: []string{"GPU-a"}},
-			gpus:  node.GPUAccess{Way: engine.ByRequest, Hide: true, Numbers: []string{"195:0", "195:255"}},
+			gpus:  create.GPUAccess{Way: engine.ByRequest, Hide: true, Numbers: []string{"195:0", "195:255"}},
 			want: `{"Env":["NVIDIA_VISIBLE_DEVICES=GPU-a"],"HostConfig":{"DeviceCgroupRules":["c 10:200 rwm","c 195:0 mrw","c 195:255 mrw"],` +
 				`"DeviceRequests":[{"Driver":"","DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]},"Labels":{"ddocker.placement":"p1"}}`,
 		},
@@ -106,35 +106,35 @@ func TestGrantedDevicesAndPortsAreTheOnlyOnes(t *testing.T) {
 			name:  "what is wanted of the driver for the GPUs stays wanted",
 			body:  `{"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["tpu"],["utility","gpu"],["gpu","video"]]},{"Driver":"nvidia","Count":1}]}}`,
 			grant: sched.Grant{GPUs: []string{"GPU-a", "GPU-b"}},
-			gpus:  node.GPUAccess{Way: engine.ByRequest, Hide: true},
+			gpus:  create.GPUAccess{Way: engine.ByRequest, Hide: true},
 			want: `{"Env":["NVIDIA_VISIBLE_DEVICES=GPU-a,GPU-b"],"HostConfig":{"DeviceRequests":[{"Driver":"","DeviceIDs":["GPU-a","GPU-b"],` +
 				`"Capabilities":[["gpu","utility"]]}]},"Labels":{"ddocker.placement":"p1"}}`,
 		},
 		{
 			name: "without a grant the GPUs of the host are hidden",
 			body: `{"env":["NVIDIA_VISIBLE_DEVICES=all"],"HostConfig":{"devicerequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`,
-			gpus: node.GPUAccess{Way: engine.NoWay, Hide: true},
+			gpus: create.GPUAccess{Way: engine.NoWay, Hide: true},
 			want: `{"Env":["NVIDIA_VISIBLE_DEVICES=void"],"HostConfig":{},"Labels":{"ddocker.placement":"p1"}}`,
 		},
 		{
 			name:  "where device requests are not fulfilled, the runtime is told, and nothing twice",
 			body:  `{"Env":["NVIDIA_VISIBLE_DEVICES"],"HostConfig":{"Runtime":"runc","DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`,
 			grant: sched.Grant{GPUs: []string{"GPU-a"}},
-			gpus:  node.GPUAccess{Way: engine.ByRuntime, Hide: true},
+			gpus:  create.GPUAccess{Way: engine.ByRuntime, Hide: true},
 			want:  `{"Env":["NVIDIA_VISIBLE_DEVICES=GPU-a"],"HostConfig":{"Runtime":"nvidia"},"Labels":{"ddocker.placement":"p1"}}`,
 		},
 		{
 			name:  "where the engine knows cards by their CDI names alone, it is told those",
 			body:  `{"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu","utility"]]}]}}`,
 			grant: sched.Grant{GPUs: []string{"GPU-a"}},
-			gpus:  node.GPUAccess{Way: engine.ByCDI, Hide: true},
+			gpus:  create.GPUAccess{Way: engine.ByCDI, Hide: true},
 			want: `{"Env":["NVIDIA_VISIBLE_DEVICES=GPU-a"],"HostConfig":{"DeviceRequests":[{"Driver":"cdi","DeviceIDs":["nvidia.com/gpu=GPU-a"],` +
 				`"Capabilities":null}]},"Labels":{"ddocker.placement":"p1"}}`,
 		},
 		{
 			name: "the runtime gives no card to a container without a grant",
 			body: `{"Env":["NVIDIA_VISIBLE_DEVICES=0"],"HostConfig":{"Runtime":"nvidia"}}`,
-			gpus: node.GPUAccess{Way: engine.ByRuntime, Hide: true},
+			gpus: create.GPUAccess{Way: engine.ByRuntime, Hide: true},
 			want: `{"Env":["NVIDIA_VISIBLE_DEVICES=void"],"HostConfig":{"Runtime":"nvidia"},"Labels":{"ddocker.placement":"p1"}}`,
 		},
 		{
@@ -178,7 +178,7 @@ func TestBodyThatTheEngineMightReadOtherwiseIsRefused(t *testing.T) {
 		`{"Env":"A=1"}`:                                   "read Env",
 	} {
 		grant := sched.Grant{Ports: []sched.Binding{{Host: 1, Container: 1, Proto: "tcp"}}}
-		got, err := node.WriteGrant([]byte(body), &ledger.Placement{ID: "p1", Name: "web", Grant: grant}, sched.CPUSet{}, node.GPUAccess{Way: engine.ByRequest, Hide: true})
+		got, err := create.WriteGrant([]byte(body), &ledger.Placement{ID: "p1", Name: "web", Grant: grant}, sched.CPUSet{}, create.GPUAccess{Way: engine.ByRequest, Hide: true})
 		if err == nil || !nodetest.Contains(err.Error(), want) {
 			t.Errorf("%s: got %s, %v, want an error with %q", body, got, err, want)
 		}

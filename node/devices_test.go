@@ -9,8 +9,8 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
-	"ddocker/node"
 	"ddocker/node/nodetest"
+	"ddocker/node/runner"
 )
 
 // numbered gives the host's only card the devices of a driver whose nvidia-uvm has this major number.
@@ -130,11 +130,11 @@ func TestACardIsFreedInTimeAlthoughTheEngineListsItsContainerLate(t *testing.T) 
 			time.Sleep(3 * time.Minute)
 			h.Twin.SetListLag(lag)
 			stop(h, id)
-			time.Sleep(node.RestAfter - time.Second)
+			time.Sleep(runner.RestAfter - time.Second)
 			if h.W.Placement(p.ID).Rests() {
 				t.Errorf("lag %v: it rests too soon", lag)
 			}
-			h.W.Within(max(lag-node.RestAfter, 0)+3*time.Second, "train rests", func() bool { return h.W.Placement(p.ID).Rests() })
+			h.W.Within(max(lag-runner.RestAfter, 0)+3*time.Second, "train rests", func() bool { return h.W.Placement(p.ID).Rests() })
 		}, "GPU-a")
 	}
 }

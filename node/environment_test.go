@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/node"
+	"ddocker/node/create"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
@@ -44,7 +44,7 @@ func TestFilesOfTheGrantedCardsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
 			`{"CgroupPermissions":"rwm","PathInContainer":"/dev/nvidia2","PathOnHost":"/dev/nvidia2"}]}}`,
 		`{"HostConfig":{"DeviceCgroupRules":["c 195:255 rwm"]}}`: `{"HostConfig":{"DeviceCgroupRules":["c 195:255 rwm","c 195:1 mrw","c 195:2 mrw"]}}`,
 	} {
-		if got, err := node.WriteGPUFiles([]byte(body), []string{"GPU-a", "GPU-c"}, cards); err != nil || string(got) != want {
+		if got, err := create.WriteGPUFiles([]byte(body), []string{"GPU-a", "GPU-c"}, cards); err != nil || string(got) != want {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
 		}
 	}
@@ -52,5 +52,5 @@ func TestFilesOfTheGrantedCardsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
 
 func TestOutsidersHoldTheCardsWhoseFilesTheyHave(t *testing.T) {
 	files := map[string]string{"/dev/nvidia0": "GPU-b"}
-	nodetest.WantList(t, "cards", node.ReplaceGPUFiles([]string{"/dev/nvidia0", "/dev/nvidia7", "1"}, files), "GPU-b", "1")
+	nodetest.WantList(t, "cards", create.ReplaceGPUFiles([]string{"/dev/nvidia0", "/dev/nvidia7", "1"}, files), "GPU-b", "1")
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ddocker/consensus/ledger"
-	"ddocker/node"
+	"ddocker/node/objects"
 )
 
 func TestOnlyTheSameDataProvesThatAThingWasRemoved(t *testing.T) {
@@ -14,24 +14,24 @@ func TestOnlyTheSameDataProvesThatAThingWasRemoved(t *testing.T) {
 	other := map[string]string{"other": "other"}
 	volume := ledger.Object{Kind: ledger.Volume, Name: "data", On: []ledger.Instance{{Node: "n", ID: "data"}}}
 	for name, c := range map[string]struct {
-		node.Inventory
+		objects.Inventory
 		missed  string // numbers of containers and volumes
 		removed bool   // the volume, if the host was out of the cluster meanwhile
 	}{
-		"the same run":           {node.Inventory{Storage: was}, "0 0", true},
-		"a restart":              {node.Inventory{Storage: restarted, Volumes: other}, "0 0", true},
-		"no volume at all":       {node.Inventory{Storage: restarted}, "0 1", false},
-		"a silent volume driver": {node.Inventory{Storage: was, Volumes: other, Partial: true}, "0 1", false},
-		"another image store":    {node.Inventory{Storage: ledger.Storage{Root: "a", Store: "overlayfs", Run: "2"}, Volumes: map[string]string{"data": "data"}}, "1 0", false},
-		"another data directory": {node.Inventory{Storage: ledger.Storage{Root: "b", Store: "overlay2", Run: "2"}, Volumes: other}, "1 1", false},
+		"the same run":           {objects.Inventory{Storage: was}, "0 0", true},
+		"a restart":              {objects.Inventory{Storage: restarted, Volumes: other}, "0 0", true},
+		"no volume at all":       {objects.Inventory{Storage: restarted}, "0 1", false},
+		"a silent volume driver": {objects.Inventory{Storage: was, Volumes: other, Partial: true}, "0 1", false},
+		"another image store":    {objects.Inventory{Storage: ledger.Storage{Root: "a", Store: "overlayfs", Run: "2"}, Volumes: map[string]string{"data": "data"}}, "1 0", false},
+		"another data directory": {objects.Inventory{Storage: ledger.Storage{Root: "b", Store: "overlay2", Run: "2"}, Volumes: other}, "1 1", false},
 	} {
 		host := ledger.Register{Node: "n", Name: "gpu1"}
-		want := node.Expected{Node: &ledger.Node{Register: host, Storage: was}, Placed: []*ledger.Placement{{ID: "p", Container: "c"}}, Objects: []*ledger.Object{&volume}}
-		if m := node.PlanMiss(want, &c.Inventory, nil); fmt.Sprint(len(m.Containers), len(m.Objects)) != c.missed {
+		want := objects.Expected{Node: &ledger.Node{Register: host, Storage: was}, Placed: []*ledger.Placement{{ID: "p", Container: "c"}}, Objects: []*ledger.Object{&volume}}
+		if m := objects.PlanMiss(want, &c.Inventory, nil); fmt.Sprint(len(m.Containers), len(m.Objects)) != c.missed {
 			t.Errorf("%s: %+v, want %s", name, m, c.missed)
 		}
-		want = node.Expected{Node: &ledger.Node{Register: host}, Lost: []ledger.LostObject{{Object: volume, Host: "gpu1", Storage: was}}}
-		if m := node.PlanMiss(want, &c.Inventory, nil); len(m.Removed) == 1 != c.removed {
+		want = objects.Expected{Node: &ledger.Node{Register: host}, Lost: []ledger.LostObject{{Object: volume, Host: "gpu1", Storage: was}}}
+		if m := objects.PlanMiss(want, &c.Inventory, nil); len(m.Removed) == 1 != c.removed {
 			t.Errorf("%s, after a new join: %+v", name, m)
 		}
 	}

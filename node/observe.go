@@ -12,6 +12,7 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
+	"ddocker/node/create"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/sched"
@@ -42,13 +43,13 @@ func (n *Node) Register(ctx context.Context) error {
 		}
 		start = l.Settings().StartPort
 	})
-	n.warnOfOutgoing("start_port_num", start)
+	n.Ports.WarnOfOutgoing("start_port_num", start)
 	if known != nil {
 		now.Engine, now.Capacity, now.About = known.Engine, known.Capacity, known.About
 	}
 	if err == nil {
 		n.Cards.SetNoRuntime(!room.NVIDIA)
-		n.noteLacks(room.Lacks)
+		n.Creator.NoteLacks(room.Lacks)
 		n.Networks.NoteEngine(room)
 		now.Engine = room.EngineVersion
 		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(room.Cores...), room.Memory
@@ -103,7 +104,7 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	files := n.Cards.Files()
 	var theirs []ledger.Outsider
 	for i := range outsiders {
-		outsiders[i].GPUs = ReplaceGPUFiles(outsiders[i].GPUs, files)
+		outsiders[i].GPUs = create.ReplaceGPUFiles(outsiders[i].GPUs, files)
 		o := outsider(&outsiders[i], cards)
 		if outsiders[i].Fresh && outsiders[i].Placement != "" {
 			// The engine finished this create after the host had left the cluster and joined again.
@@ -114,7 +115,7 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 		theirs = append(theirs, o)
 	}
 	slices.SortFunc(theirs, func(a, b ledger.Outsider) int { return strings.Compare(a.ID, b.ID) })
-	now, err := n.outside(theirs)
+	now, err := n.Ports.Outside(theirs)
 	if err != nil {
 		return err
 	}
@@ -124,7 +125,7 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 	}
 	defer n.Reporting.Release()
 	now.Cards = n.Cards.Closed()
-	now.Closed = n.closedForStarts()
+	now.Closed = n.Creator.ClosedForStarts()
 	return n.ProposeObservation(ctx, now)
 }
 
@@ -155,31 +156,6 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 		}
 	}
 	return nil
-}
-
-// ReportPorts reports at once on which ports processes listen, so that the next try gets other ports.
-func (n *Node) ReportPorts() {
-	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
-	defer cancel()
-	now, err := n.outside(nil)
-	if err == nil {
-		err = n.AmendObservation(ctx, func(o *ledger.Observe) {
-			o.Ports, o.Addresses, o.Mounts = now.Ports, now.Addresses, now.Mounts
-		})
-	}
-	if err != nil {
-		n.Log.Debug("listening ports not reported yet", "err", err)
-		n.Kick()
-	}
-}
-
-// forgetOutsider reports that a container outside the cluster is gone, so that its name is free at
-// once. The next reconciliation frees the rest of what it held.
-func (n *Node) forgetOutsider(ctx context.Context, container string) error {
-	n.Kick()
-	return n.AmendObservation(ctx, func(o *ledger.Observe) {
-		o.Containers = slices.DeleteFunc(slices.Clone(o.Containers), func(c ledger.Outsider) bool { return c.ID == container })
-	})
 }
 
 // outsider returns what a container outside the cluster holds. It does so even while it is stopped,
@@ -233,78 +209,10 @@ func matchesCard(asked string, c *sched.Card) bool {
 	return true // "all", or a name from the host's CDI specification, which may mean any card
 }
 
-// outside returns the ports on which processes listen that belong to no container, this machine's
-// addresses, and its network file systems, as far as the ledger stores them. The containers are those of the cluster,
-// the outsiders that the ledger has for this node, and theirs.
-func (n *Node) outside(theirs []ledger.Outsider) (o ledger.Observe, err error) {
-	listening, addresses, err := n.listening()
-	if err != nil {
-		return o, err
-	}
-	mounts, err := n.Cfg.Machine.Mounts(n.MountsElsewhere())
-	if err != nil {
-		return o, err
-	}
-	wanted := n.refusedPorts()
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		granted := bound{}
-		for _, p := range l.Placed(n.Cfg.ID) {
-			granted.add(&p.Grant)
-		}
-		if m := l.Node(n.Cfg.ID); m != nil {
-			theirs = slices.Concat(theirs, m.Observed.Containers)
-		}
-		for i := range theirs {
-			granted.add(&theirs[i].Grant)
-		}
-		n.addPublished(wanted, l)
-		o.Ports, o.Addresses = slices.DeleteFunc(listening, func(s sched.Socket) bool {
-			return granted.owns(s) || n.Cfg.OutgoingPorts.Has(s.Number) && !wanted[s.Port()]
-		}), addresses
-		o.Mounts = mounts
-		o = o.At(l.Level())
-	})
-	return o, nil
-}
-
 // HasLostMount reports whether the machine certainly has no network file system at a mount point now.
 func (n *Node) HasLostMount(path string) bool {
 	mounts, err := n.Cfg.Machine.Mounts(nil)
 	return err == nil && !slices.ContainsFunc(mounts, func(m ledger.Mount) bool { return m.Path == path })
-}
-
-// bound has the sockets of containers, with the addresses that they are bound to.
-type bound map[sched.Socket]bool
-
-func (b bound) add(g *sched.Grant) {
-	for _, one := range g.Ports {
-		s := one.Socket()
-		if sched.IsAllAddresses(s.IP) {
-			s.IP = ""
-		}
-		b[s] = true
-	}
-}
-
-// owns reports whether a listening socket belongs to one of the containers.
-func (b bound) owns(s sched.Socket) bool {
-	return b[s] || b[sched.Socket{Number: s.Number, Proto: s.Proto}]
-}
-
-// surroundingsChanged reports whether processes listen on other ports than the ledger has, or the
-// machine has other addresses or network file systems.
-func (n *Node) surroundingsChanged() bool {
-	now, err := n.outside(nil)
-	if err != nil {
-		return false
-	}
-	var known ledger.Observe
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if m := l.Node(n.Cfg.ID); m != nil {
-			known = m.Observed
-		}
-	})
-	return !slices.Equal(now.Ports, known.Ports) || !slices.Equal(now.Addresses, known.Addresses) || !slices.Equal(now.Mounts, known.Mounts)
 }
 
 // reportLoad reports the machine's load to the other nodes until ctx ends.

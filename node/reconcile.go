@@ -12,6 +12,8 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/node/host"
+	"ddocker/node/objects"
+	"ddocker/node/runner"
 )
 
 // reconcileLoop reconciles at the start, when something has happened and every minute, but at most
@@ -23,14 +25,14 @@ func (n *Node) reconcileLoop(ctx context.Context) {
 			n.Log.Debug("reconciliation failed, retrying", "err", err)
 			next = host.RetryEvery
 		}
-		if !clock.Sleep(ctx, host.Debounce) || !n.rest(ctx, next) {
+		if !clock.Sleep(ctx, host.Debounce) || !n.awaitReconcile(ctx, next) {
 			return
 		}
 	}
 }
 
-// rest waits until it is time to reconcile again. It returns false when ctx has ended.
-func (n *Node) rest(ctx context.Context, most time.Duration) bool {
+// awaitReconcile waits until it is time to reconcile again. It returns false when ctx has ended.
+func (n *Node) awaitReconcile(ctx context.Context, most time.Duration) bool {
 	end := time.NewTimer(most)
 	defer end.Stop()
 	look := time.NewTicker(host.ObserveEvery)
@@ -42,7 +44,7 @@ func (n *Node) rest(ctx context.Context, most time.Duration) bool {
 		case <-end.C:
 			return true
 		case <-look.C:
-			if n.unsettled() || n.unknown() || n.Images.NamesUnsettled() || n.objectsUnsettled() || n.surroundingsChanged() || n.Cfg.Engine.Ping(ctx) != nil {
+			if n.Creator.Unsettled() || n.unknown() || n.Images.NamesUnsettled() || n.Objects.ObjectsUnsettled() || n.Ports.SurroundingsChanged() || n.Cfg.Engine.Ping(ctx) != nil {
 				return true
 			}
 		case <-ctx.Done():
@@ -68,9 +70,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Cfg.Log.Read(ctx); err != nil {
 		return fmt.Errorf("read the ledger: %w", err)
 	}
-	storage, lostErr := n.reconcileLost(ctx) // if it fails, nothing below loses an owner
+	storage, lostErr := n.Objects.ReconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
-	arriving := ledger.See(n.Cfg.Log, n.findArrivals)
+	arriving := ledger.See(n.Cfg.Log, n.Runners.FindArrivals)
 	registered, _ := n.Cards.Registered()
 	cards := n.Cards.ToRegister(registered)
 	listCtx, cancel := context.WithTimeout(ctx, host.ObserveEvery+time.Duration(len(placed))*listEach)
@@ -80,7 +82,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		n.CloseToNew(ctx, host.EngineSilent)
 		return err
 	}
-	changing := n.changing(placed)
+	changing := n.Runners.Changing(placed)
 	known := map[string]bool{}
 	for _, p := range placed {
 		known[p.ID] = true
@@ -89,12 +91,12 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	var returned []engine.Container
 	var displaced []ledger.Displaced
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		relabel(l, list)
-		lost := findLost(l, n.Cfg.Name)
+		host.Relabel(l, list)
+		lost := objects.FindLost(l, n.Cfg.Name)
 		list = slices.DeleteFunc(list, func(c engine.Container) bool {
 			if l.RemembersLost() && lost(&c) != nil { // it is no leftover, and counts as made outside until it is adopted
-				n.inventoried.Store(false)
-				lostErr = cmp.Or(lostErr, errInventoryDue)
+				n.Objects.DoubtInventory()
+				lostErr = cmp.Or(lostErr, objects.ErrInventoryDue)
 				c.Placement = ""
 				returned = append(returned, c)
 				return true
@@ -109,71 +111,66 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			if !c.Running && l.InTransit(n.Cfg.ID, c.Placement, c.ID, c.Fresh) {
 				return true
 			}
-			p := placementOrLost(l, c.Placement)
+			p := host.PlacementOrLost(l, c.Placement)
 			expired[c.Placement] = c.Placement != "" && l.Expired(c.Placement) && !n.kept[c.ID]
 			expired[c.ID] = (n.leftBehind(p, &c) || n.madeInVain(l, p, &c) || l.Expired(c.ID)) && !n.kept[c.ID]
 			return p != nil && p.Node == n.Cfg.ID && !known[p.ID] && l.Placement(p.ID) != nil // placed since the ledger was read: left to the next call
 		})
 	})
 	for _, d := range displaced {
-		n.inBackground("shelve "+d.Container, func() error { return n.shelve(d) })
+		n.InBackground("shelve "+d.Container, func() error { return n.Runners.Shelve(d) })
 	}
 	n.Mu.Lock()
-	open, fresh := n.PendingPlacements(placed, time.Now())
+	open, fresh := n.Creator.PendingPlacements(placed, time.Now())
 	maps.Copy(open, changing)
 	n.leaveRenamed(open, placed, list, time.Now())
 	steps, outsiders := Settle(placed, list, open, fresh, expired)
 	// What a failed migration has made must not get the placement's name. It is not Fresh while it is being removed.
 	outsiders = slices.DeleteFunc(outsiders, func(c engine.Container) bool { return !c.Running && arriving[c.Placement] == c.Name })
 	outsiders = append(outsiders, returned...)
-	n.givingUp = released(steps)
+	n.GivingUp = released(steps)
 	n.Mu.Unlock()
-	if err := n.checkSameData(ctx, steps, lostErr != nil); err != nil {
-		return err
+	if len(released(steps)) > 0 {
+		if err := n.Objects.CheckSameData(ctx, lostErr != nil); err != nil {
+			return err
+		}
 	}
 	for _, s := range steps {
 		if err := n.carryOut(ctx, s); err != nil {
 			return err
 		}
 	}
-	outsiders, strayErr := n.settleStrays(ctx, outsiders)
+	outsiders, strayErr := n.Runners.SettleStrays(ctx, outsiders)
 	if err := n.observe(ctx, list, outsiders, cards); err != nil {
 		return err
 	}
 	if err := n.Cards.Register(ctx, cards); err != nil {
 		return err
 	}
-	if err := n.settleLostImages(ctx, storage); err != nil {
+	if err := n.Objects.SettleLostImages(ctx, storage); err != nil {
 		return err
 	}
-	if err := n.settleObjects(ctx); err != nil {
+	if err := n.Objects.SettleObjects(ctx); err != nil {
 		return err
 	}
-	if err := n.sweepJobNetworks(ctx); err != nil {
+	if err := n.Objects.SweepJobNetworks(ctx); err != nil {
 		return err
 	}
-	if err := n.settleNetworks(ctx, placed, list); err != nil {
+	if err := n.Objects.SettleNetworks(ctx, placed, list); err != nil {
 		return err
 	}
-	n.settleLimits(placed, list)
-	n.settleResting(placed, list)
-	n.settleAliases(ctx, list)
-	n.settleDevices(ctx, placed, list)
+	n.Runners.SettleLimits(placed, list)
+	n.Runners.SettleResting(placed, list)
+	if n.Creator.SettleAliases(ctx, list) {
+		for _, c := range list {
+			if c.Alias != "" && !c.Running && !n.Runners.IsJob(c.ID) {
+				n.Go(func() { n.Runners.StartMissed(&c) })
+			}
+		}
+	}
+	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
-	return cmp.Or(n.movePinned(ctx), lostErr, surveyErr, strayErr)
-}
-
-// placementOrLost returns the placement with this ID, or nil. It also finds one whose host was removed:
-// that may happen before the former host of a container that moved has removed it.
-func placementOrLost(l *ledger.Ledger, id string) *ledger.Placement {
-	if p := l.Placement(id); p != nil || id == "" {
-		return p
-	}
-	lost := l.RememberedPlacements()
-	if at := slices.IndexFunc(lost, func(p ledger.Lost) bool { return p.Placement.ID == id }); at >= 0 {
-		return &lost[at].Placement
-	}
-	return nil
+	return cmp.Or(n.Creator.MovePinned(ctx), lostErr, surveyErr, strayErr)
 }
 
 // madeElsewhere reports whether the placement has its container on another host.
@@ -195,14 +192,14 @@ func (n *Node) madeInVain(l *ledger.Ledger, p *ledger.Placement, c *engine.Conta
 func (n *Node) carryOut(ctx context.Context, s Step) error {
 	n.Log.Info(s.why, "container", s.name, "placement", s.placement)
 	if s.Old != "" || s.Aside != "" {
-		err := n.endRemake(ctx, &s)
+		err := n.Runners.EndRemake(ctx, s.Old, s.Aside, s.name)
 		if err != nil && !engine.IsNotFound(err) {
 			n.Log.Warn("a container that was made anew is not in order yet", "container", s.name, "err", err)
 		}
 		return nil
 	}
 	if s.Remove != "" {
-		what, err := n.RemoveMoved(ctx, s.Remove)
+		what, err := n.Runners.RemoveMoved(ctx, s.Remove)
 		if err != nil {
 			n.Log.Warn("leftover container not removed yet", "container", s.name, "err", err)
 		}
@@ -247,19 +244,19 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		byID[p.ID] = p
 	}
 	found, labelled := map[string]bool{}, map[string]bool{}
-	aside := asideContainers(byID, list)
+	aside := runner.AsideContainers(byID, list)
 	for _, c := range list {
 		labelled[c.Placement] = true
 		p := byID[c.Placement]
 		second := p.IsMade() && p.Container != c.ID // the placement has another container
 		switch {
 		case second && open[p.ID]: // it is being made anew
-		case second && (c.Name == asideName(p, c.ID) || aside[p.ID] && c.Name == p.Name && c.Fresh):
+		case second && (c.Name == host.AsideName(p, c.ID) || aside[p.ID] && c.Name == p.Name && c.Fresh):
 			steps = slices.Insert(steps, 0, Step{why: "removing what is left of making a container anew", name: c.Name, placement: p.ID, Old: c.ID})
 		case p != nil && p.Container == c.ID && aside[p.ID] && !open[p.ID]:
 			found[p.ID] = true
 			steps = append(steps, Step{why: "giving a container its name back", name: p.Name, placement: p.ID, Aside: c.ID})
-		case p != nil && belongs(p, &c):
+		case p != nil && host.Belongs(p, &c):
 			found[p.ID] = true
 			steps = append(steps, agree(p, &c, open[p.ID])...)
 		case (expired[c.Placement] || expired[c.ID]) && !c.Running:
@@ -294,15 +291,6 @@ func released(steps []Step) map[string]bool {
 	return ids
 }
 
-// belongs reports whether the container is the placement's own. A container of a committed image
-// has the same labels.
-func belongs(p *ledger.Placement, c *engine.Container) bool {
-	if !p.IsMade() {
-		return c.Name == p.Name
-	}
-	return p.Container == c.ID
-}
-
 // agree returns the step that updates a placement to its container, if one is needed.
 func agree(p *ledger.Placement, c *engine.Container, open bool) []Step {
 	switch {
@@ -320,42 +308,6 @@ func agree(p *ledger.Placement, c *engine.Container, open bool) []Step {
 		}}
 	}
 	return nil
-}
-
-// sighting is when this agent first saw a reservation without a container and
-// without an open create.
-type sighting struct {
-	at        time.Time
-	open      bool // its create was under way when last seen
-	inherited bool // the reservation may be older than this life of the agent
-}
-
-// PendingPlacements returns the placements whose create is under way, and the reservations that are
-// within their grace. It is called with the lock held.
-func (n *Node) PendingPlacements(placed []*ledger.Placement, now time.Time) (open, fresh map[string]bool) {
-	open, fresh = map[string]bool{}, map[string]bool{}
-	seen := map[string]sighting{}
-	for _, p := range placed {
-		open[p.ID] = n.Creating[p.ID] != nil || p.IsMade() && n.locked[p.Container] != nil
-		if p.IsMade() {
-			continue
-		}
-		s, known := n.seen[p.ID]
-		if !known || s.open || open[p.ID] {
-			s = sighting{now, open[p.ID], n.seen == nil}
-		}
-		seen[p.ID] = s
-		wait := host.Grace
-		if s.inherited {
-			wait = host.InheritedGrace
-		}
-		if p.Presence() == ledger.PresenceMoving {
-			wait = host.MovedGrace
-		}
-		fresh[p.ID] = now.Sub(s.at) < wait || p.Called() && p.Presence() == ledger.PresenceMoving // see startCalled
-	}
-	n.seen = seen
-	return open, fresh
 }
 
 // ledgerName is the name of a placement in the ledger, and when this agent first saw it.
@@ -384,24 +336,9 @@ func (n *Node) leaveRenamed(open map[string]bool, placed []*ledger.Placement, li
 		}
 		names[p.ID] = this
 		name, there := called[p.Container]
-		if there && name != p.Name && now.Sub(this.since) < RenameGrace && !(wasAborted(p) && name == asideName(p, p.Container)) {
+		if there && name != p.Name && now.Sub(this.since) < RenameGrace && !(runner.WasAborted(p) && name == host.AsideName(p, p.Container)) {
 			open[p.ID] = true
 		}
 	}
 	n.names = names
-}
-
-// unsettled reports whether a reservation waits for its container, or for the end of its grace.
-func (n *Node) unsettled() bool {
-	var waiting []string
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(n.Cfg.ID) {
-			if !p.IsMade() {
-				waiting = append(waiting, p.ID)
-			}
-		}
-	})
-	n.Mu.Lock()
-	defer n.Mu.Unlock()
-	return slices.ContainsFunc(waiting, func(id string) bool { return n.Creating[id] == nil })
 }

@@ -11,8 +11,8 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/network/relay"
-	"ddocker/node"
 	"ddocker/node/nodetest"
+	"ddocker/node/ports"
 	"ddocker/sched"
 )
 
@@ -164,7 +164,7 @@ func propose(t *testing.T, r *nodetest.Replica, c ledger.Command) {
 func relayedBy(r *nodetest.Replica) string {
 	var words []string
 	r.View(func(l *ledger.Ledger) {
-		now := node.ComputeForwarded(l, "n1", &node.ForwardedPorts{}, time.Now())
+		now := ports.ComputeForwarded(l, "n1", &ports.ForwardedPorts{}, time.Now())
 		for i, to := range slices.Concat(now.Open, now.Kept) {
 			if to.At != "" && i >= len(now.Open) {
 				continue // the same port at one address only
@@ -262,7 +262,7 @@ func TestAPortThatAProcessHasIsTakenWhenItIsFree(t *testing.T) {
 			w.Errorf("%s, want %s", got, want)
 		}
 		stop()
-		w.Within(node.ForwardRetry+time.Second, "n2 answers for n1", func() bool { return w.Answers(8080) == "id-n1 id-n1" })
+		w.Within(ports.ForwardRetry+time.Second, "n2 answers for n1", func() bool { return w.Answers(8080) == "id-n1 id-n1" })
 	})
 }
 
@@ -360,7 +360,7 @@ func BenchmarkRelaysOfTwentyThousand(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		open := ledger.See(r, func(l *ledger.Ledger) []relay.Target {
-			return node.ComputeForwarded(l, "n0", &node.ForwardedPorts{}, time.Now()).Open
+			return ports.ComputeForwarded(l, "n0", &ports.ForwardedPorts{}, time.Now()).Open
 		})
 		if len(open) != 2*each*(nodes-1) {
 			b.Fatal(len(open))

@@ -15,9 +15,9 @@ import (
 	"ddocker/internal/crash"
 	"ddocker/machine/files"
 	"ddocker/machine/files/filestest"
-	"ddocker/node"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
+	"ddocker/node/runner"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -60,7 +60,7 @@ func stop(h *nodetest.Host, id string) {
 // rests waits until the placement rests.
 func rests(h *nodetest.Host, p *ledger.Placement) {
 	h.W.Helper()
-	h.W.Within(node.RestAfter+2*time.Second, p.Name+" rests", func() bool { return h.W.Placement(p.ID).Rests() })
+	h.W.Within(runner.RestAfter+2*time.Second, p.Name+" rests", func() bool { return h.W.Placement(p.ID).Rests() })
 }
 
 // policy returns the restart policy that the engine has for the container.
@@ -102,7 +102,7 @@ func TestWhatAnEndedContainerHeldIsFreeUntilItStartsAgain(t *testing.T) {
 		begun(h, id)
 		time.Sleep(time.Hour)
 		stop(h, id)
-		time.Sleep(node.RestAfter / 2)
+		time.Sleep(runner.RestAfter / 2)
 		if h.W.Placement(p.ID).Rests() {
 			t.Error("its place is free at once")
 		}
@@ -131,7 +131,7 @@ func TestWhatAnEndedContainerHeldIsFreeUntilItStartsAgain(t *testing.T) {
 func TestContainerThatWasNeverStartedKeepsItsPlaceForAWhile(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		p, _ := h.Create("later", whole(1, 1))
-		time.Sleep(node.StartWithin - time.Minute)
+		time.Sleep(runner.StartWithin - time.Minute)
 		if h.W.Placement(p.ID).Rests() {
 			t.Error("its place is free too early")
 		}
@@ -221,7 +221,7 @@ func TestContainerWhoseCoresAreTakenKeepsItsCard(t *testing.T) {
 		first, _ := h.Create("first", nodetest.GPUs(1))
 		p, id := h.Create("train", whole(1, 1))
 		stop(h, begun(h, id))
-		time.Sleep(node.StartWithin)
+		time.Sleep(runner.StartWithin)
 		rests(h, first)
 		h.Create("other", sched.Request{Cores: p.Grant.Cores})
 		if now := begun(h, id); now != id {
@@ -292,7 +292,7 @@ func TestAnIgnoredRestLeavesTheRestartPolicyWithTheEngine(t *testing.T) {
 			}
 		})
 		stop(h, id)
-		h.W.Within(2*node.RestAfter, "a rest is ignored", ignored.Load)
+		h.W.Within(2*runner.RestAfter, "a rest is ignored", ignored.Load)
 		h.W.Within(2*time.Minute, "it rests", func() bool { return h.W.Placement(p.ID).Rests() })
 		begun(h, id)
 		if now := policy(h, id); now != "always" {

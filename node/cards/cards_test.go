@@ -15,6 +15,7 @@ import (
 	"ddocker/machine/gpu"
 	"ddocker/node"
 	"ddocker/node/cards"
+	"ddocker/node/create"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
@@ -538,7 +539,7 @@ func TestSeveralMIGDevicesInOneContainerAreWarnedOf(t *testing.T) {
 			}
 			p, index := h.Reserve(c.name, r)
 			_, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
-			if err != nil || strings.Contains(string(reply), node.MIGWarning) != c.warning {
+			if err != nil || strings.Contains(string(reply), create.MIGWarning) != c.warning {
 				t.Errorf("%s: got %s, %v", c.name, reply, err)
 			}
 		}

@@ -2,8 +2,11 @@ package host
 
 import (
 	"context"
+	"errors"
 
+	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
+	"ddocker/machine/image"
 )
 
 // Files copies what containers have of their own to stages on this host, and from there into new containers: see
@@ -41,4 +44,25 @@ type Files interface {
 	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
 	KeepBallast(ctx context.Context) error
 	FreeBallast(ctx context.Context) bool
+}
+
+// PartsOf returns what a migration copies.
+func PartsOf(m *ledger.Migration) (parts files.Parts) {
+	for _, v := range m.Volumes {
+		parts.Volumes = append(parts.Volumes, v.At)
+	}
+	return parts
+}
+
+// finalError is a failure of a migration that another try would not mend.
+type finalError struct{ error }
+
+// Final marks an error as one that [IsFinal].
+func Final(err error) error { return finalError{err} }
+
+// IsFinal reports whether another try of a copy would fail as well.
+func IsFinal(err error) bool {
+	_, final := errors.AsType[finalError](err)
+	_, full := errors.AsType[*image.NoRoomError](err)
+	return final || full || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported)
 }

@@ -2,13 +2,16 @@ package host
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // Host is this machine, as all parts of the node use it.
@@ -28,6 +31,13 @@ type Host struct {
 	// caughtUp says that this life of the agent has read the ledger. It is guarded by [Host.Reporting].
 	caughtUp bool
 
+	// Current says that this replica shows all that this host has asked for: see [Host.CatchUp].
+	Current atomic.Bool
+	// WatchID changes when the engine's events are interrupted.
+	WatchID atomic.Pointer[string]
+
+	// Creating has the open creates by placement, and background the calls of [Host.InBackground].
+	Creating, background map[string]*Call
 	// Mu guards the calls that are under way, and those fields of the node's parts that say so.
 	Mu sync.Mutex
 	// Calls are the functions that [Host.Go] and [Host.Share] have started.
@@ -37,6 +47,8 @@ type Host struct {
 // New returns a Host whose [Host.Life] lasts until [Host.Stop] is called.
 func New(cfg Config) *Host {
 	h := &Host{Cfg: cfg, Log: cfg.Logger, Wake: make(chan struct{}, 1), Reporting: make(Mutex, 1)}
+	h.Creating, h.background = map[string]*Call{}, map[string]*Call{}
+	h.WatchID.Store(new(rand.Text()))
 	h.Life, h.Stop = context.WithCancel(context.Background())
 	return h
 }
@@ -51,6 +63,8 @@ const (
 	// ObserveEvery is the time between two looks at what may need a reconciliation, such as ports
 	// on which processes listen.
 	ObserveEvery = 10 * time.Second
+	// LookEvery is the time between two looks at the queue, and at work under way, while the ledger does not change.
+	LookEvery = time.Second
 	// RetryEvery is the pause after a failure.
 	RetryEvery = 2 * time.Second
 	// ProposeTimeout limits a proposal that no client waits for.
@@ -179,3 +193,16 @@ func (t Mutex) Acquire(ctx context.Context) error {
 
 // Release unlocks t.
 func (t Mutex) Release() { <-t }
+
+// InBackground runs do unless it is under way. After an error the next try waits.
+func (n *Host) InBackground(key string, do func() error) {
+	background, cancel := context.WithCancel(n.Life)
+	cancel() // Share then returns at once, and a slow call delays no other
+	n.Share(background, n.background, key, func() (int, []byte, error) {
+		err := do()
+		if err != nil {
+			clock.Tick(n.Life, LookEvery)
+		}
+		return 0, nil, err
+	}, nil)
+}

@@ -181,3 +181,13 @@ func (n *Host) MountsElsewhere() (paths []string) {
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
+
+// maxRefs is how many things of a kind one Miss or Adopt names, so that it fits into an entry of the log.
+const maxRefs = 256
+
+// TakeRefs removes at most maxRefs items from the start of the list, and returns them.
+func TakeRefs[T any](list *[]T) (part []T) {
+	at := min(maxRefs, len(*list))
+	part, *list = (*list)[:at], (*list)[at:]
+	return part
+}

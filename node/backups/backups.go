@@ -1,0 +1,38 @@
+// Package backups keeps copies of other hosts' containers on this host, and chooses the keepers for this host's own.
+package backups
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/host"
+	"ddocker/node/images"
+	"ddocker/node/objects"
+)
+
+// Backups is what this life of the agent knows about backups beyond the ledger.
+type Backups struct {
+	*host.Host
+	Images  *images.Images
+	Objects *objects.Objects
+
+	born time.Time // when this life of the agent began
+	// looked and displaced belong to WatchBackups.
+	looked    time.Time
+	displaced string // the newest displaced container
+	// checks belongs to VerifyCopies. It says by stage when the files of a copy are counted next.
+	checks map[string]time.Time
+
+	mu     sync.Mutex
+	silent map[string]time.Time // since when other nodes have not answered
+	swept  []string             // the stages that were needed when the others were last removed; nil if that is due
+	pass   *ledger.Placement    // of which a copy is being made
+	cancel context.CancelCauseFunc
+}
+
+// New returns the Backups of a host.
+func New(h *host.Host, i *images.Images, o *objects.Objects) *Backups {
+	return &Backups{Host: h, Images: i, Objects: o, born: time.Now()}
+}

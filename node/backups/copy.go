@@ -1,0 +1,157 @@
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/node/host"
+	"ddocker/protocol"
+)
+
+// backUp renews this host's copy of a container, and records how that has ended.
+func (n *Backups) backUp(due *ledger.Placement) error {
+	if err := n.ReadLedger(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(n.Life)
+	defer cancel(nil)
+	p := n.beginPass(due, cancel)
+	if p == nil {
+		return nil
+	}
+	next := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(p.Backup) })
+	made, err := n.copyFiles(ctx, p, next)
+	n.mu.Lock()
+	n.pass, n.swept = nil, nil
+	n.mu.Unlock()
+	deposit := ledger.Deposit{Placement: p.ID, Keeper: next, Asked: p.Backup.Asked, Copy: made}
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	} else if err != nil {
+		n.Log.Warn("no new backup", "container", p.Name, "err", err)
+		deposit.Why, deposit.Unfit = err.Error(), host.IsFinal(err)
+	}
+	_, err = n.Record(ledger.Command{Deposit: &deposit})
+	return err
+}
+
+// beginPass returns the placement if its copy is still due, and notes that it is being made.
+func (n *Backups) beginPass(due *ledger.Placement, cancel context.CancelCauseFunc) *ledger.Placement {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if p := l.Placement(due.ID); n.mayCopy(l, p, due) && l.IsBackupDue(p, time.Now()) {
+			n.pass, n.cancel = p, cancel
+		}
+	})
+	return n.pass
+}
+
+// copyFiles makes a stage equal to a container. The copies that the ledger has stay as they are meanwhile.
+func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledger.Keeper) (*ledger.Copy, error) {
+	began, from := time.Now(), files.Source{Node: p.Node, Container: p.Container}
+	described, err := n.Cfg.Files.Describe(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	has, err := engine.ReadMakeup(described.Inspection)
+	if err != nil {
+		return nil, err
+	}
+	var made *ledger.Copy
+	basis := next.Stage
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if last := l.CopyOn(p, n.Cfg.ID); last != nil {
+			basis = last.Stage
+		}
+		made, err = PlanCopy(l, p, &has)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := n.Objects.CheckNoNamesakes(made.Volumes); err != nil { // the start of the copy asks again
+		return nil, err
+	}
+	parts := host.PartsOf(&ledger.Migration{Volumes: made.Volumes})
+	size, err := n.Cfg.Files.Measure(ctx, from, parts)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Cfg.Files.CheckRoom(ctx, basis, size); err != nil {
+		return nil, err
+	}
+	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil {
+		return nil, err
+	}
+	n.Cfg.Crash.At(crash.BackupBegun)
+	pulled, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: next.Stage, Basis: basis, From: from, Parts: parts, Atomic: true})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil { // only a recorded copy protects its image
+		return nil, err
+	}
+	n.Cfg.Crash.At(crash.BackupCopied)
+	n.Log.Info("backup made", "container", p.Name, "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
+	made.Took, made.Bytes, made.Image = time.Since(began), size.Bytes(), described.Image
+	if next == p.Backup.Keeper { // the ledger keeps no verdict yet
+		made.Omitted = nil
+		return made, nil
+	}
+	for _, at := range size.Mounts {
+		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
+	}
+	if made.Consistency = protocol.Consistent; pulled.Change != nil {
+		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
+	}
+	return made, nil
+}
+
+// PlanCopy decides which volumes go into the copy of a container. One that is in the last copy stays there, even if another
+// container has mounted it since, but not if it was given to another user.
+func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
+	switch {
+	case l.HasLastCopyOfVolume(p):
+		return nil, fmt.Errorf(`one of its volumes is lost, and a new copy would replace the last one of those files: %s`, l.AdviseRestore(p))
+	case has.AutoRemove:
+		return nil, errors.New("it runs with --rm, so it goes with its files when it ends")
+	case has.Joins:
+		return nil, errors.New("it has the network, the processes, the volumes or a link of another container, so a copy could not start")
+	}
+	made := &ledger.Copy{Restart: has.Restart, Binds: has.Binds, Omitted: slices.Clone(has.Omitted)}
+	for _, at := range slices.Sorted(maps.Keys(has.Volumes)) {
+		v := ledger.MountedVolume{Name: has.Volumes[at], At: at}
+		o, named, why := l.Object(ledger.Volume, v.Name), slices.Contains(p.Volumes, v.Name), l.WhyOmitted(p, v.Name)
+		if why == "" && !named && !engine.AnonymousName.MatchString(v.Name) { // the ledger does not know who else uses it
+			why = protocol.OmitShared
+		}
+		switch {
+		case named && o == nil:
+			return nil, fmt.Errorf(`volume %s is missing on its host: see "ddocker doctor"`, v.Name)
+		case named && hasDevice(o):
+			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitRemote})
+		case why == protocol.OmitCache:
+			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: why})
+		case why == "", why == protocol.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
+			made.Volumes = append(made.Volumes, v)
+		default:
+			made.Shared = append(made.Shared, v)
+		}
+	}
+	return made, nil
+}
+
+// hasDevice reports whether a volume of the local driver is mounted from elsewhere.
+func hasDevice(o *ledger.Object) bool {
+	var spec struct{ DriverOpts map[string]string }
+	return json.Unmarshal(o.Spec, &spec) == nil && spec.DriverOpts["device"] != ""
+}

@@ -1,0 +1,67 @@
+package backups
+
+import (
+	"testing"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
+	l, began := ledger.New(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	do := func(c ledger.Command) {
+		t.Helper()
+		data, _ := ledger.Encode(c)
+		if refusal := l.Apply(l.Index()+1, began, data).Refusal; refusal != nil {
+			t.Fatal(refusal)
+		}
+	}
+	do(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	for name, memory := range map[string]int64{"a": 64, "b-small": 8, "c": 64, "d": 64} {
+		do(ledger.Command{Register: &ledger.Register{Node: name, Name: name, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: memory << 30}}})
+		do(ledger.Command{Observe: &ledger.Observe{Node: name, Images: []ledger.Holding{{ID: "sha256:aa"}}}})
+	}
+	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "p", Name: "nb", Candidates: []string{"a"}, Request: sched.Request{Memory: 16 << 30}, Backup: 24 * time.Hour}})
+	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
+	silent := map[string]time.Time{}
+	wantKeeper := func(after time.Duration, want string) {
+		t.Helper()
+		got := "no change"
+		for _, e := range PlanKeepers(l, "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
+			got = e.Keeper
+			do(ledger.Command{Entrust: &e})
+		}
+		if got != want {
+			t.Fatalf("after %v: %q, want %q", after, got, want)
+		}
+	}
+	wantDue := func(after time.Duration) {
+		t.Helper()
+		if p := l.Placement("p"); l.IsBackupDue(p, began.Add(after-time.Second)) || !l.IsBackupDue(p, began.Add(after)) {
+			t.Fatalf("%+v is not due after just %v", p.Backup, after)
+		}
+	}
+	deposit := func(d ledger.Deposit) {
+		d.Placement, d.Keeper = "p", l.NextStage(l.Placement("p").Backup)
+		do(ledger.Command{Deposit: &d})
+	}
+	wantKeeper(0, "c")
+	deposit(ledger.Deposit{Copy: &ledger.Copy{Image: "sha256:aa"}})
+	wantDue(24 * time.Hour)
+	do(ledger.Command{Observe: &ledger.Observe{Node: "c", Seen: l.Index()}}) // its image is gone
+	wantDue(15 * time.Minute)
+
+	silent["c"] = began
+	wantKeeper(KeeperPatience-time.Second, "no change")
+	wantKeeper(KeeperPatience, "d")
+	deposit(ledger.Deposit{Why: "full", Unfit: true})
+	wantKeeper(KeeperPatience, "")
+	wantKeeper(KeeperPatience, "no change")
+	if b := l.Placement("p").Backup; b.Failure.Why != "full" || b.Copy.Node != "c" {
+		t.Errorf("it is %+v", b)
+	}
+	delete(silent, "c")
+	wantDue(15 * time.Minute)
+	wantKeeper(15*time.Minute, "c")
+}

@@ -1,0 +1,91 @@
+package backups
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+	"ddocker/node/host"
+)
+
+const (
+	// A keeper spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
+	verifyShare = 1000
+	verifyEvery = 24 * time.Hour
+)
+
+// VerifyCopies tells the ledger which of the copies on this host have lost files, and which are whole again.
+func (n *Backups) VerifyCopies() (err error) {
+	before, checks := n.checks, map[string]time.Time{}
+	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) }) {
+		if c.Node != n.Cfg.ID || c.of.IsReviving() {
+			continue
+		}
+		began := time.Now()
+		if _, gone := n.Cfg.Files.Staged(c.Stage); gone == nil && began.Before(before[c.Stage]) {
+			checks[c.Stage] = before[c.Stage]
+			continue
+		}
+		found := n.Cfg.Files.Verify(n.Life, c.Stage)
+		pause := min(verifyShare*time.Since(began), verifyEvery)
+		if failed := n.recordLoss(c, found); failed != nil {
+			err = errors.Join(err, failed)
+		} else if !errors.Is(found, files.ErrIncomplete) {
+			checks[c.Stage] = began.Add(pause)
+		}
+	}
+	n.checks = checks
+	return err
+}
+
+// recordLoss records the result of a verification, unless the ledger has it.
+func (n *Backups) recordLoss(c keptCopy, found error) error {
+	var loss ledger.Loss
+	switch {
+	case errors.Is(found, files.ErrIncomplete):
+		loss = ledger.CopyMissing
+	case errors.Is(found, files.ErrDamaged):
+		loss = ledger.CopyDamaged
+	case errors.Is(found, files.ErrUncounted):
+		if c.Loss == ledger.CopyDamaged {
+			return nil
+		}
+	case found != nil:
+		return found
+	}
+	if loss == c.Loss {
+		return nil
+	}
+	command := ledger.Command{Verify: &ledger.Verify{Placement: c.of.ID, Keeper: c.Keeper, Loss: loss}}
+	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) { // all that can be done is a new copy
+		if b := c.of.Backup; n.Placement(c.of.ID) == nil || b.Asked != 0 || b.Failure != nil {
+			return nil
+		}
+		command = ledger.Command{SetBackup: &ledger.SetBackup{Placement: c.of.ID, Now: true}}
+	}
+	if loss != "" {
+		n.Log.Warn("this host has lost files of a backup", "container", c.of.Name, "err", found)
+	}
+	_, err := n.Record(command)
+	return err
+}
+
+// AdoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster. One whose record
+// was lost with the data directory cannot be started, and stays as it is. After a failure the next reconciliation tries again.
+func (n *Backups) AdoptCopies(stages []string) {
+	var found []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if len(stages) > 0 && l.KeepsLastCopies() {
+			found = slices.DeleteFunc(l.StrayCopies(), func(stage string) bool { return !slices.Contains(stages, stage) })
+		}
+	})
+	found = slices.DeleteFunc(found, func(stage string) bool { _, err := n.Cfg.Files.Staged(stage); return err != nil })
+	for len(found) > 0 {
+		if _, err := n.Record(ledger.Command{Adopt: &ledger.Adopt{Node: n.Cfg.ID, Copies: host.TakeRefs(&found)}}); err != nil {
+			n.Log.Warn("this host has copies of containers that the cluster cannot use yet", "err", err)
+			return
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package create
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
+)
+
+// Where the engine can do it, a container gets its cards by an alias, which is its placement's ID: see
+// package cdi. It can then have other cards at its next start without being made anew.
+
+// needsAlias reports whether the alias of a placement must mean something now. That of a job does so only while it has a
+// place: a host has thousands that wait or have ended, and the engine reads all aliases again after each change.
+func needsAlias(p *ledger.Placement) bool { return p.Job == nil || !p.Rests() }
+
+// HasOthersAlias reports whether an enlisted container still has the alias of its successor, which may come to this host.
+func HasOthersAlias(has engine.Fixed, p *ledger.Placement) bool {
+	return has.Alias != "" && has.Alias != p.ID
+}
+
+// makeAlias gives the cards of a new container an alias, and reports whether it did. Body is that of the
+// create.
+func (n *Creator) makeAlias(p *ledger.Placement, body []byte) bool {
+	var said struct {
+		HostConfig struct {
+			Runtime       string
+			RestartPolicy struct{ Name string }
+		}
+	}
+	way, _ := n.Cards.Access(0)
+	switch h := &said.HostConfig; {
+	case json.Unmarshal(body, &said) != nil, n.Cards.AliasFault() != "":
+		return false
+	case n.Cfg.Engine.GivesVisibleCards(h.Runtime):
+		return false // the runtime would add the cards a second time
+	case way.ReadsCDI(): // an alias is checked against the driver, also when the engine starts the container by itself
+	case p.Turn == nil && !ledger.See(n.Cfg.Log, (*ledger.Ledger).Rests):
+		return false // it keeps its cards
+	case h.RestartPolicy.Name != "" && h.RestartPolicy.Name != "no":
+		return false // after a reboot, the engine starts it before the agent has written any alias
+	}
+	if !needsAlias(p) {
+		supply := n.Cards.SupplyOf(p.Grant.GPUs)
+		return supply.Described && supply.Untrusted == "" && n.Cfg.Engine.HasAliases(n.Life)
+	}
+	err := n.Cfg.Engine.SetAlias(n.Life, p.ID, p.Grant.GPUs, n.Cards.Driver())
+	if err != nil && !errors.Is(err, engine.ErrNoAliases) {
+		n.Log.Debug("container gets its GPUs without an alias", "container", p.Name, "why", err)
+	}
+	return err == nil
+}
+
+// PointAlias makes the alias of a container that is about to start mean these cards.
+func (n *Creator) PointAlias(alias string, uuids []string) (err error) {
+	if fault := n.Cards.AliasFault(); fault != "" {
+		err = errors.New(fault)
+	} else if err = n.Cfg.Engine.SetAlias(n.Life, alias, uuids, n.Cards.Driver()); err == nil {
+		return nil
+	}
+	return fmt.Errorf("give the container its GPUs on host %s: %w", n.Cfg.Name, err)
+}
+
+// SettleAliases drops the aliases of removed containers, and writes those that a reboot has taken. All of
+// them follow a new specification of NVIDIA's toolkit, as after an upgrade of the driver.
+func (n *Creator) SettleAliases(ctx context.Context, list []engine.Container) (written bool) {
+	driver := n.Cards.Driver()
+	if len(driver.Cards) == 0 {
+		return false // nothing could be checked yet
+	}
+	_, err := n.Cfg.Engine.ChangeAliases(ctx, driver, func(all cdi.Aliases) {
+		n.Cfg.Log.View(func(l *ledger.Ledger) { agreeOnAliases(all, l.Placed(n.Cfg.ID), list) })
+	})
+	if err != nil {
+		if !errors.Is(err, engine.ErrNoAliases) {
+			n.Log.Warn("aliases of GPUs not written", "err", err)
+		}
+		return false
+	}
+	return true
+}
+
+// agreeOnAliases leaves exactly the aliases that the containers need, including those that are being made.
+func agreeOnAliases(all cdi.Aliases, placed []*ledger.Placement, list []engine.Container) {
+	needed := map[string]bool{engine.TrialAlias: true}
+	byID := map[string]*ledger.Placement{}
+	for _, p := range placed {
+		needed[p.ID], byID[p.ID] = needsAlias(p), p
+	}
+	for _, c := range list {
+		p := byID[c.Alias]
+		if c.Alias == "" || p != nil && !needsAlias(p) && !c.Running {
+			continue
+		}
+		if needed[c.Alias] = true; all[c.Alias] != nil {
+			continue
+		}
+		if all[c.Alias] = c.GPUs; p != nil {
+			all[c.Alias] = p.Place().GPUs
+		}
+	}
+	maps.DeleteFunc(all, func(alias string, _ []string) bool { return !needed[alias] })
+}

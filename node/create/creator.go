@@ -1,0 +1,41 @@
+// Package create makes the first container of a placement, and writes a grant into what the engine has: cores, GPUs, ports
+// and networks. Package runner uses it to prepare each start, and to recreate a container.
+package create
+
+import (
+	"ddocker/machine/engine"
+	"ddocker/node/cards"
+	"ddocker/node/host"
+	"ddocker/node/images"
+	"ddocker/node/networks"
+	"ddocker/node/objects"
+	"ddocker/node/ports"
+)
+
+// Creator gives the containers of this host what the ledger has granted them.
+type Creator struct {
+	*host.Host
+	Cards    *cards.Cards
+	Images   *images.Images
+	Networks *networks.Networks
+	Objects  *objects.Objects
+	Ports    *ports.Ports
+
+	pinning host.Mutex // held while containers are moved off pinned cores
+	starts  starts
+
+	// Host.Mu guards the fields below.
+	confirming *confirmations       // the newest
+	listed     map[string]string    // see SettleDevices
+	seen       map[string]sighting  // reservations without a container; nil before the first reconciliation
+	GivingUp   map[string]bool      // placements that the last reconciliation releases, or tries to
+	lacks      engine.MissingLimits // limits that this engine cannot enforce, as last reported
+}
+
+// New returns the Creator of a host.
+func New(c *cards.Cards, i *images.Images, o *objects.Objects, p *ports.Ports) *Creator {
+	return &Creator{
+		Host: o.Host, Cards: c, Images: i, Networks: o.Networks, Objects: o, Ports: p,
+		pinning: make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
+	}
+}

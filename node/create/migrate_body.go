@@ -1,0 +1,109 @@
+package create
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/host"
+	"ddocker/node/images"
+	"ddocker/protocol"
+)
+
+// ArrivalBody returns the body that makes the inspected container anew for a migration that has switched, without its grant.
+func ArrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
+	body, err := engine.Rebuild(inspection, "", p.Source() == p.Node)
+	if err == nil {
+		body, err = WithoutFilesLabel(body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var top, h host.Object
+	var labels map[string]string
+	var env []string
+	var was struct {
+		Config     struct{ Hostname string }
+		HostConfig struct {
+			Runtime, UTSMode, NetworkMode         string
+			Memory, MemorySwap, MemoryReservation int64
+			ShmSize                               int64
+		}
+	}
+	if err := errors.Join(json.Unmarshal(inspection, &was), json.Unmarshal(body, &top)); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(top.Get("HostConfig", &h), top.Get("Labels", &labels), top.Get("Env", &env)); err != nil {
+		return nil, err
+	}
+	switch {
+	case p.Source() == p.Node, was.HostConfig.UTSMode == "host":
+	case was.HostConfig.NetworkMode == "host": // it has got the name of its old host
+		top.Remove("Hostname")
+	default:
+		top.Set("Hostname", was.Config.Hostname) // programs write it into their files
+	}
+	before, had := &p.Migration.Other, &was.HostConfig
+	if had.Runtime == "runc" || engine.ByNVIDIA(had.Runtime) { // the old host has chosen it
+		h.Remove("Runtime")
+	}
+	if len(before.Place.GPUs) > 0 {
+		top.Set("Env", slices.DeleteFunc(env, images.IsVisibleDevices))
+	}
+	if before.Request.MilliCPU != p.Request.MilliCPU || !before.Request.Cores.Equal(p.Request.Cores) {
+		for _, quota := range []string{"NanoCpus", "CpuQuota", "CpuPeriod"} {
+			h.Remove(quota)
+		}
+	}
+	if memory := p.Request.Memory; memory != before.Request.Memory {
+		h.Set("Memory", memory)
+		if had.ShmSize == engine.SizeSharedMemory(had.Memory) { // otherwise the user or the engine has chosen it
+			h.Set("ShmSize", engine.SizeSharedMemory(memory))
+		}
+		h.Set("MemorySwap", resizeSwap(had.Memory, had.MemorySwap, memory))
+		if memory > 0 {
+			h.Set("MemoryReservation", min(had.MemoryReservation, memory))
+		}
+	}
+	if p.Type != before.Type {
+		if labels[protocol.LabelType] = p.Type; p.Type == "" {
+			delete(labels, protocol.LabelType)
+		}
+	}
+	top.Set("Labels", labels)
+	top.Set("HostConfig", h)
+	return json.Marshal(top)
+}
+
+// resizeSwap returns the limit on memory and swap together for another limit on memory. 0 leaves it to the engine, which
+// allows as much swap as memory.
+func resizeSwap(memory, both, now int64) int64 {
+	switch {
+	case both < 0:
+		return both
+	case now == 0, both == 0, both == 2*memory:
+		return 0
+	}
+	return now + both - memory
+}
+
+// WithoutFilesLabel returns the body with an empty LabelFiles. Otherwise the container would inherit
+// the label from its image, and hand it on to images that users commit.
+func WithoutFilesLabel(body []byte) ([]byte, error) {
+	var top host.Object
+	labels := map[string]string{}
+	if err := json.Unmarshal(body, &top); err != nil {
+		return nil, err
+	}
+	if err := top.Get("Labels", &labels); err != nil {
+		return nil, err
+	}
+	if labels == nil {
+		labels = map[string]string{}
+	}
+	labels[engine.LabelFiles] = ""
+	top.Set("Labels", labels)
+	return json.Marshal(top)
+}

@@ -1,0 +1,91 @@
+package create
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/cards"
+	"ddocker/node/host"
+)
+
+// A container asks for its cards in the way that worked when it was made. Before each start the holder decides
+// whether that way still gives it exactly these cards. If not, the container is made anew, or is not started.
+
+// judgeSupply reports whether a container must be made anew to get its cards. Refusal says why it cannot get them at all.
+func judgeSupply(has engine.Fixed, s cards.Supply) (anew bool, refusal string) {
+	reads, other := has.ReadsCDI || s.Way.ReadsCDI(), has.Way != s.Way && (has.Way != engine.ByRuntime || s.Way != engine.ByRuntimeCDI)
+	switch {
+	case s.Withheld != "":
+		return false, s.Withheld
+	case s.Untrusted != "" && (s.Way.ReadsCDI() || readsCDI(has.Runtime) || reads && s.Way == engine.NoWay):
+		return false, s.Untrusted
+	case s.Way == engine.NoWay:
+		return false, ""
+	case has.Way.ReadsCDI() && !s.Way.ReadsCDI() && !s.Described:
+		return true, ""
+	}
+	// Most failed starts are mistakes of users. Trials cover aliases, and the hook and specification of plain requests.
+	untried := has.Way != engine.ByAlias && (has.Way != engine.ByRequest || s.Way != engine.ByHook)
+	return other && (reads && cmp.Or(s.Untrusted, s.AliasFault) != "" || has.Failure != "" && untried), ""
+}
+
+// readsCDI reports whether a runtime is NVIDIA's in the mode cdi by its name, as nvidia-cdi is.
+func readsCDI(runtime string) bool {
+	return engine.ByNVIDIA(runtime) && strings.Contains(runtime, "cdi")
+}
+
+// CheckSupply is judgeSupply for the present state of the host. It makes a trial first where a failed start could not
+// be undone, or where a fault is known and may have been mended. Its error is a refusal with the code Busy.
+func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Fixed) (anew bool, err error) {
+	if len(p.Grant.GPUs) == 0 {
+		return false, nil
+	}
+	first := has.Started == "" && (!p.Called() || has.Attended && p.Job == nil) // otherwise it can stand in line again
+	if first || has.AutoRemove || has.Failure != "" || n.Cards.SupplyOf(p.Grant.GPUs).Withheld != "" {
+		n.Cards.Verify(n.Life, cards.TrialHolds)
+	} else {
+		n.Cards.Verify(n.Life, cards.AnyAge)
+	}
+	anew, refusal := judgeSupply(has, n.Cards.SupplyOf(p.Grant.GPUs))
+	if refusal != "" {
+		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
+	}
+	return anew, nil
+}
+
+// LacksSupply reports whether the host, and not the container, may be why its start has failed.
+func (n *Creator) LacksSupply(p *ledger.Placement) bool {
+	if len(p.Grant.GPUs) == 0 {
+		return false
+	}
+	has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
+	if err != nil {
+		return false
+	}
+	anew, err := n.CheckSupply(p, has)
+	return anew || err != nil
+}
+
+// MustStopFirst reports whether a running container gets its cards at a restart only if it is made anew, for which
+// it must have stopped. After an error it would not get them at all, and should be left running.
+func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
+	p := n.PlacementOf(container)
+	if p == nil || len(p.Grant.GPUs) == 0 {
+		return false, nil
+	}
+	has, err := n.Cfg.Engine.Fixed(ctx, container)
+	if engine.IsNotFound(err) || err == nil && !has.Running {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	anew, err := n.CheckSupply(p, has)
+	if anew && has.AutoRemove { // a stop would remove it
+		s := n.Cards.SupplyOf(p.Grant.GPUs)
+		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
+	}
+	return anew, err
+}

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/backups"
+	"ddocker/node/runner"
+)
+
+// sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. It also
+// renews the ballast, and verifies backups. The ledger must have been read.
+func (n *Node) sweepFiles(ctx context.Context) {
+	var stages []string // listed first: a stage is made after its migration is in the ledger
+	var err error
+	if n.Cfg.Files != nil {
+		if err := n.Cfg.Files.KeepBallast(ctx); err != nil {
+			n.Log.Debug("no room held on the engine's disk", "err", err)
+		}
+		stages, err = n.Cfg.Files.Stages()
+		n.InBackground("verify backups", n.Backups.VerifyCopies)
+	}
+	n.Backups.AdoptCopies(stages)
+	var kept []string // placements with a backup here, and those from which its copies were made
+	needed, arriving := map[string]bool{}, false
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range l.Migrating() {
+			needed[runner.StageName(p.Migration.ID)], arriving = true, arriving || p.Target() == n.Cfg.ID
+		}
+		for _, stage := range backups.NeededStages(l, n.Cfg.ID) {
+			placement, _ := ledger.StagedPlacement(stage)
+			kept = append(kept, placement)
+		}
+		for _, p := range l.KeptOn(n.Cfg.ID) {
+			kept = append(kept, p.ID)
+		}
+		for _, r := range l.Remnants(n.Cfg.ID) {
+			needed[runner.StageName(r.Migration)] = r.Container == ""
+		}
+	})
+	for _, stage := range stages {
+		if strings.HasPrefix(stage, runner.MigrationStages) && !needed[stage] {
+			n.InBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage) })
+		}
+	}
+	if err == nil && !arriving { // the image of an arrival has no container yet
+		err = n.Cfg.Engine.SweepFiles(ctx, kept...)
+	}
+	if err != nil {
+		n.Log.Debug("files of removed containers not removed yet", "err", err)
+	}
+}

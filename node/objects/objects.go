@@ -1,0 +1,36 @@
+// Package objects makes this host's engine have the cluster's networks and volumes, and tells the ledger what the engine has
+// lost or has again.
+package objects
+
+import (
+	"sync/atomic"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/host"
+	"ddocker/node/networks"
+)
+
+// Objects does this host's work on networks and volumes.
+type Objects struct {
+	*host.Host
+	Networks *networks.Networks
+
+	// Furnishing is held while networks and volumes of the cluster are created or removed. It guards nameless.
+	Furnishing host.Mutex
+	nameless   nameless
+
+	// inventoried says that this life of the agent has compared the ledger with an inventory of the engine, and
+	// has seen no reason since to do it again.
+	inventoried atomic.Bool
+
+	// networkMismatches has the placements that name other networks than their containers are on, by ID. Like
+	// imagesListed, it belongs to the loop that reconciles.
+	networkMismatches map[string]host.Mismatch
+	// imagesListed is the engine's storage when its images were last listed: see [Objects.SettleLostImages].
+	imagesListed ledger.Storage
+}
+
+// New returns the Objects of a host.
+func New(h *host.Host, n *networks.Networks) *Objects {
+	return &Objects{Host: h, Networks: n, Furnishing: make(host.Mutex, 1)}
+}

@@ -1,0 +1,161 @@
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/create"
+	"ddocker/node/host"
+	"ddocker/sched"
+)
+
+// A resting container may run before the ledger knows it: its host heard no leader, or it was started with
+// plain docker. The ledger may give its cards away meanwhile, so the host itself keeps others off them.
+
+// wakeAlone permits a start while there is no leader, if the cards that the container was made with, and
+// enough cores, are free as far as this host knows: nothing can be made on this host without it. It
+// returns err if not. The next reconciliation tells the ledger.
+func (n *Runners) wakeAlone(p *ledger.Placement, err error) error {
+	var grant *sched.Grant
+	var free bool
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		grant, _, free = l.Regain(p)
+		free = free && l.CheckHardLimit(p, p.Node, grant) == nil
+	})
+	if !free || p.Waits() {
+		return err
+	}
+	has, unknown := n.Cfg.Engine.Fixed(n.Life, p.Container)
+	if unknown != nil || !hasCards(has, grant) || create.HasOthersAlias(has, p) {
+		return err
+	}
+	if !has.Running {
+		granted := *p
+		granted.Grant = *grant
+		if anew, refusal := n.Creator.CheckSupply(&granted, has); anew || refusal != nil || engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(grant.GPUs)) {
+			return cmp.Or(refusal, err) // no container is made anew without the ledger
+		}
+	}
+	if n.isUsed(grant, p.Container) || !n.takeAlone(p, grant) {
+		return err
+	}
+	if has.Alias != "" {
+		if err := n.Creator.PointAlias(has.Alias, grant.GPUs); err != nil {
+			return err
+		}
+	}
+	if !grant.Shares() {
+		if err := n.Creator.SetCores(p.Container, grant.Cores.List()); err != nil {
+			return err
+		}
+	}
+	n.Log.Warn("container starts without an answer of the cluster", "container", p.Name, "err", err)
+	n.Kick()
+	return nil
+}
+
+// isUsed reports whether another running container than this one has any of the grant's cards or cores, or may
+// have. This replica may be too old to know that container.
+func (n *Runners) isUsed(g *sched.Grant, but string) bool {
+	list, err := n.Cfg.Engine.Containers(n.Life)
+	return err != nil || slices.ContainsFunc(list, func(c engine.Container) bool {
+		return c.Running && c.ID != but && collides(&c, n.PlacementOf(c.ID), g)
+	})
+}
+
+// collides reports whether a container has cards or cores of the grant for itself. P is its placement, if known.
+func collides(c *engine.Container, p *ledger.Placement, g *sched.Grant) bool {
+	return overlap(c.GPUs, g.GPUs) || (p == nil || !p.Place().Shares()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
+}
+
+// takeAlone notes what a container gets without the ledger. It returns false if another one has got some of
+// it in the same way.
+func (n *Runners) takeAlone(p *ledger.Placement, g *sched.Grant) bool {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	for id, other := range n.alone {
+		if id != p.ID && (other.Cores.Intersects(g.Cores) || overlap(other.GPUs, g.GPUs)) {
+			return false
+		}
+	}
+	n.alone[p.ID] = g
+	return true
+}
+
+func (n *Runners) forgetAlone(p *ledger.Placement) {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	delete(n.alone, p.ID)
+}
+
+// adopt gives a resting container that runs its place in the ledger, if that can be the cards that it uses.
+func (n *Runners) adopt(p *ledger.Placement) error {
+	has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
+	if err != nil || !has.Running {
+		return err
+	}
+	taken := errors.New("its GPUs belong to another container")
+	var grant *sched.Grant
+	if n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, _ = l.Regain(p) }); grant != nil && !hasCards(has, grant) {
+		return taken
+	}
+	if grant != nil && p.Restart != "" && has.Restart == "" { // with its place, the ledger forgets the policy
+		if err := n.setRestart(p.Container, p.Restart); err != nil {
+			return err
+		}
+	}
+	now, err := n.regain(p, true)
+	if err != nil {
+		return err
+	}
+	if !hasCards(has, &now.Grant) {
+		return errors.Join(taken, n.giveBack(now, p.Restart, nil))
+	}
+	_, err = n.equip(now) // it may have other cores
+	return err
+}
+
+// checkUnused refuses a start if another container of the cluster runs on one of the placement's cards or cores,
+// or is about to.
+func (n *Runners) checkUnused(p *ledger.Placement) error {
+	if len(p.Grant.GPUs) == 0 && p.Grant.Shares() {
+		return nil
+	}
+	others := map[string]*ledger.Placement{}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, other := range l.Placed(n.Cfg.ID) {
+			if other.ID != p.ID && (other.Rests() || !other.Woke.IsZero()) { // all others run on what they were granted
+				others[other.Container] = other
+			}
+		}
+	})
+	if len(others) == 0 {
+		return nil
+	}
+	n.Mu.Lock()
+	alone, starting := maps.Clone(n.alone), maps.Clone(n.locked)
+	n.Mu.Unlock()
+	read := n.Cfg.Engine.Running
+	if len(alone) > 0 {
+		read = n.Cfg.Engine.Containers
+	}
+	list, err := read(n.Life)
+	n.Cfg.Log.View(func(l *ledger.Ledger) { host.Relabel(l, list) })
+	for _, c := range list {
+		runs := c.Running || alone[c.Placement] != nil && starting[c.ID] != nil
+		if other := others[c.ID]; other != nil && runs && collides(&c, other, &p.Grant) {
+			n.Kick() // adopts it as soon as there is a place
+			return host.Busy("a GPU or core of container %s on host %s is in use by a container that was started without the cluster: see \"ddocker ps\", and try again", p.Name, n.Cfg.Name)
+		}
+	}
+	return err
+}
+
+// overlap reports whether two lists have a card in common.
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(uuid string) bool { return slices.Contains(b, uuid) })
+}

@@ -1,0 +1,244 @@
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/node/create"
+	"ddocker/node/host"
+)
+
+// The target's part of a migration: it copies the files to a stage, and makes the new container with them.
+
+const (
+	// maxPasses is how often the files of a running container are copied at most before it is stopped.
+	maxPasses = 5
+	// shortPass is the time of a pass after which another one would gain nothing.
+	shortPass = 2 * time.Second
+)
+
+// copyMost brings the image and the files while the container may run, until what changes meanwhile is little or gets no less.
+func (n *Runners) copyMost(p *ledger.Placement, m *migration) error {
+	n.Cfg.Crash.At(crash.MigrateBegun)
+	from := files.Source{Node: p.Node, Container: p.Container}
+	if err := n.checkVolumesAbsent(p); err != nil {
+		return err
+	}
+	size, err := n.Cfg.Files.Measure(m.ctx, from, host.PartsOf(p.Migration))
+	if err != nil {
+		return err
+	}
+	if len(size.Mounts) > 0 { // it was mounted after the move was planned
+		return host.Final(fmt.Errorf("its host has mounted a file system at %s, whose files would stay behind", size.Mounts[0]))
+	}
+	m.expected.Store(size.Bytes())
+	described, err := n.Cfg.Files.Describe(m.ctx, from)
+	if err != nil {
+		return err
+	}
+	if err := n.checkMounts(p, described.Inspection); err != nil {
+		return err
+	}
+	for _, id := range append([]string{described.Image}, p.Mounted...) {
+		if _, err := n.Images.ProvideFrom(m.ctx, p, id, from.Node); err != nil {
+			return err
+		}
+	}
+	if err := n.Cfg.Files.CheckRoom(m.ctx, StageName(m.id), size); err != nil {
+		return err
+	}
+	last := int64(-1)
+	for range maxPasses {
+		began := time.Now()
+		sent, err := n.pull(p, m, false)
+		if err != nil {
+			return err
+		}
+		if sent == 0 || time.Since(began) < shortPass || last >= 0 && sent > last/2 {
+			break
+		}
+		last = sent
+	}
+	if err := n.checkOpen(p); err != nil {
+		return host.Final(err)
+	}
+	n.Cfg.Crash.At(crash.MigrateCopied)
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationCopied})
+}
+
+// pull is one pass over the files of a placement that is still its source's.
+func (n *Runners) pull(p *ledger.Placement, m *migration, final bool) (sent int64, err error) {
+	if refusal := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseGivenAnonymous(p) }); refusal != nil {
+		return 0, host.Final(refusal)
+	}
+	before := m.received.Load()
+	pulled, err := n.Cfg.Files.Pull(m.ctx, files.Pull{
+		Stage: StageName(m.id), From: files.Source{Node: p.Node, Container: p.Container}, Parts: host.PartsOf(p.Migration), Final: final,
+		Report: func(bytes int64) { m.received.Store(before + bytes) },
+	})
+	return pulled.Bytes, err
+}
+
+// checkVolumesAbsent returns an error if this engine has a volume with the name of one that travels. It would be overwritten.
+func (n *Runners) checkVolumesAbsent(p *ledger.Placement) error {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnant(p.ID, n.Cfg.ID) }) {
+		return fmt.Errorf("host %s has not removed yet what an earlier move has left there", n.Cfg.Name)
+	}
+	if certain, err := n.Objects.CheckNoNamesakes(p.Migration.Volumes); err != nil || !certain {
+		return cmp.Or(err, fmt.Errorf("host %s cannot tell which volumes it has", n.Cfg.Name))
+	}
+	return nil
+}
+
+// checkMounts returns an error if the inspected container could not have its mounts here. That is asked before anything is copied.
+func (n *Runners) checkMounts(p *ledger.Placement, inspection []byte) error {
+	body, err := engine.Rebuild(inspection, "", false)
+	if err == nil {
+		_, err = n.admit(p, body)
+	}
+	if isHopeless(err) {
+		return host.Final(err)
+	}
+	return err
+}
+
+// checkOpen returns an error if this host could not start the container now. That is asked before the container is stopped.
+func (n *Runners) checkOpen(p *ledger.Placement) error {
+	to := &p.Migration.Other
+	if why := n.Creator.Unenforced(&to.Place); why != "" {
+		return fmt.Errorf("host %s: %s", n.Cfg.Name, why)
+	}
+	if !to.Holds || len(to.Place.GPUs) == 0 {
+		return nil
+	}
+	n.Cards.Verify(n.Life, 0)
+	if why := n.Cards.Unusable(to.Place.GPUs); why != nil {
+		return ledger.Refuse(ledger.Conflict, why)
+	}
+	return nil
+}
+
+// copyRest completes the stage, and takes the placement over.
+func (n *Runners) copyRest(p *ledger.Placement, m *migration) error {
+	if _, err := n.pull(p, m, true); err != nil {
+		return err
+	}
+	if err := n.checkVolumesAbsent(p); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.MigrateComplete)
+	m.switched = true
+	return n.proceed(p, ledger.Proceed{To: ledger.MigrationSwitched})
+}
+
+// makeArrival makes the new container with the files of the stage, and confirms it. It tries once: after a failure the
+// container is better off on its source.
+func (n *Runners) makeArrival(p *ledger.Placement, m *migration) error {
+	old := &stagedContainer{n, p, m}
+	if m.installed != "" {
+		return old.confirm(m.installed)
+	}
+	if !m.switched {
+		return host.Final(fmt.Errorf("host %s was interrupted while it made the new container", n.Cfg.Name))
+	}
+	m.switched = false
+	n.Cfg.Crash.At(crash.MigrateSwitched)
+	_, err := n.makeAnew(p, old, crash.MigrateMade)
+	if err != nil && m.installed == "" {
+		return host.Final(fmt.Errorf("host %s: %w", n.Cfg.Name, err))
+	}
+	return err // only the leader's answer is missing
+}
+
+// stagedContainer is a predecessor whose files are in a stage on this host. What is left of it, or of the new container after
+// a failure, becomes a remnant when the migration ends.
+type stagedContainer struct {
+	n *Runners
+	p *ledger.Placement
+	m *migration
+}
+
+func (old *stagedContainer) giveFiles(id string) error {
+	if err := old.n.Cfg.Files.Install(old.n.Life, stageOf(old.p), id); err != nil {
+		return err
+	}
+	old.m.installed = id
+	old.n.Cfg.Crash.At(crash.MigrateInstalled)
+	return nil
+}
+
+func (old *stagedContainer) confirm(id string) error {
+	return old.n.proceed(old.p, ledger.Proceed{To: ledger.MigrationArrived, Container: id})
+}
+
+func (*stagedContainer) stay(_ string, failure error) error { return failure }
+
+func (*stagedContainer) leave(string) error { return nil }
+
+func (old *stagedContainer) prepare() ([]byte, error) {
+	n, p, m := old.n, old.p, old.m
+	described, err := n.Cfg.Files.Staged(stageOf(p))
+	if err != nil {
+		return nil, err
+	}
+	if err := n.keepOtherCopy(m.ctx, p); err != nil {
+		return nil, err
+	}
+	image, err := n.Images.ProvideFrom(m.ctx, p, described.Image, p.Source())
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Objects.Furnish(p); err != nil {
+		return nil, err
+	}
+	if err := n.Networks.Join(n.Life, p.ID); err != nil && !p.Apart {
+		return nil, err
+	}
+	if taken := n.Ports.BusyPorts(p); taken != "" && p.Source() != n.Cfg.ID {
+		return nil, fmt.Errorf("port %s is in use by a process of the host", taken)
+	}
+	body, err := create.ArrivalBody(described.Inspection, p)
+	if err == nil && p.IsReviving() {
+		body, err = engine.ReplaceVolumes(body, p.Migration.Revival.Renamed, p.Volumes)
+	}
+	if err == nil && p.IsReviving() { // its networks may have been recreated; CompleteBody writes the present addresses
+		body, err = engine.DropAddresses(body, p.Migration.Revival.Before.Placement.ChosenAddresses())
+	}
+	if err == nil {
+		body, err = n.admit(p, body)
+	}
+	if err == nil && p.Source() != n.Cfg.ID { // after a failure it releases the placement, which then goes back
+		body, err = n.Creator.ProvideMounted(p, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, shared, cards := n.Creator.Granted(p.ID)
+	as := *p // a container that rests is made with what it may get
+	as.Grant = *p.Place()
+	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, image, body, cards), image)
+}
+
+// finishMigration lets the old container go, if the new one is still there now that the ledger protects it.
+func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
+	n.Cfg.Crash.At(crash.MigrateArrived)
+	_, err := n.Cfg.Engine.Origin(n.Life, p.Container)
+	if engine.IsNotFound(err) {
+		return errors.Join(err, n.ReleaseAbsent(n.Life, p.Container))
+	}
+	if err != nil {
+		return err
+	}
+	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationDone}); err != nil {
+		return err
+	}
+	n.Log.Info("container has arrived", "container", p.Name, "from", n.HostName(p.Source()), "bytes", m.received.Load())
+	n.Cfg.Crash.At(crash.MigrateDone)
+	return nil
+}

@@ -1,0 +1,83 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/node/host"
+)
+
+// revive makes the container of a placement from its backup on this host. Like makeArrival, it tries once.
+func (n *Runners) revive(p *ledger.Placement, m *migration) error {
+	m.switched = !m.tried && !n.hasUnconfirmed(p)
+	m.tried = true
+	return n.makeArrival(p, m)
+}
+
+// keepOtherCopy separates the copy that a restore does not take from the one that it does.
+func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
+	if !p.IsReviving() || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+		return nil
+	}
+	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
+		return fmt.Errorf("keep the backup's other copy (make room, or give that copy up with --discard-other-copy): %w", err)
+	}
+	return nil
+}
+
+// Shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
+func (n *Runners) Shelve(d ledger.Displaced) error {
+	defer n.Kick() // enlists it, or tries again
+	if err := n.lockContainer(n.Life, d.Container); err != nil {
+		return err
+	}
+	defer n.unlockContainer(d.Container)
+	if err := n.ReadLedger(); err != nil {
+		return err
+	}
+	due, owner, name := false, "", n.NameWithHost(d.Name)
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		now := l.DisplacedAs(d.Container)
+		due, owner = now != nil && now.Shelved.IsZero(), l.OutsiderOwners()[d.Container]
+	})
+	has, err := n.Cfg.Engine.Fixed(n.Life, d.Container)
+	if err != nil || !due {
+		return err
+	}
+	if has.Restart != "" { // it is stopped also if this fails: its copy runs
+		err = n.withRoom(func() error { return n.setRestart(d.Container, "") })
+	}
+	n.Cfg.Crash.At(crash.ShelveFound)
+	if has.Running || has.Restart != "" { // its policy may have started it since
+		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(n.allowanceOf(owner), &has)))
+	}
+	if err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.ShelveStopped)
+	if name, err = n.renameDisplaced(d.Container, name); err != nil {
+		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
+	}
+	n.Cfg.Crash.At(crash.ShelveRenamed)
+	n.Log.Warn("a container is back whose copy was started elsewhere: it stays, stopped and renamed", "container", name)
+	_, err = n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}})
+	return err
+}
+
+// renameDisplaced gives a container the name, or a longer one if that is taken, and returns it.
+func (n *Runners) renameDisplaced(container, name string) (string, error) {
+	made, err := n.Cfg.Engine.Origin(n.Life, container)
+	if err != nil {
+		return "", err
+	}
+	if made.Name == name || made.Name == host.SpareName(name, container) {
+		return made.Name, nil
+	}
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
+		name = host.SpareName(name, container)
+	}
+	return name, n.withRoom(func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
+}

@@ -1,0 +1,183 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/host"
+	"ddocker/sched"
+	"ddocker/trust/identity"
+)
+
+// This host gives each of its strays a placement: see [ledger.Enlist]. While the ledger cannot take one, the host itself keeps
+// the stray off what others hold.
+
+// isStray reports whether a container without a placement was made by the cluster, and has an owner.
+func (n *Runners) isStray(ctx context.Context, container string) (bool, error) {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.OutsiderOwners()[container] }) == "" {
+		return false, nil
+	}
+	return n.Cfg.Engine.IsMadeByCluster(ctx, container)
+}
+
+// SettleStrays gives placements to the strays among the outsiders, and returns the outsiders that remain. Of those, a stopped
+// stray holds nothing. The error is no reason to stop a reconciliation.
+func (n *Runners) SettleStrays(ctx context.Context, outsiders []engine.Container) (left []engine.Container, failed error) {
+	for _, c := range outsiders {
+		stray, err := n.isStray(ctx, c.ID)
+		if stray && n.mayEnlist(c.ID) {
+			if err = n.enlist(c.ID); err == nil {
+				continue
+			}
+		}
+		if stray && !c.Running {
+			c.Fresh, c.Cores, c.NanoCPUs, c.Memory, c.Ports = false, nil, 0, 0, nil
+		}
+		left, failed = append(left, c), errors.Join(failed, err)
+	}
+	return left, failed
+}
+
+func (n *Runners) mayEnlist(container string) bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayEnlist(container) })
+}
+
+// enlist gives a stray its placement.
+func (n *Runners) enlist(container string) error {
+	c, err := n.describeStray(container)
+	if err != nil {
+		return err
+	}
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameHeld(c.Name) || c.Displaced && l.LostNamed(c.Name) != nil }) {
+		if c.Name, err = n.renameDisplaced(container, n.NameWithHost(c.Name)); err != nil {
+			return err
+		}
+	}
+	if _, err = n.Record(ledger.Command{Enlist: c}); err != nil && n.PlacementOf(container) == nil {
+		return fmt.Errorf("give container %s a place on host %s: %w", c.Name, n.Cfg.Name, err)
+	}
+	n.Kick()
+	return nil
+}
+
+// describeStray returns the command that enlists a container as its engine has it.
+func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
+	c, err := n.container(container)
+	if err != nil {
+		return nil, err
+	}
+	has, err := n.Cfg.Engine.Fixed(n.Life, container)
+	if err != nil {
+		return nil, err
+	}
+	inspection, err := n.Cfg.Engine.Inspect(n.Life, container)
+	if err != nil {
+		return nil, err
+	}
+	makeup, err := engine.ReadMakeup(inspection)
+	if err != nil {
+		return nil, err
+	}
+	e := &ledger.Enlist{Node: n.Cfg.ID, Image: c.Image, AutoRemove: has.AutoRemove, Volumes: slices.Compact(slices.Sorted(maps.Values(makeup.Volumes)))}
+	e.Placement, e.Container, e.Name, e.Running = identity.NewID(), c.ID, c.Name, c.Running
+	e.Successor = c.Placement
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		successor := host.PlacementOrLost(l, c.Placement)
+		e.Request, e.Place = planStray(c, &has, successor)
+		if h := l.Host(n.Cfg.ID); h != nil {
+			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
+		}
+		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); !e.Displaced { // otherwise networks and project are the successor's
+			e.Networks = slices.DeleteFunc(c.Networks, func(name string) bool { return l.Object(ledger.Network, name) == nil })
+			e.Project = c.Labels["com.docker.compose.project"]
+		}
+	})
+	return e, nil
+}
+
+// planStray returns what a container asks for, and what it was made with. An engine does not show whether a container has its
+// cores to itself. If the successor, which may be nil, does not tell either, the container shares them: that takes none from others.
+func planStray(c *engine.Container, has *engine.Fixed, successor *ledger.Placement) (r sched.Request, place sched.Grant) {
+	r.Memory, r.MilliCPU = c.Memory, sched.Thousandths(c.NanoCPUs)
+	if r.MilliCPU == 0 && successor != nil && successor.Request.Pinned() > 0 {
+		r.MilliCPU = int64(len(c.Cores)) * sched.Core
+	}
+	place = sched.Grant{Memory: r.Memory, MilliCPU: r.MilliCPU}
+	if r.Pinned() > 0 {
+		place.Cores, place.MilliCPU = sched.CPUs(c.Cores...), 0
+	}
+	place.GPUs = slices.DeleteFunc(slices.Clone(has.GPUs), engine.CardFile.MatchString)
+	r.GPUs = make([]sched.GPUWish, len(place.GPUs))
+	for _, p := range has.Ports {
+		r.Ports = append(r.Ports, sched.PortWish{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
+		place.Ports = append(place.Ports, sched.Binding{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
+	}
+	return r, place
+}
+
+// readyStray prepares the start of a stray. It returns the placement, or nil if the stray may start without one.
+func (n *Runners) readyStray(container string) (*ledger.Placement, error) {
+	if err := n.ReadLedger(); err != nil {
+		return nil, fmt.Errorf("find out whether the container still has its place: %w", err)
+	}
+	if n.mayEnlist(container) {
+		if err := n.enlist(container); err != nil {
+			return nil, err
+		}
+	}
+	if p := n.PlacementOf(container); p != nil {
+		return p, nil
+	}
+	c, err := n.describeStray(container)
+	if err != nil || c.Running {
+		return nil, err
+	}
+	has, err := n.Cfg.Engine.Fixed(n.Life, container)
+	if err != nil {
+		return nil, err
+	}
+	var refusal *ledger.Refusal
+	var shared sched.CPUSet
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if refusal = l.RefuseStray(c); refusal == nil {
+			shared = l.Host(n.Cfg.ID).Shared()
+		}
+	})
+	if refusal != nil {
+		return nil, refusal
+	}
+	if p := n.Placement(has.Alias); p != nil && p.Node == n.Cfg.ID { // the alias means the successor's GPUs
+		return nil, n.refuseUnplaced(c.Name)
+	}
+	if has.Alias != "" {
+		err = n.Creator.PointAlias(has.Alias, c.Place.GPUs)
+	}
+	if err == nil && c.Place.Shares() && shared.Count() > 0 {
+		err = n.Creator.SetCores(container, shared.List())
+	}
+	return nil, err
+}
+
+// placeStray returns the placement of a container that may be a stray, or nil if it is none. A stray that cannot get a placement
+// is refused.
+func (n *Runners) placeStray(container string) (*ledger.Placement, error) {
+	stray, err := n.isStray(n.Life, container)
+	if stray && n.mayEnlist(container) {
+		err = n.enlist(container)
+	}
+	p := n.PlacementOf(container)
+	if stray && p == nil && err == nil {
+		err = n.refuseUnplaced(ledger.Short(container))
+	}
+	return p, err
+}
+
+// refuseUnplaced refuses what a stray can only do with a placement.
+func (n *Runners) refuseUnplaced(name string) error {
+	return host.Busy(`container %s has no place on host %s yet: try again in a moment, or when "ddocker nodes" shows that all hosts are upgraded`, name, n.Cfg.Name)
+}
