@@ -237,7 +237,9 @@ func (a *agent) buildNode() {
 		Leads:    a.Log.IsLeader,
 		Formers:  formerHosts{a},
 		Admit:    a.admit,
-		Start:    func(ctx context.Context, container string) error { return a.api.Containers.StartHere(ctx, container) },
+		AdmitStart: func(ctx context.Context, container string) (func(), error) {
+			return a.api.Containers.AdmitClusterStart(ctx, container)
+		},
 		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return a.api.Activities(ctx, node)
 		},

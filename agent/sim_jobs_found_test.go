@@ -130,9 +130,9 @@ func TestAContainerInLineDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T
 		h.start()
 		time.Sleep(20 * time.Second)
 		h.twin.SwapDisk(disk)
-		if _, done, err := h.inside().node.Ready(w.soon(), id); err == nil {
-			done()
-			t.Error("it may start without a place")
+		start := func(string) { t.Error("it may start without a place") }
+		if err := h.inside().node.StartContainer(w.soon(), id, func() error { return nil }, start); err == nil {
+			t.Error("its start is not refused")
 		}
 	})
 }

@@ -50,7 +50,7 @@ func TestAnAbortedMoveStartsTheContainerWithItsNameAndItsRestartPolicy(t *testin
 		nodetest.WantList(t, "while it is frozen", h.Has(), ledger.Short(p.Container)+".nb")
 		abort(h, p)
 		nodetest.WantList(t, "at its start", h.Has(), "nb")
-		if has, err := h.Docker.Fixed(h.W.Context(), p.Container); err != nil || has.Restart != "always" {
+		if has, err := h.Docker.Details(h.W.Context(), p.Container); err != nil || has.Restart != "always" {
 			t.Errorf("its policy is %q: %v", has.Restart, err)
 		}
 	})
@@ -84,18 +84,18 @@ func TestANewAgentReadsTheLedgerBeforeItRemovesAPausedContainer(t *testing.T) {
 		h.Rename(p.Container, "nb")
 		h.Replica = h.W.Log.Unread()
 		h.Live()
-		nodetest.WantRefusal(t, h.CheckUnpaused(p.Container), ledger.Conflict, "is restarting")
+		nodetest.WantRefusal(t, removeAsUser(h, p.Container), ledger.Conflict, "is restarting")
 	})
 }
 
 func TestTheSourceRecordsAStopThatHasMetAMove(t *testing.T) {
 	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
 		h.Replica.Cut(true)
-		if err := h.KeepStopped(p.Container); err == nil {
+		if err := stopAsUser(h, p.Container, nil); err == nil {
 			t.Error("it is acknowledged without a leader")
 		}
 		h.Replica.Cut(false)
-		if err := h.KeepStopped(p.Container); err != nil || !h.W.Placement(p.ID).Migration.Halted {
+		if err := stopAsUser(h, p.Container, nil); err != nil || !h.W.Placement(p.ID).Migration.Halted {
 			t.Errorf("the move is %+v: %v", h.W.Placement(p.ID).Migration, err)
 		}
 	})
@@ -128,7 +128,7 @@ func TestAContainerIsFrozenOnAFullDisk(t *testing.T) {
 		index := w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: p.ID, Container: id, Candidates: []string{target.ID}}})
 		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: p.ID, Migration: index, Node: target.ID, To: ledger.MigrationCopied}})
 		w.Within(time.Minute, "it is stopped", func() bool { return w.Placement(p.ID).HasReached(ledger.MigrationStopped) })
-		if has, err := h.Docker.Fixed(w.Context(), id); err != nil || has.Running || has.Restart != "" {
+		if has, err := h.Docker.Details(w.Context(), id); err != nil || has.Running || has.Restart != "" {
 			t.Errorf("it is %+v: %v", has, err)
 		}
 	})

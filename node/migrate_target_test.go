@@ -87,7 +87,7 @@ func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 				c.trouble(h, f)
 				h.RunBackground()
 				p, old := h.Create("nb", sched.Request{Memory: 1 << 28})
-				before, err := h.Docker.Fixed(w.Context(), begun(h, old))
+				before, err := h.Docker.Details(w.Context(), begun(h, old))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -98,7 +98,7 @@ func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 				if p.Migrated == nil || !strings.Contains(p.Migrated.Why, c.why) || (p.Container == old) != (c.why != "") || (p.Grant.Memory == 1<<28) != (c.why != "") {
 					t.Fatalf("it is %+v after %+v", p, p.Migrated)
 				}
-				if now, err := h.Docker.Fixed(w.Context(), p.Container); err != nil || !now.Running || (now.Started != before.Started) != c.stops {
+				if now, err := h.Docker.Details(w.Context(), p.Container); err != nil || !now.Running || (now.Started != before.Started) != c.stops {
 					t.Errorf("it is %+v, %v; it was started at %s", now, err, before.Started)
 				}
 				nodetest.WantList(t, "the engine", h.Has(), "nb")

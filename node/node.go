@@ -67,8 +67,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Cards.Run(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
-	running.Go(func() { n.Runners.RestLoop(ctx) })
-	running.Go(func() { n.lineLoop(ctx) })
+	running.Go(func() { n.followLedger(ctx) })
 	running.Go(func() { n.Images.CopyLoop(ctx) })
 	running.Go(func() { n.Images.EvictLoop(ctx) })
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
@@ -89,6 +88,7 @@ func (n *Node) watch(ctx context.Context) {
 		n.Images.SetWatched(true)
 		n.Kick()
 		n.Networks.NoticeGap()
+		n.Runners.WakeWaiting()
 		if n.Cfg.Watching != nil {
 			n.Cfg.Watching()
 		}
@@ -103,22 +103,17 @@ func (n *Node) watch(ctx context.Context) {
 				n.Kick()
 			}
 			n.Runners.NoteEvent(e)
-			if e.Action == "start" || e.Action == "destroy" {
-				n.Creator.ForgetDevices(e.ID)
-			}
 			n.Networks.Notice(e)
 			switch {
 			case e.Kind != "container":
 			case e.Action == "destroy":
-				n.destroyed(e.ID)
-			case e.Action == "die":
-				n.Runners.WatchGangs()
-				n.Runners.RestSoon(e.ID)
-				n.Runners.LookForEnded()
-			case e.Action == "create":
-				n.Runners.LookForEnded()
-			case e.Action == "start" && n.Cfg.Started != nil:
-				n.Go(func() { n.Cfg.Started(n.Life, e.ID) })
+				n.Creator.ForgetDevices(e.ID)
+				n.Runners.NoteDestroyed(e.ID)
+			case e.Action == "start":
+				n.Creator.ForgetDevices(e.ID)
+				if n.Cfg.Started != nil {
+					n.Go(func() { n.Cfg.Started(n.Life, e.ID) })
+				}
 			}
 		})
 		n.Images.SetWatched(false)
@@ -132,19 +127,6 @@ func (n *Node) watch(ctx context.Context) {
 		}
 		n.Cards.RepeatTrial() // the last one may have met the engine as it ended, and a second restart has no event
 	}
-}
-
-// destroyed releases what a removed container held, so that its name is free at once. The removal
-// may come from docker run --rm, or from a user of this host.
-func (n *Node) destroyed(container string) {
-	n.Go(func() {
-		ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
-		defer cancel()
-		release := ledger.Release{Unasked: ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsLastCopies)}
-		if err := n.Runners.ReleaseContainer(ctx, container, release); err != nil {
-			n.Log.Debug("removed container not released yet", "container", container, "err", err)
-		}
-	})
 }
 
 // foreign reports whether the event may change what the ledger should know.
@@ -169,22 +151,13 @@ func (n *Node) foreign(e engine.Event) bool {
 // linePause is the shortest time between two looks at the ledger.
 const linePause = 10 * time.Millisecond
 
-func (n *Node) lineLoop(ctx context.Context) {
+// followLedger tells the parts of the node of each change of the ledger, until ctx ends.
+func (n *Node) followLedger(ctx context.Context) {
 	var left []string
-	var hadLine bool
 	for ctx.Err() == nil {
 		changed := n.Cfg.Changed()
 		hasLine := ledger.See(n.Cfg.Log, (*ledger.Ledger).HasLine)
-		if hasLine && !hadLine {
-			for container := range n.Runners.RecentDeaths() {
-				n.Runners.RestSoon(container)
-			}
-		}
-		hadLine = hasLine
-		n.Runners.StartAllCalled()
-		n.Runners.WatchGangs()
-		n.Runners.WatchPreemptions()
-		n.Runners.WatchMigrations()
+		n.Runners.FollowLedger()
 		n.Backups.WatchBackups()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {
 			if hasLine && !n.Leader.CallNext(ctx) {

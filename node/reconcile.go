@@ -13,7 +13,6 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/node/objects"
-	"ddocker/node/runner"
 )
 
 // reconcileLoop reconciles at the start, when something has happened and every minute, but at most
@@ -118,7 +117,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		})
 	})
 	for _, d := range displaced {
-		n.InBackground("shelve "+d.Container, func() error { return n.Runners.Shelve(d) })
+		n.Runners.NoteDisplaced(d.Container)
 	}
 	n.Mu.Lock()
 	open, fresh := n.Creator.PendingPlacements(placed, time.Now())
@@ -160,13 +159,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		return err
 	}
 	n.Runners.SettleLimits(placed, list)
-	n.Runners.SettleResting(placed, list)
+	n.Runners.Review(placed, list)
 	if n.Creator.SettleAliases(ctx, list) {
-		for _, c := range list {
-			if c.Alias != "" && !c.Running && !n.Runners.IsJob(c.ID) {
-				n.Go(func() { n.Runners.StartMissed(&c) })
-			}
-		}
+		n.Runners.RepeatStarts(list)
 	}
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
@@ -191,11 +186,8 @@ func (n *Node) madeInVain(l *ledger.Ledger, p *ledger.Placement, c *engine.Conta
 // logged, not returned.
 func (n *Node) carryOut(ctx context.Context, s Step) error {
 	n.Log.Info(s.why, "container", s.name, "placement", s.placement)
-	if s.Old != "" || s.Aside != "" {
-		err := n.Runners.EndRemake(ctx, s.Old, s.Aside, s.name)
-		if err != nil && !engine.IsNotFound(err) {
-			n.Log.Warn("a container that was made anew is not in order yet", "container", s.name, "err", err)
-		}
+	if s.Old != "" {
+		n.Runners.NoteLeftover(s.placement, s.Old)
 		return nil
 	}
 	if s.Remove != "" {
@@ -228,8 +220,8 @@ type Step struct {
 	Command         ledger.Command
 	Remove          string
 	// Old is a container that was made anew, or the unfinished new one. It is removed even if it was
-	// used: its files are in the other one. Aside is a container that gets its name back.
-	Old, Aside string
+	// used: its files are in the other one.
+	Old string
 }
 
 // Settle compares what the ledger placed on this node with the containers of its engine. It returns
@@ -244,7 +236,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		byID[p.ID] = p
 	}
 	found, labelled := map[string]bool{}, map[string]bool{}
-	aside := runner.AsideContainers(byID, list)
+	aside := asideContainers(byID, list)
 	for _, c := range list {
 		labelled[c.Placement] = true
 		p := byID[c.Placement]
@@ -254,8 +246,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		case second && (c.Name == host.AsideName(p, c.ID) || aside[p.ID] && c.Name == p.Name && c.Fresh):
 			steps = slices.Insert(steps, 0, Step{why: "removing what is left of making a container anew", name: c.Name, placement: p.ID, Old: c.ID})
 		case p != nil && p.Container == c.ID && aside[p.ID] && !open[p.ID]:
-			found[p.ID] = true
-			steps = append(steps, Step{why: "giving a container its name back", name: p.Name, placement: p.ID, Aside: c.ID})
+			found[p.ID] = true // its runner gives it its name back
 		case p != nil && host.Belongs(p, &c):
 			found[p.ID] = true
 			steps = append(steps, agree(p, &c, open[p.ID])...)
@@ -278,6 +269,17 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		})
 	}
 	return steps, outsiders
+}
+
+// asideContainers returns the placements whose containers have the names that they get while they are being replaced.
+func asideContainers(placed map[string]*ledger.Placement, list []engine.Container) map[string]bool {
+	aside := map[string]bool{}
+	for _, c := range list {
+		if p := placed[c.Placement]; p != nil && p.Container == c.ID && c.Name == host.AsideName(p, c.ID) {
+			aside[p.ID] = true
+		}
+	}
+	return aside
 }
 
 // released returns the placements that the steps release.
@@ -336,7 +338,7 @@ func (n *Node) leaveRenamed(open map[string]bool, placed []*ledger.Placement, li
 		}
 		names[p.ID] = this
 		name, there := called[p.Container]
-		if there && name != p.Name && now.Sub(this.since) < RenameGrace && !(runner.WasAborted(p) && name == host.AsideName(p, p.Container)) {
+		if there && name != p.Name && now.Sub(this.since) < RenameGrace && name != host.AsideName(p, p.Container) {
 			open[p.ID] = true
 		}
 	}

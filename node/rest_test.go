@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -32,13 +33,25 @@ func resting(t *testing.T, play func(h *nodetest.Host), uuids ...string) {
 }
 
 // begin starts a container as the cluster's API does, and returns the ID of the container that runs.
-func begin(h *nodetest.Host, id string) (string, error) {
-	now, done, err := h.Ready(h.W.Context(), id)
-	if err != nil {
-		return "", err
-	}
-	defer done()
-	return now, nodetest.Post(h.W.Context(), h.Docker, "/containers/"+now+"/start")
+func begin(h *nodetest.Host, id string) (now string, err error) {
+	refused := h.StartContainer(h.W.Context(), id, func() error { return nil }, func(id string) {
+		now, err = id, nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/start")
+	})
+	return now, cmp.Or(refused, err)
+}
+
+// stopAsUser stops a run of a container as the cluster's API does.
+func stopAsUser(h *nodetest.Host, id string, run *uint64) error {
+	_, err := h.StopContainer(h.W.Context(), id, run, false, func(id string) bool {
+		return nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/stop") == nil
+	})
+	return err
+}
+
+// removeAsUser removes a container without force, as the cluster's API does.
+func removeAsUser(h *nodetest.Host, id string) (err error) {
+	refused := h.RemoveContainer(h.W.Context(), id, false, func(id string) { err = h.Docker.Remove(h.W.Context(), id, false, false) })
+	return cmp.Or(refused, err)
 }
 
 func begun(h *nodetest.Host, id string) string {

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"context"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,10 +21,9 @@ func TestANewLifeOfTheAgentRepeatsNeitherSignalNorAudit(t *testing.T) {
 		h.W.Propose(ledger.Command{Configure: &s})
 		var signals, audits atomic.Int32
 		h.Twin.HandleTerm(func(enginetest.Term) { signals.Add(1) })
-		file := filepath.Join(h.W.TempDir(), "stops.json")
 		restart := func() {
 			h.Crash()
-			h.Cfg.StopsFile, h.Cfg.Preempted = file, func(*ledger.Placement) { audits.Add(1) }
+			h.Cfg.Preempted = func(*ledger.Placement) { audits.Add(1) }
 			h.Cfg.Activities = func(context.Context, string) (map[string]protocol.Activity, error) { return nil, nil }
 			h.RunBackground()
 		}

@@ -148,7 +148,9 @@ func (w *World) Add(name string) {
 		Started:  func(ctx context.Context, container string) { h.API.Containers.CheckStarted(ctx, container) },
 		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    meter.Notice,
-		Start:    func(ctx context.Context, container string) error { return h.API.Containers.StartHere(ctx, container) },
+		AdmitStart: func(ctx context.Context, container string) (func(), error) {
+			return h.API.Containers.AdmitClusterStart(ctx, container)
+		},
 		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return h.API.Activities(ctx, node)
 		},
@@ -156,8 +158,8 @@ func (w *World) Add(name string) {
 			return h.API.Local.AdmitCreate(ctx, p, body)
 		},
 		Leads:     func() bool { return name == "n1" && w.Led.Load() },
-		Preempted: func(*ledger.Placement) {},
-		Peers:     gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
+		Preempted: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
+		Peers: gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
 		Config: local.Config{

@@ -15,6 +15,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -42,14 +43,15 @@ func (a *Containers) NameMember(c *fleet.Call) string {
 // endSlack is how long a stop waits for the members beyond their grace. After that it asks the engine.
 const endSlack = 30 * time.Second
 
-// haltGang ends the round of a member's gang, or takes the gang out of the line. With wait it returns when the members
+// stopGang ends the round of a member's gang, or takes the gang out of the line. With wait it returns when the members
 // on hosts that answer have ended.
-func (a *Containers) haltGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
-	halt, patience := &ledger.Halt{Placement: p.ID, Kind: ledger.OutcomeStopped}, endSlack
+func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
+	var grace *int
+	patience := endSlack
 	if seconds, err := strconv.ParseInt(c.URL.Query().Get("t"), 10, 32); err == nil {
-		halt.Grace, patience = new(int(seconds)), patience+time.Duration(max(seconds, 0))*time.Second
+		grace, patience = new(int(seconds)), patience+time.Duration(max(seconds, 0))*time.Second
 	}
-	if _, err := a.Decide(c.Context(), ledger.Command{Halt: halt}); err != nil || !wait {
+	if _, err := a.RecordStop(c.Context(), p, grace); err != nil || !wait {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), patience)
@@ -58,10 +60,10 @@ func (a *Containers) haltGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 	return nil
 }
 
-// haltMember is halt for a member of a gang. The holders stop the members, so each gets one SIGTERM.
-func (a *Containers) haltMember(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
-	if err := a.haltGang(c, t.Placement, c.Row.Path != fleet.PathKill); err != nil {
-		a.haltUnrecorded(w, c, a.Refresh(t), err)
+// stopMember is stop for a member of a gang. The holders stop the members, so each gets one SIGTERM.
+func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	if err := a.stopGang(c, t.Placement, c.Row.Path != fleet.PathKill); err != nil {
+		a.stopUnrecorded(w, c, a.Refresh(t), err)
 		return
 	}
 	if t = a.Refresh(t); t.Placement.Rests() {
@@ -78,8 +80,7 @@ func (a *Containers) haltMember(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	if !ok {
 		return
 	}
-	answer := &wire.Recorder{Headers: http.Header{}}
-	if a.Send(answer, c, t.Node, t.Container); answer.Status >= http.StatusBadRequest && answer.Status != http.StatusConflict { // its holder was faster
+	if answer := a.askRun(c, t); answer.Status >= http.StatusBadRequest && answer.Status != http.StatusConflict { // its holder was faster
 		wire.FailWith(w, wire.ReadError(answer.Response(nil)))
 		return
 	}
@@ -96,7 +97,7 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 	}
 	t, due, err := a.TakeStart(c.Context(), t)
 	if err == nil && c.Row.Path != fleet.PathStart {
-		err, due = a.haltGang(c, t.Placement, true), false
+		err, due = a.stopGang(c, t.Placement, true), false
 	}
 	if t = a.Refresh(t); err == nil && !due && (t.Placement.State() == ledger.StateResting || t.Placement.Gang().Outcome != nil) {
 		t, err = a.JoinLine(c.Context(), t.Placement, ledger.StartArrived)
@@ -117,6 +118,19 @@ func (a *Containers) checkHostsOpen(p *ledger.Placement) (err error) {
 		}
 	})
 	return err
+}
+
+// AdmitClusterStart is the last step before the cluster starts a container of this host: see [local.Local.AdmitClusterStart].
+func (a *Containers) AdmitClusterStart(ctx context.Context, container string) (done func(), err error) {
+	a.writeHostfile(ctx, container)
+	if done, err = a.Local.AdmitClusterStart(ctx, container); err == nil {
+		return done, nil
+	}
+	answer := &wire.Recorder{Headers: http.Header{}}
+	if wire.FailWith(answer, err); answer.Status >= http.StatusBadGateway {
+		return nil, fmt.Errorf("%w: %w", engine.ErrUnanswered, err) // the next try may succeed
+	}
+	return nil, &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}
 }
 
 // writeHostfile copies the list of its mates into a container of this host, if it is a member of a gang.

@@ -258,21 +258,6 @@ func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uin
 	return err // a host that does not answer removes it when it is back
 }
 
-// StartHere starts a container of this host with all checks that belong to a start. A *ledger.Refusal
-// means that another try would fail as well.
-func (a *Containers) StartHere(ctx context.Context, container string) error {
-	a.writeHostfile(ctx, container)
-	answer, err := a.Request(ctx, wire.Post, a.Cfg.Self, "/containers/"+container+"/start", nil, nil)
-	if err != nil || answer.Status < http.StatusBadRequest {
-		return err
-	}
-	err = wire.ReadError(answer.Response(nil))
-	if answer.Status < http.StatusBadGateway {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}
-	}
-	return fmt.Errorf("%w: %w", engine.ErrUnanswered, err)
-}
-
 // confirmed reports whether the ledger has the container as the placement's. Until then, it still
 // takes the old container for the placement's.
 func (a *Containers) confirmed(ctx context.Context, placement, container string) (is bool) {

@@ -92,11 +92,35 @@ func (a *Fleet) LeaveLine(ctx context.Context, c *Call, t ledger.Target) (left b
 		case told && p.Called():
 			return false, nil
 		}
-		quit, err := a.change(ctx, ledger.Command{Rest: &ledger.Rest{Placement: t.Placement.ID, Quit: true, Stop: true}})
-		told, left = true, quit != nil
+		left, err = a.RecordStop(ctx, cmp.Or(p, t.Placement), nil)
+		told = true
 		return left, err
 	})
 	return left, err
+}
+
+// RecordStop records a user's stop of a placement's present run, and reports whether that has taken the container out of the
+// queue. Grace is as in [ledger.Stop].
+func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int) (left bool, err error) {
+	for {
+		stop := ledger.Stop{Placement: p.ID, Run: p.Run, Grace: grace}
+		result, index, err := a.Cfg.Log.Propose(ctx, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Command { return l.StopCommand(stop) }))
+		if ledger.ExceptRefusal(err) != nil {
+			return false, err
+		}
+		if err := a.Cfg.Log.Wait(ctx, index); err != nil {
+			return false, err
+		}
+		if err == nil {
+			return result.Placement != nil, nil
+		}
+		// The cluster has begun another run meanwhile, or this replica was behind. The user is still waiting, and means that run.
+		now := a.Refresh(targetOf(p)).Placement
+		if now.Run == p.Run || now.IsReviving() {
+			return false, err
+		}
+		p = now
+	}
 }
 
 // stopReturned records the stop of a lost container that is back, and counts as made outside until it is adopted.
@@ -105,7 +129,7 @@ func (a *Fleet) stopReturned(ctx context.Context, container string) (now *ledger
 	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).RememberedPlacements)
 	for i := range lost {
 		if p := &lost[i].Placement; p.Container == container && (p.HasTurn() || p.Job != nil && !p.Rests()) {
-			_, err = a.change(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
+			_, err = a.RecordStop(ctx, p, nil)
 		}
 	}
 	if err != nil {

@@ -34,14 +34,16 @@ type Node interface {
 	Removed(ctx context.Context, container string) error
 	// ReleaseAbsent is Removed for a container that the engine did not have. It may come back.
 	ReleaseAbsent(ctx context.Context, container string) error
-	// Ready prepares a container that is about to start: see node.Node.
-	Ready(ctx context.Context, container string) (id string, done func(), err error)
-	// FreePlaces frees the places of all containers that have ended. Stopped is told that a user has stopped a
-	// container. RecordEnd tells the cluster how a job has ended before it is removed.
+	// These call send in the turn of the container's runner, with the container's present ID: see package runner.
+	StartContainer(ctx context.Context, container string, admit func() error, send func(id string)) error
+	StopContainer(ctx context.Context, container string, run *uint64, kill bool, send func(id string) bool) (prevented bool, err error)
+	StopForRestart(ctx context.Context, container string, send func(id string)) error
+	SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error
+	RenameContainer(ctx context.Context, container string, send func(id string)) error
+	RemoveContainer(ctx context.Context, container string, force bool, send func(id string)) error
+	// FreePlaces frees the places of all containers that have ended.
 	FreePlaces(ctx context.Context)
-	Stopped(ctx context.Context, container string)
-	RecordEnd(ctx context.Context, container string) error
-	// MustStopFirst reports whether a container must stop before it is made ready for a restart: see node.Node.
+	// MustStopFirst reports whether a container must stop before it is made ready for a restart.
 	MustStopFirst(ctx context.Context, container string) (bool, error)
 	// Update changes the limits of a container.
 	Update(ctx context.Context, container, version string, body []byte) (status int, reply []byte, err error)
@@ -55,12 +57,6 @@ type Node interface {
 	RemoveMoved(ctx context.Context, container string) (what string, err error)
 	// CheckUnfrozen returns an error if a container must not be started or changed, because its files are travelling.
 	CheckUnfrozen(container string) error
-	// CheckUnpaused is that for a removal without force, which must also spare a container that a move will start again.
-	CheckUnpaused(container string) error
-	// KeepStopped sees to it that no move starts a container that a user has just stopped.
-	KeepStopped(container string) error
-	// CheckUnmoved returns an error if a move has replaced the container.
-	CheckUnmoved(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.

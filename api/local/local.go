@@ -18,14 +18,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/docker/docker/api/types/versions"
 	"golang.org/x/sync/singleflight"
 
 	"ddocker/api/wire"
 	"ddocker/api/wish"
-	"ddocker/internal/crash"
 	"ddocker/machine/engine/inside"
 	"ddocker/machine/gpu"
 )
@@ -109,18 +107,11 @@ func New(cfg Config) *Local {
 	return l
 }
 
-// startPath matches the routes that start a container.
-var startPath = regexp.MustCompile(`^/containers/([^/]+)/(start|restart)$`)
-
 // archivePath matches the routes that copy files into and out of a container.
 var archivePath = regexp.MustCompile(`^/containers/([^/]+)/archive$`)
 
 // updatePath matches the route that changes a container's limits.
 var updatePath = regexp.MustCompile(`^/containers/([^/]+)/update$`)
-
-// PathReady makes a container ready that was called from the line, and returns the ID of the container
-// that will run.
-const PathReady = "/ddocker/local/ready"
 
 // PathHas asks a node which devices and network interfaces of a list its machine lacks, and which plugins of
 // another list it has.
@@ -183,7 +174,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.serveTrace(w, r)
 		return
 	case PathFree:
-		l.freePlaces(r.Context())
+		l.Cfg.Node.FreePlaces(r.Context())
 		w.WriteHeader(http.StatusNoContent)
 		return
 	case PathProgress:
@@ -206,6 +197,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch {
+	case l.serveLife(w, r, version, path):
 	case r.Method == http.MethodPost && path == "/containers/create":
 		l.create(w, r, version)
 	case r.Method == http.MethodPost && path == "/commit":
@@ -226,8 +218,6 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		l.pass(w, r, version, path)
-	case r.Method == http.MethodPost && stopPath.MatchString(path) && !IsOutlived(r):
-		l.halt(w, r, version, path)
 	case path == PathEvents:
 		l.events(w, r, version)
 	case r.Method == http.MethodPost && path == "/containers/prune":
@@ -248,56 +238,12 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// startTimeout limits how long an engine may take to start a container.
-const startTimeout = 10 * time.Minute
-
-// pass hands a request to the engine, with the checks that belong to it.
+// pass hands a request to the engine.
 func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path string) {
 	out := r.Clone(r.Context())
 	out.URL.Path, out.URL.RawPath = l.ToEngineIDs(r.Context(), out.URL, path), ""
 	if version != "" {
 		out.URL.Path = "/v" + version + out.URL.Path
-	}
-	if start := startPath.FindStringSubmatch(path); start != nil && r.Method == http.MethodPost {
-		if err := l.AdmitStart(r.Context(), start[1]); err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		done, err := l.alone(r.Context(), start[1])
-		if err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		defer done()
-		if start[2] == "restart" && !l.stopIfNeeded(w, out, start[1]) {
-			return
-		}
-		id, started, err := l.makeReady(r.Context(), start[1])
-		if err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		defer started()
-		// An engine starts the container even if the client has gone. Until it answers, the container
-		// must keep its place.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
-		defer cancel()
-		out = out.WithContext(ctx)
-		out.URL.Path = strings.Replace(out.URL.Path, start[1], id, 1)
-	}
-	id, removal := strings.CutPrefix(path, "/containers/") // the removal of a link frees nothing
-	if removal && r.Method == http.MethodDelete && !wire.ParseBool(r.URL.Query().Get("link")) {
-		if err := l.Cfg.Node.RecordEnd(r.Context(), id); err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		l.Cfg.Crash.At(crash.RemoveBegun)
-		absent := func() error { return l.Cfg.Node.ReleaseAbsent(r.Context(), id) }
-		keep := l.watchVolumes(context.WithoutCancel(r.Context()), id, wire.ParseBool(r.URL.Query().Get("v")))
-		w = &AfterSuccess{ResponseWriter: w, Then: func() error { return errors.Join(keep(), l.removed(r.Context(), id)) }, NotFound: absent}
-	}
-	if stop := stopPath.FindStringSubmatch(path); stop != nil && r.Method == http.MethodPost {
-		w = l.noteStop(r.Context(), w, stop[1])
 	}
 	if path == wire.PathContainers {
 		WriteLoads(w.Header(), l.Cfg.GPUs())
@@ -315,43 +261,6 @@ func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path strin
 		w = translated
 	}
 	l.Proxy.ServeHTTP(w, out)
-}
-
-// stopIfNeeded stops a container that a restart makes anew, or that may be slow to stop, with the terms of that request.
-// It reports whether the restart may go on; otherwise it has answered.
-func (l *Local) stopIfNeeded(w http.ResponseWriter, restart *http.Request, container string) bool {
-	must, err := l.Cfg.Node.MustStopFirst(restart.Context(), container)
-	if must || err == nil && l.mayOutlastGrace(restart, container) {
-		stop := restart.Clone(restart.Context())
-		stop.URL.Path = strings.TrimSuffix(stop.URL.Path, "restart") + "stop"
-		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-		if l.Proxy.ServeHTTP(answer, stop); answer.Status >= http.StatusBadRequest {
-			err = wire.ReadError(answer.Response(nil))
-		}
-	}
-	if err != nil {
-		wire.FailWith(w, err)
-	}
-	return err == nil
-}
-
-// ready makes a container ready to start: see PathReady.
-func (l *Local) ready(w http.ResponseWriter, r *http.Request) {
-	id, done, err := l.makeReady(r.Context(), r.URL.Query().Get("container"))
-	if err != nil {
-		wire.FailWith(w, err)
-		return
-	}
-	done()
-	wire.Reply(w, http.StatusOK, map[string]string{"Id": id})
-}
-
-// removed tells the cluster about a removal before the client gets the answer.
-func (l *Local) removed(ctx context.Context, container string) error {
-	l.Cfg.Crash.At(crash.RemoveDone)
-	err := l.Cfg.Node.Removed(ctx, container)
-	l.Cfg.Crash.At(crash.RemoveReleased)
-	return err
 }
 
 // Clamp returns the API version that the engine speaks and that is nearest to the client's.

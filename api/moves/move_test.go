@@ -477,6 +477,45 @@ func TestAStopThatReachesTheSourceAfterTheMoveFollowsTheContainer(t *testing.T) 
 	}
 }
 
+func TestASignalFollowsAMoveAndIsNoStop(t *testing.T) {
+	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
+		signal := askLater(h, wire.Post, "/containers/nb/kill?signal=HUP")
+		resume()
+		m := finishMove(w)
+		if got, _ := signal(); got.Status != http.StatusNoContent || m.Stage != protocol.MoveDone || !m.Runs {
+			w.Errorf("%+v, %+v", got, m)
+		}
+	})
+}
+
+func TestAKillThatKeepsAMoveFromStartingTheContainerSucceeds(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		resume := w.Hosts[1].PauseAt(crash.MigrateComplete)
+		h.Replica.Lag() // it does not know of the move
+		w.Hosts[1].Want(http.StatusOK, "", wire.Post, movePath, `{"host":"n2"}`)
+		w.Settle()
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/kill", "")
+		resume()
+		w.Settle()
+		w.Hosts[1].Want(http.StatusOK, `"Running":false`, wire.Get, "/containers/nb/json", "")
+	})
+}
+
+func TestAContainerReturnsIfItsTargetDiesAfterTheArrival(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, "")
+		w.Hosts[1].PauseAt(crash.MigrateArrived)
+		askMove(w, `{"host":"n2"}`)
+		w.Settle()
+		w.Hosts[1].Fail()
+		time.Sleep(time.Minute)
+		if m := finishMove(w); m.Stage != protocol.MoveFailed || m.Host != "n1" || !m.Runs {
+			w.Errorf("%+v", m)
+		}
+	})
+}
+
 func TestAMoveIsCancelledUntilItHasArrived(t *testing.T) {
 	atEachStep(t, func(w *apitest.World, h *apitest.Host, _ bool, resume func()) {
 		status, stage, host := http.StatusNoContent, protocol.MoveFailed, "n1"

@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 16
+const Version = 17
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -29,6 +29,8 @@ type Command struct {
 	Release   *Release           `json:"release,omitempty"`
 	Rest      *Rest              `json:"rest,omitempty"`
 	Wake      *Wake              `json:"wake,omitempty"`
+	Stop      *Stop              `json:"stop,omitempty"`
+	Policy    *Policy            `json:"policy,omitempty"`
 	Call      *Call              `json:"call,omitempty"`
 	Begin     *Begin             `json:"begin,omitempty"`
 	Arrange   *Arrange           `json:"arrange,omitempty"`
@@ -111,7 +113,7 @@ func (c *Command) Overrides() bool {
 	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.Detain != nil || c.LabelNode != nil || c.Vote != nil ||
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
-		c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
+		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }

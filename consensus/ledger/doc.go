@@ -16,4 +16,18 @@
 //
 // The proposer suggests hosts, and the ledger decides: a Reserve names candidates, and Apply takes
 // the first one that fits at that moment, by the rules of package sched.
+//
+// The files by subject:
+//
+//	the machine        ledger, command, level, level16, rights, memory, snapshot, restore, refusal, sentence
+//	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
+//	the queue          line, client_start, jobs, gangs, gang_line, gang_network
+//	quotas             shares, hard_limit, preempt, earmarks
+//	moves              move, migration, migration_stages, remnants, aside, evacuation
+//	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded
+//	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things
+//	images             images, names, holdings, claims, removals, evictions, find_image, code_images
+//	networks, volumes  objects, span, spread, subnets, endpoints, volume_names, volume_owner
+//	hosts and users    nodes, amend, departing, users, logins, tokens, rotation, chown
+//	reading            see, view, view_line, view_images, view_objects, view_owners
 package ledger

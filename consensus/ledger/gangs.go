@@ -78,18 +78,23 @@ const (
 type Ready struct {
 	Placement string    `json:"placement"`
 	Node      string    `json:"node"`
-	Woke      time.Time `json:"woke"` // tells the round
+	Run       uint64    `json:"run,omitempty"` // tells the round
+	Woke      time.Time `json:"woke"`          // as in Rest
 	Started   string    `json:"started,omitempty"`
 }
 
 // Halt ends the round of a gang because of one member, unless that has an outcome already. With OutcomeStopped it
-// also takes the gang out of the line, forbids retries, and needs no Woke.
+// is a [Stop] below level 17, and names no run.
 type Halt struct {
 	Placement string      `json:"placement"`
-	Woke      time.Time   `json:"woke,omitzero"`
+	Run       uint64      `json:"run,omitempty"` // that member's
+	Woke      time.Time   `json:"woke,omitzero"` // as in Rest
 	Kind      OutcomeKind `json:"kind"`
 	Grace     *int        `json:"grace,omitempty"`
 }
+
+// IsOf reports whether the halt means the present round of the member that it names.
+func (c *Halt) IsOf(p *Placement) bool { return p != nil && p.isRun(c.Run, c.Woke) }
 
 // KeepsGangs reports whether all nodes read Gang.
 func (l *Ledger) KeepsGangs() bool { return l.level >= level13 }
@@ -148,15 +153,11 @@ func (l *Ledger) GangNamed(name string) *Placement {
 }
 
 // GangsOn returns the node's members of gangs that have their places, in no order.
-func (l *Ledger) GangsOn(node string) (list []*Placement) {
-	if n := l.nodes[node]; n != nil && len(l.gangs) > 0 {
-		for _, p := range n.held {
-			if p.Gang() != nil && !p.Rests() {
-				list = append(list, p)
-			}
-		}
+func (l *Ledger) GangsOn(node string) []*Placement {
+	if len(l.gangs) == 0 {
+		return nil
 	}
-	return list
+	return l.SelectOn(node, func(p *Placement) bool { return p.Gang() != nil && !p.Rests() })
 }
 
 // HasRound reports whether the members of a gang are in a round.
@@ -223,7 +224,7 @@ func (l *Ledger) fitsGang(p *Placement) bool {
 }
 
 func (l *Ledger) markReady(c *Ready) Result {
-	if p := l.placements[c.Placement]; p.Called() && p.IsMade() && p.Node == c.Node && p.Woke.Equal(c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseCalled {
+	if p := l.placements[c.Placement]; p.Called() && p.IsMade() && p.Node == c.Node && p.isRun(c.Run, c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseCalled {
 		l.changeMember(p.ID, func(_ *Placement, g *Gang) { g.Phase, g.Started = PhaseReady, c.Started })
 	}
 	return Result{}
@@ -241,7 +242,7 @@ func (l *Ledger) halt(c *Halt) Result {
 				p.Start = "" // the next start is a new one
 			}
 		})
-	case g.Phase == "" || !p.Woke.Equal(c.Woke):
+	case g.Phase == "" || !c.IsOf(p):
 		return Result{}
 	case c.Kind == OutcomeAgain && !g.IsLaunched():
 		l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.noteTry(p.Node, l.at) })
@@ -271,6 +272,7 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	}
 	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
 		p.Why, p.Stopped, p.Start, p.Job.Retried, p.Preemption = "", false, "", 0, nil
+		l.beginRun(p)
 	})
 	l.enqueueGang(p.Job.Name, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
 	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })

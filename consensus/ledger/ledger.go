@@ -148,8 +148,8 @@ type Placement struct {
 	// Last is set while the placement rests: see Rest. It is the grant that it had, while Grant has
 	// only the ports that it keeps.
 	Last *sched.Grant `json:"last,omitempty"`
-	// Restart is the restart policy of a resting container, such as "always" or "on-failure:3". Its
-	// engine has none meanwhile, because it would start the container without a place.
+	// Restart is the restart policy that the ledger owes the container, such as "always" or "on-failure:3". The engine has
+	// none while the container rests or is frozen. The policy is owed until the holder has given it back: see [Policy].
 	Restart string `json:"restart,omitempty"`
 	// Turn is its place in line, until it is started.
 	Turn *Turn `json:"turn,omitempty"`
@@ -161,6 +161,8 @@ type Placement struct {
 	AutoRemove bool `json:"autoRemove,omitempty"`
 	// Patient says that the container stands in line whenever it is to start and finds no room.
 	Patient bool `json:"patient,omitempty"`
+	// Run grows whenever the cluster grants or orders a start, also from a backup. The restart after a move keeps it.
+	Run uint64 `json:"run,omitempty"`
 	// Woke is the leader's time when it last got its place again.
 	Woke time.Time `json:"woke,omitzero"`
 	// Waited is how long it had stood in line by then.
@@ -171,8 +173,7 @@ type Placement struct {
 	Job *Job `json:"job,omitempty"`
 	// End says how its last run has ended, until it is started again.
 	End *End `json:"end,omitempty"`
-	// Stopped says that a user has stopped it while it had a Turn, as a member of a job, as a spare container
-	// under limits, or since it had to make way. The cluster does not start it then.
+	// Stopped says that a user has stopped the present run: see [Stop]. The cluster does not start the container then.
 	Stopped bool `json:"stopped,omitempty"`
 	// Start says whether the start of the client that has put it in line is still to come.
 	Start ClientStart `json:"start,omitempty"`
@@ -289,6 +290,10 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.rest(c.Rest)
 	case c.Wake != nil:
 		return l.wake(c.Wake, at)
+	case c.Stop != nil:
+		return l.stopRun(c.Stop)
+	case c.Policy != nil:
+		return l.setPolicy(c.Policy)
 	case c.Call != nil:
 		return l.call(c.Call, at)
 	case c.Begin != nil:

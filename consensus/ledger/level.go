@@ -61,6 +61,10 @@ const level15 = 15
 // outlives a lost container, and at which the container that a restore leaves behind has a placement.
 const level16 = 16
 
+// level17 is the first level at which a stop is a command, runs have numbers, a restart policy is owed until the holder has
+// given it back, and a move can be aborted after its container has arrived.
+const level17 = 17
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -92,6 +96,26 @@ func (c *Command) ofJobs() bool {
 		c.Rest != nil && (c.Rest.End != nil || c.Rest.Stop) || c.Wake != nil && c.Wake.Start != ""
 }
 
+// ofRuns reports whether the command is a stop, changes a restart policy, or has the number of a run.
+func (c *Command) ofRuns() bool {
+	hasRun := func(v Victim) bool { return v.Run != 0 }
+	switch {
+	case c.Rest != nil:
+		return c.Rest.Run != 0
+	case c.Begin != nil:
+		return c.Begin.Run != 0
+	case c.Ready != nil:
+		return c.Ready.Run != 0
+	case c.Halt != nil:
+		return c.Halt.Run != 0
+	case c.Preempt != nil:
+		return slices.ContainsFunc(c.Preempt.Victims, hasRun)
+	case c.Yield != nil:
+		return slices.ContainsFunc(c.Yield.Victims, hasRun)
+	}
+	return c.Stop != nil || c.Policy != nil
+}
+
 // ofSpans reports whether the command has something of networks that spread.
 func (c *Command) ofSpans() bool {
 	return c.Survey != nil || c.Mute != nil || c.Configure != nil && c.Configure.SetsNetworks() ||
@@ -113,6 +137,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofRuns():
+		return level17
 	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies(), c.Enlist != nil:
 		return level16
 	case c.ofEvacuation(), c.ofMigration(), c.ofBackups():

@@ -90,6 +90,7 @@ type Call struct {
 type Begin struct {
 	Placement string `json:"placement"`
 	Node      string `json:"node"`
+	Run       uint64 `json:"run,omitempty"` // 0 for any
 }
 
 // Arrange changes what the leader knows of a container in line: see Turn.
@@ -520,6 +521,7 @@ func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 	turn := *p.Turn
 	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
 	now := *p
+	l.beginRun(&now)
 	if now.Turn, now.Woke = &turn, l.at.UTC(); l.KeepsTurns() {
 		now.Waited = now.Woke.Sub(turn.Since)
 	}
@@ -535,7 +537,7 @@ func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 // awake gives a resting placement a place on its own node.
 func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
 	if p.Grant, p.Last = *grant, nil; p.Turn == nil {
-		p.Restart, p.End, p.Preemption = "", nil, nil // otherwise its holder needs them for the start
+		p.Restart, p.End, p.Preemption = l.policyAfterGrant(p), nil, nil // otherwise its holder needs them for the start
 	}
 	done := l.replace(p)
 	l.putNode(l.nodes[p.Node])
@@ -547,8 +549,11 @@ func (l *Ledger) begin(c *Begin) Result {
 	if !old.Called() || old.Node != c.Node || old.IsMigrating() {
 		return Result{}
 	}
+	if c.Run != 0 && c.Run != old.Run {
+		return Result{} // the container has ended since, and was called again
+	}
 	p := *old
-	p.Turn, p.Restart, p.End, p.Preemption = nil, "", nil, nil
+	p.Turn, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
 	p.changeJob(func(job *Job) { job.Body = "" })
 	return l.replace(&p)
 }

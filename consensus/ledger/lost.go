@@ -223,7 +223,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		taken := func(b *sched.Binding) bool { return l.clashes(&n, &sched.Grant{Ports: []sched.Binding{*b}}) }
 		p.Grant, p.Last = sched.Grant{Ports: except(kept, taken)}, &place
 		p.Kept = nil
-	} else if p.Restart, p.Preemption = "", nil; was.IsStopping() { // it may have got its signal
+	} else if p.Restart, p.Preemption = l.policyAfterGrant(was), nil; was.IsStopping() { // it may have got its signal
 		p.Preemption = was.Preemption
 	}
 	p.Networks = except(p.Networks, func(name *string) bool { return l.isOthers(Network, *name, node) })

@@ -47,7 +47,7 @@ type Migration struct {
 	// Volumes are those whose files travel.
 	Volumes []MountedVolume `json:"volumes,omitempty"`
 	// Start says that the container is started on the target in any case, and Ran that the source had to stop it.
-	// Halted says that a user has stopped it meanwhile, so that it stays stopped.
+	// Halted says that a user has stopped it, and has not asked for a start since: see [Placement.ShouldRun].
 	Start  bool `json:"start,omitempty"`
 	Ran    bool `json:"ran,omitempty"`
 	Halted bool `json:"halted,omitempty"`
@@ -147,7 +147,7 @@ func (p *Placement) WasResumed() bool {
 // be started without a client.
 func (p *Placement) IsPausedByMove() bool {
 	if p.IsFrozen() {
-		return p.Migration.Ran && !p.Migration.Halted
+		return p.Migration.Ran && p.ShouldRun()
 	}
 	return p.Called() && p.WasResumed() && p.Start != StartDue
 }
@@ -245,7 +245,7 @@ func (l *Ledger) isVolumeMigrating(name string) bool {
 
 // willRun reports whether a resting placement has room on the target of its migration, and is started there.
 func (p *Placement) willRun() bool {
-	return p.IsMigrating() && p.Migration.Start && !p.Migration.Halted
+	return p.IsMigrating() && p.Migration.Start && p.ShouldRun()
 }
 
 // listOtherSides returns the placements that have the other side of their migration on the node, in no order.
@@ -455,6 +455,10 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 		m.Volumes = nil // both containers mount the same ones
 	}
 	p := *old
+	if m.Start && (old.Rests() || old.Stopped) {
+		l.beginRun(&p)
+	}
+	m.Halted = l.KeepsRuns() && old.Stopped && !m.Start // the container may still be on its way to its end
 	if p.Migration = &m; old.IsNoticed() {
 		p.Preemption = nil
 	}

@@ -23,7 +23,8 @@ type Proceed struct {
 	Container string `json:"container,omitempty"`
 }
 
-// Abort ends a migration that has not arrived, and gives the container back to its source. Any node may propose it.
+// Abort ends a migration, and gives the container back to its source. Once the container has arrived, only a failure can do
+// that, not a user. Any node may propose it.
 type Abort struct {
 	Placement string `json:"placement"`
 	Migration uint64 `json:"migration"`
@@ -170,7 +171,7 @@ func (l *Ledger) forgetOldest(p *Placement) {
 
 func (l *Ledger) abortAsked(c *Abort) Result {
 	p := l.migrationOf(c.Placement, c.Migration)
-	if p.HasReached(MigrationArrived) {
+	if l.IsCommitted(p) || (c.Cancel && p.HasReached(MigrationArrived)) {
 		return refuse(Conflict, "container %s has arrived on host %s already", p.Name, l.nodeName(p.Node))
 	}
 	if now := l.placements[c.Placement]; c.Cancel && now != nil && now.Migrated != nil && now.Migrated.ID == c.Migration && now.Migrated.Why == "" {
@@ -217,11 +218,12 @@ func (l *Ledger) abort(old *Placement, why string) {
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
 	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
+	start = start && p.ShouldRun()
 	p.Migration = nil
 	l.noteEvacuated(p, m, why)
 	switch {
 	case !frozen, p.Rests():
-	case start && !m.Halted:
+	case start:
 		turn := Turn{Since: now, Rank: now, Stays: true}
 		if p.HasTurn() {
 			turn.Since, turn.Rank = p.Turn.Since, p.Turn.Rank
@@ -236,6 +238,15 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	}
 	l.replace(p)
 	l.recount(p.Node, m.Other.Node)
+}
+
+// IsCommitted reports whether the move of a placement, which may be nil, can only be finished. A new container that has arrived
+// is not started before the move is done, so the old one can still take over, if there is one.
+func (l *Ledger) IsCommitted(p *Placement) bool {
+	if !p.HasReached(MigrationArrived) {
+		return false
+	}
+	return !l.KeepsRuns() || p.IsReviving() || !l.mayGoBack(p)
 }
 
 // mayGoBack reports whether the old container of a migration can still be the placement's.

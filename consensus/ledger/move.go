@@ -120,7 +120,7 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	p := *old
 	p.Node, p.Grant, p.Container, p.Last = to.Node, g, "", nil
 	if p.Turn == nil {
-		p.Restart = "" // otherwise its holder needs it for the start
+		p.Restart = l.policyAfterGrant(old) // otherwise its holder needs it for the start
 	}
 	if old.Container != "" {
 		p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container})

@@ -96,6 +96,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	}
 	if job != nil && turn == nil {
 		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
+		l.beginRun(p)
 	} else if job != nil {
 		turn.Rank = l.rankMember(job, turn.Rank)
 	}

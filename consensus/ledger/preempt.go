@@ -61,9 +61,10 @@ type Preempt struct {
 	Victims []Victim `json:"victims,omitempty"`
 }
 
-// Victim is a container as its holder has seen it, in the run that began at Woke. It has done no work for the time Asleep.
+// Victim is a container as its holder has seen it, in the run that Run and Woke name: see [Rest]. It has done no work for the time Asleep.
 type Victim struct {
 	Placement string        `json:"placement"`
+	Run       uint64        `json:"run,omitempty"`
 	Woke      time.Time     `json:"woke,omitzero"`
 	Reason    Reason        `json:"reason"`
 	Asleep    time.Duration `json:"asleep,omitempty"`
@@ -227,7 +228,7 @@ func (p *Placement) NameInLine() string {
 // isDue reports whether a container is still as its holder has seen it, and may be preempted for an entry of the line.
 func (l *Ledger) isDue(shares *Shares, w *Placement, v Victim) bool {
 	p := l.placements[v.Placement]
-	return p != nil && p.Woke.Equal(v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
+	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
 		MayPreempt(w, p, v.Reason) && shares.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
@@ -316,11 +317,11 @@ func (l *Ledger) yield(c *Yield) Result {
 	}
 	all := true
 	for _, p := range noticed {
-		seen := Victim{Placement: p.ID, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: shares.Of(p.Owner).Idle}
+		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: shares.Of(p.Owner).Idle}
 		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
 			return refuseOutdated(c.For)
 		} else if p.Node == c.Node {
-			seen.Woke, seen.Asleep = c.Victims[at].Woke, c.Victims[at].Asleep
+			seen.Run, seen.Woke, seen.Asleep = c.Victims[at].Run, c.Victims[at].Woke, c.Victims[at].Asleep
 		} else if l.at.Sub(p.Preemption.Agreed).Abs() > agreedFor {
 			all = false
 		}

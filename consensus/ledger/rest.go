@@ -26,12 +26,27 @@ type Rest struct {
 	Again bool   `json:"again,omitempty"`
 	// Quit takes a container out of the line that still waits. Any node may propose that.
 	Quit bool `json:"quit,omitempty"`
-	// Stop, with Quit, says that a user stops the container: see Placement.Stopped.
+	// Stop, with Quit, is a [Stop] below level 17.
 	Stop bool `json:"stop,omitempty"`
-	// End is how the run has ended for which the placement got its place at the time Woke. If it has got
-	// another one since, the command changes nothing. For a gang, Woke also comes without End.
-	End  *End      `json:"end,omitempty"`
+	// End is how the run has ended. It is nil if the container has not run on this place.
+	End *End `json:"end,omitempty"`
+	// Run is the run that is over. If the placement has begun another one, the command changes nothing. Woke names a run
+	// without a number, and comes only with End or for a gang.
+	Run  uint64    `json:"run,omitempty"`
 	Woke time.Time `json:"woke,omitzero"`
+}
+
+// isLate reports whether the command means another container or an earlier run than the placement has.
+func (c *Rest) isLate(p *Placement) bool {
+	switch {
+	case p.Node != c.Node, p.Container != c.Container:
+		return true
+	case c.Run != 0 && c.End != nil && p.Called():
+		return true // the container has ended for a move, whose restart keeps the number of the run
+	case c.Run == 0 && c.End == nil && c.Woke.IsZero():
+		return false // the command names no run
+	}
+	return !p.isRun(c.Run, c.Woke)
 }
 
 // Wake grants a resting placement its place on its host again, because its container is about to
@@ -64,17 +79,6 @@ func (l *Ledger) Rests() bool {
 // MayRest reports whether a placement, which may be nil, gives back what it holds when its container has ended.
 func (l *Ledger) MayRest(p *Placement) bool {
 	return p.State() == StateHolding && p.IsMade() && !p.IsFrozen() && (p.Job != nil || p.IsStopping() || l.Rests() && p.Occupies())
-}
-
-// MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
-// stop must then be recorded. P may be nil.
-func (l *Ledger) MayRequeue(p *Placement) bool {
-	return p != nil && (p.Job != nil || p.IsStopping() || p.WasPreempted() || p.Spare && p.State() != StateResting && l.settings.Limits != nil)
-}
-
-// IsStoppedInPlace reports whether a user has stopped a container that is no job, and it still has its place.
-func (p *Placement) IsStoppedInPlace() bool {
-	return p.State() == StateHolding && p.Stopped && p.Job == nil
 }
 
 // Occupies reports whether the placement holds something that another container may need.
@@ -131,7 +135,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		p.Stopped = true
 		l.replace(&p)
 	}
-	if old == nil || c.Quit || old.Node != c.Node || old.Container != c.Container || (c.End != nil || !c.Woke.IsZero()) && !c.Woke.Equal(old.Woke) {
+	if old == nil || c.Quit || c.isLate(old) {
 		return Result{}
 	}
 	if c.End != nil && old.LacksEnd() {
@@ -160,7 +164,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		return l.sendBack(old, c)
 	}
 	p := old.resting()
-	p.Restart, p.Why, p.End = c.Restart, c.Why, c.End
+	p.Restart, p.Why, p.End = l.policyAfterRest(old, c), c.Why, c.End
 	if !c.Again || p.Stopped {
 		p.Turn = nil
 	}
@@ -253,6 +257,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if l.KeepsTurns() && old.IsStoppedInPlace() && !c.Wait && !c.Runs {
 		p := *old
 		p.Stopped = false
+		l.beginRun(&p)
 		return l.replace(&p)
 	}
 	if !old.Rests() {
@@ -275,6 +280,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		grant, lack, ok = l.Regain(old)
 	}
 	p := *old
+	l.beginRun(&p)
 	if p.Why, p.Start = "", c.Start; p.Gang() == nil {
 		p.Stopped, p.Preemption = false, nil
 		p.changeJob(func(job *Job) { job.Retried = 0 })

@@ -225,6 +225,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		l.lift(old)
 	}
 	p := plan.newPlacement()
+	l.beginRun(p)
 	p.Backup = p.Backup.restoring(plan.Copy, c.Discard)
 	l.addRestoredVolumes(plan)
 	for _, key := range p.objectKeys() {

@@ -31,7 +31,7 @@ func withoutCommon(c Command) Command {
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort = nil, nil, nil, nil
-	c.SetBackup, c.Revive = nil, nil
+	c.SetBackup, c.Revive, c.Stop = nil, nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
 	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
@@ -99,6 +99,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 		says(r.Node)
 	}
 	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin, c.Ready = nil, nil, nil, nil, nil, nil, nil, nil
+	if p := c.Policy; p != nil {
+		says(p.Node)
+	}
+	c.Policy = nil
 	if y := c.Yield; y != nil {
 		says(y.Node)
 	}

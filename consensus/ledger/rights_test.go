@@ -50,6 +50,8 @@ var rights = []struct {
 	{"a has lost a copy", Command{Verify: &Verify{Placement: "p", Keeper: Keeper{Node: "a"}}}, true, false},
 	{"its copy is to start", Command{Revive: &Revive{Placement: "p"}}, true, true},
 	{"a has stopped the old one", Command{Shelve: &Shelve{Node: "a"}}, true, false},
+	{"a user stops a container", Command{Stop: &Stop{Placement: "p"}}, true, true},
+	{"a has given a restart policy back", Command{Policy: &Policy{Node: "a"}}, true, false},
 	{"a has a stray", Command{Enlist: &Enlist{Node: "a"}}, true, false},
 	{"it cannot be called", Command{Arrange: &Arrange{Placement: "p"}}, true, true},
 	{"it ends soon", Command{Terms: &Terms{Placement: "p", Time: 1}}, true, true},

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,13 +22,15 @@ import (
 //	release PLACEMENT [expired] [unseen] [on=NODE]
 //	rename PLACEMENT NAME
 //	limit PLACEMENT [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [pin=LIST] [keep]
-//	rest PLACEMENT CONTAINER|- on=NODE [restart=POLICY] [why=WORD] [again] [quit] [stop] [exit=CODE]
+//	rest PLACEMENT CONTAINER|- on=NODE [restart=POLICY] [why=WORD] [again] [quit] [stop] [exit=CODE] [run=N]
+//	stop PLACEMENT [run=N]
+//	policy PLACEMENT CONTAINER on=NODE [restart=POLICY] [returned run=N]
 //	takestart PLACEMENT
 //	wake PLACEMENT on=NODE [wait] [fresh] [runs] [roam=NODE[,NODE…] [a size, as in reserve]]
 //	call PLACEMENT on=NODE[,NODE…]
 //	ready PLACEMENT on=NODE
 //	halt PLACEMENT KIND
-//	begin PLACEMENT on=NODE
+//	begin PLACEMENT on=NODE [run=N]
 //	arrange PLACEMENT [away] [host=NODE] [more=NODE]… [until=MINUTES]
 //	first PLACEMENT [all]
 //	line                 lists those that wait, the next one first
@@ -100,6 +103,8 @@ type args struct {
 	keys  map[string][]string
 	index uint64 // of the last entry
 }
+
+func (a args) run() uint64 { return uint64(a.number(cmp.Or(a.key("run"), "0"))) }
 
 func (s *script) run(words []string) string {
 	a := args{t: s.t, keys: map[string][]string{}, index: s.ledger.Index()}
@@ -254,6 +259,11 @@ func (a args) command(verb string) Command {
 		if a.key("exit") != "" {
 			c.Rest.End = &End{Code: int(a.number(a.key("exit"))), At: start()}
 		}
+		c.Rest.Run = a.run()
+	case "stop":
+		c.Stop = &Stop{Placement: a.word(0), Run: a.run()}
+	case "policy":
+		c.Policy = &Policy{Placement: a.word(0), Container: a.word(1), Node: a.key("on"), Restart: a.key("restart"), Returned: a.has("returned"), Run: a.run()}
 	case "takestart":
 		c.TakeStart = &TakeStart{a.word(0)}
 	case "wake":
@@ -261,7 +271,7 @@ func (a args) command(verb string) Command {
 	case "call":
 		c.Call = &Call{Placement: a.word(0), Candidates: strings.Split(a.key("on"), ",")}
 	case "begin":
-		c.Begin = &Begin{Placement: a.word(0), Node: a.key("on")}
+		c.Begin = &Begin{Placement: a.word(0), Node: a.key("on"), Run: a.run()}
 	case "ready":
 		c.Ready = &Ready{Placement: a.word(0), Node: a.key("on")}
 	case "halt":

@@ -57,6 +57,9 @@ func stateTransitions() []transition[State] {
 		{"Rest", StateCalled, StateWaiting},  // the same, with Again
 		{"Rest", StateResting, StateWaiting}, // it has made way for one that could not start
 
+		{"Stop", StateWaiting, StateResting},
+		{"Stop", StateCalled, StateHolding}, // after the switch of a migration
+
 		{"Wake", StateResting, StateHolding},
 		{"Wake", StateResting, StateWaiting}, // with Wait
 		{"Wake", StateWaiting, StateHolding}, // with Runs: it was started outside the cluster

@@ -41,11 +41,11 @@ func (l *Ledger) PlacementOf(container string) *Placement {
 	return l.placements[l.containers[container]]
 }
 
-// CalledOn returns the node's placements that are in [StateCalled], in no order.
-func (l *Ledger) CalledOn(node string) (list []*Placement) {
+// SelectOn returns the node's placements for which wanted is true, in no order.
+func (l *Ledger) SelectOn(node string, wanted func(*Placement) bool) (list []*Placement) {
 	if n := l.nodes[node]; n != nil {
 		for _, p := range n.held {
-			if p.Called() {
+			if wanted(p) {
 				list = append(list, p)
 			}
 		}

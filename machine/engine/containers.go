@@ -120,8 +120,11 @@ func (e *Engine) listContainers(ctx context.Context, which container.ListOptions
 	return all, nil
 }
 
-// Fixed is what a container was made with, and how its last start went.
-type Fixed struct {
+// Details is what a container was made with, and its state.
+type Details struct {
+	Name    string
+	Created time.Time
+
 	Cores []int    // see Container
 	GPUs  []string // likewise
 	Alias string   // likewise
@@ -155,8 +158,8 @@ type Fixed struct {
 // about the others, and the names of the variables that the cluster has set.
 const LabelLayout = "ddocker.job.layout"
 
-// Fixed returns what a container was made with. See IsNotFound.
-func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
+// Details returns the Details of a container. See IsNotFound.
+func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
@@ -171,13 +174,15 @@ func (e *Engine) Fixed(ctx context.Context, id string) (f Fixed, err error) {
 	if err == nil {
 		err = e.resolveAliases(ctx)(&d)
 	}
-	f = Fixed{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
+	f = Details{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
 	if in.Config != nil {
 		f.Layout = in.Config.Labels[LabelLayout]
 		if in.Config.StopTimeout != nil {
 			f.StopTimeout = *in.Config.StopTimeout
 		}
 	}
+	f.Name = strings.TrimPrefix(in.Name, "/")
+	f.Created, _ = time.Parse(time.RFC3339Nano, in.Created) // engines always write it
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {
 		f.Way, f.Runtime = wayOf(in.HostConfig), in.HostConfig.Runtime

@@ -135,6 +135,20 @@ func ParseRestart(policy string) container.RestartPolicy {
 	return container.RestartPolicy{Name: container.RestartPolicyMode(name), MaximumRetryCount: most}
 }
 
+// PolicyOfUpdate returns the restart policy in the body of an update, as in [Container], and whether the body names one.
+func PolicyOfUpdate(body []byte) (policy string, named bool) {
+	var update struct{ RestartPolicy container.RestartPolicy }
+	if json.Unmarshal(body, &update) != nil || update.RestartPolicy.Name == "" {
+		return "", false
+	}
+	return restartPolicy(update.RestartPolicy), true
+}
+
+// MessageOf returns an engine's error in the engine's own words.
+func MessageOf(err error) string {
+	return strings.TrimSpace(strings.TrimPrefix(err.Error(), "Error response from daemon: "))
+}
+
 // Inspect returns the engine's own description of a container, as JSON.
 func (e *Engine) Inspect(ctx context.Context, id string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

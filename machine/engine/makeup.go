@@ -24,7 +24,7 @@ type Makeup struct {
 	// Omitted is what else no copy has: other mounts, and a log that the engine does not keep.
 	Omitted []protocol.Omission
 	Restart string // see Container
-	// AutoRemove is as in Fixed. Joins says that it has a namespace, a link or the volumes of another container.
+	// AutoRemove is as in Details. Joins says that it has a namespace, a link or the volumes of another container.
 	AutoRemove, Joins bool
 }
 

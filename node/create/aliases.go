@@ -20,7 +20,7 @@ import (
 func needsAlias(p *ledger.Placement) bool { return p.Job == nil || !p.Rests() }
 
 // HasOthersAlias reports whether an enlisted container still has the alias of its successor, which may come to this host.
-func HasOthersAlias(has engine.Fixed, p *ledger.Placement) bool {
+func HasOthersAlias(has engine.Details, p *ledger.Placement) bool {
 	return has.Alias != "" && has.Alias != p.ID
 }
 

@@ -100,7 +100,7 @@ func (y Layout) hash() string {
 
 // HasLayout reports whether a container knows its mates as they are now. That is true for one without a gang, and
 // once the round is launched: a mate may be gone by then.
-func (n *Creator) HasLayout(p *ledger.Placement, has *engine.Fixed) bool {
+func (n *Creator) HasLayout(p *ledger.Placement, has *engine.Details) bool {
 	return p.Gang() == nil || p.Gang().IsLaunched() || strings.HasPrefix(has.Layout, n.layoutOf(p).hash())
 }
 

@@ -15,7 +15,7 @@ import (
 // whether that way still gives it exactly these cards. If not, the container is made anew, or is not started.
 
 // judgeSupply reports whether a container must be made anew to get its cards. Refusal says why it cannot get them at all.
-func judgeSupply(has engine.Fixed, s cards.Supply) (anew bool, refusal string) {
+func judgeSupply(has engine.Details, s cards.Supply) (anew bool, refusal string) {
 	reads, other := has.ReadsCDI || s.Way.ReadsCDI(), has.Way != s.Way && (has.Way != engine.ByRuntime || s.Way != engine.ByRuntimeCDI)
 	switch {
 	case s.Withheld != "":
@@ -39,7 +39,7 @@ func readsCDI(runtime string) bool {
 
 // CheckSupply is judgeSupply for the present state of the host. It makes a trial first where a failed start could not
 // be undone, or where a fault is known and may have been mended. Its error is a refusal with the code Busy.
-func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Fixed) (anew bool, err error) {
+func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew bool, err error) {
 	if len(p.Grant.GPUs) == 0 {
 		return false, nil
 	}
@@ -61,7 +61,7 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 	if len(p.Grant.GPUs) == 0 {
 		return false
 	}
-	has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
+	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
 	if err != nil {
 		return false
 	}
@@ -76,7 +76,7 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 	if p == nil || len(p.Grant.GPUs) == 0 {
 		return false, nil
 	}
-	has, err := n.Cfg.Engine.Fixed(ctx, container)
+	has, err := n.Cfg.Engine.Details(ctx, container)
 	if engine.IsNotFound(err) || err == nil && !has.Running {
 		return false, nil
 	} else if err != nil {

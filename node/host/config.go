@@ -106,7 +106,7 @@ type Spreading struct {
 }
 
 // Config identifies a node, and connects it to the rest of the agent. All fields are needed, except
-// Started, Watching, Event, Leads, Formers, Admit, Start and Crash.
+// Started, Watching, Event, Leads, Formers, Admit and Crash.
 type Config struct {
 	ID, Name string
 	// Address is host:port of the node's one port, as others reach it.
@@ -148,10 +148,11 @@ type Config struct {
 	// Formers reaches the hosts from which containers are called here.
 	Formers Formers
 	// Admit checks the mounts of a container that comes from another host, as a create does, and returns its body with this
-	// host's socket. Start starts a container of this host as a client's request does. From both, a *ledger.Refusal means
-	// that another try would fail as well.
+	// host's socket. A *ledger.Refusal means that another try would fail as well.
 	Admit func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error)
-	Start func(ctx context.Context, container string) error
+	// AdmitStart makes the checks of a user's start for a container that the cluster starts. The caller calls done when the
+	// engine has answered.
+	AdmitStart func(ctx context.Context, container string) (done func(), err error)
 	// TellHalt tells another holder that the round of a gang ends. Knock reports whether the machine of a node
 	// answers, with or without its agent.
 	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
@@ -164,7 +165,7 @@ type Config struct {
 	Preempted  func(*ledger.Placement)
 	// WhyUnstartable returns why the start of a container in line is bound to fail, or "". Only a leader with limits needs it.
 	WhyUnstartable func(context.Context, *ledger.Placement) string
-	// StopsFile keeps how far the stops of preempted containers have come. Tests may leave it empty.
+	// StopsFile keeps the runners' notes on stops and starts.
 	StopsFile string
 	// ReportLoad passes on this node's load, about every two seconds.
 	ReportLoad func(gossip.Load)

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -48,7 +49,7 @@ func (h *Host) Live() {
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{Network: h.net, Address: h.W.address, Gate: OpenGate{}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil))}),
 		Images: h.Mover, Library: library, Disk: h.Disk.room,
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
-		Start: func(ctx context.Context, container string) error { return h.Docker.Start(ctx, container) },
+		AdmitStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
 	})
 	n := h.Node
 	h.End = func() { n.Stop(); n.Calls.Wait(); n.Cfg.Relay.Close() }
@@ -84,6 +85,7 @@ func (h *Host) Look() {
 	if err := h.Reconcile(h.W.Context()); err != nil {
 		h.W.Fatal("reconcile: ", err)
 	}
+	synctest.Wait() // for the runners
 }
 
 // Known returns what the cluster knows of the host apart from its own containers.

@@ -145,7 +145,7 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 	if err != nil {
 		return nil, err
 	}
-	inv := &Inventory{Storage: n.storageOf(before), Started: map[string]time.Time{}}
+	inv := &Inventory{Storage: n.storageOf(before), Finished: map[string]time.Time{}}
 	root, err := n.Cfg.Engine.Root(ctx)
 	if err != nil {
 		return nil, err
@@ -155,11 +155,11 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 	}
 	for i := range inv.Containers {
 		if id := inv.Containers[i].ID; slices.Contains(paused, id) {
-			has, err := n.Cfg.Engine.Fixed(ctx, id)
+			has, err := n.Cfg.Engine.Details(ctx, id)
 			if err != nil {
 				return nil, err
 			}
-			inv.Started[id], _ = time.Parse(time.RFC3339Nano, has.Started) // zero if it has never run
+			inv.Finished[id] = has.Finished
 		}
 	}
 	complete := false

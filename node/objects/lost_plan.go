@@ -17,8 +17,8 @@ type Inventory struct {
 	// Networks and Volumes have the engine's IDs by name. Partial says that Volumes may lack some.
 	Networks, Volumes map[string]string
 	Partial           bool
-	// Started has the last start of the containers in Expected.Paused, by ID.
-	Started map[string]time.Time
+	// Finished has the last end of the containers in Expected.Paused, by ID.
+	Finished map[string]time.Time
 }
 
 // has reports whether the engine has the network or volume.
@@ -145,10 +145,16 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 }
 
 // awaitsStart reports whether a container that has run before was lost between its call and its start: it has not got its name
-// or its restart policy back, or a move has paused it and its last start is older than the call.
+// or its restart policy back, or its last end is the stop for its move.
 func (inv *Inventory) awaitsStart(p *ledger.Placement, c *engine.Container) bool {
-	started, isPaused := inv.Started[c.ID]
-	return p.Called() && (c.Name == host.AsideName(p, c.ID) || p.Restart != "" && c.Restart == "" || isPaused && started.Before(p.Woke))
+	switch {
+	case !p.Called():
+		return false
+	case c.Name == host.AsideName(p, c.ID), p.Restart != "" && c.Restart == "":
+		return true
+	}
+	finished, isPaused := inv.Finished[c.ID]
+	return isPaused && p.Migrated != nil && p.Migrated.End != nil && finished.Equal(p.Migrated.End.At)
 }
 
 // mayBeHere reports whether a lost object was on this host's present data directory. A machine may join

@@ -182,7 +182,7 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 		if !runs || activity.AutoRemove || !p.isOpen(m.Node) || hasOutcome(m) {
 			return nil
 		}
-		victims[i] = ledger.Victim{Placement: m.ID, Woke: m.Woke, Asleep: activity.Asleep}
+		victims[i] = ledger.Victim{Placement: m.ID, Run: m.Run, Woke: m.Woke, Asleep: activity.Asleep}
 	}
 	applies := func(r ledger.Reason) bool {
 		for i, m := range together {

@@ -3,7 +3,6 @@ package runner
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 
 	"ddocker/consensus/ledger"
@@ -18,8 +17,8 @@ import (
 
 // wakeAlone permits a start while there is no leader, if the cards that the container was made with, and
 // enough cores, are free as far as this host knows: nothing can be made on this host without it. It
-// returns err if not. The next reconciliation tells the ledger.
-func (n *Runners) wakeAlone(p *ledger.Placement, err error) error {
+// returns err if not. The runner tells the ledger later.
+func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 	var grant *sched.Grant
 	var free bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -29,7 +28,7 @@ func (n *Runners) wakeAlone(p *ledger.Placement, err error) error {
 	if !free || p.Waits() {
 		return err
 	}
-	has, unknown := n.Cfg.Engine.Fixed(n.Life, p.Container)
+	has, unknown := n.Cfg.Engine.Details(n.Life, p.Container)
 	if unknown != nil || !hasCards(has, grant) || create.HasOthersAlias(has, p) {
 		return err
 	}
@@ -40,7 +39,7 @@ func (n *Runners) wakeAlone(p *ledger.Placement, err error) error {
 			return cmp.Or(refusal, err) // no container is made anew without the ledger
 		}
 	}
-	if n.isUsed(grant, p.Container) || !n.takeAlone(p, grant) {
+	if n.isUsed(grant, p.Container) || !n.takeAlone(r, grant) {
 		return err
 	}
 	if has.Alias != "" {
@@ -53,8 +52,10 @@ func (n *Runners) wakeAlone(p *ledger.Placement, err error) error {
 			return err
 		}
 	}
+	if err := n.returnPolicy(p); err != nil {
+		return err
+	}
 	n.Log.Warn("container starts without an answer of the cluster", "container", p.Name, "err", err)
-	n.Kick()
 	return nil
 }
 
@@ -74,48 +75,50 @@ func collides(c *engine.Container, p *ledger.Placement, g *sched.Grant) bool {
 
 // takeAlone notes what a container gets without the ledger. It returns false if another one has got some of
 // it in the same way.
-func (n *Runners) takeAlone(p *ledger.Placement, g *sched.Grant) bool {
-	n.Mu.Lock()
-	defer n.Mu.Unlock()
-	for id, other := range n.alone {
-		if id != p.ID && (other.Cores.Intersects(g.Cores) || overlap(other.GPUs, g.GPUs)) {
+func (n *Runners) takeAlone(r *runner, g *sched.Grant) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, other := range n.all {
+		taken := other.memory.Alone
+		if other != r && taken != nil && (taken.Cores.Intersects(g.Cores) || overlap(taken.GPUs, g.GPUs)) {
 			return false
 		}
 	}
-	n.alone[p.ID] = g
+	r.memory.Alone = g
 	return true
 }
 
-func (n *Runners) forgetAlone(p *ledger.Placement) {
-	n.Mu.Lock()
-	defer n.Mu.Unlock()
-	delete(n.alone, p.ID)
+// listAlone returns the placements whose containers run without the ledger, or are about to.
+func (n *Runners) listAlone() (ids []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for key, r := range n.all {
+		if r.memory.Alone != nil {
+			ids = append(ids, key)
+		}
+	}
+	return ids
 }
 
-// adopt gives a resting container that runs its place in the ledger, if that can be the cards that it uses.
-func (n *Runners) adopt(p *ledger.Placement) error {
-	has, err := n.Cfg.Engine.Fixed(n.Life, p.Container)
-	if err != nil || !has.Running {
-		return err
-	}
+// adopt gives a resting container that runs its place in the ledger, if that can be the GPUs that it uses.
+func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) error {
 	taken := errors.New("its GPUs belong to another container")
 	var grant *sched.Grant
-	if n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, _ = l.Regain(p) }); grant != nil && !hasCards(has, grant) {
+	n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, _ = l.Regain(p) })
+	if grant != nil && !hasCards(*has, grant) {
 		return taken
 	}
-	if grant != nil && p.Restart != "" && has.Restart == "" { // with its place, the ledger forgets the policy
-		if err := n.setRestart(p.Container, p.Restart); err != nil {
-			return err
-		}
+	if err := n.returnPolicyBeforeWake(p); err != nil {
+		return err
 	}
 	now, err := n.regain(p, true)
 	if err != nil {
 		return err
 	}
-	if !hasCards(has, &now.Grant) {
+	if !hasCards(*has, &now.Grant) {
 		return errors.Join(taken, n.giveBack(now, p.Restart, nil))
 	}
-	_, err = n.equip(now) // it may have other cores
+	_, err = n.equip(r, now) // it may have other cores
 	return err
 }
 
@@ -136,9 +139,7 @@ func (n *Runners) checkUnused(p *ledger.Placement) error {
 	if len(others) == 0 {
 		return nil
 	}
-	n.Mu.Lock()
-	alone, starting := maps.Clone(n.alone), maps.Clone(n.locked)
-	n.Mu.Unlock()
+	alone := n.listAlone()
 	read := n.Cfg.Engine.Running
 	if len(alone) > 0 {
 		read = n.Cfg.Engine.Containers
@@ -146,7 +147,7 @@ func (n *Runners) checkUnused(p *ledger.Placement) error {
 	list, err := read(n.Life)
 	n.Cfg.Log.View(func(l *ledger.Ledger) { host.Relabel(l, list) })
 	for _, c := range list {
-		runs := c.Running || alone[c.Placement] != nil && starting[c.ID] != nil
+		runs := c.Running || slices.Contains(alone, c.Placement)
 		if other := others[c.ID]; other != nil && runs && collides(&c, other, &p.Grant) {
 			n.Kick() // adopts it as soon as there is a place
 			return host.Busy("a GPU or core of container %s on host %s is in use by a container that was started without the cluster: see \"ddocker ps\", and try again", p.Name, n.Cfg.Name)

@@ -38,12 +38,13 @@ func (n *Runners) leftHere(volume string) (is bool) {
 // ExamineForMove returns what would be lost if a container were made anew on another host. If that is nothing,
 // the container's first start goes through [Runners.KeepHere].
 func (n *Runners) ExamineForMove(ctx context.Context, container string) (what string, err error) {
-	if err := n.lockContainer(ctx, container); err != nil { // a start may be under way
+	r, container, err := n.take(ctx, container) // a start may be under way
+	if err != nil {
 		return "", err
 	}
-	defer n.unlockContainer(container)
+	defer n.release(r)
 	if what, err = n.Cfg.Engine.FindChanges(ctx, container); what == "" && err == nil && n.PlacementOf(container) != nil {
-		n.changeRun(container, func(run *lastRun) { run.examined = true })
+		n.remember(r, func(m *Memory) { m.Examined = true })
 	}
 	return what, err
 }

@@ -26,15 +26,19 @@ type limits struct {
 // *ledger.Refusal says what is missing. Until the engine has answered, the ledger holds both the
 // old and the new limits, and afterwards only those that the container has.
 //
-// Updates of one container run one after the other. Once an update has started, it continues if ctx
-// ends.
-func (n *Runners) Update(ctx context.Context, container, version string, body []byte) (status int, reply []byte, err error) {
-	if err := n.lockContainer(ctx, container); err != nil {
+// Once an update has started, it continues if ctx ends.
+func (n *Runners) Update(ctx context.Context, container, version string, body []byte) (int, []byte, error) {
+	r, id, err := n.take(ctx, container)
+	if err != nil {
 		return 0, nil, err
 	}
-	return n.Share(ctx, n.Creating, "", func() (int, []byte, error) {
-		defer n.unlockContainer(container)
-		return n.updateInTurn(container, version, body)
+	return n.Share(ctx, nil, "", func() (status int, reply []byte, err error) {
+		defer n.release(r)
+		if err := n.CheckUnfrozen(id); err != nil {
+			return 0, nil, err
+		}
+		n.sending(r, func() { status, reply, err = n.updateWithPolicy(id, version, body) })
+		return status, reply, err
 	}, nil)
 }
 

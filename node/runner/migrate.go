@@ -2,13 +2,13 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/internal/clock"
 	"ddocker/node/host"
 )
 
@@ -25,98 +25,94 @@ const maxRenewals = 20
 // askLeaderEvery is how often the host that a migration waits for is asked whether it has a leader.
 const askLeaderEvery = 5 * time.Second
 
-// migrations has the migrations in which this node takes part, by placement.
-type migrations struct {
-	mu      sync.Mutex
-	running map[string]*migration
-}
-
-// migration is what this life of the agent knows of one beyond the ledger.
+// migration is what a runner knows of its placement's migration beyond the ledger.
 type migration struct {
 	id uint64
-	// ctx ends with the migration, or with the agent. Done is closed when this node's work has ended, too.
-	ctx        context.Context
-	cancel     context.CancelFunc
-	done       chan struct{}
-	heard      time.Time    // when the other host was last believed to answer; belongs to WatchMigrations
-	asked      time.Time    // when it was last asked for its leader; likewise
-	leaderless time.Time    // since when it has none; belongs to checkLeader
-	received   atomic.Int64 // bytes of files
-	expected   atomic.Int64 // likewise, as the source has measured them
-	switched   bool         // this life of the agent has proposed the switch; belongs to runMigration
-	installed  string       // the new container, once it has its files; likewise
-	tried      bool         // it has begun to revive a copy; likewise
-}
+	// ctx ends with the migration, or with the agent.
+	ctx      context.Context
+	cancel   context.CancelFunc
+	received atomic.Int64 // bytes of files
+	expected atomic.Int64 // likewise, as the source has measured them
 
-func (all *migrations) find(placement string) *migration {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return all.running[placement]
+	heard      time.Time // when the other host was last believed to answer; belongs to watchMoves
+	asked      time.Time // when it was last asked for its leader; likewise
+	leaderless time.Time // since when it has none; belongs to checkLeader
+
+	// The fields below belong to the work on the present stage.
+	failing   time.Time // since when
+	renewals  int       // see maxRenewals
+	switched  bool      // this life of the agent has proposed the switch
+	installed string    // the new container, once it has its files
+	tried     bool      // it has begun to revive a copy
 }
 
 // MigrationProgress returns how many bytes of files this node has received for the migration of a placement, and how many
 // it expects.
 func (n *Runners) MigrationProgress(placement string) (received, bytes int64) {
-	if m := n.migrations.find(placement); m != nil {
-		return m.received.Load(), m.expected.Load()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if r := n.all[placement]; r != nil && r.move != nil {
+		return r.move.received.Load(), r.move.expected.Load()
 	}
 	return 0, 0
 }
 
-// WatchMigrations starts and ends this node's work on migrations, in the background.
-func (n *Runners) WatchMigrations() {
-	mine := map[string]*ledger.Placement{}
-	var remnants []ledger.Remnant
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		remnants = l.Remnants(n.Cfg.ID)
-		for _, p := range l.Migrating() {
-			if p.Source() == n.Cfg.ID || p.Target() == n.Cfg.ID {
-				mine[p.ID] = p
-			}
+// takesPart reports whether the placement, which may be nil, is moving from or to this host.
+func (n *Runners) takesPart(p *ledger.Placement) bool {
+	return p.IsMigrating() && (p.Source() == n.Cfg.ID || p.Target() == n.Cfg.ID)
+}
+
+// followMove gives a runner the migration that its placement has, once the tasks of an earlier one have ended. The caller must
+// have the turn, and hold mu.
+func (n *Runners) followMove(r *runner, p *ledger.Placement) {
+	takesPart := n.takesPart(p)
+	if r.move != nil && (!takesPart || p.Migration.ID != r.move.id) {
+		r.move.cancel()
+		if r.memory.Tasks.has(Moving | Stopping) {
+			return
 		}
-	})
-	for _, r := range remnants {
-		n.InBackground(fmt.Sprint("sweep ", r.Migration), func() error { return n.keepSweeping(r) })
+		r.move = nil
+		n.Kick() // removes the stage
 	}
-	all := &n.migrations
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for id, m := range all.running {
-		if p := mine[id]; p == nil || p.Migration.ID != m.id {
-			m.cancel()
-		} else {
-			n.watchOtherHost(p, m)
-		}
-	}
-	for id, p := range mine {
-		if all.running[id] == nil {
-			n.beginMigration(p)
-		}
+	if r.move == nil && takesPart {
+		r.move = &migration{id: p.Migration.ID, heard: time.Now(), asked: time.Now()}
+		r.move.ctx, r.move.cancel = context.WithCancel(n.Life)
 	}
 }
 
-// beginMigration starts this node's work on a migration. It is called with the lock of the migrations.
-func (n *Runners) beginMigration(p *ledger.Placement) {
-	all, m := &n.migrations, &migration{id: p.Migration.ID, done: make(chan struct{}), heard: time.Now(), asked: time.Now()}
-	m.ctx, m.cancel = context.WithCancel(n.Life)
-	if all.running == nil {
-		all.running = map[string]*migration{}
+// watchMoves watches the other hosts of this host's migrations, and wakes the runners whose migration is over.
+func (n *Runners) watchMoves(moving []*ledger.Placement) {
+	watched := map[*migration]*ledger.Placement{}
+	n.mu.Lock()
+	for key, r := range n.all {
+		if r.move == nil {
+			continue
+		}
+		at := slices.IndexFunc(moving, func(p *ledger.Placement) bool { return p.ID == key && p.Migration.ID == r.move.id })
+		if at >= 0 {
+			watched[r.move] = moving[at]
+		}
+		if at < 0 || n.isDrainDue(moving[at]) {
+			n.wake(r)
+		}
 	}
-	all.running[p.ID] = m
-	end := func() {
-		m.cancel()
-		close(m.done)
+	n.mu.Unlock()
+	for m, p := range watched {
+		n.watchOtherHost(p, m)
 	}
-	if !n.Go(func() {
-		defer end()
-		n.runMigration(p.ID, m)
-		all.mu.Lock()
-		delete(all.running, p.ID)
-		all.mu.Unlock()
-		n.Kick() // gives a container that stays its name back, and removes the stage
-	}) {
-		end()
+}
+
+// isDrainDue reports whether a container that a drain has let run must be frozen now. The drain's deadline may have changed.
+func (n *Runners) isDrainDue(p *ledger.Placement) bool {
+	if !p.Migration.Early || p.Migration.Stage != ledger.MigrationCopied || p.Source() != n.Cfg.ID {
+		return false
 	}
+	drain := n.evacuationOf(p)
+	return drain == nil || !time.Now().Before(drain.Due)
+}
+
+func (n *Runners) isCommitted(p *ledger.Placement) bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsCommitted(p) })
 }
 
 // watchOtherHost aborts a migration that waits for a host that does not answer, or has no leader.
@@ -125,7 +121,7 @@ func (n *Runners) watchOtherHost(p *ledger.Placement, m *migration) {
 	if other == n.Cfg.ID && !p.HasReached(ledger.MigrationSwitched) {
 		other = p.Source()
 	}
-	if other == n.Cfg.ID || n.Cfg.Peers.Alive(other) || p.HasReached(ledger.MigrationArrived) {
+	if other == n.Cfg.ID || n.Cfg.Peers.Alive(other) || n.isCommitted(p) {
 		m.heard = time.Now()
 	} else if time.Since(m.heard) > MigrationPatience {
 		n.InBackground("abort "+p.ID, func() error { return n.abortMigration(p, fmt.Errorf("host %s does not answer", n.HostName(other))) })
@@ -143,7 +139,7 @@ func (n *Runners) checkLeader(p *ledger.Placement, m *migration, other string) e
 	ctx, cancel := context.WithTimeout(m.ctx, host.ProposeTimeout)
 	defer cancel()
 	switch {
-	case n.findStep(p) != nil, p.HasReached(ledger.MigrationArrived), n.Cfg.HasLeader(ctx, other), m.ctx.Err() != nil, n.ReadLedger() != nil:
+	case hasStage(p, n.Cfg.ID), n.isCommitted(p), n.Cfg.HasLeader(ctx, other), m.ctx.Err() != nil, n.ReadLedger() != nil:
 		m.leaderless = time.Time{}
 	case m.leaderless.IsZero():
 		m.leaderless = began
@@ -153,65 +149,23 @@ func (n *Runners) checkLeader(p *ledger.Placement, m *migration, other string) e
 	return nil
 }
 
-// runMigration does this node's part of each stage until the migration has ended.
-func (n *Runners) runMigration(placement string, m *migration) {
-	var failing time.Time // since when
-	renewals := 0
-	for read := false; m.ctx.Err() == nil; {
-		if !read { // a replica that is catching up shows stages that are over
-			if read = n.ReadLedger() == nil; !read {
-				clock.Sleep(m.ctx, host.RetryEvery)
-				continue
-			}
-		}
-		changed, p := n.Cfg.Changed(), n.Placement(placement)
-		if !p.IsMigrating() || p.Migration.ID != m.id {
-			return
-		}
-		step := n.findStep(p)
-		if step == nil {
-			select {
-			case <-changed:
-			case <-m.ctx.Done():
-			}
-			continue
-		}
-		before := m.received.Load()
-		err := step(p, m)
-		if err == nil || m.ctx.Err() != nil {
-			failing = time.Time{}
-			continue
-		}
-		n.Log.Warn("container not moved yet", "container", p.Name, "stage", p.Migration.Stage, "err", err)
-		if failing.IsZero() || !p.IsFrozen() && m.received.Load() > before && renewals < maxRenewals {
-			failing, renewals = time.Now(), renewals+1
-		}
-		if read = false; !host.IsFinal(err) && time.Since(failing) < MigrationPatience || n.abortMigration(p, err) != nil {
-			clock.Sleep(m.ctx, host.RetryEvery)
-		}
+// tryStage does some of this host's work on a stage. It aborts the migration if that fails for good, or for too long.
+func (n *Runners) tryStage(p *ledger.Placement, m *migration, work func() error) error {
+	before := m.received.Load()
+	err := work()
+	if err == nil || m.ctx.Err() != nil {
+		m.failing = time.Time{}
+		return nil
 	}
-}
-
-// findStep returns what this node must do at the stage of a migration, or nil.
-func (n *Runners) findStep(p *ledger.Placement) func(*ledger.Placement, *migration) error {
-	switch stage := p.Migration.Stage; {
-	case stage == ledger.MigrationCopied, stage == ledger.MigrationStopping:
-		if p.Source() == n.Cfg.ID {
-			return n.freeze
-		}
-	case p.Target() != n.Cfg.ID:
-	case stage == ledger.MigrationCopying:
-		return n.copyMost
-	case stage == ledger.MigrationStopped:
-		return n.copyRest
-	case stage == ledger.MigrationSwitched && p.IsReviving():
-		return n.revive
-	case stage == ledger.MigrationSwitched:
-		return n.makeArrival
-	case stage == ledger.MigrationArrived:
-		return n.finishMigration
+	n.Log.Warn("container not moved yet", "container", p.Name, "stage", p.Migration.Stage, "err", err)
+	hasProgressed := !p.IsFrozen() && m.received.Load() > before && m.renewals < maxRenewals
+	if m.failing.IsZero() || hasProgressed {
+		m.failing, m.renewals = time.Now(), m.renewals+1
 	}
-	return nil
+	if host.IsFinal(err) || time.Since(m.failing) >= MigrationPatience {
+		return errors.Join(err, n.abortMigration(p, err))
+	}
+	return err
 }
 
 // proceed takes a migration to the next stage, unless it has ended.
@@ -224,20 +178,6 @@ func (n *Runners) proceed(p *ledger.Placement, next ledger.Proceed) error {
 func (n *Runners) abortMigration(p *ledger.Placement, why error) error {
 	_, err := n.Record(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID, Why: why.Error()}})
 	return err
-}
-
-// awaitMigration returns when this node's work on a migration of the placement has ended, which the ledger shows as over.
-func (n *Runners) awaitMigration(p *ledger.Placement) error {
-	m := n.migrations.find(p.ID)
-	if m == nil || p.IsMigrating() {
-		return nil
-	}
-	select {
-	case <-m.done:
-		return nil
-	case <-n.Life.Done():
-		return n.Life.Err()
-	}
 }
 
 // stageOf returns the name of the stage from which a migrating placement's new container gets its files.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -137,10 +138,13 @@ func (n *Runners) copyRest(p *ledger.Placement, m *migration) error {
 	return n.proceed(p, ledger.Proceed{To: ledger.MigrationSwitched})
 }
 
-// makeArrival makes the new container with the files of the stage, and confirms it. It tries once: after a failure the
+// arrive makes the new container with the files of the stage, and confirms it. It tries once: after a failure the
 // container is better off on its source.
-func (n *Runners) makeArrival(p *ledger.Placement, m *migration) error {
-	old := &stagedContainer{n, p, m}
+func (n *Runners) arrive(r *runner, p *ledger.Placement, m *migration) error {
+	old := &stagedContainer{n, r, p, m}
+	if p.IsReviving() { // the start of a backup begins at this stage
+		m.switched, m.tried = !m.tried && !n.hasUnconfirmed(p), true
+	}
 	if m.installed != "" {
 		return old.confirm(m.installed)
 	}
@@ -160,6 +164,7 @@ func (n *Runners) makeArrival(p *ledger.Placement, m *migration) error {
 // a failure, becomes a remnant when the migration ends.
 type stagedContainer struct {
 	n *Runners
+	r *runner
 	p *ledger.Placement
 	m *migration
 }
@@ -174,6 +179,9 @@ func (old *stagedContainer) giveFiles(id string) error {
 }
 
 func (old *stagedContainer) confirm(id string) error {
+	if old.p.IsPausedByMove() {
+		old.n.note(old.r, func(notes *Notes) { notes.Paused = &Instance{Container: id} })
+	}
 	return old.n.proceed(old.p, ledger.Proceed{To: ledger.MigrationArrived, Container: id})
 }
 
@@ -240,5 +248,16 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 	}
 	n.Log.Info("container has arrived", "container", p.Name, "from", n.HostName(p.Source()), "bytes", m.received.Load())
 	n.Cfg.Crash.At(crash.MigrateDone)
+	return nil
+}
+
+// keepOtherCopy separates the copy that a restore does not take from the one that it does.
+func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
+	if !p.IsReviving() || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+		return nil
+	}
+	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
+		return fmt.Errorf("keep the backup's other copy (make room, or give that copy up with --discard-other-copy): %w", err)
+	}
 	return nil
 }

@@ -6,22 +6,36 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
+	"ddocker/node/host"
 )
 
 // Removed records that a container is gone from this node's engine, which frees what it held. It
 // returns when that is durable. If it fails or ctx ends, Reconcile does it later.
 func (n *Runners) Removed(ctx context.Context, container string) error {
-	return n.ReleaseContainer(ctx, container, ledger.Release{})
+	return n.releaseContainer(ctx, container, ledger.Release{})
 }
 
 // ReleaseAbsent is Removed for a container that was to be removed, and that the engine did not have. The engine
 // may run without its data, so the ledger remembers the owner.
 func (n *Runners) ReleaseAbsent(ctx context.Context, container string) error {
-	return n.ReleaseContainer(ctx, container, ledger.Release{Unseen: true})
+	return n.releaseContainer(ctx, container, ledger.Release{Unseen: true})
 }
 
-// ReleaseContainer completes the command for the container's placement, and proposes it.
-func (n *Runners) ReleaseContainer(ctx context.Context, container string, release ledger.Release) error {
+// NoteDestroyed releases what a removed container held, so that its name is free at once. The removal
+// may come from docker run --rm, or from a user of this host.
+func (n *Runners) NoteDestroyed(container string) {
+	n.Go(func() {
+		ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
+		defer cancel()
+		release := ledger.Release{Unasked: ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsLastCopies)}
+		if err := n.releaseContainer(ctx, container, release); err != nil {
+			n.Log.Debug("removed container not released yet", "container", container, "err", err)
+		}
+	})
+}
+
+// releaseContainer completes the command for the container's placement, and proposes it.
+func (n *Runners) releaseContainer(ctx context.Context, container string, release ledger.Release) error {
 	p := n.PlacementOf(container)
 	if p == nil && n.Cfg.Log.Read(ctx) == nil {
 		p = n.PlacementOf(container) // it may have been confirmed so recently that this replica did not know it

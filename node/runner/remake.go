@@ -2,10 +2,8 @@ package runner
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
@@ -18,10 +16,21 @@ import (
 // are taken and have no alias, it is made anew beside the old one, with its name, its volumes, and its files in an
 // image of their own. The old ID still leads to it.
 
-// remake makes the container of a placement anew with the cards that it is granted now. If that
+// remake recreates the container of a placement with the GPUs that it is granted now. If that
 // fails, the old container is as before.
-func (n *Runners) remake(p *ledger.Placement) (id string, err error) {
+func (n *Runners) remake(r *runner, p *ledger.Placement) (id string, err error) {
+	n.remember(r, func(m *Memory) { m.Recreating = true })
+	defer n.remember(r, func(m *Memory) { m.Recreating = false })
 	return n.makeAnew(p, besideContainer{n, p}, crash.RemakeMade)
+}
+
+// removeLeftover removes the old container of a recreation, or the unfinished new one. Its files are in the other one.
+func (n *Runners) removeLeftover(r *runner, container string) error {
+	if err := n.Cfg.Engine.Remove(n.Life, container, false, false); err != nil && !engine.IsNotFound(err) {
+		return err
+	}
+	n.remember(r, func(m *Memory) { m.Leftover = "" })
+	return nil
 }
 
 // besideContainer is a predecessor on this engine. Its files go into the new container's image.
@@ -144,40 +153,4 @@ func (n *Runners) bodyAnew(p *ledger.Placement, old *engine.Container) ([]byte, 
 		return nil, err
 	}
 	return n.Creator.CompleteBody(body, granted, shared, n.Creator.GpuMeans(granted, cmp.Or(image, old.ImageID), body, cards), image)
-}
-
-// AsideContainers returns the placements whose containers have their names of the meantime.
-func AsideContainers(placed map[string]*ledger.Placement, list []engine.Container) map[string]bool {
-	aside := map[string]bool{}
-	for _, c := range list {
-		if p := placed[c.Placement]; p != nil && p.Container == c.ID && c.Name == host.AsideName(p, c.ID) {
-			aside[p.ID] = true
-		}
-	}
-	return aside
-}
-
-// Changing returns the placements whose containers may have been made anew since they were read from the ledger, or are moving.
-// A list from that time may have the old container, the new one, both or none.
-func (n *Runners) Changing(placed []*ledger.Placement) map[string]bool {
-	n.Mu.Lock()
-	busy := maps.Clone(n.locked) // first: a remake ends after this replica shows it
-	n.Mu.Unlock()
-	ids := map[string]bool{}
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range placed {
-			if now := l.Placement(p.ID); p.IsFrozen() || now.IsFrozen() || p.Container != "" && (busy[p.Container] != nil || now != nil && now.Container != p.Container) {
-				ids[p.ID] = true
-			}
-		}
-	})
-	return ids
-}
-
-// EndRemake repairs what a crash has left of a remake: it removes the container old, or gives aside its name back.
-func (n *Runners) EndRemake(ctx context.Context, old, aside, name string) error {
-	if old != "" {
-		return n.Cfg.Engine.Remove(ctx, old, false, false)
-	}
-	return n.Cfg.Engine.Rename(ctx, aside, name)
 }

@@ -28,9 +28,6 @@ func (n *Runners) keepSweeping(r ledger.Remnant) error {
 
 // sweepRemnant removes what a migration has left on this host.
 func (n *Runners) sweepRemnant(r ledger.Remnant) error {
-	if m := n.migrations.find(r.Placement); m != nil && m.id == r.Migration {
-		<-m.done // it may still make the container
-	}
 	if err := n.ReadLedger(); err != nil {
 		return err
 	}
@@ -58,14 +55,6 @@ func (n *Runners) sweepRemnant(r ledger.Remnant) error {
 	return err
 }
 
-// awaitsSweep reports whether a remnant on this host is in the way of a called container: an unfinished one may have its name.
-// The start does not wait for the removal of an old container's files.
-func (n *Runners) awaitsSweep(l *ledger.Ledger, p *ledger.Placement) bool {
-	return slices.ContainsFunc(l.Remnants(n.Cfg.ID), func(r ledger.Remnant) bool {
-		return r.Placement == p.ID && (r.Container == "" || !p.IsMade())
-	})
-}
-
 // FindArrivals returns the names of the unfinished containers that this host may have, by placement.
 func (n *Runners) FindArrivals(l *ledger.Ledger) map[string]string {
 	arriving := map[string]string{}
@@ -84,7 +73,7 @@ func (n *Runners) FindArrivals(l *ledger.Ledger) map[string]string {
 
 // removeOld removes the container that has moved away, unless it has run since.
 func (n *Runners) removeOld(r ledger.Remnant) (kept bool, err error) {
-	has, err := n.Cfg.Engine.Fixed(n.Life, r.Container)
+	has, err := n.Cfg.Engine.Details(n.Life, r.Container)
 	if err == nil && (has.Running || has.Started != r.Started) {
 		return true, nil
 	}
@@ -113,7 +102,7 @@ func (n *Runners) removeUnfinished(r ledger.Remnant) (kept bool, err error) {
 		if c.Name != r.Name || n.PlacementOf(c.ID) != nil {
 			continue
 		}
-		if has, err := n.Cfg.Engine.Fixed(n.Life, c.ID); err != nil || has.Started != "" { // after a failed removal it is not Fresh either
+		if has, err := n.Cfg.Engine.Details(n.Life, c.ID); err != nil || has.Started != "" { // after a failed removal it is not Fresh either
 			return err == nil, err
 		}
 		if err := n.Cfg.Files.Retract(n.Life, StageName(r.Migration)); err != nil {

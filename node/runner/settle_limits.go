@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ func (n *Runners) SettleLimits(placed []*ledger.Placement, list []engine.Contain
 		if at < 0 || p.Rests() { // it gets its cores when it starts
 			continue
 		}
-		if _, more := actualLimits(p, &list[at]); !more || n.isLocked(p.Container) {
+		if _, more := actualLimits(p, &list[at]); !more || n.isSending(p.Container) {
 			continue
 		}
 		first := n.limitMismatches[p.ID]
@@ -39,10 +40,13 @@ func (n *Runners) SettleLimits(placed []*ledger.Placement, list []engine.Contain
 // settleOne looks at the container again, and corrects the placement. It does nothing if the
 // container's limits are being changed, or were changed since.
 func (n *Runners) settleOne(p *ledger.Placement) {
-	if _, ok := n.tryLockContainer(p.Container); !ok {
+	ctx, cancel := context.WithTimeout(n.Life, leaderPatience)
+	defer cancel()
+	r, _, err := n.take(ctx, p.Container)
+	if err != nil {
 		return
 	}
-	defer n.unlockContainer(p.Container)
+	defer n.release(r)
 	c, err := n.container(p.Container)
 	if err != nil || n.PlacementOf(p.Container) != p {
 		return

@@ -71,7 +71,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 	if err != nil {
 		return nil, err
 	}
-	has, err := n.Cfg.Engine.Fixed(n.Life, container)
+	has, err := n.Cfg.Engine.Details(n.Life, container)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 
 // planStray returns what a container asks for, and what it was made with. An engine does not show whether a container has its
 // cores to itself. If the successor, which may be nil, does not tell either, the container shares them: that takes none from others.
-func planStray(c *engine.Container, has *engine.Fixed, successor *ledger.Placement) (r sched.Request, place sched.Grant) {
+func planStray(c *engine.Container, has *engine.Details, successor *ledger.Placement) (r sched.Request, place sched.Grant) {
 	r.Memory, r.MilliCPU = c.Memory, sched.Thousandths(c.NanoCPUs)
 	if r.MilliCPU == 0 && successor != nil && successor.Request.Pinned() > 0 {
 		r.MilliCPU = int64(len(c.Cores)) * sched.Core
@@ -137,7 +137,7 @@ func (n *Runners) readyStray(container string) (*ledger.Placement, error) {
 	if err != nil || c.Running {
 		return nil, err
 	}
-	has, err := n.Cfg.Engine.Fixed(n.Life, container)
+	has, err := n.Cfg.Engine.Details(n.Life, container)
 	if err != nil {
 		return nil, err
 	}

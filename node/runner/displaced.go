@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -10,31 +9,9 @@ import (
 	"ddocker/node/host"
 )
 
-// revive makes the container of a placement from its backup on this host. Like makeArrival, it tries once.
-func (n *Runners) revive(p *ledger.Placement, m *migration) error {
-	m.switched = !m.tried && !n.hasUnconfirmed(p)
-	m.tried = true
-	return n.makeArrival(p, m)
-}
-
-// keepOtherCopy separates the copy that a restore does not take from the one that it does.
-func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
-	if !p.IsReviving() || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
-		return nil
-	}
-	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
-		return fmt.Errorf("keep the backup's other copy (make room, or give that copy up with --discard-other-copy): %w", err)
-	}
-	return nil
-}
-
-// Shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
-func (n *Runners) Shelve(d ledger.Displaced) error {
-	defer n.Kick() // enlists it, or tries again
-	if err := n.lockContainer(n.Life, d.Container); err != nil {
-		return err
-	}
-	defer n.unlockContainer(d.Container)
+// shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
+func (n *Runners) shelve(d ledger.Displaced) error {
+	defer n.Kick() // enlists it
 	if err := n.ReadLedger(); err != nil {
 		return err
 	}
@@ -43,12 +20,12 @@ func (n *Runners) Shelve(d ledger.Displaced) error {
 		now := l.DisplacedAs(d.Container)
 		due, owner = now != nil && now.Shelved.IsZero(), l.OutsiderOwners()[d.Container]
 	})
-	has, err := n.Cfg.Engine.Fixed(n.Life, d.Container)
+	has, err := n.Cfg.Engine.Details(n.Life, d.Container)
 	if err != nil || !due {
 		return err
 	}
 	if has.Restart != "" { // it is stopped also if this fails: its copy runs
-		err = n.withRoom(func() error { return n.setRestart(d.Container, "") })
+		err = n.withRoom(true, func() error { return n.setRestart(d.Container, "") })
 	}
 	n.Cfg.Crash.At(crash.ShelveFound)
 	if has.Running || has.Restart != "" { // its policy may have started it since
@@ -79,5 +56,5 @@ func (n *Runners) renameDisplaced(container, name string) (string, error) {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
 		name = host.SpareName(name, container)
 	}
-	return name, n.withRoom(func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
+	return name, n.withRoom(true, func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
 }

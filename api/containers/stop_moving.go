@@ -5,19 +5,20 @@ import (
 	"net/http"
 
 	"ddocker/api/fleet"
-	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
-// haltMoving records the stop of a container that is moving, so that the move does not start it again. It reports whether it
+// stopMoving records the stop of a container that is moving, so that the move does not start it again. It reports whether it
 // has answered; otherwise the container is stopped like any other.
-func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
+func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
 	ctx, p := c.Context(), t.Placement
-	if local.IsOutlived(c.Request) && !p.IsFrozen() && !p.HasTurn() {
+	if isOutlived16(c) && !p.IsFrozen() && !p.HasTurn() {
 		return false
 	}
-	err := a.recordHalt(ctx, p)
+	briefly, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	_, err := a.RecordStop(briefly, p, nil)
 	now := a.Refresh(t).Placement
 	switch {
 	case err != nil && (now.IsFrozen() || p.HasTurn()):
@@ -26,7 +27,7 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	case !now.IsFrozen() && !p.Waits():
 		return false // without a leader the move does not go on either
 	case c.Row.Path == fleet.PathKill && now.IsFrozen() && now.Migration.Stage == ledger.MigrationStopping:
-		a.Send(&wire.Recorder{Headers: http.Header{}}, c, now.Node, now.Container) // cuts its grace short; it may have ended
+		a.askRun(c, a.Refresh(t)) // cuts its grace short; it may have ended
 	}
 	now, err = a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) })
 	if err == nil && now.IsFrozen() {
@@ -35,13 +36,6 @@ func (a *Containers) haltMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return true
-}
-
-func (a *Containers) recordHalt(ctx context.Context, p *ledger.Placement) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
-	_, err := a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
-	return err
 }
 
 // pause pauses a container, unless a move is about to stop it.
@@ -53,5 +47,8 @@ func (a *Containers) pause(w http.ResponseWriter, c *fleet.Call) {
 
 // IsStalled reports whether a placement's move can neither go on nor give up until a host is back. P may be nil.
 func (a *Containers) IsStalled(p *ledger.Placement) bool {
-	return p.IsMigrating() && a.Gone(p.Target()) && (a.Gone(p.Source()) || p.HasReached(ledger.MigrationArrived))
+	if !p.IsMigrating() || !a.Gone(p.Target()) {
+		return false
+	}
+	return a.Gone(p.Source()) || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsCommitted(p) })
 }

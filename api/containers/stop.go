@@ -1,0 +1,190 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// stop stops a container, or sends it a signal. If it waits for room, it leaves the queue, also while its host is down.
+func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) {
+	if !local.AsksToEnd(c.Request) {
+		a.holder(w, c)
+		return
+	}
+	lost := a.LostNamed(c.Ref)
+	if c.Lost != "" || (lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil) { // it does not run
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	if t, ok := a.Lookup(w, c, c.Ref); ok {
+		a.stopTarget(w, c, t)
+	}
+}
+
+// stopTarget records the stop of a container that the cluster may start by itself, because its holder may be down or about to
+// change. The holder records any other stop.
+func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	switch p := t.Placement; {
+	case a.isMereSignal(c, p):
+		a.signal(w, c, t)
+		return
+	case p.IsMigrating() && a.stopMoving(w, c, t):
+		return
+	case p.Presence() == ledger.PresenceReserved: // its create may go on elsewhere, and would know of no stop
+		a.RefuseUnmade(w, t)
+		return
+	case p.Gang() != nil:
+		a.stopMember(w, c, t)
+		return
+	}
+	left, err := a.LeaveLine(c.Context(), c, t)
+	switch {
+	case err != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) }):
+		a.stopUnrecorded(w, c, a.Refresh(t), err)
+	case err != nil:
+		wire.FailWith(w, err)
+	case left:
+		a.autoRemove(context.WithoutCancel(c.Context()), t)
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		a.forwardStop(w, c, a.Refresh(t))
+	}
+}
+
+// isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is
+// a stop. A container in the queue has no program yet, so there Ctrl-C is a stop.
+func (a *Containers) isMereSignal(c *fleet.Call, p *ledger.Placement) bool {
+	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasTurn() && !p.IsPausedByMove()) {
+		return false
+	}
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.KnowsSignals(l.Node(p.Node)) })
+}
+
+// signal sends such a signal. If a move has paused the container, the signal is for the program that runs afterwards.
+func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	isSettled := func(p *ledger.Placement) bool {
+		if p.IsFrozen() {
+			return a.IsStalled(p)
+		}
+		return !p.IsPausedByMove() || !a.Hosts.Answers(p.Node)
+	}
+	if _, err := a.AwaitPlacement(c.Context(), t.Placement.ID, isSettled); err != nil {
+		return // the client has gone
+	}
+	if t, ok := a.Reach(w, c, a.Refresh(t)); ok {
+		a.sendToRun(w, c, t)
+	}
+}
+
+// forwardStop sends a stop to the container's host.
+func (a *Containers) forwardStop(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	if t.Placement == nil { // it may have got one back, and its name may be another container's by now
+		now, ok := a.Lookup(w, c, c.Ref)
+		if !ok {
+			return
+		}
+		if now.Container == t.Container || now.Placement != nil && now.Placement.Had(t.Container) {
+			t = now
+		}
+	}
+	if t.Placement.IsFrozen() {
+		if a.stopMoving(w, c, t) {
+			return
+		}
+		t = a.Refresh(t)
+	}
+	if t, ok := a.Reach(w, c, t); ok {
+		a.noteStop(c.Context(), t)
+		a.sendToRun(w, c, t)
+	}
+}
+
+// sendToRun sends a stop or a signal for the run that this replica shows, so that a request that arrives late does nothing. If
+// the holder knows better, the client is still waiting, and the request begins again.
+func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	answer := a.askRun(c, t)
+	if protocol.Kind(answer.Headers.Get(protocol.HeaderRefusal)) == protocol.KindConflict {
+		if next, found := a.findNewer(c.Context(), t); found {
+			a.stopTarget(w, c, next)
+			return
+		}
+	}
+	maps.Copy(w.Header(), answer.Headers)
+	w.WriteHeader(cmp.Or(answer.Status, http.StatusBadGateway))
+	w.Write(answer.Body.Bytes())
+}
+
+func (a *Containers) askRun(c *fleet.Call, t ledger.Target) *wire.Recorder {
+	query := c.URL.Query()
+	query.Del(local.QueryRun)
+	if t.Placement != nil && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsRuns) {
+		query.Set(local.QueryRun, strconv.FormatUint(t.Placement.Run, 10))
+	}
+	answer := &wire.Recorder{Headers: http.Header{}}
+	a.Send(answer, c.WithQuery(query), t.Node, t.Container)
+	return answer
+}
+
+// findNewer returns the container of t's placement if that has changed. It must have the owner for whom the call was allowed,
+// and not come from a backup: whoever has started that does not want an earlier stop to end it.
+func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledger.Target, found bool) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	a.Cfg.Log.Read(ctx) // after an error the replica must do
+	next = a.Refresh(t)
+	if next.Placement == t.Placement || next.Placement.Owner != t.Placement.Owner || next.Placement.IsReviving() {
+		return t, false
+	}
+	return next, !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(t.Container) })
+}
+
+// stopUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.
+func (a *Containers) stopUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledger.Target, why error) {
+	mayRun := t.Placement.IsMade() && !t.Placement.Rests() && a.Hosts.Answers(t.Node)
+	if !mayRun || a.askRun(c, t).Status != http.StatusNoContent {
+		wire.FailWith(w, why)
+		return
+	}
+	wire.Fail(w, http.StatusServiceUnavailable, "container %s has got its signal, but the cluster may start it again, so repeat this later: %s", t.Name, why)
+}
+
+// noteStop records that a user stops a container that the cluster has started: the next start is a new one. The stop
+// goes on without a leader, too.
+func (a *Containers) noteStop(ctx context.Context, t ledger.Target) {
+	if t.Placement.State() != ledger.StateHolding {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	if _, _, err := a.TakeStart(ctx, t); err != nil {
+		a.Log.Warn("could not record that a container is stopped", "container", t.Name, "err", err)
+	}
+}
+
+// autoRemove removes a container that has left the line or was refused a start, if it was made with --rm. Its engine
+// would do that only after a start of its own.
+func (a *Containers) autoRemove(ctx context.Context, t ledger.Target) {
+	t = a.Refresh(t)
+	if t.Placement == nil || t.Placement.Job != nil || !a.Hosts.Answers(t.Node) {
+		return
+	}
+	var in struct{ HostConfig struct{ AutoRemove bool } }
+	body, err := a.Hosts.Get(ctx, t.Node, "/containers/"+t.Container+"/json", nil)
+	if err == nil && json.Unmarshal(body, &in) == nil && in.HostConfig.AutoRemove {
+		_, err = a.Request(ctx, wire.Del, t.Node, "/containers/"+t.Container, url.Values{"v": {"1"}}, nil)
+	}
+	if err != nil {
+		a.Log.Debug("container with --rm has not run, and stays", "container", t.Name, "err", err)
+	}
+}

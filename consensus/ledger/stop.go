@@ -1,0 +1,106 @@
+package ledger
+
+// A run is one life of a container that the cluster has granted or ordered. Commands and requests to holders name the
+// run that they mean, so a message that arrives late does nothing to the next run.
+
+// Stop records that a user has stopped a run: the cluster does not start the container again. A container that waits
+// leaves the queue, and a gang ends as a whole. The ledger refuses a Stop for another run than the present one.
+// The result has the placement only if it has left the queue. Any node may propose it.
+type Stop struct {
+	Placement string `json:"placement"`
+	Run       uint64 `json:"run,omitempty"`
+	// Grace is as in [Outcome], for a gang.
+	Grace *int `json:"grace,omitempty"`
+}
+
+// KeepsRuns reports whether all nodes read [Stop], [Policy] and [Placement.Run].
+func (l *Ledger) KeepsRuns() bool { return l.level >= level17 }
+
+// StopCommand returns the command that records a user's stop at the ledger's level.
+func (l *Ledger) StopCommand(c Stop) Command {
+	if !l.KeepsRuns() {
+		return l.stopCommand16(c)
+	}
+	return Command{Stop: &c}
+}
+
+// ShouldRun reports whether the cluster may start the container, or start it again after a move. It may unless a user has
+// stopped the container. P may be nil.
+func (p *Placement) ShouldRun() bool {
+	if p.IsMigrating() {
+		return !p.Migration.Halted // a move with Start overrides an earlier stop, but only when it has succeeded
+	}
+	return p != nil && !p.Stopped
+}
+
+// beginRun gives the copy of a placement the number of its next run.
+func (l *Ledger) beginRun(p *Placement) {
+	if l.KeepsRuns() {
+		p.Run++
+	}
+}
+
+// RefuseEarlierRun returns the refusal of a request for a run that is over.
+func RefuseEarlierRun(p *Placement) *Refusal {
+	return refuse(Conflict, "container %s was started again meanwhile: repeat this", p.Name).Refusal
+}
+
+func (l *Ledger) stopRun(c *Stop) Result {
+	old := l.placements[c.Placement]
+	switch {
+	case old == nil:
+		l.changeLost(c.Placement, func(lost *Lost) {
+			if p := &lost.Placement; p.Run == c.Run {
+				p.markStopped()
+				p.Turn = nil
+			}
+		})
+		return Result{}
+	case old.Run != c.Run:
+		return Result{Refusal: RefuseEarlierRun(old)}
+	case old.Gang() != nil:
+		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped, Grace: c.Grace})
+	}
+	p := *old
+	p.markStopped()
+	if old.IsMigrating() {
+		m := *old.Migration
+		m.Halted, p.Migration = true, &m
+	}
+	// A called container keeps its turn until its holder has said whether it has started the container. No holder
+	// starts a container that is moving.
+	if old.Waits() || (old.Called() && old.IsMigrating()) {
+		p.Turn, p.Why = nil, ""
+	}
+	if old.Called() && old.IsMigrating() {
+		p.Preemption = nil
+	}
+	done := l.replace(&p)
+	if !old.Waits() {
+		return Result{}
+	}
+	return done
+}
+
+// markStopped sets Stopped in the copy of a placement. A job that has ended for good keeps its result.
+func (p *Placement) markStopped() {
+	hasResult := p.Job != nil && p.State() == StateResting && !p.LacksEnd()
+	p.Stopped = p.Stopped || !hasResult
+}
+
+// IsStoppedInPlace reports whether a user has stopped a container that is no job, and it still has its place.
+func (p *Placement) IsStoppedInPlace() bool {
+	return p.State() == StateHolding && p.Stopped && p.Job == nil
+}
+
+// MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
+// stop must then be recorded. P may be nil.
+func (l *Ledger) MayRequeue(p *Placement) bool {
+	switch {
+	case p == nil:
+		return false
+	case p.Job != nil, p.IsStopping(), p.WasPreempted():
+		return true
+	}
+	return p.Spare && p.State() != StateResting && l.settings.Limits != nil
+}

@@ -1,0 +1,327 @@
+package runner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/host"
+)
+
+// The conditions of the cases in [Next], in their order.
+
+const (
+	// RestAfter is how long a container must have ended before its place is free, so that a restart
+	// or a container that crashes again and again costs the log nothing.
+	RestAfter = 10 * time.Second
+	// StartWithin is how long a container that was never started keeps its place.
+	StartWithin = 10 * time.Minute
+	// killGrace is how long a container keeps its place after a signal has ended it. A restart that goes to the engine
+	// itself has begun to start it by then.
+	killGrace = 300 * time.Millisecond
+	// faultGrace is how long a failed job keeps its GPUs, so that they are read again. A broken GPU would otherwise
+	// fail the next job, too.
+	faultGrace = host.SampleEvery + host.SampleEvery/4
+	// eventDelay is how long the engine's events may come after what an inspection shows, and the other way round.
+	eventDelay = time.Second
+	// StopWithin is how long the signal of a recorded stop may take to reach this host.
+	StopWithin = 10 * time.Second
+	// attachWithin is how long a called container waits for a client that wants to see its whole output.
+	attachWithin = 3 * time.Second
+)
+
+func (l *Look) runs() bool { return l.Placement != nil && l.Container != nil && l.Container.Running }
+
+// hasEnded is also true for a container that has never run.
+func (l *Look) hasEnded() bool {
+	return l.Placement != nil && l.Container != nil && !l.Container.Running
+}
+
+// isInRound reports whether the placement is a gang's member that may run.
+func (l *Look) isInRound() bool {
+	gang := l.Placement.Gang()
+	return gang != nil && gang.IsLaunched() && !l.Placement.Rests()
+}
+
+func (l *Look) runsAfterItsRound() bool {
+	if !l.isInRound() || !l.runs() || l.Memory.Tasks.has(Stopping) {
+		return false
+	}
+	return l.Memory.Halt != nil || l.Placement.Gang().Outcome != nil
+}
+
+func (l *Look) hasFailedInRound() bool {
+	if !l.isInRound() || !l.isOver() || !l.wasStarted() {
+		return false
+	}
+	isKnown := l.Memory.Halt != nil || l.Placement.Gang().Outcome != nil
+	if isKnown || l.Memory.Died.IsZero() || l.wasEndedBySignal() {
+		return false
+	}
+	return l.Container.ExitCode != 0 || l.Memory.Terminated
+}
+
+func (l *Look) hasUnrecordedStop() bool { return l.Memory.Stop != nil || l.wasEndedBySignal() }
+
+// wasEndedBySignal reports whether a user's signal has turned out to be a stop.
+func (l *Look) wasEndedBySignal() bool {
+	return l.Memory.Signal != nil && l.hasEnded() && !l.Memory.Signal.isOutlived(l.Container, l.Now)
+}
+
+// lacksContainer reports whether the ledger waits for this host to act on a container that the engine has not shown.
+func (l *Look) lacksContainer() bool {
+	p := l.Placement
+	if l.Container != nil || l.containerID() == "" || p == nil {
+		return false
+	}
+	if p.IsMigrating() {
+		return hasStage(p, l.Node) && isSourceStage(p)
+	}
+	return p.Called() || p.IsStopping() || (l.isInRound() && p.Gang().Outcome != nil)
+}
+
+// runsWithoutPlace reports whether the container was started with plain docker, or while there was no leader.
+func (l *Look) runsWithoutPlace() bool {
+	return l.runs() && l.Placement.Rests() && l.Memory.Stops == 0 && !l.Memory.RepairFailed
+}
+
+// isPreempted is false for the member of a gang, which is stopped with its round.
+func (l *Look) isPreempted() bool {
+	return l.runs() && l.Placement.IsStopping() && l.Placement.Gang() == nil
+}
+
+// isFreezing reports whether this host must stop the container for its move.
+func (l *Look) isFreezing() bool {
+	p := l.Placement
+	return p.IsMigrating() && p.Migration.Stage == ledger.MigrationStopping && l.Container != nil
+}
+
+func (l *Look) mustLosePolicy() bool {
+	if l.Container == nil || l.Container.Restart == "" {
+		return false
+	}
+	return l.isFreezing() || (l.hasEnded() && l.Placement.Rests())
+}
+
+func (l *Look) ledgerHasPolicy() bool {
+	return l.Placement.Restart == l.Container.Restart || l.keepsFirstPolicy()
+}
+
+func (l *Look) isRestDue() bool {
+	if l.hasEnded() && l.Placement.LacksEnd() && !l.Placement.IsFrozen() {
+		return l.Container.Started != "" // the job has ended while its host was out of the cluster
+	}
+	at, rests := l.restsAt()
+	return rests && !l.Now.Before(at)
+}
+
+// restsAt returns when the placement gives its place back, unless its container is started before.
+func (l *Look) restsAt() (at time.Time, rests bool) {
+	if !l.MayRest || !l.hasEnded() {
+		return time.Time{}, false
+	}
+	p, c, m := l.Placement, l.Container, &l.Memory
+	switch {
+	case p.IsStopping(), l.awaitsFreeze() && c.Started != "":
+		return l.Now, true
+	case l.restsEarly():
+		return l.restsEarlyAt(), true
+	}
+	at = cmp.Or(m.Died, m.Ended).Add(RestAfter)
+	if c.Started == "" && p.Job == nil {
+		at = later(at, c.Created.Add(StartWithin))
+	}
+	return at, true
+}
+
+// restsEarly reports whether the placement does not wait for [RestAfter]. Lists show that a container has run out of memory
+// only when it rests.
+func (l *Look) restsEarly() bool {
+	if !l.MayRest || !l.isOver() {
+		return false
+	}
+	if l.PlaceWanted {
+		return true
+	}
+	p := l.Placement
+	isDue := p.Job != nil || l.HasLine || l.Memory.Starved || (p.Stopped && p.Spare)
+	return isDue && l.KeepsJobs // older hosts would think that the container has left the queue without a start
+}
+
+func (l *Look) restsEarlyAt() time.Time {
+	p, c, m := l.Placement, l.Container, &l.Memory
+	at := l.Now
+	switch {
+	case !m.StoppedAt.Before(c.Finished):
+	case m.Died.IsZero() && !l.PlaceWanted:
+		at = m.Ended.Add(eventDelay) // the events before its end say whether the run was interrupted
+	case m.Killed:
+		at = cmp.Or(m.Died, m.Ended).Add(killGrace)
+	}
+	hasFailed := p.Job != nil && c.ExitCode != 0 && !c.OutOfMemory && !p.Stopped
+	if hasFailed && len(p.Grant.GPUs) > 0 {
+		at = later(at, earlier(c.Finished, m.Ended).Add(faultGrace))
+	}
+	return at
+}
+
+// isOver reports whether the container has ended and is not about to start again.
+func (l *Look) isOver() bool {
+	c, m := l.Container, &l.Memory
+	switch {
+	case !l.hasEnded(), c.Started == "", c.Finished.Before(m.Readied):
+		return false
+	case c.ExitCode == 0 && engine.ParseRestart(c.Restart).Name == "on-failure":
+		return true
+	case c.Restart != "": // an engine that shuts down ends the container, too, and must keep the policy
+		return !m.StoppedAt.Before(c.Finished)
+	}
+	return true
+}
+
+// runsInSpiteOfStop reports whether the container runs although the ledger has its stop. The stop may have broken off before
+// its signal, or the engine may have started the container again. A job stays stopped: it may be within a long grace.
+func (l *Look) runsInSpiteOfStop() bool {
+	return l.KeepsRuns && l.runs() && l.Placement.IsStoppedInPlace() && !l.Placement.IsFrozen() && l.Memory.Stops == 0
+}
+
+func (l *Look) hasOutlivedStop() bool {
+	return l.runsInSpiteOfStop() && !l.Now.Before(l.Memory.StopSeen.Add(StopWithin))
+}
+
+// mayRepair reports whether the placement has a container here that no move is working on.
+func (l *Look) mayRepair() bool {
+	return l.Placement != nil && l.Container != nil && !l.Placement.IsFrozen() && !l.Memory.RepairFailed
+}
+
+func (l *Look) hasLeftover() bool {
+	return l.mayRepair() && l.Memory.Leftover != "" && l.Memory.Leftover != l.Placement.Container
+}
+
+// lacksName reports whether an aborted move or recreation has left the container under another name.
+func (l *Look) lacksName() bool { return l.mayRepair() && l.isAside() }
+
+func (l *Look) isAside() bool {
+	return l.Container.Name == host.AsideName(l.Placement, l.Placement.Container)
+}
+
+// isOwedPolicy reports whether the container has its place, and the ledger still owes it a restart policy.
+func (l *Look) isOwedPolicy() bool {
+	p := l.Placement
+	return p != nil && l.Container != nil && p.Restart != "" && !p.Rests() && !p.IsFrozen()
+}
+
+// lacksPolicy is false for a called container before its start. The start gives the policy back, and reports a failure.
+func (l *Look) lacksPolicy() bool {
+	if !l.isOwedPolicy() || l.Container.Restart == l.Placement.Restart {
+		return false
+	}
+	return !l.Placement.Called() || l.wasStarted()
+}
+
+func (l *Look) hasPolicyBack() bool {
+	return l.KeepsRuns && l.isOwedPolicy() && !l.Placement.Called() && l.Container.Restart == l.Placement.Restart
+}
+
+// isSourceStage reports whether the present stage of a move is the work of its source.
+func isSourceStage(p *ledger.Placement) bool {
+	return p.Migration.Stage == ledger.MigrationCopied || p.Migration.Stage == ledger.MigrationStopping
+}
+
+// hasStage reports whether the placement, which may be nil, is moving, and the present stage is the node's work.
+func hasStage(p *ledger.Placement, node string) bool {
+	switch {
+	case !p.IsMigrating():
+		return false
+	case isSourceStage(p):
+		return p.Source() == node
+	}
+	return p.Target() == node
+}
+
+// awaitsFreeze reports whether the target has most files, and no drain lets the container run on.
+func (l *Look) awaitsFreeze() bool {
+	p := l.Placement
+	return p.IsMigrating() && p.Migration.Stage == ledger.MigrationCopied && !l.Now.Before(l.DrainDue)
+}
+
+// mayFreeze reports whether it is clear if the container must run after its move. It is not while a user's signal may be
+// about to end the container, or while the ledger is wrong about its stop.
+func (l *Look) mayFreeze() bool {
+	hasUnrecordedStop := l.Memory.Stops > 0 && l.Placement.ShouldRun()
+	return l.awaitsFreeze() && l.Memory.Signal == nil && !hasUnrecordedStop && !l.runsInSpiteOfStop()
+}
+
+func (l *Look) isCalled() bool { return l.Placement.Called() && l.Placement.Node == l.Node }
+
+// isRemnantInTheWay reports whether a remnant may have the container's name. The start does not wait for the removal of an
+// old container's files.
+func (l *Look) isRemnantInTheWay() bool {
+	return slices.ContainsFunc(l.Remnants, func(r ledger.Remnant) bool { return r.Container == "" || !l.Placement.IsMade() })
+}
+
+// wasStarted reports whether a called container has been started for this call: by this runner, in an earlier life of the
+// agent, or by a client. It compares no clocks. Without it a job that has ended would run twice.
+func (l *Look) wasStarted() bool {
+	p, c, call := l.Placement, l.Container, l.Memory.Call
+	switch {
+	case c.Started == "":
+		return false
+	case p.Gang() != nil:
+		return c.Started != p.Gang().Started
+	case c.Running, !p.Turn.Stays:
+		return true
+	case call.isOf(p):
+		return c.Started != call.Started
+	}
+	// The note of the call precedes the start, but it is lost with the data directory. The ledger has every end of a job.
+	return p.Job != nil && p.End != nil && !c.Finished.Equal(p.End.At)
+}
+
+// clientAwaitedUntil returns until when a called container waits for a client to attach. A client makes the container
+// ready, attaches, and sends its start.
+func (l *Look) clientAwaitedUntil() time.Time {
+	p := l.Placement
+	switch {
+	case p.Gang() != nil, p.Start == ledger.StartArrived:
+		return time.Time{}
+	case p.Job != nil && p.Start != ledger.StartDue:
+		return time.Time{}
+	case !l.Container.Attended && !p.Turn.Stays: // "start --attach" leaves no sign in a container
+		return time.Time{}
+	}
+	return later(l.Memory.CalledAt, l.Memory.Readied).Add(attachWithin)
+}
+
+// NextLook returns when something may be due although nothing has woken the runner. It is zero if that cannot happen.
+func (l *Look) NextLook() (next time.Time) {
+	consider := func(at time.Time) {
+		if at.After(l.Now) && (next.IsZero() || at.Before(next)) {
+			next = at
+		}
+	}
+	m := &l.Memory
+	if at, rests := l.restsAt(); rests {
+		consider(at)
+	}
+	if l.runsInSpiteOfStop() {
+		consider(m.StopSeen.Add(StopWithin))
+	}
+	if l.isCalled() && l.Container != nil {
+		consider(l.clientAwaitedUntil())
+	}
+	if m.Signal != nil {
+		consider(later(m.Signal.Until, l.Now).Add(eventDelay))
+	}
+	if !m.Died.IsZero() && !l.hasEnded() && l.Placement != nil { // the engine is busy, or the container is not confirmed yet
+		consider(l.Now.Add(eventDelay))
+	}
+	consider(l.DrainDue)
+	return next
+}
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+
+func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }

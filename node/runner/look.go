@@ -1,0 +1,174 @@
+package runner
+
+import (
+	"cmp"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/host"
+	"ddocker/sched"
+)
+
+// Look is all that a runner knows at one moment.
+type Look struct {
+	Node string // this host
+	Now  time.Time
+
+	// Placement may be nil, or another host's. Container is nil unless the engine has shown the placement's container, or
+	// the displaced one.
+	Placement *ledger.Placement
+	Container *engine.Details
+	Memory    Memory
+
+	// Displaced is set for a container without a placement whose backup was started elsewhere, until it is shelved.
+	Displaced *ledger.Displaced
+	// Remnants are what the placement's moves have left on this host.
+	Remnants []ledger.Remnant
+	// DrainDue is when a drain may stop the container for its move.
+	DrainDue time.Time
+	// MayRest, KeepsJobs, KeepsRuns and HasLine are the ledger's answers. PlaceWanted says that a request needs the place now.
+	MayRest, KeepsJobs, KeepsRuns, HasLine, PlaceWanted bool
+	// Current says that the replica shows all that this host has proposed, and WasCurrent that it has done so in this life
+	// of the agent.
+	Current, WasCurrent bool
+}
+
+// Memory is what a runner knows beyond the ledger and the engine. A zero time means that the event has not happened.
+type Memory struct {
+	Notes
+
+	Tasks Tasks
+	// Stops counts the stops of users that the engine has not answered yet. Sending says that another request is at the
+	// engine, and Recreating that the container is being replaced on this host.
+	Stops               int
+	Sending, Recreating bool
+
+	// Died is when the engine has reported the container's end, and Ended when a look first found it not running.
+	Died, Ended time.Time
+	// Readied is when the container was prepared for a start that the engine has not reported yet.
+	Readied time.Time
+	// StoppedAt is when a stop by a user or by the cluster has last ended the container.
+	StoppedAt time.Time
+	// Killed says that the present run has got a signal, Terminated that this was SIGTERM, and Starved that the run has
+	// exceeded its memory.
+	Killed, Terminated, Starved bool
+	// Preempting says that this life of the agent has begun to stop the run for another container.
+	Preempting bool
+	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].
+	Examined bool
+
+	// CalledAt is when a look first found the placement called, and StopSeen when one first found the container running
+	// in spite of its stop.
+	CalledAt, StopSeen time.Time
+	// Halt is why this host knows that the gang's round must end.
+	Halt *ledger.Halt
+	// Alone is what the container has taken while there was no leader: see wakeAlone.
+	Alone *sched.Grant
+	// Leftover is a container of an interrupted recreation, which a reconciliation has found.
+	Leftover string
+	// RepairFailed says that a repair has failed since the last reconciliation. The next one tries again.
+	RepairFailed bool
+	// StartRepeated is when a start was last repeated that the engine had failed: see [Runners.RepeatStarts].
+	StartRepeated time.Time
+}
+
+// Tasks is a set of the kinds of work that run beside a runner.
+type Tasks uint8
+
+// The kinds of tasks.
+const (
+	Stopping Tasks = 1 << iota
+	Moving
+	Sweeping
+)
+
+func (t Tasks) has(kind Tasks) bool { return t&kind != 0 }
+
+// look reads the memory, then the engine, then the ledger. A task that ends meanwhile still counts as running, so no
+// decision combines its end with a state of the container from before. And the ledger does not grow old while an engine hangs.
+// The caller must have the turn.
+func (n *Runners) look(r *runner) *Look {
+	l := &Look{Node: n.Cfg.ID, Current: n.Current.Load(), Memory: n.recall(r)}
+	for inspected := ""; ; {
+		n.Cfg.Log.View(func(lg *ledger.Ledger) { l.read(lg, r.key) })
+		id := l.containerID()
+		if id == inspected {
+			break
+		}
+		inspected, l.Container = id, nil
+		if id == "" {
+			continue
+		}
+		if has, err := n.Cfg.Engine.Details(n.Life, id); err == nil {
+			l.Container = &has
+		}
+	}
+	l.Now = time.Now()
+	tasks, stops := l.Memory.Tasks, l.Memory.Stops
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.wasCurrent = n.wasCurrent || l.Current
+	n.followMove(r, l.Placement)
+	r.memory.observe(l)
+	l.WasCurrent, l.Memory = n.wasCurrent, r.memory
+	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.haltOf(l.Placement)
+	return l
+}
+
+// read takes from the ledger what it has about a runner's key.
+func (l *Look) read(lg *ledger.Ledger, key string) {
+	p := lg.Placement(key)
+	l.Placement, l.Displaced, l.Remnants, l.DrainDue = p, nil, nil, time.Time{}
+	l.MayRest, l.KeepsJobs, l.KeepsRuns, l.HasLine = lg.MayRest(p), lg.KeepsJobs(), lg.KeepsRuns(), lg.HasLine()
+	for _, remnant := range lg.Remnants(l.Node) {
+		if remnant.Placement == key {
+			l.Remnants = append(l.Remnants, remnant)
+		}
+	}
+	if d := lg.DisplacedAs(key); d != nil && d.Shelved.IsZero() && !d.IsOwn(lg.PlacementOf(key)) {
+		l.Displaced = new(*d)
+	}
+	if p.IsMigrating() && p.Migration.Early && !p.Rests() {
+		if drain := lg.EvacuationOf(p); drain != nil {
+			l.DrainDue = drain.Due
+		}
+	}
+}
+
+// containerID returns the container that this host should have, or "".
+func (l *Look) containerID() string {
+	switch {
+	case l.Displaced != nil:
+		return l.Displaced.Container
+	case l.Placement != nil && l.Placement.Node == l.Node:
+		return l.Placement.Container
+	}
+	return ""
+}
+
+// observe notes since when a look has held, and forgets what the look shows to be over.
+func (m *Memory) observe(l *Look) {
+	p, c := l.Placement, l.Container
+	since := func(holds bool, first time.Time) time.Time {
+		if !holds {
+			return time.Time{}
+		}
+		return cmp.Or(first, l.Now)
+	}
+	m.Ended = since(l.hasEnded() && !p.Rests(), m.Ended)
+	m.CalledAt = since(p.Called() && c != nil, m.CalledAt)
+	m.StopSeen = since(l.runsInSpiteOfStop(), m.StopSeen)
+	if l.Now.Sub(m.Died) > host.ReconcileEvery {
+		m.Died = time.Time{} // the event of its next start may have been lost
+	}
+	if l.hasEnded() || !p.Rests() {
+		m.Alone = nil
+	}
+	if m.Signal != nil && c != nil && m.Signal.isOutlived(c, l.Now) {
+		m.Signal, m.Killed, m.Terminated = nil, false, false
+	}
+	if l.Current {
+		m.Notes.prune(p, l.Node)
+	}
+}

@@ -1,0 +1,179 @@
+package runner
+
+import (
+	"ddocker/consensus/ledger"
+)
+
+// Action is what a runner does next.
+type Action uint8
+
+// The actions. The last group runs beside the runner.
+const (
+	Nothing Action = iota // until a wake-up, or until [Look.NextLook]
+	CatchUp               // read the ledger, because this replica may be behind
+
+	NoteFailure // end the gang's round, because this member has failed
+	RecordStop  // propose a user's stop
+	UndoStop    // propose that the container runs in spite of its stop
+	Inspect     // ask the engine again for a container that it has not shown
+
+	Rest  // give the place back
+	Adopt // ask for the place of a container that runs without one
+
+	RecordPolicy  // make the ledger owe the engine's restart policy
+	TakePolicy    // take it from the engine
+	ReturnPolicy  // give it back to the engine
+	ConfirmPolicy // propose that nothing is owed any more
+
+	RemoveLeftover // remove what an interrupted recreation has left
+	RestoreName    // give the container its own name again
+
+	Recreate    // create the container that was called here from another host
+	ReadyMember // prepare a gang's member, and propose that it is ready
+	Start       // start a called container
+	Begin       // propose that it has been started
+	Dismiss     // propose that it will not be started
+
+	Freeze        // propose that the container is stopped for its move
+	SetAside      // give a frozen container another name
+	ConfirmFrozen // propose that the rest of its files can be copied
+	FinishMove    // propose that the move is done
+
+	StopMember    // stop a member whose round is over
+	StopPreempted // stop a container that must make room
+	StopFrozen    // stop a container for its move
+	Shelve        // stop and rename a container whose backup was started elsewhere
+	Sweep         // remove what a move has left on this host
+	CopyMost      // copy the files while the container may run
+	CopyRest      // copy what has changed
+	Arrive        // create the container with these files
+)
+
+// Next returns what is due for a placement. It does no I/O.
+func Next(l *Look) Action {
+	action := findDue(l)
+	if l.Current || worksWithoutLeader(l, action) {
+		return action
+	}
+	return CatchUp
+}
+
+// worksWithoutLeader reports whether an action is right even if the replica is behind.
+func worksWithoutLeader(l *Look, action Action) bool {
+	if action == StopMember { // after a reboot the replica goes through earlier rounds, and their outcomes
+		return l.WasCurrent || l.Memory.Halt != nil
+	}
+	return action == Nothing || action == NoteFailure || action == RecordStop
+}
+
+// findDue has one case for each action. The first that holds wins, so their order settles every conflict between features.
+func findDue(l *Look) Action {
+	switch {
+	// A gang ends as a whole, also without a leader.
+	case l.runsAfterItsRound():
+		return StopMember
+	case l.hasFailedInRound():
+		return NoteFailure
+
+	// The ledger must have a user's stop before anything that could start the container again: a rest or a freeze.
+	case l.hasUnrecordedStop():
+		return RecordStop
+
+	// A stop by the cluster is under way. What follows depends on its end.
+	case l.Memory.Tasks.has(Stopping):
+		return Nothing
+	case l.lacksContainer():
+		return Inspect
+
+	// The container runs and must not. It loses its restart policy first, or the engine could start it again.
+	case l.Displaced != nil && l.Container != nil:
+		return Shelve
+	case l.runsWithoutPlace():
+		return Adopt
+	case l.isPreempted():
+		return StopPreempted
+	case l.mustLosePolicy() && !l.ledgerHasPolicy():
+		return RecordPolicy
+	case l.mustLosePolicy():
+		return TakePolicy
+	case l.isFreezing() && l.runs():
+		return StopFrozen
+
+	// The ledger differs from what has happened.
+	case l.isRestDue():
+		return Rest
+	case l.hasOutlivedStop():
+		return UndoStop
+
+	// The container differs from what the placement needs.
+	case l.hasLeftover():
+		return RemoveLeftover
+	case l.lacksName():
+		return RestoreName
+	case l.lacksPolicy():
+		return ReturnPolicy
+	case l.hasPolicyBack():
+		return ConfirmPolicy
+
+	// This host copies files or creates the container for a move. Nothing may remove or start anything before that has ended.
+	case l.Memory.Tasks.has(Moving):
+		return Nothing
+	case len(l.Remnants) > 0 && !l.Memory.Tasks.has(Sweeping):
+		return Sweep
+	case l.Placement.IsMigrating():
+		return findDueOfMove(l)
+	case l.isCalled():
+		return findDueOfCall(l)
+	}
+	return Nothing
+}
+
+// findDueOfMove is findDue for a placement that is moving.
+func findDueOfMove(l *Look) Action {
+	p := l.Placement
+	if !hasStage(p, l.Node) {
+		return Nothing
+	}
+	switch p.Migration.Stage {
+	case ledger.MigrationCopying:
+		return CopyMost
+	case ledger.MigrationCopied:
+		if l.mayFreeze() {
+			return Freeze
+		}
+	case ledger.MigrationStopping:
+		if !l.isAside() {
+			return SetAside
+		}
+		return ConfirmFrozen
+	case ledger.MigrationStopped:
+		return CopyRest
+	case ledger.MigrationSwitched:
+		return Arrive
+	case ledger.MigrationArrived:
+		return FinishMove
+	}
+	return Nothing
+}
+
+// findDueOfCall is findDue for a placement that has got its place in the queue.
+func findDueOfCall(l *Look) Action {
+	p, gang := l.Placement, l.Placement.Gang()
+	switch {
+	case p.Presence() == ledger.PresenceReserved, l.isRemnantInTheWay():
+		return Nothing
+	case p.Presence() == ledger.PresenceMoving:
+		return Recreate
+	case gang != nil && gang.Phase == ledger.PhaseCalled:
+		return ReadyMember
+	case gang != nil && !gang.IsLaunched():
+		return Nothing // other members are not ready yet
+	case l.wasStarted():
+		return Begin
+	case !p.ShouldRun(), gang != nil && gang.Outcome != nil:
+		return Dismiss
+	case l.Memory.Stops > 0, l.Now.Before(l.clientAwaitedUntil()):
+		return Nothing
+	}
+	return Start
+}

@@ -1,0 +1,234 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+)
+
+// Each holder watches the rounds of its members. It halts a round that cannot go on, and stops its member when a round
+// ends. Holders also tell each other directly, so that this needs no quorum.
+
+const (
+	// readyWithin is how long the members of a round may take to be ready.
+	readyWithin = 10 * time.Minute
+	// awayFor is how long gossip must call a host dead until a round that waits for it is called off.
+	awayFor = 10 * time.Second
+	// SilentFor is how long the machine of a running member must not answer either until the round fails.
+	SilentFor = 2 * time.Minute
+	// knockEvery is how often such a machine is asked.
+	knockEvery = 10 * time.Second
+	// tellTimeout limits one message to another holder.
+	tellTimeout = 3 * time.Second
+)
+
+// round is what a runner knows of its member's round beyond the ledger. Runners.mu guards it.
+type round struct {
+	of       *ledger.Placement // the member when the round was first seen
+	seen     time.Time
+	halt     *ledger.Halt    // the first that this node has found or heard
+	found    bool            // by this node, which must tell the others
+	told     map[string]bool // by node
+	absences map[string]*absence
+}
+
+// haltOf returns why the round of a member must end, or nil. R and p may be nil.
+func (r *round) haltOf(p *ledger.Placement) *ledger.Halt {
+	if r == nil || !isSameRun(r.of, p) || p.Rests() {
+		return nil
+	}
+	if r.halt != nil && r.halt.Kind == ledger.OutcomeAgain && p.Gang().IsLaunched() {
+		r.halt = nil // it came too late
+	}
+	return r.halt
+}
+
+// haltOf returns the command that ends a round because of this member.
+func haltOf(member *ledger.Placement, kind ledger.OutcomeKind) ledger.Halt {
+	return ledger.Halt{Placement: member.ID, Run: member.Run, Woke: member.Woke, Kind: kind}
+}
+
+// absence is a time in which gossip calls a node dead.
+type absence struct {
+	since, asked time.Time
+	unanswered   int // knocks in a row
+}
+
+// isSilent reports whether the machine has answered no knock for SilentFor. It counts knocks, because a time in
+// which this agent has stood still proves nothing.
+func (a *absence) isSilent(now time.Time) bool {
+	return a.unanswered >= int(SilentFor/knockEvery) && now.Sub(a.asked) >= knockEvery
+}
+
+// withRound calls do with the round of a member, under the lock. It wakes the runner if do ends the round.
+func (n *Runners) withRound(p *ledger.Placement, do func(*round)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.find(p.ID)
+	if r.round == nil || !isSameRun(r.round.of, p) {
+		r.round = &round{of: p, seen: time.Now(), told: map[string]bool{}, absences: map[string]*absence{}}
+	}
+	before := r.round.haltOf(p)
+	do(r.round)
+	if r.round.halt != before {
+		n.wake(r)
+	}
+}
+
+// watchRounds tells the ledger and the other holders of the rounds that must end.
+func (n *Runners) watchRounds() {
+	for _, p := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.GangsOn(n.Cfg.ID) }) {
+		if halt := n.findHalt(p); halt != nil {
+			n.spreadHalt(p, halt)
+		}
+	}
+}
+
+func (n *Runners) spreadHalt(p *ledger.Placement, halt *ledger.Halt) {
+	if p.Gang().Outcome == nil {
+		n.InBackground("tell "+p.ID, func() error { return n.tellHalt(p) })
+		n.InBackground("halt "+p.ID, func() error { return n.recordHalt(p, halt) })
+	}
+}
+
+// findHalt returns why this node knows that the round of a member must end, or nil.
+func (n *Runners) findHalt(p *ledger.Placement) (halt *ledger.Halt) {
+	mates := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
+	launched, now := p.Gang().IsLaunched(), time.Now()
+	var knock []string
+	n.withRound(p, func(r *round) {
+		for _, m := range mates {
+			a := r.absences[m.Node]
+			if m.Rests() || m.Node == n.Cfg.ID || n.Cfg.Peers.Alive(m.Node) {
+				a = nil
+			} else if a == nil {
+				a = &absence{since: now}
+			}
+			r.absences[m.Node] = a
+			isAway := a != nil && now.Sub(a.since) >= awayFor
+			isSlow := m.Gang().Phase == ledger.PhaseCalled && now.Sub(r.seen) >= readyWithin
+			switch {
+			case r.halt != nil:
+			case !launched && (isAway || isSlow):
+				r.halt = new(haltOf(m, ledger.OutcomeAgain))
+			case !launched || a == nil:
+			case a.isSilent(now):
+				r.halt, r.found = new(haltOf(m, ledger.OutcomeSilent)), true
+			case now.Sub(a.asked) >= knockEvery:
+				a.asked, a.unanswered, knock = now, a.unanswered+1, append(knock, m.Node)
+			}
+		}
+		halt = r.halt
+	})
+	for _, node := range knock {
+		n.Go(func() { n.knock(p, node) })
+	}
+	return halt
+}
+
+// knock finds out whether only the agent of a node is away.
+func (n *Runners) knock(p *ledger.Placement, node string) {
+	if !n.Cfg.Knock(n.Life, node) && !n.ping(node) {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if r := n.all[p.ID]; r != nil && r.round != nil && r.round.absences[node] != nil {
+		r.round.absences[node].unanswered = 0
+	}
+}
+
+// ping reports whether packets of networks reach a node. They may while a firewall keeps the agents apart.
+func (n *Runners) ping(node string) bool {
+	ctx, cancel := context.WithTimeout(n.Life, tellTimeout)
+	defer cancel()
+	return n.Cfg.Ping != nil && n.Cfg.Ping(ctx, node) == nil
+}
+
+// HearHalt takes the message of another holder that a round ends.
+func (n *Runners) HearHalt(halt ledger.Halt) {
+	var mates []*ledger.Placement
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if member := l.Placement(halt.Placement); halt.IsOf(member) {
+			mates = l.Mates(member)
+		}
+	})
+	for _, p := range mates {
+		if p.Node == n.Cfg.ID && !p.Rests() {
+			n.noteHalt(p, halt, false)
+		}
+	}
+}
+
+// noteHalt ends the round of this host's member. Found says that the other holders must be told.
+func (n *Runners) noteHalt(p *ledger.Placement, halt ledger.Halt, found bool) {
+	n.withRound(p, func(r *round) {
+		if r.halt == nil || r.halt.Kind == ledger.OutcomeAgain {
+			r.halt, r.found = &halt, found
+		}
+		halt = *r.halt
+	})
+	n.spreadHalt(p, &halt)
+}
+
+// tellHalt tells the other holders of a halt that this node has found.
+func (n *Runners) tellHalt(p *ledger.Placement) (failed error) {
+	ctx, cancel := context.WithTimeout(n.Life, tellTimeout)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, m := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) }) {
+		n.withRound(p, func(r *round) {
+			if halt := r.halt; r.found && !r.told[m.Node] && m.Node != n.Cfg.ID && !m.Rests() {
+				telling.Go(func() {
+					err := n.Cfg.TellHalt(ctx, m.Node, *halt)
+					n.mu.Lock()
+					defer n.mu.Unlock()
+					r.told[m.Node], failed = err == nil, cmp.Or(err, failed)
+				})
+			}
+		})
+	}
+	telling.Wait()
+	return failed
+}
+
+// recordHalt tells the ledger why a member's round ends, unless halt is nil. That must precede the member's Rest, or a
+// member that was only stopped would count as the first failure.
+func (n *Runners) recordHalt(p *ledger.Placement, halt *ledger.Halt) error {
+	if halt == nil || p.Gang().Outcome != nil {
+		return nil
+	}
+	_, err := n.Record(ledger.Command{Halt: halt})
+	return ledger.ExceptRefusal(err)
+}
+
+// stopMember stops the container of a member whose round ends. The rest follows as after any end.
+func (n *Runners) stopMember(r *runner, p *ledger.Placement, has *engine.Details) (err error) {
+	if p.IsStopping() {
+		err = n.terminate(r, p, has)
+	} else {
+		err = n.Cfg.Engine.Stop(n.Life, p.Container, n.graceOfMember(p, has))
+	}
+	if err != nil && !engine.IsNotFound(err) {
+		n.Log.Warn("member of a job that ends not stopped yet", "container", p.Name, "err", err)
+	}
+	return err
+}
+
+// graceOfMember returns the seconds that a member gets to end, or nil for its own stop timeout. A round that ends is not
+// preempted, so with limits it must end within the owner's longest grace.
+func (n *Runners) graceOfMember(p *ledger.Placement, has *engine.Details) (asked *int) {
+	if outcome := p.Gang().Outcome; outcome != nil {
+		asked = outcome.Grace
+	}
+	limits := ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits
+	if limits == nil || (asked == nil && has.StopTimeout == 0) {
+		return asked
+	}
+	seconds := *cmp.Or(asked, &has.StopTimeout)
+	return new(int(limits.Of(p.Owner).CapStopTimeout(seconds) / time.Second))
+}
