@@ -71,6 +71,7 @@ func main() {
 const (
 	rowRest   = "rest"
 	rowCreate = "create"
+	rowStop   = "stop"
 	rowMany   = "many"
 	rowList   = "list"
 	rowDoctor = "doctor"
@@ -109,7 +110,7 @@ const (
 )
 
 var (
-	onThree    = []string{rowRest, rowCreate, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
+	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
 		[]string{rowScrape, rowJobs, rowMoves, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
@@ -264,7 +265,7 @@ func (b *bench) onThree(ctx context.Context, l *lab.Lab) error {
 		measure func(context.Context, *cluster) error
 		crowded bool // it uses the containers of [cluster.populate]
 	}{
-		{rowRest, b.rest, false}, {rowCreate, b.create, false},
+		{rowRest, b.rest, false}, {rowCreate, b.create, false}, {rowStop, b.stop, false},
 		{rowMany, b.many, true}, {rowDoctor, b.doctor, true}, {rowList, b.list, true},
 		{rowBurst, b.burst, false}, {rowUp, b.composeUp, false}, {rowHop, b.hop, false}, {rowFlow, b.flow, false},
 		{rowRelay, b.relay, false}, {rowLink, b.link, false}, {rowWayIn, b.forward, false}, {rowImage, b.images, false},
