@@ -116,6 +116,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			return p != nil && p.Node == n.Cfg.ID && !known[p.ID] && l.Placement(p.ID) != nil // placed since the ledger was read: left to the next call
 		})
 	})
+	n.Runners.Review(placed, list)
 	for _, d := range displaced {
 		n.Runners.NoteDisplaced(d.Container)
 	}
@@ -159,7 +160,6 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		return err
 	}
 	n.Runners.SettleLimits(placed, list)
-	n.Runners.Review(placed, list)
 	if n.Creator.SettleAliases(ctx, list) {
 		n.Runners.RepeatStarts(list)
 	}

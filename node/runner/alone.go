@@ -108,8 +108,10 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 	if grant != nil && !hasCards(*has, grant) {
 		return taken
 	}
-	if err := n.returnPolicyBeforeWake(p); err != nil {
-		return err
+	if grant != nil {
+		if err := n.returnPolicyBeforeWake(p); err != nil {
+			return err
+		}
 	}
 	now, err := n.regain(p, true)
 	if err != nil {

@@ -94,7 +94,8 @@ func (n *Runners) leave(r *runner) {
 
 // dropIfUnused forgets a runner that has nothing on this host any more. The caller must hold mu.
 func (n *Runners) dropIfUnused(r *runner) {
-	if r.users > 0 || r.move != nil || r.memory.Notes != (Notes{}) {
+	remembers := r.memory.Notes != (Notes{}) || time.Since(r.memory.StartRepeated) < host.ReconcileEvery
+	if r.users > 0 || r.move != nil || remembers {
 		return
 	}
 	if p := n.Placement(r.key); p == nil || p.Node != n.Cfg.ID {
