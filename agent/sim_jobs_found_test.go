@@ -131,7 +131,7 @@ func TestAContainerInLineDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T
 		time.Sleep(20 * time.Second)
 		h.twin.SwapDisk(disk)
 		start := func(string) { t.Error("it may start without a place") }
-		if err := h.inside().node.StartContainer(w.soon(), id, func() error { return nil }, start); err == nil {
+		if err := h.inside().node.StartContainer(w.soon(), id, false, func() error { return nil }, start); err == nil {
 			t.Error("its start is not refused")
 		}
 	})

@@ -45,9 +45,10 @@ func (forgetful) Removed(context.Context, string) error { return nil }
 
 func (forgetful) ReleaseAbsent(context.Context, string) error { return nil }
 
-func (forgetful) RecordEnd(context.Context, string) error { return nil }
-
-func (forgetful) Stopped(context.Context, string) {}
+func (forgetful) RemoveContainer(_ context.Context, id string, _ bool, send func(string)) error {
+	send(id)
+	return nil
+}
 
 // beforeWire returns an API of one host that can pass requests on to the engine e.
 func beforeWire(t testing.TB, e *engineWire) *api.API {

@@ -115,7 +115,7 @@ func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 			if verb == "stop" {
 				go h.StopContainer(h.W.Context(), id, nil, false, func(id string) bool { slow(id); return true })
 			} else {
-				go h.StartContainer(h.W.Context(), id, func() error { return nil }, slow)
+				go h.StartContainer(h.W.Context(), id, true, func() error { return nil }, slow)
 			}
 			<-atEngine
 			ctx, cancel := context.WithTimeout(h.W.Context(), time.Second)

@@ -14,7 +14,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
-	"ddocker/node"
+	"ddocker/node/runner"
 	"ddocker/protocol"
 )
 
@@ -236,12 +236,12 @@ func TestAJobLeavesAHostThatGivesNoGPUsWhateverItsWords(t *testing.T) {
 		"long after it":     func(h gpuHost) { h.create("job"); time.Sleep(time.Minute); h.Twin.BreakHook(words) },
 		"while it rests": func(h gpuHost) {
 			h.create("job")
-			time.Sleep(node.StartWithin + time.Minute)
+			time.Sleep(runner.StartWithin + time.Minute)
 			h.Twin.BreakHook(words)
 		},
 		"when the cards are closed": func(h gpuHost) {
 			h.create("job")
-			time.Sleep(node.StartWithin + time.Minute)
+			time.Sleep(runner.StartWithin + time.Minute)
 			h.Twin.BreakHook(words)
 			h.Twin.Restart()
 			time.Sleep(time.Minute)

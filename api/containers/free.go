@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
@@ -26,7 +27,7 @@ func (a *Containers) FreePlaces(ctx context.Context, r *ledger.Reserve) {
 			}
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, 2*local.FreePatience)
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a holder gives up after one
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, node := range slices.DeleteFunc(nodes, func(node string) bool { return !a.Hosts.Answers(node) }) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
@@ -65,24 +66,34 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 // isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is
 // a stop. A container in the queue has no program yet, so there Ctrl-C is a stop.
 func (a *Containers) isMereSignal(c *fleet.Call, p *ledger.Placement) bool {
-	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasTurn() && !p.IsPausedByMove()) {
+	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasTurn() && !isAboutToRun(p)) {
 		return false
 	}
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.KnowsSignals(l.Node(p.Node)) })
 }
 
-// signal sends such a signal. If a move has paused the container, the signal is for the program that runs afterwards.
-func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
-	isSettled := func(p *ledger.Placement) bool {
-		if p.IsFrozen() {
-			return a.IsStalled(p)
-		}
-		return !p.IsPausedByMove() || !a.Hosts.Answers(p.Node)
+// isAboutToRun reports whether a move has paused a container, or its holder is starting it. It may run already.
+func isAboutToRun(p *ledger.Placement) bool {
+	if gang := p.Gang(); gang != nil && !gang.IsLaunched() {
+		return false
 	}
-	if _, err := a.AwaitPlacement(c.Context(), t.Placement.ID, isSettled); err != nil {
+	return p.IsPausedByMove() || (p.Called() && p.IsMade() && !p.IsMigrating())
+}
+
+// beginTimeout is how long a signal waits for the start of a container that is about to run.
+const beginTimeout = 10 * time.Second
+
+// signal sends such a signal. If the container is about to run, the signal is for the program that it starts.
+func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	if _, err := a.AwaitPlacement(c.Context(), t.Placement.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) }); err != nil {
 		return // the client has gone
 	}
-	if t, ok := a.Reach(w, c, a.Refresh(t)); ok {
+	ctx, cancel := context.WithTimeout(c.Context(), beginTimeout)
+	defer cancel()
+	a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !isAboutToRun(p) }) // without a leader, only the holder knows
+	if t = a.Refresh(t); t.Placement.Waits() {                                                        // its start has failed
+		a.stopTarget(w, c, t)
+	} else if t, ok := a.Reach(w, c, t); ok {
 		a.sendToRun(w, c, t)
 	}
 }
@@ -115,9 +126,13 @@ func (a *Containers) forwardStop(w http.ResponseWriter, c *fleet.Call, t ledger.
 func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
 	answer := a.askRun(c, t)
 	if protocol.Kind(answer.Headers.Get(protocol.HeaderRefusal)) == protocol.KindConflict {
-		if next, found := a.findNewer(c.Context(), t); found {
+		next, found, behind := a.findNewer(c.Context(), t)
+		if found {
 			a.stopTarget(w, c, next)
 			return
+		}
+		if behind { // without a leader only the holder knows the present run
+			answer = a.askRun(c, ledger.Target{Node: t.Node, Container: t.Container})
 		}
 	}
 	maps.Copy(w.Header(), answer.Headers)
@@ -125,6 +140,7 @@ func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	w.Write(answer.Body.Bytes())
 }
 
+// askRun sends the request to the holder, with the number of the run if t has a placement.
 func (a *Containers) askRun(c *fleet.Call, t ledger.Target) *wire.Recorder {
 	query := c.URL.Query()
 	query.Del(local.QueryRun)
@@ -137,16 +153,17 @@ func (a *Containers) askRun(c *fleet.Call, t ledger.Target) *wire.Recorder {
 }
 
 // findNewer returns the container of t's placement if that has changed. It must have the owner for whom the call was allowed,
-// and not come from a backup: whoever has started that does not want an earlier stop to end it.
-func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledger.Target, found bool) {
+// and not come from a backup: whoever has started that does not want an earlier stop to end it. Behind says that this replica
+// could not catch up.
+func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledger.Target, found, behind bool) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	a.Cfg.Log.Read(ctx) // after an error the replica must do
+	behind = a.Cfg.Log.Read(ctx) != nil
 	next = a.Refresh(t)
 	if next.Placement == t.Placement || next.Placement.Owner != t.Placement.Owner || next.Placement.IsReviving() {
-		return t, false
+		return t, false, behind
 	}
-	return next, !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(t.Container) })
+	return next, !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(t.Container) }), behind
 }
 
 // stopUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.

@@ -26,8 +26,6 @@ const (
 	PathReady = "/ddocker/local/ready"
 	// PathFree makes a node free the places of its containers that have ended.
 	PathFree = "/ddocker/local/free"
-	// FreePatience is how long a request waits for that.
-	FreePatience = time.Second
 
 	// startTimeout limits how long an engine may take to start a container, and stopTimeout to stop one.
 	startTimeout = 10 * time.Minute
@@ -55,7 +53,7 @@ func (l *Local) serveLife(w http.ResponseWriter, r *http.Request, version, path 
 			err = l.stopIfNeeded(r, version, container)
 		}
 		if err == nil {
-			err = l.start(w, r, container, send)
+			err = l.start(w, r, container, verb == "restart", send)
 		}
 	case verb == "stop", verb == "kill" && AsksToEnd(r):
 		err = l.stopRun(w, r, container, send)
@@ -75,7 +73,7 @@ func (l *Local) serveLife(w http.ResponseWriter, r *http.Request, version, path 
 // sender passes a request to the engine, for the container with this ID.
 type sender func(w http.ResponseWriter, r *http.Request, id string)
 
-func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, send sender) error {
+func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, restart bool, send sender) error {
 	done := func() {}
 	defer func() { done() }()
 	admit := func() error {
@@ -85,7 +83,7 @@ func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, 
 		}
 		return err
 	}
-	return l.Cfg.Node.StartContainer(r.Context(), container, admit, func(id string) {
+	return l.Cfg.Node.StartContainer(r.Context(), container, restart, admit, func(id string) {
 		// An engine starts the container even if the client has gone. Until it answers, the container must keep its place.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
 		defer cancel()
@@ -105,7 +103,7 @@ func (l *Local) AdmitClusterStart(ctx context.Context, container string) (done f
 // ready makes a container ready to start: see PathReady.
 func (l *Local) ready(w http.ResponseWriter, r *http.Request) {
 	answer := func(id string) { wire.Reply(w, http.StatusOK, map[string]string{"Id": id}) }
-	if err := l.Cfg.Node.StartContainer(r.Context(), r.URL.Query().Get("container"), func() error { return nil }, answer); err != nil {
+	if err := l.Cfg.Node.StartContainer(r.Context(), r.URL.Query().Get("container"), false, func() error { return nil }, answer); err != nil {
 		wire.FailWith(w, err)
 	}
 }

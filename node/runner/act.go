@@ -15,7 +15,7 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 	n.mu.Unlock()
 	try := func() {
 		var err error
-		if hasStage(l.Placement, l.Node) && action != Sweep {
+		if hasStage(l.Placement, l.Node) && action != Sweep && !l.Memory.Tasks.has(Moving|Stopping) { // a task may be in tryStage
 			err = n.tryStage(l.Placement, move, func() error { return n.do(r, l, move, action) })
 		} else {
 			err = n.do(r, l, move, action)
@@ -97,7 +97,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case Shelve:
 		return n.shelve(*l.Displaced)
 	case Sweep:
-		return n.keepSweeping(l.Remnants[0])
+		return n.keepSweeping(r)
 	case CopyMost:
 		return n.copyMost(p, move)
 	case CopyRest:

@@ -28,6 +28,8 @@ const (
 	eventDelay = time.Second
 	// StopWithin is how long the signal of a recorded stop may take to reach this host.
 	StopWithin = 10 * time.Second
+	// saveWithin is how long a program may take to save its state after SIGTERM. One that runs on for longer has outlived it.
+	saveWithin = 10 * time.Minute
 	// attachWithin is how long a called container waits for a client that wants to see its whole output.
 	attachWithin = 3 * time.Second
 )
@@ -45,22 +47,28 @@ func (l *Look) isInRound() bool {
 	return gang != nil && gang.IsLaunched() && !l.Placement.Rests()
 }
 
+func (l *Look) isRoundOver() bool {
+	return l.isInRound() && (l.Memory.Halt != nil || l.Placement.Gang().Outcome != nil)
+}
+
 func (l *Look) runsAfterItsRound() bool {
-	if !l.isInRound() || !l.runs() || l.Memory.Tasks.has(Stopping) {
-		return false
-	}
-	return l.Memory.Halt != nil || l.Placement.Gang().Outcome != nil
+	return l.isRoundOver() && l.runs() && !l.Memory.Tasks.has(Stopping)
 }
 
 func (l *Look) hasFailedInRound() bool {
 	if !l.isInRound() || !l.isOver() || !l.wasStarted() {
 		return false
 	}
-	isKnown := l.Memory.Halt != nil || l.Placement.Gang().Outcome != nil
-	if isKnown || l.Memory.Died.IsZero() || l.wasEndedBySignal() {
+	if l.isRoundOver() || l.Memory.Died.IsZero() || l.wasEndedBySignal() {
 		return false
 	}
-	return l.Container.ExitCode != 0 || l.Memory.Terminated
+	return l.Container.ExitCode != 0 || l.Memory.wasInterrupted(l.Container)
+}
+
+// wasInterrupted reports whether SIGTERM may have ended a container. A job may save its state then, and end with the code 0.
+func (m *Memory) wasInterrupted(c *engine.Details) bool {
+	patience := max(saveWithin, time.Duration(c.StopTimeout)*time.Second)
+	return !m.Terminated.IsZero() && c.Finished.Sub(m.Terminated) < patience
 }
 
 func (l *Look) hasUnrecordedStop() bool { return l.Memory.Stop != nil || l.wasEndedBySignal() }
@@ -79,7 +87,7 @@ func (l *Look) lacksContainer() bool {
 	if p.IsMigrating() {
 		return hasStage(p, l.Node) && isSourceStage(p)
 	}
-	return p.Called() || p.IsStopping() || (l.isInRound() && p.Gang().Outcome != nil)
+	return p.Called() || p.IsStopping() || l.isRoundOver()
 }
 
 // runsWithoutPlace reports whether the container was started with plain docker, or while there was no leader.
@@ -250,8 +258,8 @@ func (l *Look) awaitsFreeze() bool {
 // mayFreeze reports whether it is clear if the container must run after its move. It is not while a user's signal may be
 // about to end the container, or while the ledger is wrong about its stop.
 func (l *Look) mayFreeze() bool {
-	hasUnrecordedStop := l.Memory.Stops > 0 && l.Placement.ShouldRun()
-	return l.awaitsFreeze() && l.Memory.Signal == nil && !hasUnrecordedStop && !l.runsInSpiteOfStop()
+	isBeingStopped := l.Memory.Stops > 0 && l.Placement.ShouldRun()
+	return l.awaitsFreeze() && l.Memory.Signal == nil && !isBeingStopped && !l.runsInSpiteOfStop()
 }
 
 func (l *Look) isCalled() bool { return l.Placement.Called() && l.Placement.Node == l.Node }

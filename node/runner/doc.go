@@ -1,7 +1,7 @@
 // Package runner owns the containers of this host's placements. Only it starts, stops, renames, recreates or removes them, or
 // sets their restart policy.
 //
-// Each placement has a runner, and each runner a turn: whoever changes a container holds it. A runner that has something to
+// Each placement has a runner, and each runner a turn, under which changes of its containers are decided. A runner that has something to
 // do has a goroutine. It takes one [Look] at the ledger, the engine and its own [Memory], asks [Next] what is due, does that,
 // and looks again. Events of the engine, changes of the ledger and reconciliations only wake runners.
 //

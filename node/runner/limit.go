@@ -32,13 +32,14 @@ func (n *Runners) Update(ctx context.Context, container, version string, body []
 	if err != nil {
 		return 0, nil, err
 	}
-	return n.Share(ctx, nil, "", func() (status int, reply []byte, err error) {
+	return n.Share(ctx, nil, "", func() (int, []byte, error) {
 		defer n.release(r)
 		if err := n.CheckUnfrozen(id); err != nil {
 			return 0, nil, err
 		}
-		n.sending(r, func() { status, reply, err = n.updateWithPolicy(id, version, body) })
-		return status, reply, err
+		n.remember(r, func(m *Memory) { m.Updating = true })
+		defer n.remember(r, func(m *Memory) { m.Updating = false })
+		return n.updateWithPolicy(id, version, body)
 	}, nil)
 }
 

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -39,10 +40,9 @@ type Memory struct {
 	Notes
 
 	Tasks Tasks
-	// Stops counts the stops of users that the engine has not answered yet. Sending says that another request is at the
-	// engine, and Recreating that the container is being replaced on this host.
-	Stops               int
-	Sending, Recreating bool
+	// Stops counts the stops of users that the engine has not answered yet. The flags say what the turn is held for.
+	Stops                            int
+	Restarting, Updating, Recreating bool
 
 	// Died is when the engine has reported the container's end, and Ended when a look first found it not running.
 	Died, Ended time.Time
@@ -50,9 +50,10 @@ type Memory struct {
 	Readied time.Time
 	// StoppedAt is when a stop by a user or by the cluster has last ended the container.
 	StoppedAt time.Time
-	// Killed says that the present run has got a signal, Terminated that this was SIGTERM, and Starved that the run has
-	// exceeded its memory.
-	Killed, Terminated, Starved bool
+	// Terminated is when the present run has last got SIGTERM.
+	Terminated time.Time
+	// Killed says that the run has got any signal, and Starved that it has exceeded its memory.
+	Killed, Starved bool
 	// Preempting says that this life of the agent has begun to stop the run for another container.
 	Preempting bool
 	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].
@@ -88,7 +89,7 @@ func (t Tasks) has(kind Tasks) bool { return t&kind != 0 }
 // look reads the memory, then the engine, then the ledger. A task that ends meanwhile still counts as running, so no
 // decision combines its end with a state of the container from before. And the ledger does not grow old while an engine hangs.
 // The caller must have the turn.
-func (n *Runners) look(r *runner) *Look {
+func (n *Runners) look(ctx context.Context, r *runner) *Look {
 	l := &Look{Node: n.Cfg.ID, Current: n.Current.Load(), Memory: n.recall(r)}
 	for inspected := ""; ; {
 		n.Cfg.Log.View(func(lg *ledger.Ledger) { l.read(lg, r.key) })
@@ -100,7 +101,7 @@ func (n *Runners) look(r *runner) *Look {
 		if id == "" {
 			continue
 		}
-		if has, err := n.Cfg.Engine.Details(n.Life, id); err == nil {
+		if has, err := n.Cfg.Engine.Details(ctx, id); err == nil {
 			l.Container = &has
 		}
 	}
@@ -112,7 +113,7 @@ func (n *Runners) look(r *runner) *Look {
 	n.followMove(r, l.Placement)
 	r.memory.observe(l)
 	l.WasCurrent, l.Memory = n.wasCurrent, r.memory
-	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.haltOf(l.Placement)
+	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.findHalt(l.Placement)
 	return l
 }
 
@@ -166,7 +167,7 @@ func (m *Memory) observe(l *Look) {
 		m.Alone = nil
 	}
 	if m.Signal != nil && c != nil && m.Signal.isOutlived(c, l.Now) {
-		m.Signal, m.Killed, m.Terminated = nil, false, false
+		m.Signal = nil
 	}
 	if l.Current {
 		m.Notes.prune(p, l.Node)

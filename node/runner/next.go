@@ -7,7 +7,7 @@ import (
 // Action is what a runner does next.
 type Action uint8
 
-// The actions. The last group runs beside the runner.
+// The actions.
 const (
 	Nothing Action = iota // until a wake-up, or until [Look.NextLook]
 	CatchUp               // read the ledger, because this replica may be behind
@@ -39,6 +39,7 @@ const (
 	ConfirmFrozen // propose that the rest of its files can be copied
 	FinishMove    // propose that the move is done
 
+	// These are tasks, which run beside the runner.
 	StopMember    // stop a member whose round is over
 	StopPreempted // stop a container that must make room
 	StopFrozen    // stop a container for its move
@@ -66,7 +67,7 @@ func worksWithoutLeader(l *Look, action Action) bool {
 	return action == Nothing || action == NoteFailure || action == RecordStop
 }
 
-// findDue has one case for each action. The first that holds wins, so their order settles every conflict between features.
+// findDue returns the action of the first case that holds. So their order settles every conflict between features.
 func findDue(l *Look) Action {
 	switch {
 	// A gang ends as a whole, also without a leader.

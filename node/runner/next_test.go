@@ -236,7 +236,7 @@ func isWaitedFor(l *Look) bool {
 		return p.Gang() == nil || p.Gang().Phase != ledger.PhaseReady
 	}
 	if gang := p.Gang(); gang != nil {
-		return l.MayRest && (l.hasEnded() || gang.Outcome != nil)
+		return l.MayRest && (l.hasEnded() || gang.Outcome != nil || (gang.IsLaunched() && l.Memory.Halt != nil))
 	}
 	return (l.MayRest && l.hasEnded()) || p.IsStopping()
 }

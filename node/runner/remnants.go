@@ -12,16 +12,24 @@ import (
 	"ddocker/node/host"
 )
 
-// keepSweeping tries to remove a remnant until it is gone, and logs each new obstacle.
-func (n *Runners) keepSweeping(r ledger.Remnant) error {
+// keepSweeping tries to remove the remnants of a placement until they are gone, and logs each new obstacle.
+func (n *Runners) keepSweeping(r *runner) error {
 	for logged := ""; ; {
-		err := n.sweepRemnant(r)
-		if err == nil || !clock.Tick(n.Life, host.LookEvery) {
-			return err
+		l := Look{Node: n.Cfg.ID}
+		n.Cfg.Log.View(func(lg *ledger.Ledger) { l.read(lg, r.key) })
+		if n.recall(r).Tasks.has(Moving) {
+			return nil // a later move may still create the container of a new remnant
 		}
-		if err.Error() != logged {
-			logged = err.Error()
-			n.Log.Warn("what a move has left on this host is not removed yet", "container", r.Name, "err", err)
+		var failed error
+		for _, remnant := range l.Remnants {
+			failed = errors.Join(failed, n.sweepRemnant(remnant))
+		}
+		if failed == nil || !clock.Tick(n.Life, host.LookEvery) {
+			return failed
+		}
+		if failed.Error() != logged {
+			logged = failed.Error()
+			n.Log.Warn("what a move has left on this host is not removed yet", "container", l.Remnants[0].Name, "err", failed)
 		}
 	}
 }

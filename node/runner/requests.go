@@ -65,30 +65,22 @@ func (n *Runners) resolvePlacement(container string) (p *ledger.Placement) {
 	return p
 }
 
-// sending runs a request that keeps the turn while it is at the engine.
-func (n *Runners) sending(r *runner, send func()) {
-	n.remember(r, func(m *Memory) { m.Sending = true })
-	defer n.remember(r, func(m *Memory) { m.Sending = false })
-	send()
-}
-
-// isSending reports whether a request keeps the turn of a container while it is at the engine. A restart does so during its
-// whole grace. A signal or a forced removal does not wait for that: the engine orders the two.
-func (n *Runners) isSending(container string) bool {
+// recallOf returns the memory of a container's runner.
+func (n *Runners) recallOf(container string) Memory {
 	r := n.use(n.keyOf(container))
 	defer n.leave(r)
-	return n.recall(r).Sending
+	return n.recall(r)
 }
 
 // StartContainer prepares a container for a start or a restart, and calls send. A container that rests gets a place again,
 // and is recreated if it cannot get its new GPUs otherwise. Admit may refuse the start before anything is changed.
-func (n *Runners) StartContainer(ctx context.Context, container string, admit func() error, send func(id string)) error {
+func (n *Runners) StartContainer(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
 	for again := true; again; {
 		r, id, err := n.take(ctx, container)
 		if err != nil {
 			return err
 		}
-		if container, again, err = n.startInTurn(ctx, r, id, admit, send); err != nil {
+		if container, again, err = n.startInTurn(ctx, r, id, restart, admit, send); err != nil {
 			return err
 		}
 	}
@@ -97,7 +89,7 @@ func (n *Runners) StartContainer(ctx context.Context, container string, admit fu
 
 // startInTurn is StartContainer for a runner whose turn it releases. Again says that the start must be repeated for the
 // container id.
-func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, admit func() error, send func(string)) (id string, again bool, err error) {
+func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, restart bool, admit func() error, send func(string)) (id string, again bool, err error) {
 	if stopped := n.findClusterStop(r); stopped != nil { // afterwards the container has to ask for a place
 		n.release(r)
 		select {
@@ -125,7 +117,9 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 			return "", false, err
 		}
 	}
-	n.sending(r, func() { send(container) })
+	n.remember(r, func(m *Memory) { m.Restarting = restart })
+	defer n.remember(r, func(m *Memory) { m.Restarting = false })
+	send(container)
 	return container, false, nil
 }
 
@@ -149,13 +143,13 @@ func (n *Runners) RenameContainer(ctx context.Context, container string, send fu
 	if err := n.CheckUnfrozen(id); err != nil {
 		return err
 	}
-	n.sending(r, func() { send(id) })
+	send(id)
 	return nil
 }
 
 // RemoveContainer calls send, unless a move needs the container, or the success of a job would be lost.
 func (n *Runners) RemoveContainer(ctx context.Context, container string, force bool, send func(id string)) error {
-	if force && n.isSending(container) {
+	if force && n.recallOf(container).Restarting { // see interruptRestart
 		send(container)
 		return nil
 	}
@@ -177,7 +171,7 @@ func (n *Runners) RemoveContainer(ctx context.Context, container string, force b
 	if err := n.checkEndRecorded(r, id); err != nil {
 		return err
 	}
-	n.sending(r, func() { send(id) })
+	send(id)
 	return nil
 }
 

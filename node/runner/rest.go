@@ -62,7 +62,7 @@ func endOf(p *ledger.Placement, has *engine.Details, m Memory, cards gpu.State) 
 		return at < 0 && cards.Known || at >= 0 && cards.Cards[at].Fault.StopsPrograms()
 	}
 	switch {
-	case has.Started == "", p.Job != nil && !p.Stopped && m.Terminated: // a job may save its state then, and end with 0
+	case has.Started == "", p.Job != nil && !p.Stopped && m.wasInterrupted(has):
 		end.Cause = ledger.CauseEngine
 	case end.Code == 0:
 	case has.OutOfMemory:
@@ -95,7 +95,7 @@ func (n *Runners) settle(ctx context.Context, placement string, wanted bool) {
 	for r.turn.Acquire(ctx) == nil {
 		l := func() *Look {
 			defer r.turn.Release()
-			return n.actUntilRest(r, wanted)
+			return n.actUntilRest(ctx, r, wanted)
 		}()
 		at, _ := l.restsAt()
 		if !l.restsEarly() || !at.After(l.Now) || !clock.Sleep(ctx, at.Sub(l.Now)) {
@@ -105,13 +105,13 @@ func (n *Runners) settle(ctx context.Context, placement string, wanted bool) {
 }
 
 // restNow is settle for a caller that has the turn and wants the place.
-func (n *Runners) restNow(r *runner) { n.actUntilRest(r, true) }
+func (n *Runners) restNow(r *runner) { n.actUntilRest(n.Life, r, true) }
 
 // actUntilRest does a rest that is due, and what must precede it. It returns the last look. The caller must have the turn.
-func (n *Runners) actUntilRest(r *runner, wanted bool) *Look {
+func (n *Runners) actUntilRest(ctx context.Context, r *runner, wanted bool) *Look {
 	var done []Action
 	for {
-		l := n.look(r)
+		l := n.look(ctx, r)
 		l.PlaceWanted = wanted
 		action := findDue(l)
 		if !slices.Contains([]Action{NoteFailure, RecordStop, Rest}, action) || slices.Contains(done, action) {

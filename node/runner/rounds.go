@@ -36,13 +36,13 @@ type round struct {
 	absences map[string]*absence
 }
 
-// haltOf returns why the round of a member must end, or nil. R and p may be nil.
-func (r *round) haltOf(p *ledger.Placement) *ledger.Halt {
+// findHalt returns why the round of a member must end, or nil. It forgets a halt that has come too late. R and p may be nil.
+func (r *round) findHalt(p *ledger.Placement) *ledger.Halt {
 	if r == nil || !isSameRun(r.of, p) || p.Rests() {
 		return nil
 	}
 	if r.halt != nil && r.halt.Kind == ledger.OutcomeAgain && p.Gang().IsLaunched() {
-		r.halt = nil // it came too late
+		r.halt = nil
 	}
 	return r.halt
 }
@@ -72,7 +72,7 @@ func (n *Runners) withRound(p *ledger.Placement, do func(*round)) {
 	if r.round == nil || !isSameRun(r.round.of, p) {
 		r.round = &round{of: p, seen: time.Now(), told: map[string]bool{}, absences: map[string]*absence{}}
 	}
-	before := r.round.haltOf(p)
+	before := r.round.findHalt(p)
 	do(r.round)
 	if r.round.halt != before {
 		n.wake(r)
@@ -82,7 +82,7 @@ func (n *Runners) withRound(p *ledger.Placement, do func(*round)) {
 // watchRounds tells the ledger and the other holders of the rounds that must end.
 func (n *Runners) watchRounds() {
 	for _, p := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.GangsOn(n.Cfg.ID) }) {
-		if halt := n.findHalt(p); halt != nil {
+		if halt := n.watchMates(p); halt != nil {
 			n.spreadHalt(p, halt)
 		}
 	}
@@ -95,8 +95,8 @@ func (n *Runners) spreadHalt(p *ledger.Placement, halt *ledger.Halt) {
 	}
 }
 
-// findHalt returns why this node knows that the round of a member must end, or nil.
-func (n *Runners) findHalt(p *ledger.Placement) (halt *ledger.Halt) {
+// watchMates returns why this node knows that the round of a member must end, or nil.
+func (n *Runners) watchMates(p *ledger.Placement) (halt *ledger.Halt) {
 	mates := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
 	launched, now := p.Gang().IsLaunched(), time.Now()
 	var knock []string

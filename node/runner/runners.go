@@ -31,7 +31,8 @@ type Runners struct {
 
 	saving sync.Mutex // held while the notes are written
 
-	// mu guards the fields below, and those of each runner. It must not be taken during a view of the ledger.
+	// mu guards the fields below, and those of each runner. The order of locks is: a turn, saving, mu, and
+	// then Host.Mu or a view of the ledger.
 	mu         sync.Mutex
 	all        map[string]*runner // by key; nil until the notes are read
 	stages     map[string]stage   // of the preemptions on all hosts, by placement
@@ -186,7 +187,7 @@ func (n *Runners) stepInTurn(r *runner) (action Action, next time.Time) {
 		return Nothing, time.Time{}
 	}
 	defer r.turn.Release()
-	l := n.look(r)
+	l := n.look(n.Life, r)
 	switch action = Next(l); action {
 	case Nothing:
 		return Nothing, l.NextLook()

@@ -22,7 +22,7 @@ func (n *Runners) SettleLimits(placed []*ledger.Placement, list []engine.Contain
 		if at < 0 || p.Rests() { // it gets its cores when it starts
 			continue
 		}
-		if _, more := actualLimits(p, &list[at]); !more || n.isSending(p.Container) {
+		if _, more := actualLimits(p, &list[at]); !more || n.recallOf(p.Container).Updating {
 			continue
 		}
 		first := n.limitMismatches[p.ID]

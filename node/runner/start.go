@@ -294,7 +294,7 @@ func (n *Runners) repeatStart(c *engine.Container) {
 		return
 	}
 	var failed error
-	err = n.StartContainer(n.Life, c.ID, func() error { return nil }, func(id string) { failed = n.admitAndStart(id) })
+	err = n.StartContainer(n.Life, c.ID, false, func() error { return nil }, func(id string) { failed = n.admitAndStart(id) })
 	if err := cmp.Or(err, failed); err != nil {
 		n.Log.Warn("container with a restart policy not started", "container", c.Name, "err", err)
 	}

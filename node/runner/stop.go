@@ -16,22 +16,23 @@ const (
 	stopTimeout = 10 * time.Second
 	// hangupTimeout is how soon after SIGHUP a container must end for that to be a stop. Many programs reload then.
 	hangupTimeout = 2 * time.Second
+	// maxSignalTimeout limits how long a signal may still turn out to be a stop. A move waits so long.
+	maxSignalTimeout = time.Minute
 )
 
 // StopContainer records the stop of a run, and calls send, which reports whether the engine has ended the container. The
 // turn is free meanwhile, so a kill need not wait for a slow stop. Run is nil for the present run. Prevented says that the
 // cluster was about to start the container: then the stop has an effect even if the engine finds nothing to do.
 func (n *Runners) StopContainer(ctx context.Context, container string, run *uint64, kill bool, send func(id string) bool) (prevented bool, err error) {
-	if kill && n.isSending(container) {
-		send(container)
-		return false, nil
+	if kill && n.recallOf(container).Restarting {
+		return false, n.interruptRestart(container, run, send)
 	}
 	r, id, err := n.take(ctx, container)
 	if err != nil {
 		return false, err
 	}
 	p := n.PlacementOf(id)
-	if err := n.noteStop(r, p, run); err != nil {
+	if err := n.keepStopped(r, p, run); err != nil {
 		n.release(r)
 		return false, err
 	}
@@ -49,6 +50,16 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 		n.settle(ctx, p.ID, false) // whoever waits for the place has it when the user hears of the stop
 	}
 	return false, nil
+}
+
+// interruptRestart sends a signal without the turn, which a restart keeps during its whole grace. The engine orders the two,
+// and starts the container again, so there is no stop to record.
+func (n *Runners) interruptRestart(container string, run *uint64, send func(id string) bool) error {
+	_, err := n.checkRun(n.PlacementOf(container), run)
+	if err == nil {
+		send(container)
+	}
+	return err
 }
 
 // StopForRestart calls send like [Runners.StopContainer], but records nothing: a start follows.
@@ -74,8 +85,8 @@ func (n *Runners) stopBeside(r *runner, container string, send func(id string) b
 	return send(container)
 }
 
-// noteStop sees to it that the cluster does not start a run again. P may be nil. The caller must have the turn.
-func (n *Runners) noteStop(r *runner, p *ledger.Placement, asked *uint64) error {
+// keepStopped sees to it that the cluster does not start a run again. P may be nil. The caller must have the turn.
+func (n *Runners) keepStopped(r *runner, p *ledger.Placement, asked *uint64) error {
 	run, err := n.checkRun(p, asked)
 	if err != nil || !p.ShouldRun() || !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.RecordsStopOf(p) }) {
 		return err
@@ -159,9 +170,8 @@ func (n *Runners) undoStop(p *ledger.Placement) error {
 // SignalContainer calls send for a signal that may end a program, or not. The signal counts as a stop if the container ends
 // within its stop timeout, or after a hangup at once. Run is as for [Runners.StopContainer].
 func (n *Runners) SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error {
-	if n.isSending(container) {
-		send(container)
-		return nil
+	if n.recallOf(container).Restarting {
+		return n.interruptRestart(container, run, send)
 	}
 	r, id, err := n.take(ctx, container)
 	if err != nil {
@@ -185,7 +195,7 @@ func (n *Runners) SignalContainer(ctx context.Context, container string, run *ui
 	if hangup {
 		patience = hangupTimeout
 	} else if has.StopTimeout > 0 {
-		patience = time.Duration(has.StopTimeout) * time.Second
+		patience = time.Duration(min(has.StopTimeout, int(maxSignalTimeout/time.Second))) * time.Second
 	}
 	before := n.recall(r).Signal
 	signal.Started, signal.Until = has.Started, time.Now().Add(patience)

@@ -28,15 +28,18 @@ func (n *Runners) NoteEvent(e engine.Event) {
 	r := n.find(p.ID)
 	switch m := &r.memory; e.Action {
 	case "kill":
-		m.Killed, m.Terminated = true, m.Terminated || e.Signal == "15"
+		m.Killed = true
+		if e.Signal == "15" {
+			m.Terminated = time.Now()
+		}
 	case "oom":
 		m.Starved = true
 	case "die":
 		m.Died = time.Now()
 		n.wake(r)
 	case "start":
-		m.Died, m.Ended, m.Readied = time.Time{}, time.Time{}, time.Time{}
-		m.Killed, m.Terminated, m.Starved, m.Preempting, m.Examined = false, false, false, false, false
+		m.Died, m.Ended, m.Readied, m.Terminated = time.Time{}, time.Time{}, time.Time{}, time.Time{}
+		m.Killed, m.Starved, m.Preempting, m.Examined = false, false, false, false
 		if p.Rests() || p.Stopped || p.IsFrozen() { // the cluster has not started it
 			m.RepairFailed = false
 			n.wake(r)

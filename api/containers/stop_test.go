@@ -1,0 +1,42 @@
+package containers_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/internal/crash"
+)
+
+func TestAHostThatIsBehindAndHearsNoLeaderStillStopsAContainer(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		holder, asked := w.Hosts[0], w.Hosts[1]
+		holder.Start("nb", "n1")
+		w.Settle()
+		asked.Replica.Lag()
+		asked.Replica.Cut(true)
+		holder.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+		holder.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		asked.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+		holder.Want(http.StatusOK, `"Running":false`, wire.Get, "/containers/nb/json", "")
+	})
+}
+
+func TestASignalRightAfterTheStartOfAJobIsNoStop(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Raise()
+		h := w.Hosts[0]
+		time.AfterFunc(time.Minute, h.PauseAt(crash.TurnStarted))
+		id := h.Create("job", member("job", "", ""))
+		w.Settle()
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/job/kill?signal=HUP", "")
+		w.Settle()
+		h.Twin.Exit(id, 0)
+		if w.Settle(); !w.Placement("job").Succeeded() {
+			t.Errorf("it has not succeeded: %+v", w.Placement("job"))
+		}
+	})
+}
