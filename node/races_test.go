@@ -113,7 +113,7 @@ func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 			atEngine, killed := make(chan struct{}), make(chan struct{})
 			slow := func(string) { close(atEngine); <-killed }
 			if verb == "stop" {
-				go h.StopContainer(h.W.Context(), id, nil, false, func(id string) bool { slow(id); return true })
+				go h.StopContainer(h.W.Context(), id, nil, func(id string) bool { slow(id); return true })
 			} else {
 				go h.StartContainer(h.W.Context(), id, true, func() error { return nil }, slow)
 			}
@@ -121,7 +121,7 @@ func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 			ctx, cancel := context.WithTimeout(h.W.Context(), time.Second)
 			defer cancel()
 			sent := false
-			if _, err := h.StopContainer(ctx, id, nil, true, func(string) bool { sent = true; return true }); err != nil || !sent {
+			if _, err := h.StopContainer(ctx, id, nil, func(string) bool { sent = true; return true }); err != nil || !sent {
 				t.Errorf("the kill waits behind a %s: %v", verb, err)
 			}
 			close(killed)

@@ -42,7 +42,7 @@ func begin(h *nodetest.Host, id string) (now string, err error) {
 
 // stopAsUser stops a run of a container as the cluster's API does.
 func stopAsUser(h *nodetest.Host, id string, run *uint64) error {
-	_, err := h.StopContainer(h.W.Context(), id, run, false, func(id string) bool {
+	_, err := h.StopContainer(h.W.Context(), id, run, func(id string) bool {
 		return nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/stop") == nil
 	})
 	return err

@@ -175,7 +175,7 @@ func (l *Local) stopRun(w http.ResponseWriter, r *http.Request, container string
 	}
 	prevented := false
 	if signal := SignalOf(r); signal == "KILL" {
-		prevented, err = l.Cfg.Node.StopContainer(r.Context(), container, run, strings.HasSuffix(r.URL.Path, "/kill"), deliver)
+		prevented, err = l.Cfg.Node.StopContainer(r.Context(), container, run, deliver)
 	} else {
 		err = l.Cfg.Node.SignalContainer(r.Context(), container, run, signal == "HUP" || signal == "1", deliver)
 	}

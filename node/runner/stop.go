@@ -23,8 +23,8 @@ const (
 // StopContainer records the stop of a run, and calls send, which reports whether the engine has ended the container. The
 // turn is free meanwhile, so a kill need not wait for a slow stop. Run is nil for the present run. Prevented says that the
 // cluster was about to start the container: then the stop has an effect even if the engine finds nothing to do.
-func (n *Runners) StopContainer(ctx context.Context, container string, run *uint64, kill bool, send func(id string) bool) (prevented bool, err error) {
-	if kill && n.recallOf(container).Restarting {
+func (n *Runners) StopContainer(ctx context.Context, container string, run *uint64, send func(id string) bool) (prevented bool, err error) {
+	if n.recallOf(container).Restarting {
 		return false, n.interruptRestart(container, run, send)
 	}
 	r, id, err := n.take(ctx, container)
@@ -52,7 +52,7 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 	return false, nil
 }
 
-// interruptRestart sends a signal without the turn, which a restart keeps during its whole grace. The engine orders the two,
+// interruptRestart sends a stop or a signal without the turn, which a restart keeps during its whole grace. The engine orders the two,
 // and starts the container again, so there is no stop to record.
 func (n *Runners) interruptRestart(container string, run *uint64, send func(id string) bool) error {
 	_, err := n.checkRun(n.PlacementOf(container), run)
