@@ -11,12 +11,11 @@
 //
 // The ledger says who holds what, and the Docker Engine says what exists. A crash can separate the
 // two at any moment between a reservation and its container. Reconcile makes them agree again, and
-// never removes a container that was used. In the background, Run also forwards the ports that
-// containers publish on other hosts, and tells the cluster what the machine has and what is used
-// outside the cluster.
+// never removes a container that was used. It also tells the cluster what the machine has and what is
+// used outside the cluster.
 //
-// The parts of this work that concern the machine's GPUs, images and networks that spread are in the
-// packages node/cards, node/images and node/networks. All of them share a Host, from package node/host.
+// Node embeds the parts of this work, which are the packages below it. Package runner owns each
+// container from its create on. All parts share a Host, from package host.
 //
 // The package knows nothing of HTTP, of the API or of users' rights. It reaches other nodes only
 // through the ledger and host.Peers.

@@ -1,4 +1,4 @@
-package node_test
+package runner_test
 
 import (
 	"testing"

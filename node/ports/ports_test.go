@@ -1,4 +1,4 @@
-package node_test
+package ports_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package node_test
+package objects_test
 
 import (
 	"net/http"

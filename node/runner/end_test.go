@@ -1,0 +1,30 @@
+package runner
+
+import (
+	"testing"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+)
+
+func TestAJobThatItsEngineHasInterruptedIsNoSuccess(t *testing.T) {
+	ran, job := engine.Details{Started: "then", Finished: noon}, &ledger.Job{}
+	for name, c := range map[string]struct {
+		placement ledger.Placement
+		has       engine.Details
+		run       Memory
+		want      ledger.Cause
+	}{
+		"a shutdown":                  {ledger.Placement{Job: job}, ran, Memory{Killed: true, Terminated: noon}, ledger.CauseEngine},
+		"a start that was forgotten":  {ledger.Placement{Job: job}, engine.Details{}, Memory{}, ledger.CauseEngine},
+		"a user's stop":               {ledger.Placement{Job: job, Stopped: true}, ran, Memory{Killed: true, Terminated: noon}, ""},
+		"SIGTERM long before its end": {ledger.Placement{Job: job}, ran, Memory{Killed: true, Terminated: longAgo}, ""},
+		"a signal for a checkpoint":   {ledger.Placement{Job: job}, ran, Memory{Killed: true}, ""},
+		"a container that is not one": {ledger.Placement{}, ran, Memory{Killed: true, Terminated: noon}, ""},
+	} {
+		if end := endOf(&c.placement, &c.has, c.run, gpu.State{}); end == nil || end.Cause != c.want {
+			t.Errorf("%s: got %+v, want the cause %q", name, end, c.want)
+		}
+	}
+}
