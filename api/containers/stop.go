@@ -90,8 +90,9 @@ func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Targe
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), beginTimeout)
 	defer cancel()
-	a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !isAboutToRun(p) }) // without a leader, only the holder knows
-	if t = a.Refresh(t); t.Placement.Waits() {                                                        // its start has failed
+	// Without a leader this ends with an error, and the holder knows whether the container runs.
+	a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !isAboutToRun(p) })
+	if t = a.Refresh(t); t.Placement.Waits() { // its start has failed
 		a.stopTarget(w, c, t)
 	} else if t, ok := a.Reach(w, c, t); ok {
 		a.sendToRun(w, c, t)

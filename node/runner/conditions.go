@@ -205,7 +205,7 @@ func (l *Look) mayRepair() bool {
 }
 
 func (l *Look) hasLeftover() bool {
-	return l.mayRepair() && l.Memory.Leftover != "" && l.Memory.Leftover != l.Placement.Container
+	return l.mayRepair() && l.Memory.Leftover != ""
 }
 
 // lacksName reports whether an aborted move or recreation has left the container under another name.

@@ -166,6 +166,9 @@ func (m *Memory) observe(l *Look) {
 	if l.hasEnded() || !p.Rests() {
 		m.Alone = nil
 	}
+	if p != nil && m.Leftover == p.Container {
+		m.Leftover = "" // its confirmation has come late
+	}
 	if m.Signal != nil && c != nil && m.Signal.isOutlived(c, l.Now) {
 		m.Signal = nil
 	}

@@ -109,24 +109,21 @@ func (n *Runners) restNow(r *runner) { n.actUntilRest(n.Life, r, true) }
 
 // actUntilRest does a rest that is due, and what must precede it. It returns the last look. The caller must have the turn.
 func (n *Runners) actUntilRest(ctx context.Context, r *runner, wanted bool) *Look {
-	var done []Action
-	for {
+	look := func() *Look {
 		l := n.look(ctx, r)
 		l.PlaceWanted = wanted
-		action := findDue(l)
-		if !slices.Contains([]Action{NoteFailure, RecordStop, Rest}, action) || slices.Contains(done, action) {
-			return l
+		return l
+	}
+	l := look()
+	for _, action := range []Action{NoteFailure, RecordStop, Rest} {
+		if findDue(l) == action && Next(l) == CatchUp && n.CatchUp() == nil {
+			l = look()
 		}
-		if action = Next(l); action == CatchUp {
-			if n.CatchUp() != nil || slices.Contains(done, CatchUp) {
-				return l
-			}
-		} else {
+		if Next(l) == action {
 			n.act(r, l, action)
-			defer n.tell(r.key, func(*Memory) {}) // the runner does what follows
-		}
-		if done = append(done, action); action == Rest {
-			return l
+			n.tell(r.key, func(*Memory) {}) // the runner does what follows
+			l = look()
 		}
 	}
+	return l
 }

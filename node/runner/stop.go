@@ -52,8 +52,8 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 	return false, nil
 }
 
-// interruptRestart sends a stop or a signal without the turn, which a restart keeps during its whole grace. The engine orders the two,
-// and starts the container again, so there is no stop to record.
+// interruptRestart sends a stop or a signal without the turn, which a restart keeps during its whole grace. The engine orders
+// the two, and starts the container again, so there is no stop to record.
 func (n *Runners) interruptRestart(container string, run *uint64, send func(id string) bool) error {
 	_, err := n.checkRun(n.PlacementOf(container), run)
 	if err == nil {
