@@ -92,6 +92,8 @@ type Migrated struct {
 	Drain bool `json:"drain,omitempty"`
 	// End is how the container had last ended when it moved. Its new engine does not know that.
 	End *End `json:"end,omitempty"`
+	// Started is as in Migration, from level 17 on. A container that shows this start has not been started since.
+	Started string `json:"started,omitempty"`
 	// Why says why it was aborted. It is empty if the container has arrived.
 	Why string `json:"why,omitempty"`
 }

@@ -14,7 +14,7 @@ type Proceed struct {
 	Migration uint64         `json:"migration"`
 	Node      string         `json:"node"`
 	To        MigrationStage `json:"to"`
-	// Ran and Restart come with MigrationStopping, Started and End with MigrationStopped: see Migration and Placement.
+	// Ran and Restart come with MigrationStopping, End with MigrationStopped, and Started with both: see Migration and Placement.
 	Ran     bool   `json:"ran,omitempty"`
 	Restart string `json:"restart,omitempty"`
 	Started string `json:"started,omitempty"`
@@ -71,6 +71,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	switch m.Stage = c.To; c.To {
 	case MigrationStopping:
 		m.Ran, p.Restart = c.Ran, cmp.Or(c.Restart, p.Restart)
+		if l.KeepsRuns() {
+			m.Started = c.Started
+		}
 	case MigrationStopped:
 		m.Started, m.End = c.Started, c.End
 	case MigrationSwitched:
@@ -218,6 +221,9 @@ func (l *Ledger) abort(old *Placement, why string) {
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
 	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
+	if l.KeepsRuns() {
+		p.Migrated.Started = m.Started
+	}
 	start = start && p.ShouldRun()
 	p.Migration = nil
 	l.noteEvacuated(p, m, why)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -145,7 +144,7 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 	if err != nil {
 		return nil, err
 	}
-	inv := &Inventory{Storage: n.storageOf(before), Finished: map[string]time.Time{}}
+	inv := &Inventory{Storage: n.storageOf(before), Started: map[string]string{}}
 	root, err := n.Cfg.Engine.Root(ctx)
 	if err != nil {
 		return nil, err
@@ -159,7 +158,7 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 			if err != nil {
 				return nil, err
 			}
-			inv.Finished[id] = has.Finished
+			inv.Started[id] = has.Started
 		}
 	}
 	complete := false

@@ -3,7 +3,6 @@ package objects
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -17,8 +16,8 @@ type Inventory struct {
 	// Networks and Volumes have the engine's IDs by name. Partial says that Volumes may lack some.
 	Networks, Volumes map[string]string
 	Partial           bool
-	// Finished has the last end of the containers in Expected.Paused, by ID.
-	Finished map[string]time.Time
+	// Started has the last start of the containers in Expected.Paused by ID, as their engine writes it.
+	Started map[string]string
 }
 
 // has reports whether the engine has the network or volume.
@@ -121,7 +120,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 			renames[c.ID] = name
 		}
 		ref := ledger.ContainerRef{Placement: p.ID, Container: c.ID}
-		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || inv.awaitsStart(p, c)})
+		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || inv.awaitsStart(l, p, c)})
 		for _, volume := range p.Volumes {
 			mounted[[3]string{lost.Host, volume, p.Owner}] = true
 		}
@@ -145,16 +144,22 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 }
 
 // awaitsStart reports whether a container that has run before was lost between its call and its start: it has not got its name
-// or its restart policy back, or its last end is the stop for its move.
-func (inv *Inventory) awaitsStart(p *ledger.Placement, c *engine.Container) bool {
+// or its restart policy back, or a move has paused it and its last start is still the one before the move.
+func (inv *Inventory) awaitsStart(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
 	switch {
 	case !p.Called():
 		return false
 	case c.Name == host.AsideName(p, c.ID), p.Restart != "" && c.Restart == "":
 		return true
 	}
-	finished, isPaused := inv.Finished[c.ID]
-	return isPaused && p.Migrated != nil && p.Migrated.End != nil && finished.Equal(p.Migrated.End.At)
+	started, isPaused := inv.Started[c.ID]
+	if !isPaused || p.Migrated == nil {
+		return false
+	}
+	if !l.KeepsRuns() {
+		return isBeforeCall16(started, p)
+	}
+	return started == p.Migrated.Started
 }
 
 // mayBeHere reports whether a lost object was on this host's present data directory. A machine may join

@@ -26,7 +26,7 @@ func (n *Runners) freeze(r *runner, p *ledger.Placement, has *engine.Details) er
 	case has.Running:
 		n.note(r, func(notes *Notes) { notes.Paused = &Instance{p.Container, has.Started} })
 	}
-	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationStopping, Ran: has.Running, Restart: has.Restart}); err != nil {
+	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationStopping, Ran: has.Running, Restart: has.Restart, Started: has.Started}); err != nil {
 		return err
 	}
 	n.Cfg.Crash.At(crash.MigrateFrozen)
