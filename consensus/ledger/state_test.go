@@ -49,7 +49,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{waiting, "waiting made"},
 		{waiting + "rest p - quit", "resting made"},
 		{waiting + "stop p", "resting made"},
-		{roams + "advanceto p switched; stop p run=1; advanceto p done", "resting made"},
+		{roams + "advanceto p switched; stop p run=1; advanceto p done", "holding made"},
 		{runs + "advanceto p arrived ran; abort p", "called made"},
 		{waiting + "release filler; wake p on=n1 runs", "holding made"},
 		{waiting + "move p to=n2", "called moving"},
