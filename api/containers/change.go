@@ -12,6 +12,7 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -82,6 +83,11 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 	if !p.HasTurn() && (joined || due && !wait && c.Row.Path == fleet.PathStart) {
 		_, err := a.CheckLate(c.Context(), p)
 		return t, true, err
+	}
+	if p.Rests() {
+		query := c.URL.Query()
+		query.Set(local.QueryReadied, "1")
+		*c = *c.WithQuery(query)
 	}
 	now, err = a.claim(c.Context(), t, wait, ledger.StartArrived)
 	return now, p.HasTurn() || p != nil && !now.Placement.Woke.Equal(p.Woke), err

@@ -2,12 +2,14 @@ package containers_test
 
 import (
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/internal/crash"
+	"ddocker/settings"
 )
 
 func TestAHostThatIsBehindAndHearsNoLeaderStillStopsAContainer(t *testing.T) {
@@ -38,5 +40,30 @@ func TestASignalRightAfterTheStartOfAJobIsNoStop(t *testing.T) {
 		if w.Settle(); !w.Placement("job").Succeeded() {
 			t.Errorf("it has not succeeded: %+v", w.Placement("job"))
 		}
+	})
+}
+
+func TestAStopHoldsThatComesWhileAStartGetsItsPlace(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{}) // stopped containers rest
+		holder, asked := w.Hosts[0], w.Hosts[1]
+		holder.Create("nb", apitest.BodyWithGPUs(1, "", ""))
+		asked.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		asked.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+		time.Sleep(time.Minute)
+		resume := holder.PauseAt(crash.WakeGranted)
+		var requests sync.WaitGroup
+		requests.Go(func() { asked.Want(http.StatusConflict, "was stopped while", wire.Post, "/containers/nb/start", "") })
+		time.Sleep(time.Second)
+		requests.Go(func() { asked.Want(http.StatusNotModified, "", wire.Post, "/containers/nb/stop", "") })
+		time.Sleep(time.Second)
+		resume()
+		requests.Wait()
+		time.Sleep(time.Minute)
+		asked.Want(http.StatusOK, `"Running":false`, wire.Get, "/containers/nb/json", "")
+		if p := w.Placement("nb"); !p.Stopped || !p.Rests() {
+			t.Errorf("it does not rest as stopped: %+v", p)
+		}
+		asked.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 	})
 }

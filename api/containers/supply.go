@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -55,7 +56,9 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		return answer
 	}
 	answer := send(t)
-	if wantsCards(t.Placement) && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
+	// The holder has just tested the GPUs then, and to make the container ready once more would undo a stop.
+	mayBeStopped := answer.Status == http.StatusConflict && c.URL.Query().Has(local.QueryReadied)
+	if wantsCards(t.Placement) && !mayBeStopped && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
 		if other, ok := a.findSupply(c.Context(), t); ok {
 			answer = send(other)
 		}

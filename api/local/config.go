@@ -41,6 +41,8 @@ type Node interface {
 	SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error
 	RenameContainer(ctx context.Context, container string, send func(id string)) error
 	RemoveContainer(ctx context.Context, container string, force bool, send func(id string)) error
+	// CheckUnstopped returns an error if a user has stopped a container since it was made ready.
+	CheckUnstopped(container string) error
 	// FreePlaces frees the places of all containers that have ended.
 	FreePlaces(ctx context.Context)
 	// MustStopFirst reports whether a container must stop before it is made ready for a restart.

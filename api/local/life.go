@@ -22,7 +22,9 @@ import (
 const (
 	// QueryRun is the number of the run that a stop or a signal means: see [ledger.Placement.Run].
 	QueryRun = "ddocker.run"
-	// PathReady makes a container ready that was called from the queue, and returns the ID of the container that will run.
+	// QueryReadied marks a start that has begun with a request to PathReady. A stop between the two wins.
+	QueryReadied = "ddocker.readied"
+	// PathReady makes a container ready that rests or was called from the queue, and returns the ID of the container that will run.
 	PathReady = "/ddocker/local/ready"
 	// PathFree makes a node free the places of its containers that have ended.
 	PathFree = "/ddocker/local/free"
@@ -77,6 +79,11 @@ func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, 
 	done := func() {}
 	defer func() { done() }()
 	admit := func() error {
+		if r.URL.Query().Has(QueryReadied) {
+			if err := l.Cfg.Node.CheckUnstopped(container); err != nil {
+				return err
+			}
+		}
 		release, err := l.alone(r.Context(), container)
 		if err == nil {
 			done = release

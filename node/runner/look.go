@@ -54,6 +54,8 @@ type Memory struct {
 	Terminated time.Time
 	// Killed says that the run has got any signal, and Starved that it has exceeded its memory.
 	Killed, Starved bool
+	// StopAsked says that a user has asked for a stop since the container was last prepared for a user's start.
+	StopAsked bool
 	// Preempting says that this life of the agent has begun to stop the run for another container.
 	Preempting bool
 	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].

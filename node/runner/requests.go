@@ -117,7 +117,7 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 			return "", false, err
 		}
 	}
-	n.remember(r, func(m *Memory) { m.Restarting = restart })
+	n.remember(r, func(m *Memory) { m.Restarting, m.StopAsked = restart, false })
 	defer n.remember(r, func(m *Memory) { m.Restarting = false })
 	send(container)
 	return container, false, nil

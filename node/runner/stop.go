@@ -36,6 +36,7 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 		n.release(r)
 		return false, err
 	}
+	n.remember(r, func(m *Memory) { m.StopAsked = true })
 	isRecorded := p.ShouldRun() && !n.PlacementOf(id).ShouldRun()
 	if !n.stopBeside(r, id, send) || p == nil {
 		moved := n.checkUnmoved(id)
@@ -50,6 +51,16 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 		n.settle(ctx, p.ID, false) // whoever waits for the place has it when the user hears of the stop
 	}
 	return false, nil
+}
+
+// CheckUnstopped refuses a start for which an earlier request has made the container ready, if a stop has come in between.
+// That stop was asked for later than the start, and has been acknowledged. The caller must have the turn.
+func (n *Runners) CheckUnstopped(container string) error {
+	if p := n.PlacementOf(container); p != nil && n.recallOf(container).StopAsked {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+			`container %s was stopped while host %s prepared its start: "ddocker start %[1]s" starts it`, p.Name, n.Cfg.Name)}
+	}
+	return nil
 }
 
 // interruptRestart sends a stop or a signal without the turn, which a restart keeps during its whole grace. The engine orders
