@@ -83,8 +83,14 @@ func isAboutToRun(p *ledger.Placement) bool {
 // beginTimeout is how long a signal waits for the start of a container that is about to run.
 const beginTimeout = 10 * time.Second
 
-// signal sends such a signal. If the container is about to run, the signal is for the program that it starts.
+// signal sends such a signal. A program that a move is stopping still gets it. If the container is about to run, the signal is
+// for the program that it starts.
 func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+	isEnding := t.Placement.IsMigrating() && t.Placement.Migration.Stage == ledger.MigrationStopping
+	if isEnding && a.Hosts.Answers(t.Node) && a.askRun(c, t).Status == http.StatusNoContent {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
 	if _, err := a.AwaitPlacement(c.Context(), t.Placement.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) }); err != nil {
 		return // the client has gone
 	}

@@ -488,6 +488,27 @@ func TestASignalFollowsAMoveAndIsNoStop(t *testing.T) {
 	})
 }
 
+func TestASignalReachesTheProgramThatAMoveIsStopping(t *testing.T) {
+	for signal, runsAfterwards := range map[string]bool{"HUP": true, "TERM": false} {
+		withMoves(t, func(w *apitest.World, h *apitest.Host) {
+			id := runNotebook(h, "")
+			w.Hosts[0].Twin.HandleTerm(func(enginetest.Term) {})
+			askMove(w, `{"host":"n2"}`)
+			time.Sleep(3 * time.Second)
+			if stage := w.Placement("nb").Migration.Stage; stage != ledger.MigrationStopping {
+				t.Fatalf("the move is at the stage %v", stage)
+			}
+			if got, took := h.AskTimed(wire.Post, "/containers/nb/kill?signal="+signal); got.Status != http.StatusNoContent || took > 0 {
+				t.Errorf("%s: %+v after %v", signal, got, took)
+			}
+			w.Hosts[0].Twin.Exit(id, 0)
+			if m := finishMove(w); m.Stage != protocol.MoveDone || m.Runs != runsAfterwards {
+				t.Errorf("%s: %+v", signal, m)
+			}
+		})
+	}
+}
+
 func TestAKillThatKeepsAMoveFromStartingTheContainerSucceeds(t *testing.T) {
 	withMoves(t, func(w *apitest.World, h *apitest.Host) {
 		runNotebook(h, "")

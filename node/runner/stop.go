@@ -194,11 +194,12 @@ func (n *Runners) SignalContainer(ctx context.Context, container string, run *ui
 	if signal.Run, err = n.checkRun(p, run); err != nil {
 		return err
 	}
-	if p.IsFrozen() { // the asked node sends the signal to the new container
-		return n.refuseMigrating(p)
-	}
 	has, err := n.Cfg.Engine.Details(n.Life, id)
-	if p == nil || err != nil || !has.Running {
+	runs := err == nil && has.Running
+	switch {
+	case p.IsFrozen() && !runs: // the asked node sends the signal to the new container
+		return n.refuseMigrating(p)
+	case p == nil, !runs, hangup && p.IsFrozen(): // a frozen container ends because of its move
 		send(id)
 		return n.checkUnmoved(id)
 	}
