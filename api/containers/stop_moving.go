@@ -2,6 +2,7 @@ package containers
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"ddocker/api/fleet"
@@ -22,6 +23,9 @@ func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	now := a.Refresh(t).Placement
 	switch {
 	case err != nil && (now.IsFrozen() || p.HasTurn()):
+		if ledger.RefusalIn(err) == nil {
+			err = fmt.Errorf(`container %s is moving, and the cluster's leader has not confirmed its stop: see "ddocker nodes", and repeat this later: %w`, p.Name, err)
+		}
 		wire.FailWith(w, err)
 		return true
 	case !now.IsFrozen() && !p.Waits():
