@@ -47,6 +47,9 @@ func TestALateStopDoesNothingToTheNextRun(t *testing.T) {
 			t.Fatalf("the stop is not in the ledger: %v", err)
 		}
 		nodetest.WantRefusal(t, stopAsUser(h, begun(h, id), &late), ledger.Conflict, "started again")
+		h.Replica.Cut(true) // only the holder can refuse now
+		nodetest.WantRefusal(t, stopAsUser(h, id, &late), ledger.Conflict, "started again")
+		h.Replica.Cut(false)
 		if time.Sleep(time.Minute); !runs(h, id) || h.W.Placement(p.ID).Stopped {
 			t.Error("it has stopped the next run")
 		}
