@@ -85,6 +85,23 @@ func TestAJobThatRanAlthoughItsStartFailedKeepsItsResult(t *testing.T) {
 	})
 }
 
+func TestAJobStaysInTheQueueWhenTheHostItIsCalledToLosesTheImage(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		w.runningJob("first")
+		w.runningJob("second")
+		w.hosts[0].submit("third", 0)
+		time.Sleep(10 * time.Second)
+		ends := "first"
+		if w.holderOf(ends) == w.holderOf("third") {
+			ends = "second"
+		}
+		target := w.holderOf(ends)
+		target.restartTo(crash.CreateMaking, sync.OnceFunc(func() { target.twin.SwapDisk(nil) }))
+		w.exit(ends, 0)
+		target.wantJob(2*time.Minute, "third", "runs")
+	})
+}
+
 func TestAJobThatIsCalledWhileItsEngineLacksItsDataRunsLater(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h, disk := w.hosts[0], make(chan *enginetest.Disk, 1)

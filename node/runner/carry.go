@@ -104,6 +104,9 @@ func (old *unusedContainer) stay(id string, failure error) error {
 	switch {
 	case engine.LacksRoom(refused.message):
 		return host.Busy("host %s: %s", n.Cfg.Name, refused.message)
+	case refused.status == host.StatusNotFound && old.p.ImageID != "":
+		n.Kick() // the engine had all that the container needs a moment ago, so it may have started without its data
+		return host.Busy("host %s: %s", n.Cfg.Name, refused.message)
 	case refused.status >= host.StatusUnanswered:
 		return errors.New(message)
 	}
