@@ -259,7 +259,8 @@ func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
 	}
 	asked := t.hasRequest((*tenant).listEnders, func(request span) bool { return request.from <= s.from })
 	halted := slices.ContainsFunc(r.placeOf(t).halts, func(at time.Duration) bool { return at >= run.from })
-	return asked && (!s.given || s.grace <= userGrace) || halted && !s.given
+	hasOwnGrace := !s.given || s.grace == t.stopTimeout // with limits, the holder names a member's stop timeout, to cap it
+	return (asked && (!s.given || s.grace <= userGrace)) || (halted && hasOwnGrace)
 }
 
 // judgeSignals returns what is wrong with the signals of a run, and counts those of the cluster.
