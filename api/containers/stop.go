@@ -159,9 +159,9 @@ func (a *Containers) askRun(c *fleet.Call, t ledger.Target) *wire.Recorder {
 	return answer
 }
 
-// findNewer returns the container of t's placement if that has changed. It must have the owner for whom the call was allowed,
-// and not come from a backup: whoever has started that does not want an earlier stop to end it. Behind says that this replica
-// could not catch up.
+// findNewer returns the present container of t's placement if the placement has changed. It finds nothing if the owner has
+// changed, because the call was allowed for the former owner, or if the container comes from a backup, because an earlier
+// stop must not end a restore. Behind says that this replica could not catch up.
 func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledger.Target, found, behind bool) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()

@@ -48,7 +48,7 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 	if n.recall(r).Stop == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaderPatience)
 		defer cancel()
-		n.settle(ctx, p.ID, false) // whoever waits for the place has it when the user hears of the stop
+		n.settle(ctx, p.ID, false) // frees the place for the queue before the user gets the answer
 	}
 	return false, nil
 }
