@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -104,13 +105,23 @@ func (old *unusedContainer) stay(id string, failure error) error {
 	switch {
 	case engine.LacksRoom(refused.message):
 		return host.Busy("host %s: %s", n.Cfg.Name, refused.message)
-	case refused.status == host.StatusNotFound && old.p.ImageID != "":
-		n.Kick() // the engine had all that the container needs a moment ago, so it may have started without its data
+	case refused.status == host.StatusNotFound && old.lacksImage():
+		n.Kick() // the engine had the image a moment ago, so it may have started without its data
 		return host.Busy("host %s: %s", n.Cfg.Name, refused.message)
 	case refused.status >= host.StatusUnanswered:
 		return errors.New(message)
 	}
 	return &ledger.Refusal{Code: ledger.Conflict, Message: message}
+}
+
+// lacksImage is also true if the engine does not answer.
+func (old *unusedContainer) lacksImage() bool {
+	var body struct{ Image string }
+	if old.p.ImageID == "" || json.Unmarshal(old.ready.Body, &body) != nil {
+		return false
+	}
+	_, err := old.n.Cfg.Engine.ImageEnv(old.n.Life, body.Image)
+	return err != nil
 }
 
 func (old *unusedContainer) leave(id string) error {

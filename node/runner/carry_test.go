@@ -53,6 +53,7 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 		"a mount does not answer":    {refuse(errors.New("its disk is silent")), ledger.StateWaiting, "its disk is silent"},
 		"its disk is full":           {engineSays("no space left on device"), ledger.StateWaiting, "host n2: "},
 		"its engine refuses":         {engineSays("bad option"), ledger.StateResting, "bad option (on host n2)"},
+		"a volume plugin is missing": {engineSays("plugin not found"), ledger.StateResting, "plugin not found"},
 		"the old one is used by now": {func(_ *nodetest.Host, f *former) { f.used = true }, ledger.StateNone, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
