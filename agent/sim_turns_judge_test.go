@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -261,6 +262,17 @@ func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
 	halted := slices.ContainsFunc(r.placeOf(t).halts, func(at time.Duration) bool { return at >= run.from })
 	hasOwnGrace := !s.given || s.grace == t.stopTimeout // with limits, the holder names a member's stop timeout, to cap it
 	return (asked && (!s.given || s.grace <= userGrace)) || (halted && hasOwnGrace)
+}
+
+func TestTheJudgeAllowsAHaltedGangsMemberOnlyItsOwnStopTimeout(t *testing.T) {
+	member := &tenant{stopTimeout: time.Minute}
+	member.gang = []*tenant{member, {}}
+	r := &rivalry{log: replay{places: map[*tenant]*place{member: {halts: []time.Duration{time.Hour}}}}}
+	for grace, want := range map[time.Duration]bool{time.Minute: true, time.Second: false} {
+		if got := r.isAskedFor(member, &stay{}, term{grace: grace, given: true}); got != want {
+			t.Errorf("a signal with a grace of %v is allowed: %v", grace, got)
+		}
+	}
 }
 
 // judgeSignals returns what is wrong with the signals of a run, and counts those of the cluster.
