@@ -65,6 +65,9 @@ const level16 = 16
 // given it back, and a move can be aborted after its container has arrived.
 const level17 = 17
 
+// level18 is the first level at which the stop of a job can be taken back while the job has its place.
+const level18 = 18
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 

@@ -254,7 +254,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if l.KeepsTurns() && old.IsStoppedInPlace() && !c.Wait && !c.Runs {
+	if l.KeepsTurns() && l.MayUndoStop(old) && !c.Wait && !c.Runs {
 		p := *old
 		p.Stopped = false
 		l.beginRun(&p)

@@ -88,9 +88,13 @@ func (p *Placement) markStopped() {
 	p.Stopped = p.Stopped || !hasResult
 }
 
-// IsStoppedInPlace reports whether a user has stopped a container that is no job, and it still has its place.
-func (p *Placement) IsStoppedInPlace() bool {
-	return p.State() == StateHolding && p.Stopped && p.Job == nil
+// MayUndoStop reports whether a user has stopped a container that still has its place, and a [Wake] takes the stop back. A
+// gang's stop ends its round. P may be nil.
+func (l *Ledger) MayUndoStop(p *Placement) bool {
+	if p.State() != StateHolding || !p.Stopped {
+		return false
+	}
+	return p.Job == nil || (p.Gang() == nil && l.level >= level18)
 }
 
 // MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's

@@ -56,6 +56,11 @@ func TestAStopEndsOnlyTheRunThatItNames(t *testing.T) {
 		"a slow stop before a move":   {jobLife + "stop p run=1; migrate p to=n2; advanceto p done ran", "resting, run 1, stopped true"},
 		"a stop during a move":        {jobLife + "migrate p to=n2; advanceto p switched ran; stop p run=1; advanceto p done", "resting, run 1, stopped true"},
 		"a move that starts":          {plainLife + "stop p; migrate p to=n2 start; refused stop p; advanceto p done", "called, run 1, stopped false"},
+		"a job stays stopped":         {jobLife + "stop p run=1; wake p on=n1", "holding, run 1, stopped true"},
+	})
+	lives(t, level18, describe, map[string][2]string{
+		"a job's stop is taken back": {jobLife + "stop p run=1; wake p on=n1; refused stop p run=1", "holding, run 2, stopped false"},
+		"then a move starts it":      {jobLife + "stop p run=1; migrate p to=n2; wake p on=n1; advanceto p done ran", "called, run 2, stopped false"},
 	})
 }
 

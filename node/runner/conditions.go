@@ -67,8 +67,11 @@ func (l *Look) hasFailedInRound() bool {
 
 // wasInterrupted reports whether SIGTERM may have ended a container. A job may save its state then, and end with the code 0.
 func (m *Memory) wasInterrupted(c *engine.Details) bool {
-	patience := max(saveWithin, time.Duration(c.StopTimeout)*time.Second)
-	return !m.Terminated.IsZero() && c.Finished.Sub(m.Terminated) < patience
+	return !m.Terminated.IsZero() && c.Finished.Sub(m.Terminated) < timeToSave(c)
+}
+
+func timeToSave(c *engine.Details) time.Duration {
+	return max(saveWithin, time.Duration(c.StopTimeout)*time.Second)
 }
 
 func (l *Look) hasUnrecordedStop() bool { return l.Memory.Stop != nil || l.wasEndedBySignal() }
@@ -190,13 +193,23 @@ func (l *Look) isOver() bool {
 }
 
 // runsInSpiteOfStop reports whether the container runs although the ledger has its stop. The stop may have broken off before
-// its signal, or the engine may have started the container again. A job stays stopped: it may be within a long grace.
+// its signal, or the engine may have started the container again.
 func (l *Look) runsInSpiteOfStop() bool {
-	return l.KeepsRuns && l.runs() && l.Placement.IsStoppedInPlace() && !l.Placement.IsFrozen() && l.Memory.Stops == 0
+	return l.KeepsRuns && l.runs() && l.MayUndoStop && !l.Placement.IsFrozen() && l.Memory.Stops == 0
 }
 
 func (l *Look) hasOutlivedStop() bool {
-	return l.runsInSpiteOfStop() && !l.Now.Before(l.Memory.StopSeen.Add(StopWithin))
+	return l.runsInSpiteOfStop() && !l.Now.Before(l.stopLapsesAt())
+}
+
+// stopLapsesAt returns when a stop that has not ended the container is taken back. A job may have got the signal in an earlier
+// life of the agent. If it ended after the lapse, it would be retried, or count as a success. A move does not wait for that:
+// it lets the job save its state, too.
+func (l *Look) stopLapsesAt() time.Time {
+	if l.Placement.Job != nil && !l.awaitsFreeze() {
+		return l.Memory.StopSeen.Add(timeToSave(l.Container))
+	}
+	return l.Memory.StopSeen.Add(StopWithin)
 }
 
 // mayRepair reports whether the placement has a container here that no move is working on.
@@ -315,7 +328,7 @@ func (l *Look) NextLook() (next time.Time) {
 		consider(at)
 	}
 	if l.runsInSpiteOfStop() {
-		consider(m.StopSeen.Add(StopWithin))
+		consider(l.stopLapsesAt())
 	}
 	if l.isCalled() && l.Container != nil {
 		consider(l.clientAwaitedUntil())

@@ -28,8 +28,10 @@ type Look struct {
 	Remnants []ledger.Remnant
 	// DrainDue is when a drain may stop the container for its move.
 	DrainDue time.Time
-	// MayRest, KeepsJobs, KeepsRuns and HasLine are the ledger's answers. PlaceWanted says that a request needs the place now.
-	MayRest, KeepsJobs, KeepsRuns, HasLine, PlaceWanted bool
+	// These are the answers of the ledger's methods of the same names.
+	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasLine bool
+	// PlaceWanted says that a request needs the place now.
+	PlaceWanted bool
 	// Current says that the replica shows all that this host has proposed, and WasCurrent that it has done so in this life
 	// of the agent.
 	Current, WasCurrent bool
@@ -123,7 +125,8 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 func (l *Look) read(lg *ledger.Ledger, key string) {
 	p := lg.Placement(key)
 	l.Placement, l.Displaced, l.Remnants, l.DrainDue = p, nil, nil, time.Time{}
-	l.MayRest, l.KeepsJobs, l.KeepsRuns, l.HasLine = lg.MayRest(p), lg.KeepsJobs(), lg.KeepsRuns(), lg.HasLine()
+	l.MayRest, l.MayUndoStop = lg.MayRest(p), lg.MayUndoStop(p)
+	l.KeepsJobs, l.KeepsRuns, l.HasLine = lg.KeepsJobs(), lg.KeepsRuns(), lg.HasLine()
 	for _, remnant := range lg.Remnants(l.Node) {
 		if remnant.Placement == key {
 			l.Remnants = append(l.Remnants, remnant)

@@ -63,6 +63,7 @@ func placementChoices() []choice {
 			p := l.Placement
 			p.Preemption = orNil(way == 1, &ledger.Preemption{Stage: ledger.StageStopping})
 			l.MayRest = p.State() == ledger.StateHolding && p.IsMade() && !p.IsFrozen()
+			l.MayUndoStop = p.State() == ledger.StateHolding && p.Stopped && p.Gang() == nil
 			return way == 0 || (p.State() == ledger.StateHolding && !p.IsMigrating())
 		}},
 		flag(func(l *Look, on bool) { l.Placement.Restart = map[bool]string{true: "always"}[on] }),

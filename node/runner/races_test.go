@@ -108,6 +108,21 @@ func TestAContainerThatRunsAgainWithoutTheClusterIsNotStopped(t *testing.T) {
 	})
 }
 
+func TestTheStopOfAJobThatNeverGotItsSignalLapses(t *testing.T) {
+	for after, wantStopped := range map[time.Duration]bool{9 * time.Minute: true, 11 * time.Minute: false} {
+		resting(t, func(h *nodetest.Host) {
+			p := runningJob(h)
+			h.W.Propose(ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run}})
+			time.Sleep(after)
+			h.Twin.Exit(p.Container, 0)
+			rests(h, p)
+			if now := h.W.Placement(p.ID); now.Stopped != wantStopped || now.Succeeded() == wantStopped {
+				t.Errorf("it has ended after %v, and is stopped: %v", after, now.Stopped)
+			}
+		})
+	}
+}
+
 func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 	for _, verb := range []string{"stop", "restart"} {
 		resting(t, func(h *nodetest.Host) {

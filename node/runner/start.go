@@ -139,7 +139,7 @@ func (n *Runners) finishReady(r *runner, p *ledger.Placement) error {
 // resumeAndEquip prepares a container that has kept its place.
 func (n *Runners) resumeAndEquip(r *runner, p *ledger.Placement) (id string, err error) {
 	isHalted := p.IsMigrating() && !p.ShouldRun()
-	if isHalted || p.IsStoppedInPlace() {
+	if isHalted || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayUndoStop(p) }) {
 		// A start needs no leader: the runner repeats this. But a move would leave the container stopped.
 		if err := n.undoStop(p); err != nil && isHalted {
 			return "", err

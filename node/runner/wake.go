@@ -72,7 +72,7 @@ func (n *Runners) FollowLedger() {
 	var remnants []ledger.Remnant
 	hasLine := false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool { return needsRunner(p) || p.IsStoppedInPlace() })
+		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool { return needsRunner(p) || l.MayUndoStop(p) })
 		moving = slices.DeleteFunc(l.Migrating(), func(p *ledger.Placement) bool { return !n.takesPart(p) })
 		remnants, hasLine = l.Remnants(n.Cfg.ID), l.HasLine()
 	})
