@@ -86,11 +86,12 @@ check: tools
 	go test -count=1 -vet=off -run '^TestHouse' .
 
 # -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
+# Most of the time goes into compiling all that imports the changed package, so quick does not optimize.
 quick:
 	@unset CI DDOCKER_TEST_ENGINES; changed=$$(test/changed.sh); short=-short; \
 	  if grep -qx ddocker/agent <<<"$$changed"; then short=; fi; \
 	  others=$$(grep -vxFf <(printf '%s\n' ddocker/agent $(LABS)) <<<"$$changed" || true); \
-	  $(call gotest,$$short -skip '$(STEPS)',$$others ddocker/agent)
+	  $(call gotest,$$short '-gcflags=ddocker/...=-dwarf=false -N -l' -skip '$(STEPS)',$$others ddocker/agent)
 
 # Go does not repeat the tests of a package if nothing that they depend on has changed.
 test-packages:
