@@ -123,6 +123,23 @@ func TestTheStopOfAJobThatNeverGotItsSignalLapses(t *testing.T) {
 	}
 }
 
+func TestAStartDuringTheGraceOfAStopLeavesTheJobStopped(t *testing.T) {
+	resting(t, func(h *nodetest.Host) {
+		p := runningJob(h)
+		_, err := h.StopContainer(h.W.Context(), p.Container, nil, func(id string) bool {
+			if err := h.StartContainer(h.W.Context(), id, false, func() error { return nil }, func(string) {}); err != nil {
+				t.Error(err)
+			}
+			h.Twin.Exit(id, 1)
+			return true
+		})
+		rests(h, p)
+		if now := h.W.Placement(p.ID); err != nil || !now.Stopped || now.HasTurn() {
+			t.Errorf("the job is %v, stopped: %v; the stop says: %v", now.State(), now.Stopped, err)
+		}
+	})
+}
+
 func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 	for _, verb := range []string{"stop", "restart"} {
 		resting(t, func(h *nodetest.Host) {

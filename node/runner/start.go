@@ -139,7 +139,8 @@ func (n *Runners) finishReady(r *runner, p *ledger.Placement) error {
 // resumeAndEquip prepares a container that has kept its place.
 func (n *Runners) resumeAndEquip(r *runner, p *ledger.Placement) (id string, err error) {
 	isHalted := p.IsMigrating() && !p.ShouldRun()
-	if isHalted || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayUndoStop(p) }) {
+	isStopped := isHalted || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayUndoStop(p) })
+	if isStopped && n.recall(r).Stops == 0 { // during a stop's grace the engine starts nothing, and the stop goes on
 		// A start needs no leader: the runner repeats this. But a move would leave the container stopped.
 		if err := n.undoStop(p); err != nil && isHalted {
 			return "", err
