@@ -104,3 +104,26 @@ func TestBelowLevel17NothingHasANumberAndAnArrivalStays(t *testing.T) {
 		}
 	}
 }
+
+func TestAStopDuringAPreemptionKeepsAJobOutOfTheQueue(t *testing.T) {
+	for _, level := range []int{level16, Version} {
+		s := &script{t: t, ledger: New(), at: start()}
+		s.ledger.raise(&Raise{level})
+		for step := range strings.SplitSeq("register n1 gpu1 cores=0-3 memory=8; configure buffer=0:0; observe n1;"+strings.TrimSuffix(jobLife, ";"), ";") {
+			s.run(strings.Fields(step))
+		}
+		l := s.ledger
+		l.setPreemption("p", &Preemption{Stage: StageStopping, For: "other", At: s.at})
+		run := l.Placement("p").Run
+		rest := Command{Rest: &Rest{Placement: "p", Node: "n1", Container: "c", Run: run}}
+		for _, c := range []Command{l.StopCommand(Stop{Placement: "p", Run: run}), rest} {
+			data, _ := Encode(c)
+			if result := l.Apply(l.Index()+1, s.at, data); result.Refusal != nil {
+				t.Fatal(result.Refusal)
+			}
+		}
+		if p := l.Placement("p"); p.State() != StateResting || !p.Stopped {
+			t.Errorf("at level %d the job is %v, stopped: %v", level, p.State(), p.Stopped)
+		}
+	}
+}
