@@ -38,9 +38,9 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 			h.Cfg.Admit = func(context.Context, *ledger.Placement, []byte) ([]byte, error) { return nil, err }
 		}
 	}
-	engineSays := func(message string) func(*nodetest.Host, *former) {
+	engineSays := func(status int, message string) func(*nodetest.Host, *former) {
 		return func(h *nodetest.Host, _ *former) {
-			h.Twin.RefuseIf(func(r *http.Request) string { return map[string]string{"waiter": message}[r.URL.Query().Get("name")] })
+			h.Twin.RefuseWith(status, func(r *http.Request) string { return map[string]string{"waiter": message}[r.URL.Query().Get("name")] })
 		}
 	}
 	for name, c := range map[string]struct {
@@ -51,9 +51,9 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 		"nothing":                    {func(*nodetest.Host, *former) {}, ledger.StateHolding, ""},
 		"a mount is not allowed":     {refuse(&ledger.Refusal{Code: ledger.Conflict, Message: "not for users"}), ledger.StateResting, "not for users"},
 		"a mount does not answer":    {refuse(errors.New("its disk is silent")), ledger.StateWaiting, "its disk is silent"},
-		"its disk is full":           {engineSays("no space left on device"), ledger.StateWaiting, "host n2: "},
-		"its engine refuses":         {engineSays("bad option"), ledger.StateResting, "bad option (on host n2)"},
-		"a volume plugin is missing": {engineSays("plugin not found"), ledger.StateResting, "plugin not found"},
+		"its disk is full":           {engineSays(http.StatusBadRequest, "no space left on device"), ledger.StateWaiting, "host n2: "},
+		"its engine refuses":         {engineSays(http.StatusBadRequest, "bad option"), ledger.StateResting, "bad option (on host n2)"},
+		"a volume plugin is missing": {engineSays(http.StatusNotFound, "plugin not found"), ledger.StateResting, "plugin not found"},
 		"the old one is used by now": {func(_ *nodetest.Host, f *former) { f.used = true }, ledger.StateNone, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -195,7 +195,11 @@ func (l *Look) isOver() bool {
 // runsInSpiteOfStop reports whether the container runs although the ledger has its stop. The stop may have broken off before
 // its signal, or the engine may have started the container again.
 func (l *Look) runsInSpiteOfStop() bool {
-	return l.KeepsRuns && l.runs() && l.MayUndoStop && !l.Placement.IsFrozen() && l.Memory.Stops == 0
+	if !l.KeepsRuns || !l.MayUndoStop {
+		return false
+	}
+	isBeingStopped := l.Memory.Stops > 0 || l.Placement.IsFrozen()
+	return l.runs() && !isBeingStopped
 }
 
 func (l *Look) hasOutlivedStop() bool {

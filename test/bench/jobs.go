@@ -167,7 +167,7 @@ func (b *bench) handOver(ctx context.Context, d *desk) error {
 	if err != nil {
 		return err
 	}
-	b.over("one job ends until the next runs on its cards, over a plain start without cards", ours, plain)
+	b.over("one job ends until the next runs on its GPUs, over a plain start without GPUs", ours, plain)
 	return nil
 }
 

@@ -3,7 +3,6 @@ package enginetest
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 )
 
@@ -99,21 +98,22 @@ func (t *Twin) Break(op Op, message string) {
 	t.broken[op] = message
 }
 
-// RefuseIf makes the engine refuse a request if why returns a message for it: with status 404 if that ends in "not found",
-// otherwise with 400. Streams are not affected. Why is called with the engine's lock held.
-func (t *Twin) RefuseIf(why func(*http.Request) string) {
+// RefuseIf makes the engine refuse a request with status 400 if why returns a message for it. Streams are not
+// affected. Why is called with the engine's lock held.
+func (t *Twin) RefuseIf(why func(*http.Request) string) { t.RefuseWith(http.StatusBadRequest, why) }
+
+// RefuseWith is [Twin.RefuseIf] with another status.
+func (t *Twin) RefuseWith(status int, why func(*http.Request) string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.refuseIf = why
+	t.refuseIf, t.refuseWith = why, status
 }
 
 // checkRefused carries out [Twin.RefuseIf]. It is called with the lock held.
 func (t *Twin) checkRefused(c call, do func(call) reply) reply {
 	if t.refuseIf != nil {
-		if message := t.refuseIf(c.Request); strings.HasSuffix(message, "not found") {
-			return refuse(http.StatusNotFound, "%s", message)
-		} else if message != "" {
-			return refuse(http.StatusBadRequest, "%s", message)
+		if message := t.refuseIf(c.Request); message != "" {
+			return refuse(t.refuseWith, "%s", message)
 		}
 	}
 	return do(c)

@@ -57,6 +57,7 @@ type Twin struct {
 	store      string                     // see SwitchStore
 	broken     map[Op]string              // see Break
 	refuseIf   func(*http.Request) string // see RefuseIf; may be nil
+	refuseWith int                        // the status of those refusals
 	watch      func(Transition)           // see Watch; may be nil
 	handleTerm func(Term)                 // see HandleTerm; may be nil
 	containers map[string]*box
