@@ -46,6 +46,9 @@ func (s Settings) Format() []byte {
 	if len(s.Notify) > 0 {
 		block(&b, `"notify": [`, "]", quoteAll(s.Notify))
 	}
+	if s.OptionsForRun != nil {
+		fmt.Fprintf(&b, "  \"options_for_run\": %t,\n\n", *s.OptionsForRun)
+	}
 	block(&b, `"additional_options": [`, "]", quoteAll(s.Options))
 	return append(bytes.TrimSuffix(b.Bytes(), []byte(",\n\n")), "\n}\n"...)
 }

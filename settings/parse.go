@@ -110,6 +110,7 @@ func (r *reader) file(c cursor, f *File) {
 				f.options = append(f.options, c.place())
 			})
 		}},
+		field{"options_for_run", func(c cursor) { f.OptionsForRun = new(c.bool()) }},
 		field{"image_replicas", func(c cursor) { f.ImageReplicas = int(c.whole(1, maxReplicas)) }},
 		field{"image_disk_percent", func(c cursor) { f.ImageDisk = int(c.whole(1, 100)) }},
 		field{"visibility", func(c cursor) { f.Visibility = r.visibility(c) }},

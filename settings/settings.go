@@ -28,8 +28,11 @@ type Settings struct {
 	Buffer Buffer
 	// StartPort is the lowest host port that containers get, 1 to 65535.
 	StartPort uint16
-	// Options are flags of docker run for every container, as they stand in the file.
+	// Options are the flags of docker run that the cluster adds to containers, as they stand in the file.
 	Options []string
+	// OptionsForRun says whether every container of "ddocker run" gets Options. Nil means that the file does
+	// not say, which counts as no.
+	OptionsForRun *bool `json:",omitempty"`
 	// ImageReplicas is the number of hosts on which the cluster keeps each named image, 1 to 100.
 	ImageReplicas int
 	// ImageDisk is the usage of a host's disk, in percent from 1 to 100, above which the host
@@ -80,6 +83,9 @@ func (s Settings) CacheVolumes() []string {
 	}
 	return s.Caches
 }
+
+// RunGetsOptions reports whether every container of "ddocker run" gets Options.
+func (s Settings) RunGetsOptions() bool { return s.OptionsForRun != nil && *s.OptionsForRun }
 
 // NeedsLevel5 reports whether the settings have fields that only hosts with version 5 of the log or
 // later can read.

@@ -38,6 +38,7 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		StartPort:     25000,
 		ImageReplicas: 2,
 		ImageDisk:     85,
+		OptionsForRun: new(true),
 		Stopped:       settings.StoppedRests,
 		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2), HardGPUs: new(2), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
 	}
@@ -84,6 +85,7 @@ func TestMistakesAreReportedWithTheirPlace(t *testing.T) {
 		{"port 0", `{"start_port_num":0}`, "i:1:19: /start_port_num: must be from 1 to 65535"},
 		{"port too high", `{"start_port_num":65536}`, "i:1:19: /start_port_num: must be from 1 to 65535"},
 		{"option as list", `{"additional_options":["-t",[]]}`, "i:1:29: /additional_options/1: must be a string, not a list"},
+		{"truth as text", `{"options_for_run":"yes"}`, "i:1:20: /options_for_run: must be true or false, not a string"},
 		{"no copy at all", `{"image_replicas":0}`, "i:1:19: /image_replicas: must be from 1 to 100"},
 		{"copies without end", `{"image_replicas":101}`, "i:1:19: /image_replicas: must be from 1 to 100"},
 		{"half a copy", `{"image_replicas":1.5}`, "i:1:19: /image_replicas: must be a whole number"},
@@ -302,6 +304,7 @@ func drawSettings(t *rapid.T) settings.Settings {
 		StartPort: rapid.Uint16Range(1, 65535).Draw(t, "port"),
 		Options:   none(rapid.SliceOfN(rapid.String(), 0, 4).Draw(t, "options")),
 
+		OptionsForRun: rapid.Ptr(rapid.Bool(), true).Draw(t, "for run"),
 		ImageReplicas: rapid.IntRange(1, 100).Draw(t, "replicas"),
 		ImageDisk:     rapid.IntRange(1, 100).Draw(t, "disk"),
 

@@ -68,6 +68,9 @@ const level17 = 17
 // level18 is the first level at which the stop of a job can be taken back while the job has its place.
 const level18 = 18
 
+// level19 is the first level at which the settings say whether "ddocker run" gets the additional options.
+const level19 = 19
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -140,6 +143,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.Configure != nil && c.Configure.OptionsForRun != nil:
+		return level19
 	case c.ofRuns():
 		return level17
 	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies(), c.Enlist != nil:

@@ -97,12 +97,12 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Move.Beside.Start", // not stored
 		"Reserve.Start",     // see since and Command.At
 	}
-	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
-	later = append(later, "Reserve.Backup", "Move.Beside.Backup")                                                                  // see since; not stored
-	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                              // see Command.At
-	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)           // see since
-	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                      // see since
-	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                          // see Command.At; not stored
+	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Configure.OptionsForRun", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
+	later = append(later, "Reserve.Backup", "Move.Beside.Backup")                                                                                             // see since; not stored
+	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                                                         // see Command.At
+	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see since
+	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see since
+	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}
@@ -152,6 +152,7 @@ func TestSettingsThatVersion4DidNotKnowNeedVersion5(t *testing.T) {
 		{settings.Settings{Stopped: settings.StoppedRests}, 8},
 		{settings.Settings{Relays: []string{}}, 12},
 		{settings.Settings{NetworkPlain: true}, 13},
+		{settings.Settings{OptionsForRun: new(false)}, 19},
 		{settings.Settings{Relays: []string{"10.0.0.0/8"}, Stopped: settings.StoppedRests}, 12},
 	} {
 		if got := (&Command{Configure: &c.s}).Since(); got != c.want {
