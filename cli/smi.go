@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -145,12 +144,11 @@ func (a *app) repeat(ctx context.Context, every time.Duration, show func(io.Writ
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		var frame bytes.Buffer
-		if err := show(&frame); err != nil {
-			a.redraw(frame.Bytes())
+		next := &frame{width: terminalWidth(a.Stdout)}
+		err := show(next)
+		if a.redraw(next.Bytes()); err != nil {
 			return err
 		}
-		a.redraw(frame.Bytes())
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -39,12 +39,23 @@ func (l *listing) truncFlag(c *cobra.Command) {
 	c.Flags().BoolVar(&l.noTrunc, "no-trunc", false, "Don't truncate output")
 }
 
+// fitsTo returns the width to which the output on w is fitted, or 0 if it is not.
+func (l listing) fitsTo(w io.Writer) int {
+	if l.format != "" || l.quiet || l.noTrunc {
+		return 0
+	}
+	return terminalWidth(w)
+}
+
 // table describes how the rows of one kind are printed.
 type table struct {
 	columns  string // the row's template for "table", the default
 	quiet    string // the row's template for -q
 	minWidth int    // minimum width of a column in characters, with padding
 	titles   titles
+	// screen, unless it is nil, replaces columns on a terminal, and is fitted to its width. Pipes, --format and --no-trunc
+	// get columns, on which scripts rely.
+	screen []column
 }
 
 // titles maps the fields of a row to the titles of their columns.
@@ -73,6 +84,13 @@ func (t table) template(l listing) (text string, aligned bool) {
 
 // write prints rows on w in the format that l selects.
 func write[Row any](w io.Writer, t table, l listing, rows []Row) error {
+	if width := l.fitsTo(w); width > 0 && t.screen != nil {
+		text, err := fitTable(t.screen, rows, width)
+		if err == nil {
+			_, err = io.WriteString(w, text)
+		}
+		return err
+	}
 	text, aligned := t.template(l)
 	row, err := templates.Parse(text)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -55,6 +56,27 @@ func (a *app) consoleSize() *[2]uint {
 		return nil
 	}
 	return &[2]uint{uint(size.Height), uint(size.Width)}
+}
+
+// frame collects output for a terminal of this width, or for none if that is 0.
+type frame struct {
+	bytes.Buffer
+	width int
+}
+
+// terminalWidth returns the width of the terminal that shows what is written to w, or 0 if there is none.
+func terminalWidth(w io.Writer) int {
+	if f, ok := w.(*frame); ok {
+		return f.width
+	}
+	out, terminal := term.GetFdInfo(raw(w))
+	if !terminal {
+		return 0
+	}
+	if size, err := term.GetWinsize(out); err == nil && size.Width > 0 {
+		return int(size.Width)
+	}
+	return 80
 }
 
 // redraw prints the next frame of something that changes. On a terminal it replaces the previous

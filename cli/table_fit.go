@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/mattn/go-runewidth"
+)
+
+// column is a column of a table on a terminal. By default its cells are always shown, and whole.
+type column struct {
+	title string
+	cell  string // a template of the row
+	// drop lets the column be left out if the table is too wide. The highest number goes first.
+	drop int
+	// cut is the width to which its cells may be shortened, before any column is left out.
+	cut int
+	// optional leaves the column out if all its cells are empty or "-".
+	optional bool
+	// prose is for sentences in the last column. Those that do not fit go below their row, and lose no word.
+	prose bool
+}
+
+const (
+	// ditto stands for sentences that the row before has below it. The members of a sweep often share theirs.
+	ditto = "as above"
+	// belowIndent begins the lines below a row.
+	belowIndent = "    "
+)
+
+// filledColumn is a column with its texts, the title first.
+type filledColumn struct {
+	column
+	texts []string
+	width int
+}
+
+// fitTable returns the rows as lines that are at most width characters wide, if the titles allow that.
+func fitTable[Row any](columns []column, rows []Row, width int) (string, error) {
+	var filled []filledColumn
+	for _, c := range columns {
+		one, isEmpty := filledColumn{column: c, texts: []string{c.title}}, true
+		cell := template.Must(template.New(c.title).Parse(c.cell))
+		for _, row := range rows {
+			var text strings.Builder
+			if err := cell.Execute(&text, row); err != nil {
+				return "", fmt.Errorf("fill the column %s: %w", c.title, err)
+			}
+			plain := escapeFor(nil, strings.Join(strings.Fields(text.String()), " "))
+			if plain == "-" && c.prose {
+				plain = ""
+			}
+			one.texts, isEmpty = append(one.texts, plain), isEmpty && dash(plain) == "-"
+		}
+		if !isEmpty || !c.optional {
+			filled = append(filled, one)
+		}
+	}
+	filled, gap := chooseWidths(filled, width)
+	var lines strings.Builder
+	for row := range 1 + len(rows) {
+		lines.WriteString(layOutRow(filled, row, gap, width) + "\n")
+	}
+	return lines.String(), nil
+}
+
+// chooseWidths returns the columns that are shown, with their widths, and the space between them.
+func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap int) {
+	for {
+		sum := 0
+		for i := range columns {
+			columns[i].width = columns[i].measure(width)
+			sum += columns[i].width
+		}
+		if sum+3*(len(columns)-1) <= width {
+			return columns, 3
+		}
+		excess := narrow(columns, sum+2*(len(columns)-1)-width, func(c *filledColumn) bool { return c.cut > 0 && c.width > c.cut })
+		least := slices.MaxFunc(columns, func(a, b filledColumn) int { return a.drop - b.drop }).drop
+		if excess <= 0 || least == 0 {
+			narrow(columns, excess, func(c *filledColumn) bool { return !c.prose })
+			return columns, 2
+		}
+		columns = slices.DeleteFunc(columns, func(c filledColumn) bool { return c.drop == least })
+	}
+}
+
+// measure returns the width that the column asks for. A very long name gets a line of its own, so that it does not cost
+// all other rows their columns.
+func (c *filledColumn) measure(terminal int) int {
+	width := len(c.title)
+	if c.prose {
+		return max(width, len(ditto))
+	}
+	for _, text := range c.texts {
+		if w := runewidth.StringWidth(text); c.cut > 0 || w <= terminal/2 {
+			width = max(width, min(w, terminal))
+		}
+	}
+	return width
+}
+
+// narrow takes up to excess characters from the widest of the columns that may lose some, and returns the rest of excess.
+func narrow(columns []filledColumn, excess int, may func(*filledColumn) bool) int {
+	for ; excess > 0; excess-- {
+		var widest *filledColumn
+		for i := range columns {
+			if c := &columns[i]; may(c) && c.width > len(c.title) && (widest == nil || c.width > widest.width) {
+				widest = c
+			}
+		}
+		if widest == nil {
+			break
+		}
+		widest.width--
+	}
+	return excess
+}
+
+// layOutRow returns the lines of one row. After a cell that is wider than its column, the row goes on in the next line.
+func layOutRow(columns []filledColumn, row, gap, width int) string {
+	lines, start := []string{""}, 0
+	for _, c := range columns {
+		text, at := c.texts[row], start
+		start += c.width + gap
+		if c.cut > 0 {
+			text = cutMiddle(text, c.width)
+		}
+		if c.prose && at+runewidth.StringWidth(text) > width && row > 1 && text == c.texts[row-1] {
+			text = ditto
+		}
+		last, size := len(lines)-1, runewidth.StringWidth(text)
+		switch {
+		case text == "":
+		case at+size > width && c.prose:
+			lines = append(lines, foldWords(text, belowIndent, width))
+		case at+size > width && at > 0:
+			lines = append(lines, strings.Repeat(" ", max(0, width-size))+text)
+		case at > 0 && runewidth.StringWidth(lines[last])+2 > at:
+			lines = append(lines, strings.Repeat(" ", at)+text)
+		default:
+			lines[last] = runewidth.FillRight(lines[last], at) + text
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// cutMiddle shortens text to width. It keeps the end, where tags and the values of a series differ.
+func cutMiddle(text string, width int) string {
+	size := runewidth.StringWidth(text)
+	if size <= width {
+		return text
+	}
+	start := runewidth.Truncate(text, width/2, "…")
+	return start + runewidth.TruncateLeft(text, size-width+runewidth.StringWidth(start), "")
+}
+
+// unbroken matches a word. A short text in quotes counts as one, because it is a command that someone may copy.
+var unbroken = regexp.MustCompile(`(?:"[^" ][^"]{0,50}"|[^ ])+`)
+
+// foldWords breaks text between words into lines of at most width characters, which begin with indent. With the width 0
+// there is only one line.
+func foldWords(text, indent string, width int) string {
+	if width == 0 {
+		return indent + text
+	}
+	var lines []string
+	free := 0
+	for _, word := range unbroken.FindAllString(text, -1) {
+		if size := 1 + runewidth.StringWidth(word); size <= free {
+			lines[len(lines)-1], free = lines[len(lines)-1]+" "+word, free-size
+			continue
+		}
+		for part := range strings.SplitSeq(runewidth.Wrap(word, max(2, width-len(indent))), "\n") {
+			lines, free = append(lines, indent+part), width-runewidth.StringWidth(indent+part)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
