@@ -132,9 +132,12 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 	for _, o := range f.node.Observed.Containers {
 		add(protocol.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: wish.TypeWords(&o.Grant, nil)}, &o.Grant)
 	}
-	hadTurn := map[string]bool{}
+	// The host's answer may be older than the ledger, and then lacks a start that the cluster has made since.
+	hadTurn, wasPaused := map[string]bool{}, map[string]bool{}
 	for _, p := range f.said.placed {
-		if p.HasTurn() {
+		if p.IsPausedByMove() {
+			wasPaused[p.ID] = true
+		} else if p.HasTurn() {
 			hadTurn[p.ID] = true
 		}
 	}
@@ -146,18 +149,21 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 		if p.Job != nil {
 			c.Job = p.Job.Name
 		}
-		switch is := states[c.ID]; {
-		case p.IsPausedByMove() && p.IsFrozen():
-			c.State, c.Status = "starting", "Moving"
-		case p.IsFrozen():
-			c.State, c.Status = "exited", "Moving"
+		is := states[c.ID]
+		runs := is != nil && is.State == "running"
+		resumes := p.IsPausedByMove() || wasPaused[p.ID] && !p.Rests()
+		switch {
+		case p.IsFrozen() && !p.IsPausedByMove():
+			c.State, c.Status, c.Moving = "exited", "Moving", true
+		case p.IsFrozen(), resumes && !runs:
+			c.State, c.Status, c.Moving = "starting", "Moving", true
+		case (p.Called() || hadTurn[p.ID] && !p.Rests()) && !runs:
+			// The cluster starts it. As a stopped container, it would invite a second start.
+			c.State, c.Status = "starting", "Its turn has come"
 		case !p.Waits() && p.EndBeforeMove() != nil && is != nil && is.State == "created":
 			c.State, c.Status, c.Why = "exited", containers.DescribeExit(p.EndBeforeMove()), p.Why
 		case p.Waits():
 			c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
-		case (p.Called() || hadTurn[p.ID] && !p.Rests()) && (is == nil || is.State != "running"):
-			// The cluster starts it. As a stopped container, it would invite a second start.
-			c.State, c.Status = "starting", "Its turn has come"
 		case p.Container == "":
 			c.Status = "Being created"
 		case p.Rests():
