@@ -10,6 +10,8 @@ type Notice struct {
 	At    time.Time
 	// User is empty for a notice to the administrators. Container is the name of a container or job, if it is about one.
 	User, Container string `json:",omitempty"`
+	// Job is set if Container is a job, or a member of one. Host is set if the notice is about a host.
+	Job, Host string `json:",omitempty"`
 	// Text is one line of plain text for that user. A time in it is counted from the answer.
 	Text string
 	// Due is when the container of a [NoticeMakeWay] or a [NoticeDrain] is stopped, and Keep says that [PathKeep] answers it.

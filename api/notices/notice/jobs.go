@@ -53,7 +53,7 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 	if e.stopped.After(e.at) || e.calledOff || isSweep && now.Sub(e.created) < submitTime {
 		return nil
 	}
-	n := Notice{Topic: "end/" + job.Name, Event: protocol.NoticeDone, At: e.at, User: job.User, Container: job.Name}
+	n := Notice{Topic: "end/" + job.Name, Event: protocol.NoticeDone, At: e.at, User: job.User, Container: job.Name, Job: job.Name}
 	if e.starved > 0 {
 		n.Event = protocol.NoticeMemory
 	} else if job.Failed > 0 || job.FailedFirst != "" {

@@ -41,7 +41,11 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 }
 
 func tellOwner(p *ledger.Placement, event protocol.NoticeEvent, at time.Time, text Text) []Notice {
-	return []Notice{{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInLine(), Text: text}}
+	n := Notice{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInLine(), Text: text}
+	if p.Job != nil {
+		n.Job = p.Job.Name
+	}
+	return []Notice{n}
 }
 
 // tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.

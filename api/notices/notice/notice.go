@@ -20,6 +20,7 @@ type Notice struct {
 	Event           protocol.NoticeEvent
 	At, Due         time.Time
 	User, Container string
+	Job, Host       string
 	Keep            bool
 	Text            Text
 }
@@ -29,7 +30,7 @@ func (n *Notice) ID() string { return n.Topic + "@" + strconv.FormatInt(n.At.Uni
 
 // ForClient returns the notice as the API has it.
 func (n *Notice) ForClient() protocol.Notice {
-	return protocol.Notice{ID: n.ID(), Event: n.Event, At: n.At, User: n.User, Container: n.Container, Text: n.Text.String(), Due: n.Due, Keep: n.Keep}
+	return protocol.Notice{ID: n.ID(), Event: n.Event, At: n.At, User: n.User, Container: n.Container, Job: n.Job, Host: n.Host, Text: n.Text.String(), Due: n.Due, Keep: n.Keep}
 }
 
 // Sort puts the oldest notices first.

@@ -100,7 +100,7 @@ func (t *Troubles) List(now time.Time) (list []Notice) {
 	for name, e := range t.Hosts {
 		if !e.Began.IsZero() && !e.Told.IsZero() && now.Sub(e.Began) >= downTime {
 			text := say("host %s is down: it has not answered for %s. See %s", name, sayLength(now.Sub(e.Began)), doctor)
-			list = append(list, Notice{Topic: "down/" + name, Event: protocol.NoticeHostDown, At: e.Told, Text: text})
+			list = append(list, Notice{Topic: "down/" + name, Event: protocol.NoticeHostDown, At: e.Told, Host: name, Text: text})
 		}
 	}
 	for key, found := range t.complaints {
@@ -109,7 +109,7 @@ func (t *Troubles) List(now time.Time) (list []Notice) {
 			if len(found) > 1 {
 				text = text.then(", and %d more", len(found)-1)
 			}
-			list = append(list, Notice{Topic: "doctor/" + key, Event: protocol.NoticeDoctor, At: e.Told, Text: text.then(". See %s", doctor)})
+			list = append(list, Notice{Topic: "doctor/" + key, Event: protocol.NoticeDoctor, At: e.Told, Host: found[0].Host, Text: text.then(". See %s", doctor)})
 		}
 	}
 	return list

@@ -40,7 +40,7 @@ func TestARecoveryIsSaved(t *testing.T) {
 	restarted.NoteHosts(down, now)
 	now = now.Add(2 * time.Minute)
 	restarted.NoteHosts(down, now)
-	if list := restarted.List(now); len(list) != 1 || !list[0].At.Equal(now) {
+	if list := restarted.List(now); len(list) != 1 || !list[0].At.Equal(now) || list[0].ForClient().Host != "h2" {
 		t.Errorf("the next failure after a restart: %v", list)
 	}
 }
