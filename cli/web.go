@@ -5,19 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/url"
 	"os/exec"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/docker/go-units"
-	"github.com/google/shlex"
-	"github.com/moby/moby/api/types/container"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/platform"
@@ -31,15 +26,15 @@ func newWeb(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "web [OPTIONS]",
 		Short: "Show the cluster in a browser",
-		Long: "Serve a page on this machine's localhost, until Ctrl-C: free GPUs, the line, your containers with " +
-			"their logs, terminals and ports, and who uses the rest.\n\n" +
-			"The page acts as you. Its address contains its key: keep it to yourself.",
+		Long: "Serve a page on this machine's localhost, until Ctrl-C: free GPUs, the queue, your quota, and your " +
+			"containers with their logs, terminals and ports. You can also create containers there.\n\n" +
+			"The page acts as you, and its address contains the access key. Do not share the address.",
 		Example:           "  ddocker web\n  ssh -t -L 8700:127.0.0.1:8700 gpu1 ddocker web --port 8700",
 		Args:              named(0, 0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.web(c.Context(), port, !noBrowser) },
 	}
-	c.Flags().IntVarP(&port, "port", "p", 0, "Port of the page, instead of any free one")
+	c.Flags().IntVarP(&port, "port", "p", 0, "Serve the page on this port (default: any free port)")
 	c.Flags().BoolVar(&noBrowser, "no-browser", false, "Only print the address")
 	return c
 }
@@ -61,12 +56,12 @@ func (a *app) web(ctx context.Context, port int, browse bool) error {
 	first.Body.Close()
 	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
-		return fmt.Errorf("cannot use port %d of this machine (%w): without --port, a free one is taken", port, errors.Unwrap(err))
+		return fmt.Errorf("cannot use port %d of this machine (%w): leave out --port to get a free port", port, errors.Unwrap(err))
 	}
 	server := web.New(ctx, cfg)
 	address, once := server.Addresses(l.Addr())
 	fmt.Fprintln(a.Stdout, address)
-	fmt.Fprintln(a.Stderr, "The page is at this address until Ctrl-C. It acts as you: keep the address to yourself.")
+	fmt.Fprintln(a.Stderr, "The page is at this address until you press Ctrl-C. It acts as you, so do not share the address.")
 	if ssh := strings.Fields(a.Getenv("SSH_CONNECTION")); len(ssh) == 4 && port == 0 {
 		fmt.Fprintf(a.Stderr, "To see it on your own machine, run there: ssh -N -L %d:%s -p %s %s\n", l.Addr().(*net.TCPAddr).Port, l.Addr(), ssh[3], shellWord(a.userName()+"@"+ssh[2]))
 	}
@@ -88,7 +83,7 @@ func (a *app) openBrowser(address string) {
 	browser := exec.Command(command[0], append(command[1:], address)...)
 	platform.Detach(browser) // Ctrl-C must not close the user's other tabs
 	if err := browser.Run(); err != nil {
-		fmt.Fprintf(a.Stderr, "No browser has started (%s): open the address yourself.\n", err)
+		fmt.Fprintf(a.Stderr, "Could not start a browser (%s): open the address yourself.\n", err)
 	}
 }
 
@@ -164,103 +159,5 @@ func (k *knocker) knock(send func() error) error {
 		k.first = time.Now()
 	}
 	k.refusal, k.next = err, time.Now().Add(min(time.Since(k.first), longestKnockPause))
-	return err
-}
-
-// formOptions returns the flags of create that a form stands for. It does without docker's flags, whose memory
-// cobra never frees.
-func formOptions(f web.Form) (*createOptions, error) {
-	o := &createOptions{image: f.Image, ports: firstOf(f.Ports, "0"), name: f.Name, sized: f.CPUs+f.Memory+f.GPUs != ""}
-	o.serviceType, o.patience = f.Type, patience{wait: f.Wait, detach: true, time: f.Time}
-	h := &container.HostConfig{}
-	o.request.Config, o.request.HostConfig = &container.Config{Tty: true, OpenStdin: true}, h
-	if _, err := numberBelow(protocol.MaxPorts+1, 0)(o.ports); err != nil {
-		return nil, fmt.Errorf("invalid ports: %w", err)
-	}
-	if f.CPUs != "" {
-		cpus, err := strconv.ParseFloat(f.CPUs, 64)
-		if err != nil || !(cpus > 0 && cpus <= 1<<20) {
-			return nil, fmt.Errorf("invalid cpus %q: write a number such as 4 or 0.5", f.CPUs)
-		}
-		h.NanoCPUs = int64(math.Round(cpus * 1e9))
-	}
-	if f.Memory != "" {
-		if h.Memory, _ = units.RAMInBytes(f.Memory); h.Memory <= 0 { // -1 after an error
-			return nil, fmt.Errorf("invalid memory %q: write a size such as 512m or 64g", f.Memory)
-		}
-	}
-	if f.GPUs != "" {
-		requests, err := parseGPUs(strings.ReplaceAll(f.GPUs, "'", "")) // why's advice has quotes for a shell
-		if err != nil {
-			return nil, fmt.Errorf("invalid GPUs: %w", err)
-		}
-		for _, one := range requests {
-			if one.count != 0 || len(one.devices) > 0 {
-				h.DeviceRequests = append(h.DeviceRequests, one.device())
-			}
-		}
-	}
-	return o, nil
-}
-
-// readMoveForm returns the request that a form stands for. What it leaves empty stays as it is.
-func readMoveForm(f web.MoveForm) (protocol.MoveRequest, error) {
-	r := protocol.MoveRequest{Host: f.Host, Type: f.Type, Start: f.Start, DryRun: f.DryRun}
-	unlessZero := func(text string) string { // create takes no 0, which here means no limit
-		if text == "0" {
-			return ""
-		}
-		return text
-	}
-	o, err := formOptions(web.Form{CPUs: unlessZero(f.CPUs), Memory: unlessZero(f.Memory)})
-	if err != nil {
-		return r, err
-	}
-	if f.CPUs != "" {
-		r.NanoCPUs = &o.request.HostConfig.NanoCPUs
-	}
-	if f.Memory != "" {
-		r.Memory = &o.request.HostConfig.Memory
-	}
-	if f.GPUs != "" {
-		if r.GPUs, err = parseNewGPUs(f.GPUs); err != nil {
-			return r, fmt.Errorf("invalid GPUs: %w", err)
-		}
-	}
-	return r, nil
-}
-
-// whyByForm takes a copy of the connection, because whyNew changes it.
-func (a *app) whyByForm(ctx context.Context, cluster connection, f web.Form) (*protocol.Explanation, error) {
-	o, err := formOptions(f)
-	if err != nil {
-		return nil, err
-	}
-	o.command = []string{"true"}
-	x := &protocol.Explanation{}
-	if o.image != "" && a.whyNew(ctx, new(cluster), new(*o), x) == nil {
-		return x, nil
-	}
-	o.image = anyImage // the name may be half typed
-	return x, a.whyNew(ctx, &cluster, o, x)
-}
-
-func (a *app) createByForm(ctx context.Context, cluster *connection, f web.Form, news, warnings io.Writer) error {
-	o, err := formOptions(f)
-	if err != nil {
-		return err
-	}
-	if o.image == "" || o.name == "" {
-		return errors.New("a container needs an image and a name")
-	}
-	if o.command, err = shlex.Split(f.Command); err != nil {
-		return errors.New("the command has a quote that is not closed, or ends with a backslash")
-	}
-	page := *a
-	page.Stdin, page.Stderr, page.warnings = strings.NewReader(""), news, warnings // no questions on the terminal
-	err = page.launch(ctx, cluster, o, io.Discard)
-	if full, ok := errors.AsType[adviseWait](err); ok {
-		return errors.New(describe(full.refusal) + `. Tick "Stand in line" to wait for room`)
-	}
 	return err
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/protocol"
 )
@@ -22,9 +25,20 @@ const (
 type Form struct {
 	Type, CPUs, Memory, GPUs    string
 	Image, Ports, Name, Command string
-	Time                        string
+	Time, Host                  string
 	Wait                        bool
+	Volumes                     []Volume
+	Variables, Secrets          []Variable
 }
+
+// Volume is the parts of a -v. Source is the name of a volume or a path of the hosts; without it, Docker makes a volume.
+type Volume struct {
+	Source, Target string
+	ReadOnly       bool
+}
+
+// Variable is a variable or a secret of a new container.
+type Variable struct{ Name, Value string }
 
 // MoveForm has the arguments of "ddocker move", as the user typed them.
 type MoveForm struct {
@@ -58,6 +72,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"POST /api/containers/{name}/stop":            s.pass,
 		"DELETE /api/containers/{name}":               s.pass,
 
+		"GET /api/details/{name}":         s.details,
 		"POST /api/why":                   s.why,
 		"POST /api/create":                s.create,
 		"POST /api/move/{name}":           s.move,
@@ -97,10 +112,43 @@ func (s *Server) answer(w http.ResponseWriter, value any, err error) {
 
 func readForm[F any](w http.ResponseWriter, r *http.Request) (f F, ok bool) {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxForm)).Decode(&f); err != nil {
-		refuse(w, http.StatusBadRequest, "read the form: "+err.Error())
+		refuse(w, http.StatusBadRequest, "cannot read the form: "+err.Error())
 		return f, false
 	}
 	return f, true
+}
+
+// details is the part of an inspection that the page shows. The variables stay out of the browser: some are secrets.
+type details struct {
+	Command          []string
+	WorkingDir       string
+	Mounts           []container.MountPoint
+	CpusetCpus       string
+	NanoCPUs, Memory int64
+}
+
+func (s *Server) details(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
+	defer cancel()
+	answer, err := s.Send(ctx, http.MethodGet, "/containers/"+r.PathValue("name")+"/json", nil)
+	if err != nil {
+		s.answer(w, nil, err)
+		return
+	}
+	defer answer.Body.Close()
+	var is struct {
+		Path       string
+		Args       []string
+		Mounts     []container.MountPoint
+		Config     struct{ WorkingDir string }
+		HostConfig container.Resources
+	}
+	err = json.NewDecoder(answer.Body).Decode(&is)
+	limits := &is.HostConfig
+	if limits.CPUQuota > 0 {
+		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
+	}
+	s.answer(w, details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, limits.CpusetCpus, limits.NanoCPUs, limits.Memory}, err)
 }
 
 func (s *Server) why(w http.ResponseWriter, r *http.Request) {

@@ -23,6 +23,10 @@ func echoServer(t *testing.T) *Server {
 			if strings.Contains(path, "theirs") {
 				return nil, errors.New("it belongs to bob")
 			}
+			if path == "/containers/nb/json" {
+				const inspection = `{"Path":"sh","Args":["-i"],"Config":{"Env":["TOKEN=hf_value"]},"HostConfig":{"CpuQuota":50000,"Memory":7}}`
+				return &http.Response{Body: io.NopCloser(strings.NewReader(inspection))}, nil
+			}
 			return &http.Response{Body: io.NopCloser(strings.NewReader(method + " " + path + "?" + query.Encode()))}, nil
 		},
 		Status: func(error) int { return http.StatusForbidden },
@@ -83,6 +87,9 @@ func TestAnswers(t *testing.T) {
 		{"POST", here + "/api/ddocker/keep/nb?for=8h", s.key, "", 200, "POST /ddocker/keep/nb?for=8h"},
 		{"GET", here + "/api/ddocker/tokens", s.key, "", 404, "not found"},
 		{"POST", here + "/api/containers/theirs/stop", s.key, "", 403, "belongs to bob"},
+		{"GET", here + "/api/containers/nb/json", s.key, "", 404, "not found"},
+		{"GET", here + "/api/details/theirs", s.key, "", 403, "belongs to bob"},
+		{"GET", here + "/api/details/nb", s.key, "", 200, `{"Command":["sh","-i"],"WorkingDir":"","Mounts":null,"CpusetCpus":"","NanoCPUs":500000000,"Memory":7}`},
 		{"POST", here + "/api/forward/nb/70000", s.key, "", 400, "1 to 65535"},
 		{"POST", here + "/api/create", s.key, `{"Image":"x"}`, 200, "pulling x"},
 		{"POST", here + "/api/create", s.key, `{}`, 200, `"Error":"no room"`},
