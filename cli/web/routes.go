@@ -50,6 +50,7 @@ type MoveForm struct {
 func (s *Server) api() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /api/ddocker/now":                        s.pass,
+		"GET /api/ddocker/account":                    s.pass,
 		"GET /api/ddocker/usage":                      s.pass,
 		"GET /api/ddocker/checks":                     s.pass,
 		"GET /api/ddocker/raft":                       s.pass,

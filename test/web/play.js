@@ -8,6 +8,7 @@ const [dir, script, memberAddress, adminAddress, memberCommand] = process.argv.s
 const lab = (...args) => execFileSync(script, args, { stdio: 'pipe', timeout: 120_000 }).toString();
 const ddocker = (...args) => lab('exec', '1', process.env.DDOCKER_BIN, ...args);
 const member = (...args) => execFileSync('bash', [memberCommand, ...args], { stdio: 'pipe', timeout: 120_000 });
+const configure = settings => execFileSync(script, ['exec', '1', process.env.DDOCKER_BIN, 'config', 'apply', '-'], { input: JSON.stringify(settings), timeout: 120_000 });
 const see = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 const click = (page, name) => page.getByRole('button', { name }).or(page.getByRole('link', { name })).click();
 const newsOf = page => page.getByRole('log', { name: 'Notices' });
@@ -52,8 +53,9 @@ const plays = {
     await see(alice, '#free li', /0A100.*next about/);
     await see(alice, '.tile.held', /train93%bob/);
     await see(alice, '[aria-label="93% on average in the last hour"]');
-    assert.deepEqual((await alice.locator('h2').allInnerTexts()).slice(0, 4), ['Free now', 'In line', 'Yours', 'Who uses the rest']);
+    assert.deepEqual((await alice.locator('h2').allInnerTexts()).slice(0, 4), ['Free now', 'Queue', 'Yours', 'GPUs by host']);
     assert.deepEqual(await alice.locator('nav a').allInnerTexts(), ['Overview', 'Hosts']);
+    await see(alice, '#yours .quota', 'GPU quota: unlimited');
     await alice.getByLabel('Filter').fill('bob');
     assert.equal(await alice.locator('.tile').count(), 2);
   },
@@ -70,12 +72,103 @@ const plays = {
     await alice.getByLabel('1 A100').check();
     await alice.fill('[name=Image]', 'busybox');
     await alice.uncheck('[name=Wait]');
-    for (const [field, text, answer] of [['Name', 'other', 'Tick "Stand in line"'], ['Name', 'site', 'already in use'], ['Command', 'echo "', 'quote']]) {
+    for (const [field, text, answer] of [['Name', 'other', 'Tick "Wait in the queue"'], ['Name', 'site', 'already in use'], ['Command', 'echo "', 'quote']]) {
       await alice.fill(`[name=${field}]`, text);
       await click(alice, 'Create');
       await see(alice, 'form .problem', answer);
     }
     await click(alice, 'Overview');
+  },
+
+  async 'the form takes a model, a host, volumes, variables and secrets'(alice) {
+    const secret = ' hf_<b>größe=1', carriers = [];
+    const watch = r => (r.url() + r.postData()).includes('hf_') && carriers.push(new URL(r.url()).pathname);
+    const add = async (thing, place, values) => {
+      await click(alice, 'Add a ' + thing);
+      for (const [title, value] of Object.entries(values)) await alice.getByLabel(`${title} of ${thing} ${place}`).fill(value);
+    };
+    alice.on('request', watch);
+    await click(alice, 'New container');
+    await alice.getByLabel('Another size').check();
+    assert.deepEqual((await alice.locator('[name=Model] option').allInnerTexts()).slice(1, 4),
+      ['Any model (3 of 5 free)', 'A100-SXM4-80GB (0 of 2 free)', 'TITAN Xp (3 of 3 free)']);
+    await alice.selectOption('[name=Model]', 'TITAN Xp (3 of 3 free)');
+    await alice.selectOption('[name=Host]', 'h2');
+    await see(alice, '#why', 'No host could run it');
+    await alice.selectOption('[name=Host]', 'h1');
+    const command = `sh -c 'trap exit TERM; sleep 999 & wait'`;
+    for (const [name, text] of Object.entries({ CPUs: '0.5', Memory: '64m', Count: '2', Image: 'busybox', Name: 'day', Command: command, Ports: '1' })) {
+      await alice.fill(`[name=${name}]`, text);
+    }
+    await add('volume', 1, { 'Name or host path': '/etc', 'Path in the container': '/host' });
+    await add('volume', 2, { 'Name or host path': 'work', 'Path in the container': '/work' });
+    await add('volume', 3, { 'Name or host path': 'sets', 'Path in the container': '/data' });
+    await alice.getByLabel('Read-only of volume 3').check();
+    await add('variable', 1, { Name: 'SEED', Value: '7' });
+    await add('variable', 2, { Name: 'BROWSER' }); // the server of the page has this one
+    await add('secret', 1, { Name: 'HF_TOKEN', Value: secret });
+    await add('secret', 2, { Name: 'WANDB_KEY', Value: 'hf_2' });
+    await click(alice, 'Create');
+    await see(alice, 'form .problem', '/etc');
+    await click(alice, 'Remove volume 1');
+    await see(alice, '#why', 'It would run now');
+    await look(alice, 'filled-form');
+    assert.doesNotMatch(await alice.content(), /hf_/);
+    await click(alice, 'Create');
+    await see(alice, '[data-name=day]', /running.*h1/);
+    assert.equal(ddocker('exec', 'day', 'sh', '-c', 'echo "$SEED,${BROWSER-unset},$HF_TOKEN,$WANDB_KEY"'), `7,,${secret},hf_2\n`);
+    assert.match(ddocker('inspect', 'day'), /"ddocker.secrets": "HF_TOKEN,WANDB_KEY"/);
+    alice.off('request', watch);
+    assert.deepEqual(carriers, ['/api/create', '/api/create']);
+    assert.doesNotMatch(await alice.evaluate(() => JSON.stringify([localStorage, sessionStorage])), /hf_/);
+  },
+
+  async 'a container shows what it runs and how to connect'(alice) {
+    const [details] = await Promise.all([alice.waitForResponse('**/api/details/*'), click(alice, 'Logs of day')]);
+    assert.doesNotMatch(await details.text(), /hf_/);
+    await see(alice, '#details', /sh -c 'trap exit TERM; sleep 999 & wait'.*0.5 cores · 64 MiB of memory · GPU \d \(TITAN Xp\).*sets → \/data \(read-only\)work → \/work/);
+    await see(alice, '#connect', /forward day.*ssh day.ddocker.*ssh-remote\+day.ddocker \/.*\d:25\d{3}/);
+    await alice.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    await click(alice, 'Copy ssh day.ddocker');
+    await see(alice, '#connect', 'Copied');
+    assert.equal(await alice.evaluate(() => navigator.clipboard.readText()), 'ssh day.ddocker');
+    await look(alice, 'container');
+    await click(alice, 'Overview');
+  },
+
+  async 'only an administrator reads the logs of others and stops them'(alice, open) {
+    assert.equal(await alice.locator('#others, .tile:has-text("bob") a').count(), 0);
+    const tryOnTrain = () => alice.evaluate(async () => {
+      const { ask, stream } = await import('./api.js');
+      const log = new Promise(end => stream('/logs/train', { output: () => end('allowed'), ended: end }));
+      const outcome = request => request.then(() => 'allowed', error => error.message);
+      return Promise.all([log, outcome(ask('POST', '/containers/train/stop')), outcome(ask('GET', '/details/train'))]);
+    });
+    for (const answer of (await tryOnTrain()).slice(0, 2)) assert.match(answer, /bob/);
+    const settings = JSON.parse(ddocker('config', 'show'));
+    configure({ ...settings, visibility: 'own' });
+    await see(alice, '.tile.held', 'somebody');
+    for (const answer of await tryOnTrain()) assert.match(answer, /No such container/);
+
+    const carol = await open(adminAddress);
+    await see(carol, '#others [data-name=train]', 'bob');
+    assert.deepEqual(await carol.locator('[data-name=day] .buttons > *').allInnerTexts(), ['Logs', 'Stop']);
+    await look(carol, 'administrator');
+    await click(carol, 'Logs of site');
+    await see(carol, 'pre', '<img src=x> größer');
+    await look(carol, 'logs-of-another');
+    await click(carol, 'Overview');
+    await carol.locator('.tile').getByRole('link', { name: 'day' }).first().click();
+    await see(carol, '#details', '/work');
+    await click(carol, 'Overview');
+    const [question] = await Promise.all([carol.waitForEvent('dialog'), click(carol, 'Stop day')]);
+    assert.equal(question.message(), 'Stop day? It belongs to alice.');
+    await see(carol, '[data-name=day]', 'exited');
+    assert.deepEqual(await carol.locator('[data-name=day] .buttons > *').allInnerTexts(), ['Logs']);
+    await carol.close();
+    configure(settings);
+    await click(alice, 'Remove day');
+    await see(alice, '#free li', /3TITAN Xp/);
   },
 
   async 'create by keyboard, and wait in line'(alice) {
@@ -100,7 +193,7 @@ const plays = {
     await see(alice, 'pre', 'on GPU-h3');
     await click(alice, 'Overview');
     await see(alice, '.tile.held', /sweep.*you/);
-    await see(alice, '#line', 'Nobody waits');
+    await see(alice, '#line', 'The queue is empty');
   },
 
   async 'a freed card shows'(alice) {
@@ -166,7 +259,7 @@ const plays = {
     ddocker('create', '--gpus', '1:A100-SXM4-80GB', '--ports', '0', '--name', 'quicker', 'busybox', 'sleep', '999');
     await click(alice, 'Start sweep');
     await see(alice, '#line .mine', 'sweep');
-    await click(alice, 'Leave the line sweep');
+    await click(alice, 'Leave the queue sweep');
     await click(alice, 'Remove sweep');
     await alice.locator('[data-name=sweep]').waitFor({ state: 'detached' });
     assert.equal(await alice.innerText('#notices'), '');
@@ -175,16 +268,16 @@ const plays = {
   async 'a sweep is one row, which opens'(alice) {
     member('submit', '--name', 'lr', '--parallel', '1', '--each', 'word=<b>x</b>,b,c,d', '-l', 'ddocker.node=h2', 'busybox',
       'sh', '-c', 'echo "ran with $0"; case $0 in ?) exec sleep 999; esac; exit 3', '{word}');
-    await see(alice, '#yours [data-job=lr]', /1 failed · 1 running · 2 waiting.*lr-1: exit code 3/);
-    await see(alice, '#line .mine', /lr.*2 waiting/);
+    await see(alice, '#yours [data-job=lr]', /1 failed · 1 running · 2 queued.*lr-1: exit code 3/);
+    await see(alice, '#line .mine', /lr.*2 queued/);
     await see(alice, '[data-name=site]', 'running'); // its engine lists only what is no resting member
     assert.equal(await alice.locator('#line li, #yours li').count(), 3);
     await look(alice, 'sweep');
     await click(alice, 'Open lr');
     await see(alice, '[data-name=lr-1]', /failed.*word=<b>x<\/b>.*exit code 3/i);
-    const waiter = await alice.locator('#members li', { hasText: 'waiting' }).first().getAttribute('data-name');
-    assert.deepEqual(await alice.locator(`[data-name=${waiter}] button`).allInnerTexts(), ['Leave the line']);
-    await click(alice, 'Leave the line ' + waiter);
+    const waiter = await alice.locator('#members li', { hasText: 'queued' }).first().getAttribute('data-name');
+    assert.deepEqual(await alice.locator(`[data-name=${waiter}] button`).allInnerTexts(), ['Leave the queue']);
+    await click(alice, 'Leave the queue ' + waiter);
     await see(alice, `[data-name=${waiter}]`, /stopped.*Retry/);
     await look(alice, 'members');
     await click(alice, 'Logs of lr-1');
@@ -194,12 +287,16 @@ const plays = {
     member('jobs', 'rm', '-f', 'lr');
     await see(alice, 'main', 'There is no job lr');
     await click(alice, 'Back to the overview');
+    member('submit', '--name', 'once', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is NaN; exit 3');
+    await click(newsOf(alice), 'Show once');
+    await see(alice, 'pre', 'loss is NaN');
+    member('jobs', 'rm', 'once');
+    await click(alice, 'Overview');
   },
 
   // A keep without a time lasts for a second here. A notice lasts for an hour.
   async 'Keep takes a notice back'(alice, open) {
-    const limit = limits => execFileSync(script, ['exec', '1', process.env.DDOCKER_BIN, 'config', 'apply', '-'],
-      { input: JSON.stringify({ buffer: { cpu: 0, mem: 0 }, stopped: 'rest', limits }), timeout: 120_000 });
+    const limit = limits => configure({ buffer: { cpu: 0, mem: 0 }, stopped: 'rest', limits });
     limit({ alice: { idle: '1s', notice: '1h' }, bob: { time: '1s' } });
     member('run', '-d', '--init', '--gpus', '3:TITAN Xp', '--name', 'nb', 'busybox', 'sleep', '999');
     ddocker('run', '-d', '--wait', '--gpus', '1:TITAN Xp', '--name', 'paper', 'busybox', 'sleep', '999');
@@ -207,10 +304,12 @@ const plays = {
     const [before, carol] = [run(), await open(adminAddress)];
     const notice = newsOf(alice).locator('li', { has: alice.getByRole('button', { name: 'Keep nb' }) });
     const first = await notice.elementHandle();
-    await see(alice, '[data-name=nb]', /Stops at .* for paper \(root\): asleep since/);
-    await see(alice, '#line li', /paper.*nb \(alice\) makes way at/);
-    await see(alice, '.tile', /evaluate.*over its time/);
+    await see(alice, '[data-name=nb]', /Will be preempted at .* for paper \(root\): idle since/);
+    await see(alice, '#line li', /paper.*nb \(alice\) will be preempted at/);
+    await see(alice, '.tile', /evaluate.*past its time limit/);
     assert.equal(await alice.locator('.tile button').count(), 0);
+    await see(alice, '.quota', 'preempted after being idle for 1 s');
+    assert.equal(await notice.getByRole('link', { name: 'Show nb' }).getAttribute('href'), '#/container/nb');
     await look(alice, 'notice');
 
     await click(notice, 'Keep nb');
@@ -218,9 +317,9 @@ const plays = {
     await first.waitForElementState('hidden');
     // The button goes for that second, and the mouse could be on its way then.
     await carol.locator('.tile').getByLabel('Keep for a time: nb').first().dispatchEvent('click');
-    await see(alice, '[data-name=nb]', /Asleep since .* kept 2 times until/);
+    await see(alice, '[data-name=nb]', /Idle since .* kept 2 times until/);
     await notice.waitFor({ state: 'detached' });
-    await alice.locator('#line li', { hasText: 'paper', hasNotText: 'makes way' }).waitFor();
+    await alice.locator('#line li', { hasText: 'paper', hasNotText: 'will be preempted' }).waitFor();
     assert.match(before, /^running/);
     assert.equal(run(), before);
     await carol.close();
@@ -239,6 +338,11 @@ const plays = {
     await answer({ json });
     await see(news, 'li', '<b>a</b> has failed');
     assert.equal(await news.locator('li').count(), 3);
+    await answer({ json: [{ ID: 'e', At: new Date(), Event: 'host-down', Host: 'h3', Text: 'nb, site, h2' }] });
+    await click(news, 'Show h3');
+    await see(alice, 'h2', 'Host h3');
+    assert.deepEqual(await alice.locator('tbody b').allInnerTexts(), ['h3']);
+    await click(alice, 'Overview');
     await answer({ status: 502, json: { message: 'the agent is an older ddocker' } });
     await see(alice, '#free');
     assert.doesNotMatch(await alice.innerText('body'), /older ddocker|has failed/);
@@ -246,11 +350,12 @@ const plays = {
   },
 
   async 'what has made way starts from its notice'(alice) {
-    await see(alice, '[data-name=nb]', /Made way at .* for paper \(root\): beyond share/);
+    await see(alice, '[data-name=nb]', /Preempted at .* for paper \(root\): over quota/);
     assert.equal(await alice.getByRole('button', { name: 'Keep' }).count(), 0);
     ddocker('rm', '-f', 'paper');
     await click(newsOf(alice), 'Start nb');
-    await see(alice, '[data-name=nb]', /running.*Beyond share/);
+    await see(alice, '[data-name=nb]', /running.*Over quota/);
+    await see(alice, '.quota', /GPU quota: 3 of 0 used.*over quota/);
   },
 
   async 'cancel a move, move, and empty a host'(alice, open) {
@@ -265,14 +370,15 @@ const plays = {
     await see(alice, '#plan', /B in \d+ files? would go to h2/);
     await look(alice, 'move');
     await click(alice, 'Move it');
-    await see(alice, '#progress', 'stopped for the last bytes');
+    await see(alice, '#progress', 'stopped to copy the last changes');
+    await see(alice, '[data-name=notes] .badge', 'moving');
     await click(alice, 'Cancel');
     await alice.getByRole('button', { name: 'Cancel' }).waitFor({ state: 'detached' });
     ddocker('exec', '-d', 'notes', 'sh', '-c', ': >/may-end');
-    await see(alice, '.problem', /move to h2 has ended.*where it was: it was cancelled/);
+    await see(alice, '.problem', /move to h2 ended.*stays on h3: it was cancelled/);
     ddocker('start', 'notes'); // returns when the cluster has done so
     await click(alice, 'Move it');
-    await see(alice, '.solved', 'It has moved from h3 to h2');
+    await see(alice, '.solved', 'notes moved from h3 to h2');
     await see(alice, '[data-name=notes]', /running.*h2/);
     assert.equal(ddocker('exec', 'notes', 'busybox', 'cat', '/starts'), 'start\nstart\nstart\n');
     await click(alice, 'Overview');
@@ -283,9 +389,9 @@ const plays = {
     await carol.getByLabel('At a time').check();
     await carol.fill('[name=Time]', new Date(Date.now() + 2 * 86400_000).toISOString().slice(0, 16));
     await click(carol, 'Drain and move');
-    await see(carol, '#evacuees li', /evaluate.*stays.*bob.*A100/);
+    await see(carol, '#evacuees li', /evaluate.*cannot move.*bob.*A100/);
     await look(carol, 'drain');
-    await click(carol, 'Move no more');
+    await click(carol, 'Stop moving');
     await see(carol, '#evacuees', 'stay where they are');
     ddocker('node', 'activate', 'h3');
     await carol.close();
@@ -296,13 +402,13 @@ const plays = {
     await see(alice, '[data-name=notes]', 'exited');
     ddocker('run', '-d', '--init', '--name', 'squatter', '-l', 'ddocker.node=h2', '-p', '18899:80', 'busybox', 'sleep', '999');
     const [offer] = await Promise.all([alice.waitForEvent('dialog'), click(alice, 'Start notes')]);
-    const [, to] = offer.message().match(/port 18899.*\n\n(h\d) has room: move it there \(.*B\)\?/s) ?? assert.fail(offer.message());
-    await see(alice, '.solved', 'It has moved from h2 to ' + to);
+    const [, to] = offer.message().match(/port 18899.*\n\n(h\d) has enough free resources. Move notes there \(.*B\)\?/s) ?? assert.fail(offer.message());
+    await see(alice, '.solved', 'notes moved from h2 to ' + to);
     await see(alice, '[data-name=notes]', 'running');
     member('backup', 'notes', '24h');
     const [, keeper] = member('backup', 'notes', 'now').toString().match(/(h\d) has the copy/);
     await click(alice, 'Logs of notes');
-    await see(alice, 'main p', new RegExp(`backed up every 24h. The copy on ${keeper} is (under a minute|\\d min) old`));
+    await see(alice, 'main p', new RegExp(`backed up every 24h. The backup on ${keeper} is (under a minute|\\d min) old`));
     await click(alice, 'Overview');
   },
 
@@ -325,7 +431,7 @@ const plays = {
 
   async 'the page says when its agent is away, and goes on'(alice) {
     lab('halt', '1');
-    await see(alice, '#notices', 'This is the picture of');
+    await see(alice, '#notices', 'The page shows the cluster as of');
     lab('agent', '1');
     await alice.locator('#notices p').waitFor({ state: 'detached' });
   },

@@ -1,12 +1,12 @@
-// One of the user's containers as a row, and what its buttons do.
+// A container as a row, and what its buttons do.
 import { ask } from './api.js';
 import { h } from './dom.js';
 import { findMember } from './jobs.js';
 import { standingLine } from './keep.js';
-import { badge, count, facts, problem, size } from './parts.js';
+import { addressOf, badge, count, facts, person, problem, size } from './parts.js';
 import { services } from './services.js';
 import { describeTime } from './standing.js';
-import { redraw, state, tell, watch } from './state.js';
+import { manages, redraw, state, tell, watch } from './state.js';
 
 const pending = new Map(); // by name: the action whose outcome the picture does not show yet
 
@@ -18,7 +18,7 @@ async function act(c, word, question, request) {
   watch(c.host.Name);
   tell('');
   addEventListener('redraw', () => {
-    const is = (c.member ? findMember(c.Job, c.Name) : state.mine.find(one => one.Name === c.Name))?.State;
+    const is = (c.member ? findMember(c.Job, c.Name) : state.managed.find(one => one.Name === c.Name && one.Owner === c.Owner))?.State;
     if (is === action.from) return;
     if (is === 'waiting') action.waiting.abort(); // it stays in line without the request
     forget();
@@ -36,7 +36,7 @@ async function act(c, word, question, request) {
 // offerMove reports whether a container that cannot start on its host moves to another one, and starts there.
 async function offerMove(c, refusal, signal) {
   const plan = await ask('POST', '/move/' + c.ID, { body: { Start: true, DryRun: true }, signal }).catch(() => null); // the refusal of the start says more
-  if (!plan || !confirm(`${refusal}\n\n${plan.to} has room: move it there (${size(plan.bytes + (plan.imageBytes ?? 0))})?`)) return false;
+  if (!plan || !confirm(`${refusal}\n\n${plan.to} has enough free resources. Move ${c.Name} there (${size(plan.bytes + (plan.imageBytes ?? 0))})?`)) return false;
   await ask('POST', '/move/' + c.ID, { body: { Host: plan.to, Start: true } });
   location.hash = '#/move/' + c.Name;
   return true;
@@ -46,11 +46,16 @@ const start = c => act(c, 'Starting…', '', signal => ask('POST', `/containers/
   if (!['full', 'unfit'].includes(error.kind)) throw error;
   if (await offerMove(c, error.message, signal)) return;
   if (error.kind !== 'full') throw error;
-  return confirm(`${error.message}\n\nStand in line?`) && ask('POST', `/containers/${c.ID}/start?ddocker.wait=`, { signal });
+  return confirm(`${error.message}\n\nWait in the queue?`) && ask('POST', `/containers/${c.ID}/start?ddocker.wait=`, { signal });
 }));
-const stop = (c, question) => act(c, 'Stopping…', question, () => ask('POST', `/containers/${c.ID || c.Name}/stop`)); // no ID while it is carried
+
+function stop(c, question) {
+  if (c.Owner !== state.now.User) question += c.Owner ? ` It belongs to ${c.Owner}.` : ` It was created on ${c.host.Name}, outside the cluster.`;
+  act(c, 'Stopping…', question, () => ask('POST', `/containers/${c.ID || c.Name}/stop`)); // no ID while it is carried
+}
+
 // Unlike a start, this changes nothing if the member waits or runs by now.
-const retry = c => act(c, 'Joining the line…', '', () => ask('POST', `/ddocker/queue/${c.ID}/join`));
+const retry = c => act(c, 'Queuing…', '', () => ask('POST', `/ddocker/queue/${c.ID}/join`));
 const remove = c => act(c, 'Removing…', `Remove ${c.Name} and its files?`, () => ask('DELETE', `/containers/${c.ID}`));
 
 const buttonOf = (c, text, onclick) => h('button', { onclick, 'aria-label': `${text} ${c.Name}`, 'aria-disabled': !onclick }, text);
@@ -61,26 +66,36 @@ function buttons(c) {
   const button = (text, onclick) => buttonOf(c, text, onclick);
   if (pending.has(c.Name)) return button(pending.get(c.Name).word);
   switch (c.State) {
-    case 'waiting': return button('Leave the line', () => stop(c, `Take ${c.Name} out of the line?`));
+    case 'waiting': return button('Leave the queue', () => stop(c, `Take ${c.Name} out of the queue?`));
     case 'starting': case 'running': case 'paused': case 'restarting': return button('Stop', () => stop(c, `Stop ${c.Name}?`));
+  }
+  if (c.Moving || c.Owner !== state.now.User) return null;
+  switch (c.State) {
     case 'created': case 'exited': case 'dead': return [startButton(c), button('Remove', () => remove(c))];
     case 'failed': case 'stopped': return [button('Retry', () => retry(c)), button('Remove', () => remove(c))];
     case 'done': return button('Remove', () => remove(c));
   }
 }
 
-// containerRow shows a container, or a member of a job. Those of other users have no buttons, but Keep for administrators.
+// describeStatus leaves out the agent's words for what the badge says.
+function describeStatus(c) {
+  if (c.member) return c.Status;
+  return !c.Moving && !['waiting', 'starting'].includes(c.State) && (c.Status || c.host.Note);
+}
+
+// containerRow shows a container, or a member of a job. On those of others, administrators have Logs, Stop and Keep.
 export function containerRow(c, { ports = true } = {}) {
-  const href = c.member ? `#/job/${c.Job}/${c.Name}` : '#/container/' + c.Name;
+  const href = addressOf(c);
   const own = c.Owner === state.now.User;
   const link = (text, to) => h('a.button', { href: to, 'aria-label': text === 'Move' ? 'Move ' + c.Name : `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
   const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'));
   const waits = c.State === 'waiting';
-  return h('li', { key: c.Name, 'data-name': c.Name },
-    h('div.grow', h('b', c.Name), ' ', badge(c.State), c.member?.Values && h('p', c.member.Values),
-      h('p.soft', facts(!waits && c.host.Name, type, c.Image, c.member ? c.Status : !waits && (c.Status || c.host.Note), describeTime(c.Standing, c.Until))), problem(c.Why)),
-    own && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), c.State === 'running' && link('Terminal', href + '/terminal'),
-      c.ID && link('Move', '#/move/' + c.Name), buttons(c)),
+  return h('li', { key: href, 'data-name': c.Name },
+    h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.State), ' ',
+      !own && !c.member && person(c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
+      h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until))), problem(c.Why)),
+    manages(c.Owner) && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),
+      own && c.ID && link('Move', '#/move/' + c.Name), buttons(c)),
     standingLine(c.Standing, c.Name, c.Owner),
     own && ports && c.State === 'running' && services(c));
 }

@@ -12,7 +12,7 @@ function checks() {
     c.Command && h('p', h('code', c.Command)), h('p.soft', c.Advice)));
   return section('checks', 'Checks', looked && h('span.soft', `${count(value.Names.length, 'check')} on ${count(value.Hosts, 'host')}, as of ${clock(value.Looked)}`),
     problem(error), value && (value.Complaints.length ? h('ul.rows.panel', value.Complaints.map(row))
-      : empty(looked ? 'Nothing is wrong.' : 'The hosts have not looked yet: "ddocker doctor" makes them.')),
+      : empty(looked ? 'Nothing is wrong.' : 'No checks have run yet. Run them with "ddocker doctor".')),
     value?.Notes && h('ul.rows.panel', value.Notes.map(row)));
 }
 

@@ -1,5 +1,6 @@
-// The page of one of the user's containers: its log or a terminal, or why it waits.
+// The page of a container that the user manages: its details, and its log or a terminal, or why it waits.
 import { containerRow } from './actions.js';
+import { details } from './details.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
 import { clock, empty, problem, section, sentence, since } from './parts.js';
@@ -7,7 +8,13 @@ import { recent, redraw, state, watch } from './state.js';
 import { showTerminal } from './terminal.js';
 import { explanation } from './why.js';
 
-export const containerPage = (name = 'without a name', tab) => showContainer(name, tab, () => state.mine.find(c => c.Name === name));
+export function containerPage(address = 'without a name', tab) {
+  const [name, host] = address.split('@'); // see addressOf
+  return showContainer(name, tab, () => {
+    const named = state.managed.filter(c => c.Name === name);
+    return named.find(c => (host ? c.host.Name === host : c.Owner === state.now.User)) ?? named.find(c => c.Owner);
+  });
+}
 
 // showContainer returns the page of the container that find returns.
 export function showContainer(name, tab, find) {
@@ -28,7 +35,7 @@ export function showContainer(name, tab, find) {
       screen?.close(); // of an earlier run
       screen = null;
       const { value, error } = recent('/ddocker/why/' + c.ID, 1.5);
-      return section('why', 'Why it waits', null, problem(error), value && h('div.panel', explanation(value)));
+      return section('why', 'Why it is queued', null, problem(error), value && h('div.panel', explanation(value)));
     }
     const runs = c.State === 'running';
     if (!screen || ended && runs && !ran) connect(c);
@@ -50,16 +57,16 @@ export function showContainer(name, tab, find) {
   function backup(c) {
     const { value: b, error } = c.ID ? recent(`/ddocker/containers/${c.ID}/backup`, 60) : {}; // an error, also after the backup has ended
     return !error && b?.Every && [
-      h('p.soft', `It is backed up every ${b.Every}. ` + (b.Host ? `The copy on ${b.Host} is ${since(b.At)} old.` : 'There is no copy yet.')),
-      b.Failing && problem(`its backup has failed since ${clock(b.Failing)}: ${b.Why}`),
+      h('p.soft', `${c.Name} is backed up every ${b.Every}. ` + (b.Host ? `The backup on ${b.Host} is ${since(b.At)} old.` : 'There is no backup yet.')),
+      b.Failing && problem(`backups have been failing since ${clock(b.Failing)}: ${b.Why}`),
     ];
   }
 
   function view() {
     const c = find();
-    if (!c) return empty(`You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
+    if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), c.ID && body(c)];
+    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), c.ID && tab !== 'terminal' && details(c), c.ID && body(c)];
   }
 
   return { title: name, view, leave: () => screen?.close() };

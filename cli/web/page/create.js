@@ -1,17 +1,33 @@
 // "ddocker create" as a form, with the answer of "ddocker why" beside it.
 import { ask, steps } from './api.js';
 import { h } from './dom.js';
-import { empty, problem, section, sum } from './parts.js';
+import { fieldsOf, rowsOf } from './fields.js';
+import { count, empty, facts, gib, problem, section, sum } from './parts.js';
+import { quota } from './quota.js';
 import { recent, redraw, state, tell } from './state.js';
+import { listModels } from './tile.js';
 import { explanation } from './why.js';
 
 export function createPage() {
-  const form = { Ports: '1', Wait: true }; // see web.Form
+  const form = { Ports: '0', Wait: true, Host: '', Model: '', Count: '1' };
+  const { oninput, field, select, gpuFields, chosenGPUs } = fieldsOf(form);
+  const volumes = rowsOf('volume', [{ key: 'Source', title: 'Name or host path', placeholder: 'work or /datasets' },
+    { key: 'Target', title: 'Path in the container', placeholder: '/workspace' }, { key: 'ReadOnly', title: 'Read-only', type: 'checkbox' }]);
+  const variables = rowsOf('variable', [{ key: 'Name', title: 'Name', placeholder: 'SEED' }, { key: 'Value', title: 'Value', placeholder: 'value', verbatim: true }]);
+  // The style hides the value. Browsers would offer to save that of a password field.
+  const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name', placeholder: 'HF_TOKEN' }, { key: 'Value', title: 'Value', placeholder: 'value', verbatim: true, class: 'secret' }]);
+  let finished = {}; // the volumes and variables, without one that is half typed
   let why = {}, asked = '', typing, progress = '', failure = '', left = false;
 
+  // wants returns the part of a web.Form that decides where the container can run.
   function wants() {
-    const { Type, CPUs, Memory, GPUs, Ports, Time } = form;
-    return Type ? { Type, Ports, Time } : { CPUs, Memory, GPUs, Ports, Time };
+    const { Type, CPUs, Memory, Ports, Time, Host } = form;
+    return { ...Type ? { Type } : { CPUs, Memory, GPUs: chosenGPUs() }, Ports, Time, Host, ...finished };
+  }
+
+  function finish() {
+    finished = { Volumes: volumes.values().filter(v => v.Target), Variables: variables.values() };
+    setTimeout(redraw); // the event may come from a drawing that removes the field
   }
 
   // explain asks again only when the choice or the free room has changed. Room does not help against a lack
@@ -29,22 +45,18 @@ export function createPage() {
     }, 200);
   }
 
-  function oninput({ target }) {
-    form[target.name] = target.type === 'checkbox' ? target.checked : target.value.trim();
-    redraw();
-  }
-
   async function create() {
     const { Image, Name, Command, Wait } = form;
     const warnings = [];
-    for await (const step of steps('/create', { ...wants(), Image, Name, Command, Wait })) {
+    const lists = { Volumes: volumes.values(), Variables: variables.values(), Secrets: secrets.values() };
+    for await (const step of steps('/create', { ...wants(), ...lists, Image, Name, Command, Wait })) {
       if (step.Error) throw new Error(step.Error);
       if (step.Done) return warnings.join(' ');
       if (step.Warning) warnings.push(step.News.trim());
       progress = step.News.trim() || progress;
       redraw();
     }
-    throw new Error('the answer broke off: look whether the container is on the overview');
+    throw new Error('the connection was lost: check on the overview whether the container was created');
   }
 
   async function onsubmit(event) {
@@ -62,36 +74,49 @@ export function createPage() {
     }
   }
 
-  const field = (title, name, props) =>
-    h('label.field', h('span', title), h('input', { name, value: form[name], autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', ...props }));
-  const choice = (value, text) => h('label.choice', { key: value }, h('input', { type: 'radio', name: 'Type', value, checked: form.Type === value }), text);
+  const choice = (value, text, detail) => h('label.choice', { key: value },
+    h('input', { type: 'radio', name: 'Type', value, checked: form.Type === value }), h('span.grow', text), h('span.soft', detail));
 
   function view() {
     const settings = recent('/ddocker/settings', 10);
     if (!settings.value) return problem(settings.error);
-    const types = (settings.value.Types ?? []).map(type => type.Name);
+    const types = settings.value.Types ?? [];
+    const free = facts(...listModels().map(m => `${m.free} of ${m.all} ${m.name}`));
     const images = [...new Set(recent('/images/json', 30).value?.flatMap(image => image.RepoTags ?? []))].filter(name => !name.includes('<none>') && !name.startsWith('code.ddocker/'));
-    form.Type ??= types[0] ?? '';
+    form.Type ??= types[0]?.Name ?? '';
     form.Name ??= freeName();
     explain();
     return h('div.pair.even',
       section('create', 'New container', null, h('form.panel', { oninput, onsubmit },
-        h('fieldset', h('legend', 'Type'), types.map(type => choice(type, type)), choice('', 'Another size')),
-        !form.Type && h('div.fields', field('Cores', 'CPUs', { placeholder: 'such as 4' }), field('Memory', 'Memory', { placeholder: 'such as 16g' }),
-          field('GPUs', 'GPUs', { placeholder: '1 or 2:A100', list: 'models' }),
-          h('datalist', { id: 'models' }, [...new Set(state.now.Hosts.flatMap(host => host.Cards.map(card => '1:' + card.Model)))].map(value => h('option', { value })))),
-        field('Image', 'Image', { required: true, list: 'images', placeholder: 'Pick one, or name one to pull' }),
-        h('datalist', { id: 'images' }, images.map(value => h('option', { value }))),
-        h('div.fields', field('Number of ports', 'Ports', { type: 'number', min: 0, max: 1000, required: true }),
+        h('fieldset', h('legend', 'Type'), free && h('p.soft', 'Free GPUs: ' + free),
+          types.map(type => choice(type.Name, type.Name, describeType(type))), choice('', 'Another size')),
+        !form.Type && h('div.fields', field('Cores', 'CPUs', { placeholder: 'such as 4' }), field('Memory', 'Memory', { placeholder: 'such as 16g' })),
+        !form.Type && gpuFields(['', 'No GPU']),
+        h('div.fields', field('Image', 'Image', { required: true, list: 'images', placeholder: 'Pick or type an image' }),
           field('Name', 'Name', { required: true, pattern: '[a-zA-Z0-9][a-zA-Z0-9_.\\-]+', title: 'Two or more letters, digits and _ . -' })),
-        h('div.fields', field('Command (optional)', 'Command', { placeholder: "The image's own" }), field('Time needed (optional)', 'Time', { placeholder: 'such as 8h or 3d' })),
-        h('label', h('input', { type: 'checkbox', name: 'Wait', checked: true }), ' Stand in line if there is no room'),
+        h('datalist', { id: 'images' }, images.map(value => h('option', { value }))),
+        field('Command (optional)', 'Command', { placeholder: "The image's default" }),
+        h('div.fields', select('Host', 'Host', [['', 'Any host'], ...state.now.Hosts.map(host => [host.Name, host.Name + (host.State === 'alive' ? '' : ` (${host.State})`)])]),
+          field('Time needed (optional)', 'Time', { placeholder: 'such as 8h or 3d' })),
+        h('div.stack', { onchange: finish, onclick: finish },
+          volumes.view('Volumes', 'Files in a volume outlast the container. Name a volume, which is created if needed, or a directory of the hosts.'),
+          variables.view('Variables', 'Environment variables of the container.')),
+        secrets.view('Secrets', 'Variables whose values are kept out of images. This page does not store them or show them again.'),
+        h('div', field('Number of ports', 'Ports', { type: 'number', min: 0, max: 1000, required: true, 'aria-describedby': 'ports' }),
+          h('p.soft.help', { id: 'ports' }, 'The cluster picks this many ports of the host, such as 25000, and publishes each under the same number in the container. ' +
+            'Anyone on the network can reach them. Jupyter, TensorBoard and ssh need no published port.')),
+        h('label', h('input', { type: 'checkbox', name: 'Wait', checked: true }), ' Wait in the queue if the resources are not free'),
         h('div', h('button.primary', { 'aria-disabled': progress !== '' }, 'Create'), ' ', h('span.soft', { role: 'status' }, progress),
           h('div', { role: 'alert' }, problem(failure))))),
-      section('why', 'Where it would run', null, why.value ? h('div.panel', explanation(why.value)) : problem(why.error) || empty('Asking…')));
+      section('why', 'Where it would run', null, quota(), why.value ? h('div.panel', explanation(why.value)) : problem(why.error) || empty('Asking…')));
   }
 
   return { title: 'New container', view, leave: () => { left = true; } };
+}
+
+function describeType({ Cores, Memory, GPUs }) {
+  const gpus = [...new Set(GPUs)].map(model => `${GPUs.filter(one => one === model).length}× ${model || 'GPU'}`);
+  return facts(Cores && count(Cores, 'core'), Memory && gib(Memory) + ' GiB', ...gpus);
 }
 
 function freeName() {

@@ -29,7 +29,7 @@ export function drainPage(name = 'without a name') {
       change('POST', { by: at.toISOString() });
     } else if (form.By !== 'now') {
       change('POST', { by: form.By });
-    } else if (confirm(`Stop and move all that runs on ${name}, now? What is only in memory is lost.`)) {
+    } else if (confirm(`Stop and move all running containers of ${name} now? Anything that is only in memory is lost.`)) {
       change('POST', { by: state.now.Time, typed: 'now' });
     }
   }
@@ -45,14 +45,14 @@ export function drainPage(name = 'without a name') {
     if (!e.Order) return empty(`The containers of ${name} stay where they are.`);
     const having = state => e.Containers.filter(c => c.State === state).length;
     const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
-      h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && (c.State === 'moved' ? problem('it did not start again: ' + c.Why) : h('p', sentence(c.Why)))));
+      h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && (c.State === 'moved' ? problem('the container did not restart: ' + c.Why) : h('p', sentence(c.Why)))));
     const rest = (words, list) => list && h('p.soft', `${words}: ${list.map(one => one.Name + (one.User && ` (${one.User})`)).join(', ')}.`);
     const rank = c => ranks.indexOf(c.State === 'moved' && c.Why ? 'stays' : c.State);
     return [
-      h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot go` : ''}.`),
+      h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot move` : ''}.`),
       e.Silent && problem(`${name} does not answer: its containers move when it is back`),
       e.Containers.length > 0 && fold(e.Containers.toSorted((a, b) => rank(a) - rank(b)), row),
-      rest('Unused volumes stay', e.Volumes), rest('Backups are still there', e.Backups),
+      rest('Unused volumes that stay on this host', e.Volumes), rest('Backups that are still on this host', e.Backups),
     ];
   }
 
@@ -63,14 +63,14 @@ export function drainPage(name = 'without a name') {
     if (form.By === undefined || form.By === '' && !e.Order?.Due) form.By = e.Order?.Due ? '' : 'never';
     return h('div.pair',
       section('order', 'Empty ' + name, null, h('form.panel', { oninput, onsubmit },
-        h('p', e.Order ? `${e.Order.By} has drained it: ${describeOrder(e.Order)}.`
-          : 'It gets no new containers. Those that are stopped or wait move to other hosts with their files, and the owners of the others are told.'),
-        h('fieldset', h('legend', 'Move those that run'), e.Order?.Due && choice('', 'As ordered'), choice('never', 'When they have stopped'), choice('time', 'At a time'), choice('now', 'Now')),
+        h('p', e.Order ? `${e.Order.By} has drained ${name}: ${describeOrder(e.Order)}.`
+          : 'A drained host takes no new containers. Stopped and queued containers move to other hosts with their files. The owners of running containers get a notice.'),
+        h('fieldset', h('legend', 'Move running containers'), e.Order?.Due && choice('', 'As ordered'), choice('never', 'When they have stopped'), choice('time', 'At a time'), choice('now', 'Now')),
         form.By === 'time' && h('label.field', h('span', 'Stop and move them at'), h('input', { type: 'datetime-local', name: 'Time', required: true, value: form.Time })),
-        h('div.buttons', h('button.primary', e.Order ? 'Apply and try all again' : 'Drain and move'),
-          e.Order && h('button', { type: 'button', onclick: () => change('DELETE') }, 'Move no more')),
+        h('div.buttons', h('button.primary', e.Order ? 'Apply and retry all' : 'Drain and move'),
+          e.Order && h('button', { type: 'button', onclick: () => change('DELETE') }, 'Stop moving')),
         h('div', { role: 'alert' }, problem(failure || error)))),
-      section('evacuees', 'Its containers', null, progress(e)));
+      section('evacuees', 'Containers on ' + name, null, progress(e)));
   }
 
   return { title: 'Drain ' + name, view };

@@ -1,14 +1,14 @@
 // All hosts with their state and its reasons.
 import { ask } from './api.js';
 import { h } from './dom.js';
-import { badge, bar, count, facts, gib, rounded, section, table } from './parts.js';
+import { badge, bar, count, empty, facts, gib, rounded, section, table } from './parts.js';
 import { describeOrder } from './standing.js';
 import { state, tell } from './state.js';
 import { available } from './tile.js';
 
 export function drainButtons(host) {
   const verb = host.Drained ? 'Activate' : 'Drain';
-  const onclick = () => (host.Drained || confirm(`Keep new containers away from ${host.Name}? Those that run there go on.`))
+  const onclick = () => (host.Drained || confirm(`Drain ${host.Name}? It will take no new containers. Running containers are not stopped.`))
     && ask('POST', `/ddocker/nodes/${encodeURIComponent(host.Name)}/${verb.toLowerCase()}`).then(() => tell(''), error => tell(error.message));
   return h('div.buttons', h('button', { onclick, 'aria-label': `${verb} ${host.Name}` }, verb),
     h('a.button', { href: '#/drain/' + host.Name, 'aria-label': 'Moves from ' + host.Name }, host.Order ? 'Moves' : 'Move all…'));
@@ -27,8 +27,16 @@ function row(host) {
   ];
 }
 
-export const hostsPage = () => ({
-  title: 'Hosts',
-  view: () => section('hosts', 'Hosts', h('span.soft', `${state.now.Hosts.filter(host => host.State === 'alive').length} of ${count(state.now.Hosts.length, 'host')} open for new containers`),
-    h('div.panel', table(['Host', 'State', 'Free GPUs', 'Free cores', 'Free memory', ''], state.now.Hosts.map(row)))),
-});
+// hostsPage shows all hosts, or the one with this name.
+export function hostsPage(name) {
+  function view() {
+    const { Hosts } = state.now;
+    const rows = Hosts.filter(host => !name || host.Name === name).map(row);
+    const aside = name ? h('a', { href: '#/hosts' }, 'All hosts')
+      : h('span.soft', `${Hosts.filter(host => host.State === 'alive').length} of ${count(Hosts.length, 'host')} available for new containers`);
+    return section('hosts', title, aside, rows.length ? h('div.panel', table(['Host', 'State', 'Free GPUs', 'Free cores', 'Free memory', ''], rows)) : empty(`There is no host ${name}.`));
+  }
+
+  const title = name ? 'Host ' + name : 'Hosts';
+  return { title, view };
+}

@@ -1,7 +1,7 @@
 // A job as one row, and its members in the form of containers.
 import { h } from './dom.js';
 import { standingLine } from './keep.js';
-import { badge, clock, count, facts, person, since, sum } from './parts.js';
+import { badge, clock, count, facts, nameState, person, since, sum } from './parts.js';
 import { findClosest } from './standing.js';
 import { recent, state } from './state.js';
 
@@ -14,7 +14,7 @@ export const hasEnded = job => job.Waits + job.Runs === 0;
 export const progress = job => [
   sum(shares(job), ([, n]) => n) > 1 && [
     h('div.progress', { 'aria-hidden': 'true' }, shares(job).map(([word, n]) => h('span', { key: word, class: word, vars: { part: n } }))),
-    h('p.soft', facts(...shares(job).map(([word, n]) => `${n} ${word}`))),
+    h('p.soft', facts(...shares(job).map(([word, n]) => `${n} ${nameState(word)}`))),
   ],
   job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst) && 'bad' }, job.Note),
 ];

@@ -3,13 +3,13 @@ import { ask } from './api.js';
 import { h } from './dom.js';
 import { clock, sentence } from './parts.js';
 import { explainOutlook, isPressing, needsNotice, note } from './standing.js';
-import { redraw, state, tell } from './state.js';
+import { manages, redraw, state, tell } from './state.js';
 
 export const keeping = new Set(); // the names whose keep the picture does not show yet
 
 // mayKeep reports whether the user may keep what belongs to owner, and whether that would change anything.
 export function mayKeep(s, owner) {
-  if (!s || owner !== state.now.User && !state.now.Admin) return false;
+  if (!s || !manages(owner)) return false;
   if (s.Stop) return s.Stop.Stage === 'noticed' && needsNotice(s.Stop.Reason);
   return Boolean(s.SleepsAt || s.OverAt) && (s.Reasons ?? []).every(needsNotice);
 }
@@ -19,8 +19,8 @@ async function keep(name, time) {
   tell('');
   try {
     const s = await ask('POST', `/ddocker/keep/${encodeURIComponent(name)}?` + new URLSearchParams({ for: time }));
-    const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its sleep and its time count from now'}.`;
-    tell(isPressing(s) ? `${done} That does not help it now: ${note(s)}.` : done, { good: true });
+    const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its idle time and its time limit count from now'}.`;
+    tell(isPressing(s) ? `${done} It can still be preempted: ${note(s)}.` : done, { good: true });
     setTimeout(() => state.notice === done && tell(''), 60_000); // it must not stand beside the next notice
     await new Promise(resolve => setTimeout(resolve, 3000)); // until the picture has it
   } catch (error) {

@@ -35,7 +35,7 @@ function header() {
 function draw() {
   patch(document.getElementById('top'), header());
   patch(document.getElementById('notices'), [
-    state.trouble && h('p.problem', sentence(state.trouble), state.now && ` This is the picture of ${clock(state.now.Time)}.`),
+    state.trouble && h('p.problem', sentence(state.trouble), state.now && ` The page shows the cluster as of ${clock(state.now.Time)}.`),
     state.notice && h('p.problem', { class: state.good && 'solved' },
       h('span.grow', state.good ? state.notice : sentence(state.notice)), h('button', { onclick: () => tell('') }, 'Close')),
   ]);

@@ -3,8 +3,8 @@ import { containerRow } from './actions.js';
 import { showContainer } from './container.js';
 import { h } from './dom.js';
 import { asContainer, askMembers, findMember, jobRow } from './jobs.js';
-import { empty, facts, folder, problem, section } from './parts.js';
-import { redraw, state } from './state.js';
+import { empty, facts, folder, nameState, problem, section } from './parts.js';
+import { manages, redraw, state } from './state.js';
 
 const shortList = 50; // rows before "Show all"
 
@@ -17,7 +17,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
       filter = event.target.value.toLowerCase();
       redraw();
     };
-    const matches = c => filter.split(' ').every(word => facts(c.Name, c.State, c.member.Values, c.member.Host, c.member.Why).toLowerCase().includes(word));
+    const matches = c => filter.split(' ').every(word => facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why).toLowerCase().includes(word));
     const rows = members.map(member => asContainer(job, member)).filter(matches);
     const notable = new Set(rows.filter(c => ['runs', 'failed'].includes(c.member.State)).slice(0, shortList));
     return [
@@ -33,7 +33,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const { value, error } = askMembers(job);
     if (!value) return problem(error) || empty('Asking the cluster…');
     const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
-    const one = job.User === state.now.User && (memberName ?? (!isSweep && value.Members[0].Name));
+    const one = manages(job.User) && (memberName ?? (!isSweep && value.Members[0].Name));
     if (!one) return [problem(error), list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
     return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)), shown.view()];

@@ -2,7 +2,7 @@
 import { startButton } from './actions.js';
 import { h } from './dom.js';
 import { keepButtons } from './keep.js';
-import { clock } from './parts.js';
+import { addressOf, clock } from './parts.js';
 import { recent, redraw, state } from './state.js';
 
 const shortList = 3; // notices before "Show all"
@@ -30,12 +30,23 @@ function dismiss(list) {
   redraw();
 }
 
+// findSubject returns the name and the page of what a notice is about, if that still exists.
+function findSubject({ Container, Job, Host }) {
+  if (Host) return [Host, '#/hosts/' + Host];
+  const container = !Job && state.mine.find(c => c.Name === Container);
+  if (container) return [Container, addressOf(container)];
+  const job = Job ?? Container; // an older agent sends no Job
+  return state.jobs.has(job) ? [Container, job === Container ? '#/job/' + job : addressOf({ Job, Name: Container })] : [];
+}
+
 function row(n) {
-  const rests = n.Event === 'made-way' && state.mine.find(c => c.Name === n.Container && c.State === 'exited');
+  const [subject, href] = findSubject(n);
+  const rests = n.Event === 'made-way' && state.mine.find(c => c.Name === n.Container && c.State === 'exited' && !c.Moving);
   return h('li', { key: n.ID, class: n.Keep && 'pressing' },
     h('p.grow', h('span.soft.when', clock(n.At)), ' ', n.Text),
     h('div.buttons', n.Keep && keepButtons(n.Container, { urgent: true }), rests && startButton(rests),
       n.Event === 'drain' && state.mine.some(c => c.Name === n.Container) && h('a.button', { href: '#/move/' + n.Container, 'aria-label': 'Move now: ' + n.Container }, 'Move now'),
+      href && h('a.button', { href }, 'Show ' + subject), n.Event === 'doctor' && h('a.button', { href: '#/cluster' }, 'Show checks'),
       h('button', { onclick: () => dismiss([n]), 'aria-label': n.Container ? 'Dismiss the notice about ' + n.Container : 'Dismiss the notice' }, 'Dismiss')));
 }
 

@@ -3,35 +3,26 @@ import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { hasEnded, jobRow, progress } from './jobs.js';
 import { keeping, standingLine } from './keep.js';
-import { badge, clock, count, empty, facts, folder, gib, hue, minutesSince, model, person, problem, room, rounded, section, since, sum } from './parts.js';
+import { badge, clock, count, empty, facts, folder, gib, hue, nameState, person, problem, room, rounded, section, since, sum } from './parts.js';
+import { quota } from './quota.js';
 import { describeProspect, isPressing, note } from './standing.js';
 import { recent, redraw, state } from './state.js';
-import { available, findStanding, tile } from './tile.js';
+import { available, findStanding, listModels, tile } from './tile.js';
 
 const shortList = 6; // rows before "Show all"
 
 export function overviewPage() {
   const [foldLine, foldYours] = [folder(shortList), folder(shortList)];
-  const racks = new Racks();
-  return { title: 'Overview', view: () => [free(), h('div.pair', line(foldLine), yours(foldYours)), racks.view(), week()] };
+  const racks = new Racks(), others = othersList();
+  return { title: 'Overview', view: () => [free(), h('div.pair', line(foldLine), yours(foldYours)), racks.view(), state.now.Admin && others(), week()] };
 }
 
 function free() {
-  const models = new Map();
-  for (const host of state.now.Hosts) {
-    for (const card of host.Cards) {
-      const m = models.get(model(card)) ?? { free: 0, all: 0, next: Infinity };
-      models.set(model(card), m);
-      m.all++;
-      if (available(card, host)) m.free++;
-      if (host.State === 'alive' && minutesSince(card.Until) < 0) m.next = Math.min(m.next, new Date(card.Until));
-    }
-  }
   const open = state.now.Hosts.filter(host => host.State === 'alive');
   const figure = (name, n, detail, kind) => h('li.panel', { key: name, class: kind }, h('strong', n), h('div', h('b', name), h('p.soft', detail)));
   return section('free', 'Free now', null, h('ul.figures',
-    [...models].sort(([a], [b]) => a.localeCompare(b)).map(([name, m]) =>
-      figure(name, m.free, facts(`of ${m.all}`, !m.free && m.next < Infinity && 'next about ' + clock(m.next)), m.free > 0 && 'some')),
+    listModels().map(m =>
+      figure(m.name, m.free, facts(`of ${m.all}`, !m.free && m.next < Infinity && 'next about ' + clock(m.next)), m.free > 0 && 'some')),
     figure('cores', rounded(sum(open, host => host.FreeMilliCPU) / 1000), `${gib(sum(open, host => host.FreeMemory))} GiB on ${count(open.length, 'host')}`)));
 }
 
@@ -44,27 +35,48 @@ function line(fold) {
   const row = (w, i) => h('li', { key: w.Job ? ' ' + w.Job : w.ID || i, class: w.User === User && 'mine' },
     h('span.place', place(i)),
     h('div.grow', title(w), ' ', person(w.User),
-      h('p.soft', { title: w.Why }, facts(w.Count > 1 && !w.Job && count(w.Count, 'container'), w.Wants, 'has waited ' + since(w.Since))),
+      h('p.soft', { title: w.Why }, facts(w.Count > 1 && !w.Job && count(w.Count, 'container'), w.Wants, 'queued for ' + since(w.Since))),
       w.Prospect && h('p.note', { class: w.Prospect.Leaving ? 'good' : 'soft' }, describeProspect(w.Prospect)),
       (i === 0 || i === first) && !w.Prospect?.Leaving && w.Why !== state.jobs.get(w.Job)?.Note && h('p.soft', w.Why.split(/[:;] /)[0]),
       state.jobs.has(w.Job) && progress(state.jobs.get(w.Job))),
     h('span.when', room(w.Room)));
-  return section('line', 'In line', first >= 0 && h('span.soft', first ? `${place(first) - 1} before you` : 'you are next'),
-    Line.length ? fold(Line, row, w => w === Line[first]) : empty('Nobody waits.'));
+  return section('line', 'Queue', first >= 0 && h('span.soft', first ? `${place(first) - 1} ahead of you` : 'you are next'),
+    Line.length ? fold(Line, row, w => w === Line[first]) : empty('The queue is empty.'));
 }
 
-// yours has what runs or waits first, and then what has ended. Of jobs, the newest comes first.
-function yours(fold) {
-  const jobs = [...state.jobs.values()].filter(job => job.User === state.now.User).reverse();
-  const containers = state.mine.filter(c => !c.Job);
+// listRows has what runs or waits first, and then what has ended. Of jobs, the newest comes first.
+function listRows(fold, containers, oldestFirst) {
+  const jobs = oldestFirst.toReversed();
   const active = c => ['running', 'starting', 'waiting'].includes(c.State);
   const rows = (list, row) => list.map(one => () => row(one));
   const all = [
     ...rows(containers.filter(active), containerRow), ...rows(jobs.filter(job => !hasEnded(job)), jobRow),
     ...rows(jobs.filter(hasEnded), jobRow), ...rows(containers.filter(c => !active(c)), containerRow),
   ];
-  return section('yours', 'Yours', null, all.length ? fold(all, row => row())
-    : empty('You have no container. ', h('a', { href: '#/new' }, 'Create one.')));
+  return all.length > 0 && fold(all, row => row());
+}
+
+function yours(fold) {
+  const jobs = [...state.jobs.values()].filter(job => job.User === state.now.User);
+  return section('yours', 'Yours', null, quota(), listRows(fold, state.mine.filter(c => !c.Job), jobs)
+    || empty('You have no container. ', h('a', { href: '#/new' }, 'Create one.')));
+}
+
+// othersList returns the view of the other users' containers and jobs, for administrators.
+function othersList() {
+  const fold = folder(shortList);
+  let filter = '';
+  const oninput = event => {
+    filter = event.target.value.toLowerCase();
+    redraw();
+  };
+  const matches = (...words) => filter.split(' ').every(word => facts(...words).toLowerCase().includes(word));
+  return () => {
+    const containers = state.managed.filter(c => c.Owner !== state.now.User && !c.Job && matches(c.Name, c.Owner, c.host.Name, c.Image, nameState(c.State), note(c.Standing)));
+    const jobs = [...state.jobs.values()].filter(job => job.User !== state.now.User && matches(job.Name, job.User));
+    return section('others', "Other users' containers and jobs", h('input', { type: 'search', placeholder: 'Search: user, host, idle…', 'aria-label': 'Search containers', oninput }),
+      listRows(fold, containers, jobs) || empty(filter ? 'Nothing matches.' : 'Other users have no containers.'));
+  };
 }
 
 // Racks shows each host's cards. A host's row is described anew only when the host, the filter or the minute changes,
@@ -83,7 +95,7 @@ class Racks {
       this.filter = event.target.value.trim().toLowerCase();
       redraw();
     };
-    return section('cards', 'Who uses the rest', [h('span.soft.grow', 'Lines show the last hour'),
+    return section('cards', 'GPUs by host', [h('span.soft.grow', 'Graphs show the utilization of the last hour'),
       h('input', { type: 'search', placeholder: 'Filter: user, model, free…', 'aria-label': 'Filter', oninput })],
       rows.length ? h('div.panel', rows) : empty('Nothing matches.'));
   }
@@ -112,8 +124,8 @@ function week() {
   const hours = seconds => (seconds < 3600 ? `${Math.ceil(seconds / 60)} min` : `${rounded(seconds / 3600)} h`);
   const row = r => h('li', { key: r.User, vars: { hue: hue(r.User) } }, h('div', person(r.User)),
     h('span.bar', { vars: { part: r.Measured && r.Worked / r.Measured, length: r.Held / most } }),
-    h('span', facts(hours(r.Held), r.Measured && `${Math.round(100 * r.Worked / r.Measured)}% at work`, r.Asleep >= 60 && hours(r.Asleep) + ' asleep')));
+    h('span', facts(hours(r.Held), r.Measured && `${Math.round(100 * r.Worked / r.Measured)}% utilized`, r.Asleep >= 60 && hours(r.Asleep) + ' idle')));
   return section('week', 'GPU time of the last seven days', null, problem(error),
-    rows.length ? h('ul.week.panel', rows.map(row)) : value && empty('None is on record.'),
-    value?.Missing?.map(m => h('p.soft', `Not complete: host ${m.Host} ${m.Why}.`)));
+    rows.length ? h('ul.week.panel', rows.map(row)) : value && empty('No GPU time is recorded.'),
+    value?.Missing?.map(m => h('p.soft', `Incomplete: host ${m.Host} ${m.Why}.`)));
 }

@@ -29,7 +29,7 @@ export function clock(time) {
   return Math.abs(minutesSince(time)) < 6 * 1440 ? `${weekday} ${hour}` : `${+day} ${month} ${hour}`;
 }
 
-export const until = time => time && (minutesSince(time) > 0 ? 'over its time' : 'until ' + clock(time));
+export const until = time => time && (minutesSince(time) > 0 ? 'past its time limit' : 'until ' + clock(time));
 export const room = time => (!time ? 'time unknown' : minutesSince(time) > -1 ? 'soon' : 'about ' + clock(time));
 export const facts = (...list) => list.filter(one => one && one !== '-').join(' · ');
 
@@ -41,9 +41,17 @@ export function hue(user = '') {
 
 export const person = user => h('span.person', { vars: { hue: hue(user) } }, user === state.now.User ? 'you' : user);
 
-const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', waiting: 'wait', starting: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad',
+const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', waiting: 'wait', starting: 'wait', moving: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad',
   moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad' };
-export const badge = word => h('span.badge', { class: moods[word] }, word);
+const stateWords = { waiting: 'queued', runs: 'running', moves: 'moving', retried: 'to be retried', stays: 'cannot move' };
+export const nameState = value => stateWords[value] ?? value;
+export const badge = value => h('span.badge', { class: moods[value] }, nameState(value));
+
+// addressOf returns the page of a container. That of another user has its host: outside the cluster, names can repeat.
+export function addressOf(c, host = c.host) {
+  if (c.Job) return `#/job/${c.Job}/${c.Name}`;
+  return '#/container/' + c.Name + (c.Owner === state.now.User ? '' : '@' + host.Name);
+}
 
 export const section = (id, title, aside, ...body) =>
   h('section', { id, key: id, 'aria-label': title }, h('div.heading', h('h2', title), aside), body);

@@ -42,6 +42,12 @@ async function forward(c, w, port) {
   }
 }
 
+// listPublished returns the container's published ports, each with its address on the host.
+export function listPublished(c) {
+  const machine = c.host.Address.replace(/:\d+$/, '');
+  return (c.Ports ?? []).map(one => one.split('->')).map(([address, port]) => ({ address: address.replace(/^0\.0\.0\.0/, machine), port: port.replace('/tcp', '') }));
+}
+
 export function services(c) {
   const w = watchOf(c);
   const chips = w.list.map(({ Port, Program, Address }) => {
@@ -49,8 +55,7 @@ export function services(c) {
     if (!isLocalPage(Address)) return h('span.chip', `${Port} ${Program} at ${Address}`);
     return h('a.chip', { href: Address, target: '_blank', rel: 'noreferrer' }, `${Port} ${Program} at ${new URL(Address).host}`);
   });
-  const machine = c.host.Address.replace(/:\d+$/, '');
-  const published = (c.Ports ?? []).map(port => port.replace(/^0\.0\.0\.0/, machine).replace('->', ' → ').replace('/tcp', ''));
+  const published = listPublished(c).map(({ address, port }) => `${address} → ${port}`);
   return h('div.services', chips, w.error && h('span.soft', w.error),
     published.length > 0 && h('span.soft', 'published: ', published.slice(0, 4).join(', '), published.length > 4 && ` and ${published.length - 4} more`));
 }

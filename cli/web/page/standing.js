@@ -6,7 +6,7 @@ import { state } from './state.js';
 const shownLeavers = 3;
 
 export const needsNotice = reason => reason === 'asleep' || reason === 'time';
-const describeReason = reason => ({ share: 'beyond share', time: 'over its time' })[reason] ?? reason;
+const describeReason = reason => ({ share: 'over quota', time: 'past its time limit', asleep: 'idle' })[reason] ?? reason;
 const describeDue = time => (minutesSince(time) >= 0 ? 'now' : 'at ' + clock(time));
 const nameContainer = (name, user) => (!name ? 'a container of ' + user : user ? `${name} (${user})` : name);
 
@@ -14,22 +14,21 @@ const nameContainer = (name, user) => (!name ? 'a container of ' + user : user ?
 export const isPressing = s => (s?.Stop ? s.Stop.Stage !== 'stopped' : s?.Reasons?.length > 0);
 
 function describeStop(stop) {
-  const verb = { stopping: 'is making way', stopped: 'made way at ' + clock(stop.At) }[stop.Stage] ?? 'stops ' + describeDue(stop.At);
+  const verb = { stopping: 'being preempted', stopped: 'preempted at ' + clock(stop.At) }[stop.Stage] ?? 'will be preempted ' + describeDue(stop.At);
   return `${verb} for ${stop.For ? nameContainer(stop.For, stop.User) : 'another user'}: ${describeReason(stop.Reason)}`;
 }
 
 // describeOrder says what happens to the containers of a drained host, if they move.
-export const describeOrder = order => order && 'its containers move' +
-  (!order.Due ? ' when they have stopped' : minutesSince(order.Due) >= 0 ? ', also those that run' : ', those that run ' + describeDue(order.Due));
+export const describeOrder = order => order && (order.Due ? 'stopped containers move now, running containers ' + describeDue(order.Due) : 'its containers move when they have stopped');
 
 export const describeEviction = e => e && (e.Stays ? 'cannot move' : e.Due ? 'moves ' + describeDue(e.Due) : 'moves when stopped');
 
-// note returns words such as "asleep since 12:00 · kept once", the most urgent first, or ''.
+// note returns words such as "idle since 12:00 · kept once", the most urgent first, or ''.
 export function note(s) {
   if (!s) return '';
   const since = s.AsleepSince && ' since ' + clock(s.AsleepSince);
   if (s.Stop) return describeStop(s.Stop) + (s.Stop.Reason === 'asleep' && since || '');
-  return facts(describeEviction(s.Eviction), ...(s.Reasons ?? []).filter(reason => reason !== 'asleep').map(describeReason), since && 'asleep' + since,
+  return facts(describeEviction(s.Eviction), ...(s.Reasons ?? []).filter(reason => reason !== 'asleep').map(describeReason), since && 'idle' + since,
     s.Kept && (s.Kept > 1 ? `kept ${s.Kept} times` : 'kept once') + (s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ''));
 }
 
@@ -38,24 +37,24 @@ export const describeTime = (s, said) => !s?.Stop && !s?.Kept && !s?.Reasons?.in
 
 // explainOutlook returns a sentence about what follows from a standing, or ''.
 export function explainOutlook(s) {
-  if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are as it left them.' : 'Its files stay; what is only in memory is lost.';
-  if (s.Eviction) return 'Its host is drained.' + (s.Eviction.Stays ? '' : ' Its files go with it; what is only in memory is lost.');
-  if (s.Exempt) return 'It is never stopped for others.';
-  if (s.Reasons) return `It ${needsNotice(s.Reasons[0]) ? 'gets a notice' : 'makes way without notice'} when somebody waits for its place.`;
-  if (s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt))) return `If it sleeps on, it can be asked to make way from ${clock(s.SleepsAt)}.`;
-  return s.OverAt ? `Its time lasts until ${clock(s.OverAt)}; after that it can be asked to make way.` : '';
+  if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are unchanged.' : 'Its files stay, but anything that is only in memory is lost.';
+  if (s.Eviction) return 'Its host is drained.' + (s.Eviction.Stays ? '' : ' Its files move with it, but anything that is only in memory is lost.');
+  if (s.Exempt) return 'It is never preempted.';
+  if (s.Reasons) return `If another container is queued for its resources, it is preempted ${needsNotice(s.Reasons[0]) ? 'after a notice' : 'without notice'}.`;
+  if (s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt))) return `If it stays idle, it can be preempted from ${clock(s.SleepsAt)}.`;
+  return s.OverAt ? `It reaches its time limit at ${clock(s.OverAt)}, and can be preempted after that.` : '';
 }
 
 // describeProspect says who makes way for a container in line and when, or why none does.
 export function describeProspect(is) {
   if (!is?.Leaving) {
     return is && facts(is.MadeWay && describeStop(is.MadeWay),
-      (is.Spare || is.Beyond) && `it is ${is.Spare ? 'spare' : "beyond its owner's share"}, so none makes way for it`);
+      (is.Spare || is.Beyond) && `${is.Spare ? 'spare' : 'over quota'}, so it waits for free resources and preempts nothing`);
   }
   const names = is.Leaving.slice(0, shownLeavers).map(one => nameContainer(one.Name, one.User));
   if (is.Leaving.length > names.length) names.push(`${is.Leaving.length - names.length} more`);
   const last = names.pop();
-  return (names.length ? `${names.join(', ')} and ${last} make way ` : last + ' makes way ') + (is.Latest ? `by ${clock(is.Latest)} at the latest` : describeDue(is.At));
+  return (names.length ? `${names.join(', ')} and ${last}` : last) + ' will be preempted ' + (is.Latest ? `by ${clock(is.Latest)} at the latest` : describeDue(is.At));
 }
 
 // findClosest returns the member of a job that is closest to making way, as {Name, Standing}.

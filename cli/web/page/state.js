@@ -3,12 +3,16 @@ import { ask } from './api.js';
 
 export const state = {
   now: null, // the whole answer of /ddocker/now
-  mine: [], // the user's containers, each with its host; of a job only the members that have a place
+  managed: [], // the containers that the user manages, each with its host; of a job only the members that have a place
+  mine: [], // those of them that are the user's
   jobs: new Map(), // all that the user sees, by name
   trouble: '', // why now is out of date
   notice: '', // the outcome of the user's last action
   good: false, // it is no complaint
 };
+
+// manages reports whether the user may read the logs of what belongs to owner, and stop it. The agent checks that, too.
+export const manages = owner => owner === state.now.User || state.now.Admin;
 
 export const redraw = () => dispatchEvent(new Event('redraw'));
 
@@ -47,6 +51,8 @@ function troubled(why) {
   redraw();
 }
 
+const byName = new Intl.Collator('en', { numeric: true }).compare;
+
 function merge(next) {
   if (next.Partial) {
     const changed = new Map(next.Hosts.map(host => [host.Name, host]));
@@ -57,8 +63,9 @@ function merge(next) {
   for (const job of next.Jobs ?? []) state.jobs.set(job.Name, job);
   const rank = c => ({ running: 0, starting: 1, waiting: 1 })[c.State] ?? 2;
   state.now = next;
-  state.mine = next.Hosts.flatMap(host => host.Containers.filter(c => c.Owner === next.User).map(c => ({ ...c, host })))
-    .sort((a, b) => rank(a) - rank(b) || a.Name.localeCompare(b.Name, 'en', { numeric: true }));
+  state.managed = next.Hosts.flatMap(host => host.Containers.filter(c => manages(c.Owner)).map(c => ({ ...c, host })))
+    .sort((a, b) => rank(a) - rank(b) || byName(a.Name, b.Name));
+  state.mine = state.managed.filter(c => c.Owner === next.User);
 }
 
 const answers = new Map();

@@ -58,5 +58,5 @@ export function showTerminal(id, ended) {
   const element = Object.assign(document.createElement('div'), { className: 'screen shell' });
   const closing = new AbortController();
   run(element, id, ended, closing.signal).catch(error => ended(error.message));
-  return { element, hint: 'Shift+Tab moves out of it. The shell ends when you leave this page.', close: () => closing.abort() };
+  return { element, hint: 'Shift+Tab moves the focus out of the terminal. The shell ends when you leave this page.', close: () => closing.abort() };
 }

@@ -1,26 +1,44 @@
 // A card as a tile. Its state is a word and a kind of border; colour only repeats it.
 import { h } from './dom.js';
 import { keepButtons, mayKeep } from './keep.js';
-import { facts, gib, hue, minutesSince, model, person, since, sum } from './parts.js';
+import { addressOf, facts, gib, hue, minutesSince, model, person, since, sum } from './parts.js';
 import { describeTime, isPressing, note } from './standing.js';
-import { state } from './state.js';
+import { manages, state } from './state.js';
 
 export const available = (card, host) => card.State === 'free' && host.State === 'alive';
 
-export const findStanding = (card, host) => host.Containers.find(c => c.Name === card.Container)?.Standing;
+const findHolder = (card, host) => host.Containers.find(c => c.Name === card.Container);
+export const findStanding = (card, host) => findHolder(card, host)?.Standing;
+
+// listModels returns the cluster's GPU models by name: a card of each, how many there are and are free, and when the
+// next one should be released.
+export function listModels() {
+  const models = new Map();
+  for (const host of state.now.Hosts) {
+    for (const card of host.Cards) {
+      const m = models.get(model(card)) ?? { name: model(card), card, free: 0, all: 0, next: Infinity };
+      models.set(m.name, m);
+      m.all++;
+      if (available(card, host)) m.free++;
+      const ends = host.State === 'alive' ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
+      m.next = Math.min(m.next, ...ends.filter(time => minutesSince(time) < 0).map(time => new Date(time)));
+    }
+  }
+  return [...models.values()].sort((a, b) => a.name.localeCompare(b.name));
+}
 
 export function tile(card, host) {
-  const standing = findStanding(card, host);
+  const holder = findHolder(card, host), standing = holder?.Standing;
   // A container that works on the CPU does not sleep, so the card's own figure has another word.
   const unused = !standing?.AsleepSince && minutesSince(card.Idle) >= 10 && 'GPU unused for ' + since(card.Idle);
   const held = card.State === 'held';
   const kind = held ? 'held' : available(card, host) ? 'free' : 'closed';
-  const title = held ? card.Container ?? 'Held' : kind === 'free' ? 'Free' : { free: 'Closed', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
+  const title = held ? card.Container ?? 'In use' : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
   const memory = card.Memory && (kind === 'free' || card.Used === undefined ? '' : gib(card.Used) + '/') + gib(card.Memory) + ' GiB';
   const sensors = facts(card.Container, card.Model, card.Temperature && card.Temperature + ' °C', card.Power && Math.round(card.Power / 1000) + ' W');
   return h('li.tile', { key: card.UUID, class: kind, vars: { hue: hue(card.Owner) }, title: sensors },
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
-    h('p.title', h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
+    h('p.title', holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, title) : h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
     held && h('p.soft', person(card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
       h('span', unused || describeTime(standing, card.Until))),
     note(standing) && h('p.note', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),

@@ -1,0 +1,59 @@
+// What a container runs and mounts, its size, and the ways into it.
+import { h } from './dom.js';
+import { count, facts, gib, model, problem, section, sum } from './parts.js';
+import { listPublished } from './services.js';
+import { recent, redraw, state, tell } from './state.js';
+
+const quote = word => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
+
+let copied = ''; // the line whose button says so
+
+async function copy(line) {
+  try {
+    await navigator.clipboard.writeText(line);
+  } catch {
+    return tell('the browser does not let this page copy: select the line and copy it yourself');
+  }
+  copied = line;
+  redraw();
+  setTimeout(() => { copied = copied === line ? '' : copied; }, 2000);
+}
+
+const copyable = line => h('p.line', h('code', line), h('button', { onclick: () => copy(line), 'aria-label': 'Copy ' + line }, copied === line ? 'Copied' : 'Copy'));
+
+function describeCores({ NanoCPUs, CpusetCpus }) {
+  const pinned = CpusetCpus ? sum(CpusetCpus.split(',').map(range => range.split('-')), ([first, last = first]) => last - first + 1) : 0;
+  const cores = NanoCPUs / 1e9 || pinned;
+  return cores ? count(cores, 'core') : 'no limit on cores';
+}
+
+const describeMemory = bytes => (!bytes ? 'no limit on memory' : bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB of memory` : `${gib(bytes)} GiB of memory`);
+const describeMount = m => `${m.Name || m.Source || m.Type} → ${m.Destination}${m.RW ? '' : ' (read-only)'}`;
+
+function setup(c, is) {
+  const gpus = (c.host.Cards ?? []).filter(card => card.Container === c.Name).map(card => `GPU ${card.Index} (${model(card)})`);
+  const mounts = (is.Mounts ?? []).toSorted((a, b) => a.Destination.localeCompare(b.Destination));
+  return section('details', 'Details', null, h('dl.panel',
+    entry('Command', copyable(is.Command.map(quote).join(' '))),
+    entry('Resources', facts(describeCores(is), describeMemory(is.Memory), ...gpus)),
+    entry('Mounts', mounts.length ? mounts.map(m => h('p', describeMount(m))) : 'None: all files are lost when the container is removed.')));
+}
+
+function connect(c, is) {
+  const published = listPublished(c), host = c.Name + '.ddocker';
+  return section('connect', 'Connect', h('span.soft', 'Type these on your own machine'), h('dl.panel',
+    entry('Shell', copyable('ddocker exec ' + c.Name)),
+    entry('Jupyter, ports', copyable('ddocker forward ' + c.Name)),
+    entry('Set up ssh once', copyable('ddocker ssh --install')),
+    entry('ssh', copyable('ssh ' + host)),
+    entry('VS Code', copyable(`code --remote ssh-remote+${host} ${quote(is.WorkingDir || '/')}`)),
+    published.slice(0, 8).map(({ address, port }) => entry('Published port', copyable(address), h('p.soft', `leads to port ${port} of the container`))),
+    published.length > 8 && entry('More ports', copyable('ddocker port ' + c.Name))));
+}
+
+export function details(c) {
+  const { value: is, error } = recent('/details/' + c.ID, 30, c.State);
+  if (!is) return problem(error);
+  return c.State === 'running' && c.Owner === state.now.User ? h('div.pair.even', setup(c, is), connect(c, is)) : setup(c, is);
+}
