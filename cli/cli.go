@@ -122,7 +122,7 @@ func newRoot(a *app) *cobra.Command {
 	addGroup(root, containerTitle, newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
 	addGroup(root, "Job commands:", newSubmit(a), newJobs(a))
 	addGroup(root, imageTitle, newTag(a))
-	addGroup(root, "Cluster commands:", newQueue(a), newWhy(a), newKeep(a), newDoctor(a), newNodes(a), newNode(a), newLeave(a), newToken(a), newCA(a), newUser(a), newChown(a), newAudit(a), newUsage(a), newConfig(a), newRaft(a), newContext(a))
+	addGroup(root, "Cluster commands:", newQueue(a), newWhoami(a), newWhy(a), newKeep(a), newDoctor(a), newNodes(a), newNode(a), newLeave(a), newToken(a), newCA(a), newUser(a), newChown(a), newAudit(a), newUsage(a), newConfig(a), newRaft(a), newContext(a))
 	addGroup(root, "Cluster commands:", newWeb(a))
 	root.AddCommand(a.Extra...)
 	if a.ClientOnly {

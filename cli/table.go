@@ -39,6 +39,9 @@ func (l *listing) truncFlag(c *cobra.Command) {
 	c.Flags().BoolVar(&l.noTrunc, "no-trunc", false, "Don't truncate output")
 }
 
+// isPlain reports whether the user has asked for the usual output.
+func (l listing) isPlain() bool { return l.format == "" || l.format == "table" }
+
 // fitsTo returns the width to which the output on w is fitted, or 0 if it is not.
 func (l listing) fitsTo(w io.Writer) int {
 	if l.format != "" || l.quiet || l.noTrunc {

@@ -2,11 +2,16 @@ package protocol
 
 import "time"
 
+// FailureMemory is the Failure of a container, and the Why of a [Member], that was killed at its memory limit.
+const FailureMemory = "out of memory"
+
 // ContainerExtra is what the cluster adds to a container in a list, under "Ddocker".
 type ContainerExtra struct {
 	Node, Type, Owner string
 	Ports             []string
 	GPUs              []GrantedCard `json:",omitempty"`
+	// Size is Type in numbers. Older agents leave it out.
+	Size *Resources `json:",omitempty"`
 	// Waits is the container's position in line, if it waits for room. Until is when it ends, as its
 	// owner says. Why says why it could not start when its turn had come.
 	Waits int        `json:",omitempty"`

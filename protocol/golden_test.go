@@ -24,6 +24,9 @@ var update = flag.Bool("update", false, "write the files in testdata")
 
 // all has a value of each struct type of the package.
 var all = []any{
+	protocol.Account{},
+	protocol.Resources{},
+	protocol.UserLimits{},
 	protocol.AddedKey{},
 	protocol.Arrival{},
 	protocol.AuditEntry{},

@@ -27,6 +27,8 @@ type Waiting struct {
 	Name, ID, User string
 	Wants          string
 	Since          time.Time
+	// Size is Wants in numbers, for each member if there are Nodes. Older agents leave it out.
+	Size *Resources `json:",omitempty"`
 	// Room is when there should be room, if that is known.
 	Room *time.Time `json:",omitempty"`
 	Why  string

@@ -32,6 +32,8 @@ const (
 	PathChown      = "/ddocker/chown"           // [Things]
 	PathAudit      = "/ddocker/audit"           // an [AuditEntry] on each line
 
+	PathAccount = "/ddocker/account" // [Account]
+
 	PathNow    = "/ddocker/now"        // [Now]
 	PathChecks = "/ddocker/checks"     // [Checks]
 	PathUsage  = "/ddocker/usage"      // [Usage]

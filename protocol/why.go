@@ -6,6 +6,10 @@ import "time"
 type Explanation struct {
 	Name  string `json:",omitempty"`
 	Wants string
+	// Size is Wants in numbers. Host is where it runs or would run, if the Verdict is now. Older agents leave all three out.
+	Size    *Resources `json:",omitempty"`
+	Verdict Verdict    `json:",omitempty"`
+	Host    string     `json:",omitempty"`
 	// Says is one sentence about its state, Change the smallest change with which it would run now.
 	Says, Change string
 	Hosts        []HostReason
@@ -15,6 +19,16 @@ type Explanation struct {
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`
 }
+
+// Verdict says when a container can run.
+type Verdict string
+
+// The verdicts.
+const (
+	VerdictNow   Verdict = "now"   // it has its resources, or would get them at once
+	VerdictLater Verdict = "later" // when other containers or jobs have ended, or a host is back
+	VerdictNever Verdict = "never" // unless the request, the hosts or the settings change
+)
 
 // HostReason says why a host does not take a container now.
 type HostReason struct {

@@ -124,6 +124,22 @@ func TestTheDefaultRuntimeObeysWhatTheContainerSays(t *testing.T) {
 	})
 }
 
+func TestAGPUIsIdleOnlySinceItsHolderGotIt(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.PlugGPUs()
+		time.Sleep(20 * time.Minute)
+		w.RunAs("bob", "nb", apitest.BodyWithGPUs(1, "", ""))
+		time.Sleep(2 * time.Minute)
+		idle := map[bool]time.Duration{} // by whether the GPU is held
+		for _, r := range w.Hosts[1].Cards() {
+			idle[r.Container != nil] = time.Since(*r.Idle).Round(time.Minute)
+		}
+		if idle[true] != 2*time.Minute || idle[false] < 22*time.Minute {
+			t.Errorf("the held GPU is idle for %s, a free one for %s", idle[true], idle[false])
+		}
+	})
+}
+
 func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()

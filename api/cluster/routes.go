@@ -25,6 +25,7 @@ func (a *Cluster) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/plugins", May: fleet.Open, Verb: a.noPlugins},
 
 		{Method: wire.Get, Path: protocol.PathNow, May: fleet.Lists, Verb: a.showNow},
+		{Method: wire.Get, Path: protocol.PathAccount, May: fleet.Lists, Verb: a.showAccount},
 		{Method: wire.Get, Path: protocol.PathNodes, May: fleet.Open, Verb: a.listNodes},
 		{Method: wire.Get, Path: protocol.PathNode, May: fleet.Lists, Verb: a.inspectNode},
 		{Method: wire.Post, Path: protocol.PathNodeDrain, May: fleet.Admins, Verb: a.drainNode},

@@ -177,6 +177,7 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
+		Size: new(wish.CountGranted(p.Place())),
 	}
 	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
 		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]
@@ -197,7 +198,10 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 
 // outsider returns what the cluster adds to the row of a container that was made outside it.
 func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
-	return protocol.ContainerExtra{Type: wish.TypeWords(g, nil), Owner: h.given[id], Ports: wish.PortWords(g), GPUs: cards.GrantedCards(g.GPUs, h.index, h.busy)}
+	return protocol.ContainerExtra{
+		Type: wish.TypeWords(g, nil), Size: new(wish.CountGranted(g)), Owner: h.given[id], Ports: wish.PortWords(g),
+		GPUs: cards.GrantedCards(g.GPUs, h.index, h.busy),
+	}
 }
 
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not

@@ -49,6 +49,9 @@ func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
 	return has
 }
 
+// CountExemptGPUs returns how many GPUs count for an owner's hard limit.
+func (l *Ledger) CountExemptGPUs(owner string) int { return len(l.findExemptGPUs(owner, "").held) }
+
 // findHeldGPUs returns the GPUs of a placement. A migration holds two places and ends with one, so the larger counts.
 func (l *Ledger) findHeldGPUs(p *Placement) map[string]bool {
 	own, other := map[string]bool{}, map[string]bool{}

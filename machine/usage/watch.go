@@ -65,6 +65,7 @@ type watch struct {
 // holder is a container of the cluster that has its place on this host.
 type holder struct {
 	cards []string
+	since time.Time   // when it got its cards, or was last started
 	run   *engine.Run // nil if it does not run, or has not been inspected
 	cpu   cpuWatch
 	// touched is when a user last did something in it. Key is the last answer of [Engine.LastKey].
@@ -156,7 +157,9 @@ func (w *watch) follow(placed []*ledger.Placement) {
 	}
 }
 
-func newHolder(cards []string) *holder { return &holder{cards: cards, inspected: make(chan struct{})} }
+func newHolder(cards []string) *holder {
+	return &holder{cards: cards, since: time.Now(), inspected: make(chan struct{})}
+}
 
 // readRun reads the CPU time and the terminals of a running container. The caller must hold mu.
 func (w *watch) readRun(h *holder, now time.Time) {
@@ -256,7 +259,7 @@ func (w *watch) Notice(e engine.Event) {
 	switch h := w.holders[e.ID]; {
 	case h == nil:
 	case e.Action == "die":
-		w.holders[e.ID] = &holder{cards: h.cards, due: time.Now().Add(inspectEvery)}
+		w.holders[e.ID] = &holder{cards: h.cards, since: h.since, due: time.Now().Add(inspectEvery)}
 	default:
 		w.holders[e.ID] = newHolder(h.cards)
 		w.wakeInspector()
@@ -269,6 +272,7 @@ func (w *watch) NoticeGap() {
 	defer w.mu.Unlock()
 	for id, h := range w.holders {
 		w.holders[id] = newHolder(h.cards)
+		w.holders[id].since = h.since
 	}
 }
 
@@ -329,15 +333,26 @@ func (w *watch) refresh() (pending []chan struct{}) {
 	return pending
 }
 
-// GPUs returns the state of the cards, with the time since when each has been idle.
+// GPUs returns the state of the cards, with the time since when each has been idle. People read that time as the holder's,
+// so it does not begin before the holder got the card.
 func (w *watch) GPUs() gpu.State {
-	state := w.gpus()
+	placed, state := w.listPlaced(), w.gpus()
 	state.Cards = slices.Clone(state.Cards)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.follow(placed)
+	taken := map[string]time.Time{} // by UUID
+	for _, p := range placed {
+		for _, uuid := range p.Grant.GPUs {
+			if taken[uuid] = time.Now(); w.holders[p.Container] != nil {
+				taken[uuid] = w.holders[p.Container].since
+			}
+		}
+	}
 	for i := range state.Cards {
-		if c := &state.Cards[i]; w.cards.cards[c.UUID] != nil && !isInUse(c) {
-			c.Idle = w.cards.cards[c.UUID].idle
+		c := &state.Cards[i]
+		if past := w.cards.cards[c.UUID]; past != nil && !past.idle.IsZero() && !isInUse(c) {
+			c.Idle = later(past.idle, taken[c.UUID])
 		}
 	}
 	return state

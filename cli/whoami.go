@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/protocol"
+)
+
+// userSummary is the answer of whoami, as templates and --format json see it. What is null has no limit, or is unknown.
+type userSummary struct {
+	User, Role                          string
+	IsAdmin                             bool
+	ContainersRunning, ContainersQueued int
+	// CoresUsed and MemoryBytes are unknown to an older agent.
+	GPUsUsed    int
+	CoresUsed   *float64
+	MemoryBytes *int64
+	// Without HasLimits, no container is preempted.
+	HasLimits                          bool
+	GPUQuota, GPUHardLimit             *int
+	GPUQuotaUsed, GPUHardLimitUsed     int
+	IsOverQuota                        bool
+	TimeLimitSeconds, IdleLimitSeconds *int64
+}
+
+func newWhoami(a *app) *cobra.Command {
+	l := &listing{}
+	c := &cobra.Command{
+		Use:   "whoami [OPTIONS]",
+		Short: "Show your role, your quota and what you use",
+		Long: "Show your user name and role, what your containers hold, and your limits.\n\n" +
+			"You can use more GPUs than your quota while they are free. Containers over the quota\n" +
+			"are preempted when another user is queued for their GPUs. Spare containers do not count\n" +
+			"toward the quota. Cores and memory count only for containers that ask for them.\n\n" +
+			"Templates for --format can use the fields that --format json shows.",
+		Example:           "  ddocker whoami\n  ddocker whoami --format '{{.User}}'",
+		Args:              arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, err := a.connect()
+			if err != nil {
+				return err
+			}
+			me, err := cluster.whoami(c.Context())
+			if err != nil {
+				return err
+			}
+			if !l.isPlain() {
+				return write(a.Stdout, table{}, *l, []userSummary{me})
+			}
+			_, err = fmt.Fprint(a.Stdout, me.describe())
+			return err
+		},
+	}
+	c.Flags().StringVar(&l.format, "format", "", "Format output: 'json', or a Go template")
+	return c
+}
+
+// whoami returns who the caller is, with the caller's limits and what is in use.
+func (c *connection) whoami(ctx context.Context) (userSummary, error) {
+	var now protocol.Now
+	if err := c.get(ctx, protocol.PathNow, nil, &now); err != nil {
+		return userSummary{}, err
+	}
+	var account protocol.Account
+	me := userSummary{User: now.User, IsAdmin: now.Admin}
+	err := c.get(ctx, protocol.PathAccount, nil, &account)
+	if refusalKind(err) == protocol.KindNoRoute {
+		account, err = c.guessAccount(ctx, &now)
+	} else {
+		me.CoresUsed, me.MemoryBytes = new(cores(account.Held.MilliCPU)), &account.Held.Memory
+	}
+	me.Role, me.GPUsUsed = account.Role, account.Held.GPUs
+	for _, h := range now.Hosts {
+		for _, one := range h.Containers {
+			if one.Owner == me.User && one.State == "running" {
+				me.ContainersRunning++
+			}
+		}
+	}
+	for _, w := range now.Line {
+		if w.User == me.User {
+			me.ContainersQueued += max(1, w.Nodes)
+		}
+	}
+	if l := account.Limits; l != nil {
+		me.HasLimits, me.IsOverQuota = true, l.GPUs != nil && l.GPUsUsed > *l.GPUs
+		me.GPUQuota, me.GPUQuotaUsed, me.GPUHardLimit, me.GPUHardLimitUsed = l.GPUs, l.GPUsUsed, l.HardGPUs, l.HardGPUsUsed
+		if l.Time > 0 {
+			me.TimeLimitSeconds = new(int64(l.Time.Seconds()))
+		}
+		if l.Idle > 0 {
+			me.IdleLimitSeconds = new(int64(l.Idle.Seconds()))
+		}
+	}
+	return me, err
+}
+
+// guessAccount puts an account together, without cores and memory, from what an agent tells that lacks the route.
+func (c *connection) guessAccount(ctx context.Context, now *protocol.Now) (protocol.Account, error) {
+	var stored struct {
+		Limits map[string]protocol.UserLimits // a negative value means no limit
+	}
+	err := c.get(ctx, protocol.PathSettings, nil, &stored)
+	own, all := stored.Limits[now.User], stored.Limits["*"]
+	choose := func(own, all *int) *int {
+		if n := cmp.Or(own, all); n != nil && *n >= 0 {
+			return n
+		}
+		return nil
+	}
+	limits := protocol.UserLimits{GPUs: choose(own.GPUs, all.GPUs), HardGPUs: choose(own.HardGPUs, all.HardGPUs), Time: cmp.Or(own.Time, all.Time), Idle: cmp.Or(own.Idle, all.Idle)}
+	account := protocol.Account{User: now.User, Role: "user"}
+	for _, h := range now.Hosts {
+		for _, card := range h.Cards {
+			at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == card.Container })
+			if card.Owner != now.User || at < 0 {
+				continue
+			}
+			account.Held.GPUs++
+			s := cmp.Or(h.Containers[at].Standing, &protocol.Standing{})
+			if !slices.Contains(s.Reasons, protocol.ReasonSpare) {
+				limits.GPUsUsed++
+			}
+			if s.Exempt != "" {
+				limits.HardGPUsUsed++
+			}
+		}
+	}
+	if now.Admin {
+		account.Role = "admin"
+	}
+	if stored.Limits != nil {
+		account.Limits = &limits
+	}
+	return account, err
+}
+
+func (me *userSummary) describe() string {
+	var text strings.Builder
+	line := func(title, format string, values ...any) {
+		fmt.Fprintf(&text, "%-12s%s\n", title+":", oneLine(fmt.Sprintf(format, values...)))
+	}
+	line("User", "%s", me.User)
+	line("Role", "%s", me.Role)
+	line("Containers", "%d running, %d queued", me.ContainersRunning, me.ContainersQueued)
+	if me.CoresUsed == nil {
+		line("In use", "%s (this agent is too old to count cores and memory)", count(me.GPUsUsed, "GPU"))
+	} else {
+		noun := "cores"
+		if *me.CoresUsed == 1 {
+			noun = "core"
+		}
+		line("In use", "%s, %g %s, %s of memory", count(me.GPUsUsed, "GPU"), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
+	}
+	switch {
+	case !me.HasLimits:
+		line("GPU quota", "unlimited (this cluster has no limits, and preempts nothing)")
+	case me.GPUQuota == nil:
+		line("GPU quota", "unlimited")
+	case me.IsOverQuota:
+		line("GPU quota", "%d of %d used: over quota, so your newest can be preempted", me.GPUQuotaUsed, *me.GPUQuota)
+	case me.GPUQuotaUsed < me.GPUsUsed:
+		line("GPU quota", "%d of %d used (spare containers do not count)", me.GPUQuotaUsed, *me.GPUQuota)
+	default:
+		line("GPU quota", "%d of %d used", me.GPUQuotaUsed, *me.GPUQuota)
+	}
+	if me.GPUHardLimit != nil {
+		line("Hard limit", "%d of %s used by --rm and compose containers", me.GPUHardLimitUsed, count(*me.GPUHardLimit, "GPU"))
+	}
+	if s := me.TimeLimitSeconds; s != nil {
+		line("Time limit", "a container can be preempted after running for %s", briefDuration(time.Duration(*s)*time.Second))
+	}
+	if s := me.IdleLimitSeconds; s != nil {
+		line("Idle limit", "a container can be preempted after being idle for %s", briefDuration(time.Duration(*s)*time.Second))
+	}
+	return text.String()
+}
