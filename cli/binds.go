@@ -21,7 +21,7 @@ import (
 // means a directory of a laptop would get that without a word. Some paths can only be a laptop's. One that exists on
 // the client's machine may also be on a file system that the hosts share with it: the container's host decides that.
 
-const insteadOfBind = `Send a copy with "ddocker submit" or "ddocker create --code DIR", which puts it at ` + code.Dir +
+const insteadOfBind = `Send a copy with --code DIR, which puts it at ` + code.Dir +
 	`; copy files in and out with "ddocker cp"; or keep them in a volume: -v NAME:/data`
 
 var (
@@ -125,7 +125,7 @@ func adviseOnLocalPaths(refusal error, local []string) error {
 		case strings.Contains(text+" ", missing+source+" "):
 			return fmt.Errorf("cannot mount files that only this machine has: %w. %s", refusal, insteadOfBind)
 		case errdefs.IsPermissionDenied(refusal) && strings.Contains(text, source):
-			return fmt.Errorf("%w. Do you mean the files of this machine? Hosts cannot mount those. %s", refusal, insteadOfBind)
+			return fmt.Errorf("%w. Do you mean the files of this machine? The cluster's hosts cannot mount them. %s", refusal, insteadOfBind)
 		}
 	}
 	return refusal
@@ -137,7 +137,7 @@ func (a *app) warnOfNewPaths(flags *pflag.FlagSet) {
 	for _, bind := range flags.Lookup("volume").Value.(interface{ GetSlice() []string }).GetSlice() {
 		source, _, _ := strings.Cut(bind, ":")
 		if _, err := os.Stat(source); err != nil && strings.HasPrefix(source, ".") && a.mayShareFiles() {
-			a.warn(fmt.Sprintf(`%s is made on the container's host. Unless that shares this directory, its files do not appear here: fetch them with "ddocker cp"`, source))
+			a.warn(fmt.Sprintf(`%s will be created on the container's host. Unless that host shares this directory, the files will not appear here: fetch them with "ddocker cp"`, source))
 		}
 	}
 }

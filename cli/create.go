@@ -8,54 +8,45 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
+
+	"ddocker/protocol"
 )
 
 func newCreate(a *app) *cobra.Command {
 	o := &createOptions{}
 	c := &cobra.Command{
 		Use:   "create [OPTIONS] [IMAGE [COMMAND] [ARG...]]",
-		Short: "Create and start a container of a service type",
-		Long: "Create and start a container on a host that has enough free resources. If that host\n" +
-			"lacks the image, it is copied from another host or pulled from a registry.\n\n" +
-			"It takes the flags of docker's create, and asks for everything that no flag sets; Enter\n" +
-			"accepts the default. With --cpus, --memory or --gpus it does not ask for a service type.\n" +
-			"If the image is named and the input is no terminal, or with --detach, it takes the\n" +
-			"defaults and reads nothing.\n\n" +
-			"The container has a terminal and half of its memory as /dev/shm. It runs /bin/bash if\n" +
-			"neither COMMAND nor the image names a command.\n\n" +
-			"If no host has room, the command offers to stand in line; in a script, --wait does so.\n" +
-			"The container then starts by itself as soon as it is its turn: see \"ddocker queue\".",
+		Short: "Create and start a container to work in, guided by questions",
+		Long: "Create and start a container on a host with enough free resources. The container runs in the background with a " +
+			"terminal, so a shell stays alive in it. Enter the container with \"ddocker exec NAME\".\n\n" +
+			"The command asks for the size, number of ports, image and name, unless flags give them. In scripts, pass an image and " +
+			"--detach to skip the questions. They are also skipped when stdin is not a terminal and you pass an image plus a " +
+			"command, --type or resources. The defaults are type 0 and one port.",
 		Example: "  ddocker create\n" +
-			"  ddocker create --type 1 --ports 2 --name abc python3_cuda:latest\n" +
-			"  ddocker create --cpus 4 --memory 16g --gpus 1:'TITAN Xp' --ports 0 --name abc \\\n" +
-			"      -v /home/data:/data nvidia/cuda:10.2-base python train.py",
-		Args: func(c *cobra.Command, args []string) error {
-			if o.image == "" && len(args) > 0 {
-				o.image, args = args[0], args[1:]
-			}
-			o.command = args
-			return nil
-		},
+			"  ddocker create --type 1 --ports 2 --name abc IMAGE\n" +
+			"  ddocker create -d --cpus 4 --memory 16g --gpus 1 --code . IMAGE",
+		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeNames(1, imageNames),
-		RunE:              func(c *cobra.Command, _ []string) error { return refused(a.create(c.Context(), o)) },
+		RunE: func(c *cobra.Command, args []string) error {
+			o.takeArguments(args)
+			if err := a.checkNames(c, o); err != nil {
+				return refused(err)
+			}
+			return refused(a.create(c.Context(), o))
+		},
 	}
 	c.Flags().SetInterspersed(false)
 	a.addCreateFlags(c, o)
-	o.code.addFlags(c, "")
-	c.Flags().StringVar(&o.ports, "ports", "", portsUsage)
-	c.Flags().StringVar(&o.image, "image", "", "Image; all arguments are then the container's command")
-	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Ask no questions, and do not wait until a container in line runs")
-	c.RegisterFlagCompletionFunc("image", a.completeNames(0, imageNames))
+	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Ask no questions, and return at once if the container is queued")
 	return c
 }
-
-const portsUsage = "Number of host ports to publish, at most 1000"
 
 // variables returns at least one variable. The accounts and paths of macOS and Windows are left out: they mean nothing
 // on a host, which then takes those of the user's account there.
@@ -110,7 +101,36 @@ func (a *app) create(ctx context.Context, o *createOptions) error {
 	}
 	fmt.Fprintln(a.Stdout, o.name)
 	fmt.Fprintln(dialogue, "Successfully created!")
+	a.tellCreated(ctx, cluster, o.name)
 	return nil
+}
+
+// tellCreated says where a new container runs and how to get into it. It says nothing of one that is queued or has ended.
+func (a *app) tellCreated(ctx context.Context, cluster *connection, name string) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	found, err := cluster.creator.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	is := found.Container
+	if err != nil || is.State == nil || !is.State.Running || is.Config == nil {
+		return
+	}
+	var ports []string
+	if is.NetworkSettings != nil {
+		for inside, bindings := range is.NetworkSettings.Ports {
+			for _, b := range bindings {
+				ports = append(ports, b.HostPort+"->"+inside.String())
+			}
+		}
+	}
+	fmt.Fprintf(a.Stderr, "%s runs on host %s.\n", name, is.Config.Labels[protocol.LabelNode])
+	const shown = 4
+	if ports = slices.Compact(slices.Sorted(slices.Values(ports))); len(ports) > shown {
+		ports = append(ports[:shown], fmt.Sprintf("and %d more", len(ports)-shown))
+	}
+	if len(ports) > 0 {
+		fmt.Fprintf(a.Stderr, "Ports (host->container): %s\n", strings.Join(ports, ", "))
+	}
+	fmt.Fprintf(a.Stderr, "Open a shell in it with \"ddocker exec %s\".\n", name)
 }
 
 // launch creates and starts the container. If it fails or the user interrupts it, it removes the
@@ -156,7 +176,7 @@ func (a *app) launch(ctx context.Context, cluster *connection, o *createOptions,
 		}
 		err := cluster.awaitStart(ctx, created.ID)
 		if ctx.Err() != nil {
-			fmt.Fprintln(dialogue, o.name+" keeps waiting")
+			fmt.Fprintln(dialogue, o.name+" stays in the queue")
 			return ctx.Err()
 		}
 		return err

@@ -55,9 +55,6 @@ func (a *app) addDockerFlags(c *cobra.Command) *dockerFlags {
 	return d
 }
 
-// text returns the value of a flag.
-func (d *dockerFlags) text(name string) string { return d.create.Flag(name).Value.String() }
-
 // given reports whether a flag is on the command line.
 func (d *dockerFlags) given(name string) bool { return d.create.Flag(name).Changed }
 

@@ -117,7 +117,7 @@ func fullCluster(t *testing.T) *agent {
 func TestACreateInLineAdvisesStopAndStartsNothingTwice(t *testing.T) {
 	g := fullCluster(t)
 	g.runs(t, "", "create", "--wait", "--cpus", "1", "--name", "abc", "ubuntu", "sh").wants(t, 0, "abc\n",
-		"WARNING: mind the step\nabc waits, 1st in line. Ctrl-C leaves it waiting; \"ddocker stop abc\" leaves the line.\n")
+		"WARNING: mind the step\nabc is 1st in the queue. It stays queued after Ctrl-C; \"ddocker stop abc\" removes it from the queue.\n")
 	if !g.received("POST /containers/0123/start?ddocker.wait=&joined=1") {
 		t.Errorf("it did %q", g.changes())
 	}

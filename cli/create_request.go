@@ -2,7 +2,7 @@ package cli
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 
 	"github.com/moby/moby/client"
@@ -11,14 +11,16 @@ import (
 	"ddocker/protocol"
 )
 
-// createOptions say which container create, submit or why mean.
+// createOptions say which container run, create, submit or why mean.
 type createOptions struct {
-	clusterFlags
-	ports, image, name string
-	code               codeFlags
-	command            []string
-	defaultName        bool         // nobody has chosen the name
-	docker             *dockerFlags // nil for a form of the page
+	patience
+	serviceType, backup string
+	hosts, secrets      []string // arguments of --node and --secret
+	ports, image, name  string
+	code                codeFlags
+	command             []string
+	defaultName         bool         // nobody has chosen the name
+	docker              *dockerFlags // nil for run, and for a form of the page
 
 	// The fields below are set by readFlags.
 	request client.ContainerCreateOptions // what docker's flags say
@@ -29,19 +31,16 @@ type createOptions struct {
 // addCreateFlags adds docker's flags and this program's, which set o.
 func (a *app) addCreateFlags(c *cobra.Command, o *createOptions) {
 	o.docker = a.addDockerFlags(c)
-	a.addClusterFlags(c, &o.clusterFlags)
+	a.addClusterFlags(c, o)
 }
 
 // readFlags completes o from docker's flags. It does not ask the cluster.
 func (a *app) readFlags(ctx context.Context, o *createOptions) (err error) {
 	d := o.docker
-	if _, err := numberBelow(protocol.MaxPorts+1, 0)(o.ports); err != nil {
-		return fmt.Errorf("invalid --ports: %w", err)
-	}
-	if err := a.setSecrets(d.create.Flags(), o.secrets); err != nil {
+	if err := errors.Join(o.checkPorts(), a.setSecrets(d.create.Flags(), o.secrets)); err != nil {
 		return err
 	}
-	o.pull = pullTerms{policy: d.text("pull"), platform: d.text("platform"), quiet: d.text("quiet") == "true"}
+	o.pull = readPullTerms(d.create.Flags())
 	if o.pull.policy == pullAlways {
 		d.create.Flag("pull").Value.Set(pullNever) // docker's create does not get the image's name
 	}

@@ -35,11 +35,14 @@ const seedTranscript = `Service types.
 2 : 24 CPUS, 128 GB, 1 TITAN XP
 3 : 24 CPUS, 128 GB, 2 TITAN XP
 Select one of types (default: 0): 
+Ports let you reach servers in the container, such as Jupyter. The cluster
+picks free port numbers, and your servers must listen on those. 0 means none.
 Input the number of ports (default: 1): 
 Docker Images.
 0 : ubuntu:latest
 1 : python3_cuda:latest
 2 : nvidia/cuda:10.2-base
+Enter the number of an image.
 Select one of types (default: 0): 1
 Input Container name (default: jsikyoon_20200530-003533): abc
 Start to create

@@ -16,8 +16,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const gpusUsage = "GPUs, all on one host: 'all', N, N:MODEL or 'MODEL,MODEL', with optional conditions such as " +
-	"N,'mem>=20g', N,mig=3g.40gb or N,model=A100; or device=ID[;ID], where ID is a UUID or an index"
+const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID"
 
 // gpuRequest is one of docker's device requests. The conditions by which the cluster chooses the
 // cards are among its options.
@@ -136,7 +135,9 @@ func (r *gpuRequest) counted(bare []string, counted bool) ([]gpuRequest, error) 
 			}
 			one.options["model"] = model
 		}
-		if _, err := gpuCount(model); err == nil || named && model == "" || named && one.count < 0 {
+		_, err = gpuCount(model)
+		isCount := err == nil && (len(model) < 3 || model == "all") // "1:2" and "1,2", but not "1:3090"
+		if isCount || named && (model == "" || one.count < 0) {
 			return nil, fmt.Errorf(`'%s' is not a number and a model: write N:MODEL such as 1:"TITAN Xp"`, word)
 		}
 		all = append(all, one)
@@ -150,7 +151,7 @@ func gpuCount(text string) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, fmt.Errorf(`invalid count (%s): value must be either "all" or an integer, which a colon and a model may follow as in 1:"TITAN Xp"`, text)
+		return 0, fmt.Errorf(`invalid count (%s): value must be either "all" or an integer. To ask for a model, write N:MODEL such as 1:"TITAN Xp"`, text)
 	}
 	return max(n, -1), nil
 }

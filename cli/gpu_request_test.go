@@ -55,7 +55,7 @@ func TestGPUsAreAskedForInManyForms(t *testing.T) {
 func TestGPUsThatNobodyCanUnderstandAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                  "the value is empty",
-		"few":               "invalid count (few): value must be either \"all\" or an integer, which a colon and a model may follow",
+		"few":               "invalid count (few): value must be either \"all\" or an integer. To ask for a model",
 		"TITAN Xp":          "invalid count (TITAN Xp)",
 		"1:":                "'1:' is not a number and a model",
 		"1:2":               "'1:2' is not a number and a model",
@@ -86,7 +86,7 @@ func TestGPUsThatNobodyCanUnderstandAreRefused(t *testing.T) {
 }
 
 func TestCreateAndDockersRunAskForTheSameGPUs(t *testing.T) {
-	for _, text := range []string{"all", "2", "1:TITAN Xp", "TITAN Xp,A100", `1:say "x"`, "1,mem>=20g", "1,mig=3g.40gb", "device=0;GPU-1", `"device=0,1"`, `2,"options=a=b,c=d",driver=nvidia`, "1,capabilities=utility"} {
+	for _, text := range []string{"all", "2", "1:3090", "1:TITAN Xp", "TITAN Xp,A100", `1:say "x"`, "1,mem>=20g", "1,mig=3g.40gb", "device=0;GPU-1", `"device=0,1"`, `2,"options=a=b,c=d",driver=nvidia`, "1,capabilities=utility"} {
 		var asked [3]string
 		for i, command := range [][]string{{"create", "--ports", "0", "--name", "abc"}, {"run", "-d"}, {"container", "create"}} {
 			g := newAgent(t)
@@ -124,7 +124,7 @@ func TestRunRefusesWrongGPUsAndExplainsTheRightOnes(t *testing.T) {
 	}
 	g.runs(t, "", "run", "--gpus", "1,mem>=lots", "busybox").wants(t, 125, "", `Error: invalid argument "1,mem>=lots" for "--gpus" flag: invalid memory (lots): write a size`)
 	for _, command := range [][]string{{"run"}, {"create"}, {"container", "run"}} {
-		if r := g.runs(t, "", append(command, "--help")...); r.code != 0 || !strings.Contains(strings.Join(strings.Fields(r.stdout), " "), "N:MODEL or 'MODEL,MODEL'") {
+		if r := g.runs(t, "", append(command, "--help")...); r.code != 0 || !strings.Contains(strings.Join(strings.Fields(r.stdout), " "), "Also 2:A100") {
 			t.Errorf("%v --help: %s%s", command, r.stdout, r.stderr)
 		}
 	}

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -11,18 +13,26 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config"
 	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/pkg/jsonmessage"
+	"github.com/spf13/pflag"
 )
 
-// Values of --pull beside the default, with which an image is pulled if it is missing.
+// Values of --pull.
 const (
-	pullAlways = "always"
-	pullNever  = "never"
+	pullMissing = "missing"
+	pullAlways  = "always"
+	pullNever   = "never"
 )
 
 // pullTerms say when and how the image of a new container is pulled.
 type pullTerms struct {
 	policy, platform string
 	quiet            bool
+}
+
+func readPullTerms(flags *pflag.FlagSet) pullTerms {
+	text := func(name string) string { return flags.Lookup(name).Value.String() }
+	return pullTerms{policy: text("pull"), platform: text("platform"), quiet: text("quiet") == "true"}
 }
 
 // pullIfAlways pulls an image if the terms ask for that.
@@ -41,7 +51,10 @@ func (a *app) pullIfAlways(ctx context.Context, cluster *connection, text string
 // progress bars on standard error, and calls do again.
 func (a *app) withImage(ctx context.Context, cluster *connection, text string, terms pullTerms, do func() error) error {
 	err := do()
-	if !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "No such image") || terms.policy == pullNever {
+	if !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "No such image") {
+		return err
+	}
+	if terms.policy == pullNever && !isCodeImage(text) { // that comes from another host, never from a registry
 		return err
 	}
 	name, unnamed := names.ParseNormalizedNamed(text)
@@ -49,7 +62,12 @@ func (a *app) withImage(ctx context.Context, cluster *connection, text string, t
 		return err // an ID, or a name on one host only: no registry has it
 	}
 	name = names.TagNameOnly(name)
-	if !terms.quiet {
+	switch {
+	case terms.quiet:
+	case isCodeImage(text):
+		fmt.Fprintln(a.Stderr, "Copying the image to the host that will run it.")
+		terms.quiet = !isTerminal(a.Stderr)
+	default:
 		fmt.Fprintf(a.Stderr, "Unable to find image '%s' locally\n", names.FamiliarString(name))
 	}
 	if err := a.pull(ctx, cluster, name, terms); err != nil {
@@ -70,11 +88,34 @@ func (a *app) pull(ctx context.Context, cluster *connection, name names.Named, t
 			return err
 		}
 		defer messages.Close()
-		if terms.quiet {
+		switch {
+		case terms.quiet:
 			return showProgress(watch(messages), io.Discard)
+		case isCodeImage(name.String()):
+			return showProgress(&layerMessages{in: json.NewDecoder(watch(messages))}, a.Stderr)
 		}
 		return showProgress(watch(messages), a.Stderr)
 	})
+}
+
+// layerMessages passes on only the progress bars and the errors of a pull. The other messages name an image that the
+// user has never typed.
+type layerMessages struct {
+	in   *json.Decoder
+	kept bytes.Buffer
+}
+
+func (l *layerMessages) Read(p []byte) (int, error) {
+	for l.kept.Len() == 0 {
+		var m jsonmessage.JSONMessage
+		if err := l.in.Decode(&m); err != nil {
+			return 0, err
+		}
+		if m.Progress != nil || m.Error != nil {
+			json.NewEncoder(&l.kept).Encode(m) // cannot fail: it was just decoded
+		}
+	}
+	return l.kept.Read(p)
 }
 
 // registryAuth returns the header with the user's credentials for the image's registry. It is empty

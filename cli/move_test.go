@@ -179,10 +179,10 @@ func TestStartOffersAHostWithRoom(t *testing.T) {
 	g.refuses("POST /containers/nb/start", protocol.KindFull, full)
 	g.plansMoves()
 	g.showsMoves(nbArrived)
-	g.runs(t, "", "start", "nb").wants(t, 1, "", full+`. gpu3 has room: "ddocker start --move nb" moves it there (1.2GB). Add --wait to stand in line`)
+	g.runs(t, "", "start", "nb").wants(t, 1, "", full+`. gpu3 has enough free resources: "ddocker start --move nb" moves the container there (1.2GB). Add --wait to join the queue`)
 	g.runs(t, "", "start", "--move", "nb").wants(t, 0, "nb\n", "nb goes from gpu2 to gpu3", "nb runs on gpu3")
 	u := g.sitsDown(t, "start", "nb")
-	u.waitsFor("gpu3 has room: move it there (1.2GB)? (default: yes): ")
+	u.waitsFor("gpu3 has enough free resources. Move the container there (1.2GB)? (default: yes): ")
 	u.types("\n")
 	u.waitsFor("nb runs on gpu3")
 	u.leavesWith(0)
@@ -205,7 +205,7 @@ func TestStartOnADrainedHostAsksOnlyAPerson(t *testing.T) {
 	u.waitsFor("(default: yes): ")
 	u.types("no\n")
 	u.leavesWith(0)
-	g.runs(t, "", "start", "--wait", "--move", "nb").wants(t, 0, "nb\n", "nb waits for any host")
+	g.runs(t, "", "start", "--wait", "--move", "nb").wants(t, 0, "nb\n", "nb is queued for any host")
 	if got := g.changes()[1:]; !slices.Equal(got, []string{"POST " + nbMove, "POST /containers/nb/start", "POST " + nbMove + "?ddocker.wait=", "POST /containers/nb/start?ddocker.wait=&joined=1"}) {
 		t.Errorf("%q", got)
 	}

@@ -23,10 +23,11 @@ type patience struct {
 	time                string
 }
 
-// patienceFlags adds the flags that say how long a container needs, and whether it can be stopped.
+// patienceFlags adds the flags that say whether a container waits, how long it needs, and whether it can be stopped.
 func (p *patience) patienceFlags(c *cobra.Command) {
-	c.Flags().StringVar(&p.time, "time", "", "How long the container needs, such as 8h or 3d: it may get a place that is kept for others later, and with limits it can be asked to make way after that")
-	c.Flags().BoolVar(&p.spare, "spare", false, "With limits, the container does not count for your share, makes way when somebody waits, and then stands in line again")
+	c.Flags().BoolVar(&p.wait, "wait", false, "Join the queue if there are not enough free resources")
+	c.Flags().StringVar(&p.time, "time", "", "Time `LIMIT`, such as 8h or 3d. Short runs may start sooner; past the limit, the container can be preempted")
+	c.Flags().BoolVar(&p.spare, "spare", false, "Run outside your GPU quota, but be preempted and requeued when others need the resources")
 }
 
 // labels adds the labels for the flags.
@@ -45,7 +46,7 @@ func (p *patience) labels(to map[string]string) {
 // adviseWait is a refusal for lack of room, with the flag that makes the container stand in line.
 type adviseWait struct{ refusal error }
 
-func (e adviseWait) Error() string { return e.refusal.Error() + ". Add --wait to stand in line" }
+func (e adviseWait) Error() string { return e.refusal.Error() + ". Add --wait to join the queue" }
 func (e adviseWait) Unwrap() error { return e.refusal }
 
 // offerToWait asks whether to stand in line, if a person is there to answer. Otherwise it returns the
@@ -92,13 +93,13 @@ func (a *app) tellWaiting(ctx context.Context, cluster *connection, id, name str
 	if err != nil || position == 0 {
 		return false
 	}
-	words := fmt.Sprintf("%s waits, %s in line", name, ordinal(position))
+	words := fmt.Sprintf("%s is %s in the queue", name, ordinal(position))
 	if is := w.Prospect; is != nil && (len(is.Leaving) > 0 || is.Beyond) {
 		words += ": " + turns.DescribeProspect(is, time.Now())
 	} else if w.Room != nil && w.Room.After(time.Now()) {
-		words += ", until about " + turns.FormatClock(*w.Room, time.Now())
+		words += ", and should start at about " + turns.FormatClock(*w.Room, time.Now())
 	}
-	fmt.Fprintf(out, "%s. Ctrl-C leaves it waiting; \"ddocker stop %s\" leaves the line.\n", words, name)
+	fmt.Fprintf(out, "%s. It stays queued after Ctrl-C; \"ddocker stop %s\" removes it from the queue.\n", words, name)
 	return true
 }
 

@@ -48,7 +48,7 @@ func askType(ctx context.Context, cluster *connection, o *createOptions, p *prom
 		return err
 	}
 	if len(menu) == 0 {
-		return errors.New(`the cluster has no service types: set some with "ddocker config apply FILE", or give --cpus and --memory`)
+		return errors.New(`the cluster has no service types: give --cpus and --memory, or ask an admin to add types with "ddocker config apply FILE"`)
 	}
 	switch {
 	case o.serviceType == "":
@@ -77,6 +77,8 @@ func askPorts(ctx context.Context, _ *connection, o *createOptions, p *prompt) e
 		o.ports = "0"
 		return nil
 	}
+	fmt.Fprintln(p.out, "Ports let you reach servers in the container, such as Jupyter. The cluster\n"+
+		"picks free port numbers, and your servers must listen on those. 0 means none.")
 	q := question{"Input the number of ports (default: 1): ", "--ports"}
 	n, err := ask(ctx, p, q, numberBelow(protocol.MaxPorts+1, 1))
 	o.ports = strconv.Itoa(n)
@@ -95,6 +97,7 @@ func askImage(ctx context.Context, cluster *connection, o *createOptions, p *pro
 		return errors.New(`no host has an image: get one with "ddocker pull NAME"`)
 	}
 	printMenu(p.out, "Docker Images.", images)
+	fmt.Fprintln(p.out, "Enter the number of an image.")
 	q := question{"Select one of types (default: 0): ", "--image"}
 	chosen, err := ask(ctx, p, q, numberBelow(len(images), 0))
 	if err != nil {

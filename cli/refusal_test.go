@@ -41,7 +41,7 @@ func TestWaitingIsAdvisedOnlyWhereItHelps(t *testing.T) {
 		g.refuses("POST /containers/abc/start", c.kind, c.message)
 		want := "Error: " + c.message + "\n"
 		if c.advised {
-			want = "Error: " + c.message + ". Add --wait to stand in line\n"
+			want = "Error: " + c.message + ". Add --wait to join the queue\n"
 		}
 		for line, code := range map[string]int{"create --cpus 2 --ports 0 --name abc ubuntu sh": 125, "run ubuntu": 125, "start abc": 1, "start --time 2h abc": 1} {
 			g.runs(t, "", strings.Fields(line)...).wants(t, code, "", want)

@@ -1,13 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
-
-	"ddocker/protocol"
 )
 
 // extendRun adds this program's flags to docker's own run and create.
@@ -16,51 +16,53 @@ func (a *app) extendRun(c *cobra.Command) {
 	if c.Name() != "run" && c.Name() != "create" || flags.Lookup("env") == nil {
 		return
 	}
-	var own clusterFlags
-	a.addClusterFlags(c, &own)
-	run := c.RunE
+	if c.Name() == "run" {
+		c.Short = "Run a container on a host with free resources"
+		c.Long = "Run a container like \"docker run\", on a host of the cluster that has enough free cores, memory and GPUs. " +
+			"If the cluster is full, add --wait to join the queue. For batch jobs, use \"ddocker submit\"."
+		c.Example = "  ddocker run --rm -it --gpus 1 IMAGE bash\n" +
+			"  ddocker run --gpus 1 --wait --code . IMAGE python train.py\n" +
+			"  ddocker run -d --name nb --node gpu2 -v work:/work IMAGE"
+	}
+	o, run := &createOptions{}, c.RunE
+	a.addClusterFlags(c, o)
+	c.Args = o.needImage
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := a.setSecrets(flags, own.secrets); err != nil {
+		o.takeArguments(args)
+		if err := a.prepareRun(c, o); err != nil {
 			return refused(err)
 		}
-		for label, value := range own.allLabels() {
-			flags.Lookup("label").Value.Set(label + "=" + value) // fails only for a wrong name
-		}
-		a.warnOfNewPaths(flags)
-		detach, _ := flags.GetBool("detach") // create has none
-		a.leavesInLine = own.wait && detach
-		return run(c, args)
+		return run(c, append([]string{o.image}, o.command...))
 	}
 }
 
-// clusterFlags are the flags that all commands which make containers have beside docker's.
-type clusterFlags struct {
-	serviceType string
-	backup      string
-	secrets     []string // arguments of --secret
-	patience
-}
+// codeKey is the key in a context for the options of a run that sends a directory.
+type codeKey struct{}
 
-func (a *app) addClusterFlags(c *cobra.Command, o *clusterFlags) {
-	c.Flags().StringVar(&o.serviceType, "type", "", "Service type: its name, or its number in the menu")
-	c.Flags().StringArrayVar(&o.secrets, "secret", nil, secretUsage)
-	c.Flags().BoolVar(&o.wait, "wait", false, "If there is no room, stand in line until there is")
-	o.patienceFlags(c)
-	c.Flags().StringVar(&o.backup, "backup", "", backupUsage)
-	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
-}
-
-// allLabels returns the labels for the flags, except those of secrets.
-func (o *clusterFlags) allLabels() map[string]string {
-	labels := map[string]string{}
-	if o.serviceType != "" {
-		labels[protocol.LabelType] = o.serviceType
+// prepareRun turns the cluster's flags into docker's.
+func (a *app) prepareRun(c *cobra.Command, o *createOptions) error {
+	flags := c.Flags()
+	if err := errors.Join(o.checkPorts(), a.setSecrets(flags, o.secrets)); err != nil {
+		return err
 	}
-	if o.backup != "" {
-		labels[protocol.LabelBackup] = o.backup
+	if err := a.checkNames(c, o); err != nil {
+		return err
 	}
-	o.labels(labels)
-	return labels
+	for label, value := range o.allLabels() {
+		flags.Lookup("label").Value.Set(label + "=" + value) // fails only for a wrong name
+	}
+	a.warnOfNewPaths(flags)
+	detach, _ := flags.GetBool("detach") // create has none
+	a.leavesInLine = o.wait && detach
+	if !o.code.sends() {
+		return nil
+	}
+	// The directory is sent from within the create, when docker's code has accepted all flags. The pulls happen there, too.
+	if o.pull = readPullTerms(flags); o.pull.policy == pullAlways || o.pull.policy == pullMissing {
+		flags.Lookup("pull").Value.Set(pullNever)
+	}
+	c.SetContext(context.WithValue(c.Context(), codeKey{}, o))
+	return nil
 }
 
 // lineClient is the client of docker's commands. It tells them about the line.
@@ -70,8 +72,34 @@ type lineClient struct {
 	left bool // the container was left in line: the cluster starts it, and the command does not wait for that
 }
 
-// ContainerCreate names the flag --wait in a refusal for lack of room.
-func (c *lineClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
+// ContainerCreate sends the directory of --code, if there is one, and creates the container.
+func (c *lineClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (created client.ContainerCreateResult, err error) {
+	o, sendsCode := ctx.Value(codeKey{}).(*createOptions)
+	if !sendsCode {
+		return c.create(ctx, request)
+	}
+	o.request = request
+	cluster, err := c.a.connect()
+	if err = cmp.Or(err, c.a.refuseLaptopPaths(request.HostConfig)); err != nil {
+		return created, err
+	}
+	tree, err := o.scanCode(ctx, c.a.System)
+	if err == nil {
+		err = c.a.prepareImage(ctx, cluster, o, tree)
+	}
+	if err != nil {
+		return created, err
+	}
+	request.Config.Image = o.image
+	err = c.a.withImage(ctx, cluster, o.image, o.pull, func() (err error) {
+		created, err = c.create(ctx, request)
+		return err
+	})
+	return created, err
+}
+
+// create names the flag --wait in a refusal for lack of room.
+func (c *lineClient) create(ctx context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	var head answerHead
 	created, err := c.APIClient.ContainerCreate(head.record(ctx), request)
 	if isFull(head.withKind(err)) {

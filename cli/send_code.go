@@ -56,7 +56,7 @@ func (a *app) sendCode(ctx context.Context, cluster *connection, tree *code.Tree
 		image, err = a.uploadCode(ctx, cluster, query, layer)
 	}
 	if refusalKind(err) == protocol.KindNoRoute {
-		return "", errors.New("the agent is too old to take a directory: " + adviseUpgrade)
+		return "", errors.New("the agent is too old to receive a directory: " + adviseUpgrade)
 	}
 	if err != nil {
 		return "", err
@@ -74,7 +74,7 @@ func (a *app) checkCodeSize(ctx context.Context, tree *code.Tree) error {
 	for _, part := range tree.Largest(5) {
 		fmt.Fprintf(a.Stderr, "%10s  %q\n", formatCodeSize(part.Bytes), part.Path)
 	}
-	const advice = "name what jobs do not need in " + code.IgnoreFile + ", and mount data with -v"
+	const advice = "list the files that jobs do not need in " + code.IgnoreFile + ", and mount data with -v"
 	if tree.Bytes > maxCode {
 		return fmt.Errorf("nothing was sent, because the limit is %s: %s", formatCodeSize(maxCode), advice)
 	}

@@ -23,7 +23,10 @@ func newStart(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "start [OPTIONS] CONTAINER [CONTAINER...]",
 		Short: "Start one or more stopped containers",
+		Long: "Start stopped containers on the hosts that have their files. If the host is full, add --wait to join the queue, " +
+			"or --move to use another host.",
 		Example: "  ddocker start abc def\n" +
+			"  ddocker start --wait --move abc\n" +
 			"  ddocker start -ai abc",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, stoppedNames),
@@ -44,12 +47,11 @@ func newStart(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.attach, "attach", "a", false, "Attach STDOUT/STDERR")
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
-	c.Flags().BoolVar(&o.wait, "wait", false, "If there is no room, stand in line until there is")
-	c.Flags().BoolVar(&o.move, "move", false, "If its host is full or drained, move it with its files to one that has room. With --wait: to the first that gets room")
+	c.Flags().BoolVar(&o.move, "move", false, "If the container's host is full or drained, move the container and its files to another host. With --wait, take the first host that frees up")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
-	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: if the backup has two copies, delete the one that is not started")
+	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: if there are two backups, delete the backup that you do not start")
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	return c
 }

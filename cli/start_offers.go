@@ -57,12 +57,12 @@ func (s *starter) shouldLeave(ctx context.Context) bool {
 func (s *starter) awaitAnyHost(ctx context.Context) error {
 	plan, err := s.ask(ctx, protocol.MoveRequest{Wait: true, Start: !s.startsNext}, s.o.query())
 	if err != nil && ctx.Err() == nil {
-		s.a.warn(s.name + " waits only for its own host: " + describe(err))
+		s.a.warn(s.name + " is queued only for its current host: " + describe(err))
 	}
 	if err != nil || plan.Stays {
 		return s.startHere(true)
 	}
-	s.say(fmt.Sprintf("%s waits for any host, and takes %s of its own along.", s.name, moves.FormatSize(plan.Bytes)))
+	s.say(fmt.Sprintf("%s is queued for any host. If it moves, %s of its files will be copied.", s.name, moves.FormatSize(plan.Bytes)))
 	if s.startsNext {
 		return s.startHere(true)
 	}
@@ -94,7 +94,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	case err != nil:
 		return s.stay(ctx, refusal, false)
 	case !s.o.move && !isTerminal(s.a.Stdin):
-		err := fmt.Errorf(`%w. %s has room: "ddocker start --move %s" moves it there (%s)`, refusal, plan.To, s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+		err := fmt.Errorf(`%w. %s has enough free resources: "ddocker start --move %s" moves the container there (%s)`, refusal, plan.To, s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
 		if isFull(refusal) {
 			return adviseWait{err}
 		}
@@ -128,7 +128,7 @@ func (s *starter) askToMove(ctx context.Context, refusal error, plan *protocol.M
 	} else {
 		s.say(s.name + " is on " + plan.From + ", which is drained.")
 	}
-	text := fmt.Sprintf("%s has room: move it there (%s)? (default: yes): ", plan.To, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+	text := fmt.Sprintf("%s has enough free resources. Move the container there (%s)? (default: yes): ", plan.To, moves.FormatSize(plan.Bytes+plan.ImageBytes))
 	return ask(ctx, &prompt{in: bufio.NewReader(s.a.Stdin), out: s.out, typed: true}, question{text, "--move"}, yesOr(true))
 }
 
@@ -137,7 +137,7 @@ func (s *starter) stay(ctx context.Context, refusal error, told bool) error {
 	if refusal == nil {
 		refusal = s.startHere(s.o.wait)
 	} else if told && isFull(refusal) {
-		refusal = &apiError{kind: protocol.KindFull, message: s.name + " can stand in line for its own host."}
+		refusal = &apiError{kind: protocol.KindFull, message: s.name + " can join the queue for its current host."}
 	}
 	if !isFull(refusal) || s.o.wait {
 		return refusal

@@ -27,9 +27,10 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 type submitOptions struct {
 	createOptions
-	each, after            []string
-	retries, parallel      uint
-	noCode, dryRun, follow bool
+	each, after       []string
+	retries, parallel uint
+	dryRun, follow    bool
+	list              listing
 	nodesFlags
 	key string // with --mpi
 }
@@ -38,27 +39,21 @@ func newSubmit(a *app) *cobra.Command {
 	o := &submitOptions{}
 	c := &cobra.Command{
 		Use:   "submit [OPTIONS] IMAGE [COMMAND] [ARG...]",
-		Short: "Run a command on a copy of this directory",
-		Long: "Send the current directory as it is now, and run the command in it wherever there is room. The job " +
-			"stands in line if it must, and needs no client. Standard output gets its name; \"ddocker jobs\" shows how it fares.\n\n" +
-			"Files that git ignores or that .ddockerignore names are not sent, and neither are .git and .env.\n\n" +
-			"With --each, the job has a member NAME-1, NAME-2, ... for each combination of values, at most 500. A value " +
-			"takes the place of {its name} in the command and in variables, labels, mounts and the working directory. " +
-			"If the command was interrupted, repeat it: it adds the members that are missing.\n\n" +
-			"With --nodes, the members NAME-0, NAME-1, ... run at once, each on a host of its own and with the resources that the " +
-			"flags ask for. They share a network, and torchrun needs no flags. When one fails, the others are stopped.",
+		Short: "Run a batch job on a copy of this directory",
+		Long: "Copy the current directory into a container and run the command there, as soon as the resources are free. " +
+			"Files that .gitignore or .ddockerignore name are left out. The command prints the job's name and returns; " +
+			"follow the job with \"ddocker jobs\".\n\n" +
+			"--each makes a sweep: one member for each combination of values, which replace {name} in the command, " +
+			"variables and mounts. --nodes makes a multi-node job, in which torchrun needs no flags.",
 		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
 			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
-			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py\n" +
-			"  ddocker submit --after lr --name report IMAGE python report.py",
-		Args:              arguments(1, -1),
+			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py",
+		Args:              o.needImage,
 		ValidArgsFunction: a.completeNames(1, imageNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			if o.image = args[0]; len(args) > 1 {
-				o.command = args[1:]
-			}
-			if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
+			o.takeArguments(args)
+			if err := a.checkSubmit(c, o); err != nil {
 				return refused(err)
 			}
 			if err := a.submit(c.Context(), o); err != nil || !o.follow || o.dryRun {
@@ -69,30 +64,61 @@ func newSubmit(a *app) *cobra.Command {
 	}
 	f := c.Flags()
 	f.SetInterspersed(false)
+	o.code.dir = "."
 	a.addCreateFlags(c, &o.createOptions)
-	o.code.addFlags(c, ".")
-	f.BoolVar(&o.noCode, "no-code", false, "Send no directory")
-	f.StringArrayVar(&o.each, "each", nil, "Run once for each value, such as lr=1e-3,3e-4 or seed=1..5")
-	f.StringSliceVar(&o.after, "after", nil, "Start only when all members of these jobs are done")
-	f.UintVar(&o.retries, "retries", 0, "Start a member that fails again, so many times")
-	f.UintVar(&o.parallel, "parallel", 0, "Run at most so many members at once")
+	f.StringArrayVar(&o.each, "each", nil, "Run once for each of the values in `NAME=LIST`, such as lr=1e-3,3e-4 or seed=1..5")
+	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
+	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
+	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	o.nodesFlags.addFlags(f)
-	f.BoolVar(&o.dryRun, "dry-run", false, "List the members and the files, and send nothing")
-	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and end with the job's exit code")
-	f.BoolVarP(&o.detach, "detach", "d", false, "Changes nothing")
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only list the members and the files")
+	f.StringVar(&o.list.format, "format", "", "With --dry-run: print 'json', or use a Go template")
+	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and exit with the job's exit code")
+	f.BoolVarP(&o.detach, "detach", "d", false, "Has no effect: a job always runs in the background")
 	for _, name := range []string{"wait", "detach", "cidfile", "restart", "rm"} { // a job has the first two, and refuses the others
 		f.MarkHidden(name)
 	}
-	f.Lookup("name").Usage = "Name of the job (default: after the directory)"
+	f.Lookup("name").Usage = "Name of the job (default: based on the directory)"
 	c.RegisterFlagCompletionFunc("after", a.completeNames(0, jobNames))
 	return c
+}
+
+// dashedRange matches an argument of --each with a range as Slurm writes it.
+var dashedRange = regexp.MustCompile(`^([^=]+)=(\d{1,6})-(\d{1,6})$`)
+
+// checkSubmit refuses a command line that contradicts itself, and warns of one that is probably not meant as it reads.
+func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
+	if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
+		return err
+	}
+	if o.list.format != "" && !o.dryRun {
+		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
+	}
+	for _, argument := range o.each {
+		if m := dashedRange.FindStringSubmatch(argument); m != nil {
+			a.warn(fmt.Sprintf("--each %s is a single value. For a range, write %s=%s..%s", m[0], m[1], m[2], m[3]))
+		}
+	}
+	if len(o.command) > 0 && !c.Flags().Changed("entrypoint") {
+		word, _, _ := strings.Cut(o.command[0], "=")
+		if name, isFlag := strings.CutPrefix(word, "--"); isFlag && c.Flags().Lookup(name) != nil {
+			a.warn(word + " comes after the image, so it is passed to the container. Put ddocker's flags before the image")
+		}
+	}
+	if !o.dryRun {
+		return a.checkNames(c, &o.createOptions)
+	}
+	if err := o.checkImageNamed(c.Context(), c, nil); err != nil { // a dry run does not ask the cluster, which may have the image
+		a.warn(err.Error())
+	}
+	return nil
 }
 
 // check refuses what no job can have.
 func (o *submitOptions) check() error {
 	switch h := o.request.HostConfig; {
 	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && len(o.each) == 0 && o.nodes == 0:
-		return fmt.Errorf("invalid --name %q: write 2 to 128 of a-z, A-Z, 0-9 and _.-, the first a letter or digit", o.name)
+		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.name)
 	case slices.ContainsFunc(newJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.name)
 	case strings.Contains(o.image, "{"):
@@ -102,11 +128,11 @@ func (o *submitOptions) check() error {
 	case len(o.after) > protocol.MaxAfter:
 		return fmt.Errorf("--after takes at most %d jobs", protocol.MaxAfter)
 	case !h.RestartPolicy.IsNone():
-		return errors.New("a job takes no --restart: --retries N starts it again after a failure")
+		return errors.New("a job cannot have --restart: use --retries N to restart it after a failure")
 	case h.ContainerIDFile != "":
-		return errors.New("a job takes no --cidfile: its name is on standard output")
+		return errors.New("a job cannot have --cidfile: submit prints the job's name on standard output")
 	case h.AutoRemove:
-		return errors.New(`a job takes no --rm: its containers keep its result until "ddocker jobs rm"`)
+		return errors.New(`a job cannot have --rm, because its containers hold the results: remove them later with "ddocker jobs rm"`)
 	}
 	return nil
 }
@@ -120,9 +146,6 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
 	}
-	if o.noCode {
-		o.code.dir = ""
-	}
 	tree, err := o.scanCode(ctx, a.System)
 	if err != nil {
 		return err
@@ -130,7 +153,7 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	o.completeRequest()
 	_, unused := o.memberRequest(points[0])
 	for _, name := range unused {
-		a.warn(fmt.Sprintf("{%[1]s} is nowhere in the command or the flags: the values of %[1]s change nothing", name))
+		a.warn(fmt.Sprintf("{%[1]s} does not appear in the command or the flags, so the values of %[1]s have no effect", name))
 	}
 	if o.dryRun {
 		return a.writePlan(o, points, tree)
@@ -204,35 +227,6 @@ func (o *submitOptions) memberRequest(p jobs.Point) (request client.ContainerCre
 		labels[protocol.LabelJobIndex], labels[protocol.LabelJobValues] = strconv.Itoa(p.Index), p.String()
 	}
 	return request, unused
-}
-
-// writePlan lists the members and the files.
-func (a *app) writePlan(o *submitOptions, points []jobs.Point, tree *code.Tree) error {
-	type row struct{ Name, Values, Command string }
-	var rows []row
-	o.name = firstOf(o.name, "NAME")
-	for _, p := range points {
-		request, _ := o.memberRequest(p)
-		words := slices.Concat(request.Config.Entrypoint, request.Config.Cmd)
-		for i, word := range words {
-			if word == "" || strings.ContainsAny(word, " \t\n\"'") {
-				words[i] = strconv.Quote(word)
-			}
-		}
-		rows = append(rows, row{request.Name, dash(p.String()), dash(strings.Join(words, " "))})
-	}
-	t := table{columns: "{{.Name}}\t{{.Values}}\t{{.Command}}", titles: titles{"Name": "NAME", "Values": "VALUES", "Command": "COMMAND"}}
-	if err := write(a.Stdout, t, listing{}, rows); err != nil || tree == nil {
-		return err
-	}
-	fmt.Fprintf(a.Stdout, "\nIt would send %s, %s:\n", count(len(tree.Files), "file"), formatCodeSize(tree.Bytes))
-	for _, file := range tree.Files {
-		fmt.Fprintf(a.Stdout, "%10s  %s\n", formatCodeSize(file.Size), file.Path)
-	}
-	for _, warning := range tree.Warnings {
-		a.warn(warning)
-	}
-	return nil
 }
 
 // prepareJob sends the directory and names the job. It returns the points for which the job has no member yet. All that
@@ -326,7 +320,7 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 		}
 	}
 	if image == "" {
-		return nil, "", fmt.Errorf(`job %[1]s exists, and none of its members can be compared with this command now: see "ddocker jobs %[1]s", or choose another --name`, o.name)
+		return nil, "", fmt.Errorf(`job %[1]s exists, but its members cannot be inspected right now to compare them with this command: see "ddocker jobs %[1]s", or choose another --name`, o.name)
 	}
 	if hash != o.request.Config.Labels[protocol.LabelSubmit] {
 		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: choose another --name", o.name)
@@ -338,7 +332,7 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 // number of members that the job is to have.
 func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitOptions, points []jobs.Point, size int) error {
 	if len(points) == 0 {
-		fmt.Fprintf(a.Stderr, "Job %[1]s has been submitted before: nothing was added. \"ddocker jobs retry %[1]s\" runs what has failed again.\n", o.name)
+		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.name)
 		return nil
 	}
 	var mu sync.Mutex // guards the four below, and standard error
@@ -377,15 +371,15 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 	err := group.Wait()
 	switch before := size - len(points); {
 	case err != nil:
-		fmt.Fprintf(a.Stderr, "Job %[1]s has %[2]d of its %[3]d members. The same command with --name %[1]s adds the others; \"ddocker jobs stop %[1]s\" stops them.\n", o.name, before+made, size)
+		fmt.Fprintf(a.Stderr, "Job %[1]s has %[2]d of its %[3]d members. To add the others, repeat the command with --name %[1]s. To stop the job, run \"ddocker jobs stop %[1]s\".\n", o.name, before+made, size)
 	case o.nodes > 0:
 		a.tellGang(ctx, cluster, o.name)
 	case before > 0:
-		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Of the others, %d run and %d wait.\n", o.name, before, size, made-waiting, waiting)
+		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Added the others: %d running, %d queued.\n", o.name, before, size, made-waiting, waiting)
 	case size > 1:
-		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d run, %d wait.\n", o.name, size, made-waiting, waiting)
+		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d running, %d queued.\n", o.name, size, made-waiting, waiting)
 	case waiting > 0:
-		fmt.Fprintf(a.Stderr, "Job %[1]s waits: \"ddocker why %[2]s\" says for what.\n", o.name, protocol.MemberName(o.name, points[0].Index))
+		fmt.Fprintf(a.Stderr, "Job %[1]s is queued: \"ddocker why %[2]s\" says why.\n", o.name, protocol.MemberName(o.name, points[0].Index))
 	default:
 		fmt.Fprintf(a.Stderr, "Job %s runs.\n", o.name)
 	}

@@ -23,7 +23,7 @@ type nodesFlags struct {
 }
 
 func (o *nodesFlags) addFlags(f *pflag.FlagSet) {
-	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts at once, with the resources on each")
+	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts at once, with the requested resources on each")
 	f.BoolVar(&o.mpi, "mpi", false, "With --nodes: run the command on the first host, and the image's sshd on the others")
 	f.BoolVar(&o.rdma, "rdma", false, "With --nodes: use hosts with InfiniBand or RoCE, and their devices")
 }
@@ -36,12 +36,14 @@ func (o *submitOptions) checkNodes(given bool) error {
 	case !given:
 	case o.nodes < 1 || o.nodes > protocol.MaxNodes:
 		return fmt.Errorf("--nodes takes a number from 1 to %d", protocol.MaxNodes)
+	case len(o.hosts) > 0 && len(o.hosts) < int(o.nodes):
+		return fmt.Errorf("--nodes %d needs %[1]d hosts, but --node allows only %s: list more hosts with commas, or leave out --node", o.nodes, strings.Join(o.hosts, ", "))
 	case len(o.each) > 0:
-		return errors.New("--each does not go with --nodes: submit a job for each value")
+		return errors.New("--each cannot be combined with --nodes: submit a job for each value")
 	case o.parallel > 0:
-		return errors.New("--parallel does not go with --nodes: all members run at once")
+		return errors.New("--parallel cannot be combined with --nodes: all members run at once")
 	case o.docker.given("hostname"):
-		return errors.New("--hostname does not go with --nodes: the members find each other by their own names")
+		return errors.New("--hostname cannot be combined with --nodes: the members find each other by their own names")
 	}
 	return nil
 }
@@ -130,9 +132,9 @@ func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
 		fmt.Fprintf(a.Stderr, "Job %s starts on %s.\n", name, strings.Join(job.Hosts, ", "))
 	default:
 		if position, w, err := cluster.standing(ctx, name); err == nil && position > 0 {
-			fmt.Fprintf(a.Stderr, "Job %s waits, %s in line: %s.\n", name, ordinal(position), oneLine(turns.ExplainWait(&w, time.Now())))
+			fmt.Fprintf(a.Stderr, "Job %s is %s in the queue: %s.\n", name, ordinal(position), oneLine(turns.ExplainWait(&w, time.Now())))
 		} else {
-			fmt.Fprintf(a.Stderr, "Job %s has its %s.\n", name, count(job.Size(), "member"))
+			fmt.Fprintf(a.Stderr, "Job %s was submitted with %s.\n", name, count(job.Size(), "member"))
 		}
 	}
 }

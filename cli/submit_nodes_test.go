@@ -15,7 +15,7 @@ func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
 	g := newJobCluster(t)
 	for flags, words := range map[string]string{
 		"--nodes 0": "from 1 to 64", "--nodes 65": "from 1 to 64", "--mpi": "need --nodes", "--rdma": "need --nodes",
-		"--nodes 2 --each a=1,2": "--each does not go", "--nodes 2 --parallel 1": "--parallel does not go", "--nodes 2 --hostname x": "--hostname does not go",
+		"--nodes 2 --each a=1,2": "--each cannot be combined", "--nodes 2 --parallel 1": "--parallel cannot be combined", "--nodes 2 --hostname x": "--hostname cannot be combined",
 	} {
 		g.submits(t, flags+" img true").wants(t, 125, "", words)
 	}
@@ -34,7 +34,7 @@ func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
 	g.members("g-1")
 	g.submits(t, line).wants(t, 125, "", "Job g has 1 of its 2 members")
 	g.members("")
-	g.submits(t, line).wants(t, 0, "g\n", "Job g has its 2 members")
+	g.submits(t, line).wants(t, 0, "g\n", "Job g was submitted with 2 members")
 	first, second := g.members("")["g-0"], g.members("")["g-1"]
 	if findKey(first.Env) == "" || findKey(first.Env) != findKey(second.Env) || second.Labels[protocol.LabelSecrets] != jobs.VariableKey {
 		t.Errorf("the members have not the same secret key: %q", second.Labels)

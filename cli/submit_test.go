@@ -95,7 +95,7 @@ func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 	g := newJobCluster(t)
 	g.submits(t, "--name prep --no-code img true").wants(t, 0, "prep\n", "Job prep runs.\n")
 	g.submits(t, "--name lr --after prep --retries 2 --parallel 3 --gpus 1 --secret KEY -e LR={lr} -w src --each lr=a,b --each seed=1..250 img train {seed}").
-		wants(t, 0, "lr\n", "Sent 1 file, 3 B.\nJob lr has 500 members: 1 run, 499 wait.\n")
+		wants(t, 0, "lr\n", "Sent 1 file, 3 B.\nJob lr has 500 members: 1 running, 499 queued.\n")
 	all := g.members("")
 	got := all[protocol.MemberName("lr", 252)]
 	delete(got.Labels, protocol.LabelSubmit)
@@ -119,7 +119,7 @@ func TestASecondSubmitAddsOnlyWhatIsMissing(t *testing.T) {
 	const line = "--name lr --each n=1..30 img train {n}"
 	g := newJobCluster(t)
 	g.members("lr-5")
-	g.submits(t, line).wants(t, 125, "", "of its 30 members. The same command with --name lr adds the others", "Error: lr-5 is taken")
+	g.submits(t, line).wants(t, 125, "", "of its 30 members. To add the others, repeat the command with --name lr", "Error: lr-5 is taken")
 	g.members("")
 	for _, other := range []string{line + " more", strings.Replace(line, "30", "31", 1), "-e A=1 " + line} {
 		g.submits(t, other).wants(t, 125, "", "Error: job lr exists, with another command, other flags or other values")
@@ -139,7 +139,7 @@ func TestAJobWithoutANameIsNewUnlessItWasInterrupted(t *testing.T) {
 	g := newJobCluster(t)
 	name := strings.TrimSpace(g.submits(t, line).stdout)
 	g.members(name + ".2-2")
-	g.submits(t, line).wants(t, 125, "", "--name "+name+".2 adds")
+	g.submits(t, line).wants(t, 125, "", "--name "+name+".2. To stop")
 	g.members("")
 	g.submits(t, line).wants(t, 0, name+".2\n", "had")
 	os.WriteFile("train.py", []byte("two"), 0o666)
@@ -179,7 +179,7 @@ func TestSubmitRefusesBeforeItSendsAnything(t *testing.T) {
 	g := newJobCluster(t)
 	for flags, want := range map[string]string{
 		"--each n=0..500": "at most 500 members", "--after none": `there is no job "none"`, "--name a/b": "invalid --name", "--name retry": "is a command",
-		"--retries 101": "at most 100", "--retries -1": "invalid argument", "--rm": "no --rm", "--restart always": "--retries N", "--cidfile id": "no --cidfile",
+		"--retries 101": "at most 100", "--retries -1": "invalid argument", "--rm": "cannot have --rm", "--restart always": "--retries N", "--cidfile id": "cannot have --cidfile",
 		"--code nowhere": "find the directory",
 	} {
 		g.submits(t, flags+" img true").wants(t, 125, "", want)
@@ -190,7 +190,7 @@ lr-2   lr=2 seed=7   train --lr=2
 
 It would send 1 file, 3 B:
        3 B  train.py
-`, "WARNING: {seed} is nowhere")
+`, "WARNING: {seed} does not appear")
 	g.agent.mu.Lock()
 	defer g.agent.mu.Unlock()
 	if !slices.Equal(g.asked, []string{"GET /ddocker/jobs"}) {

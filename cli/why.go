@@ -46,10 +46,9 @@ func newWhy(a *app) *cobra.Command {
 	}
 	a.addCreateFlags(c, o)
 	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Changes no answer")
-	shown := []string{"cpus", "env", "gpus", "label", "memory", "network", "publish", "spare", "time", "type", "volume"}
+	shown := []string{"cpus", "env", "gpus", "image", "label", "memory", "network", "node", "ports", "publish", "spare", "time", "type", "volume"}
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(shown, f.Name) })
-	c.Flags().StringVar(&o.ports, "ports", "", portsUsage)
-	c.Flags().StringVar(&o.image, "image", "", "Image, to rule out the hosts whose GPUs or driver cannot run it")
+	c.Flag("image").Usage = "Rule out the hosts whose GPUs or driver cannot run this `IMAGE`"
 	list.formatFlag(c)
 	return c
 }
@@ -59,7 +58,7 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 	if err := a.readFlags(ctx, o); err != nil {
 		return err
 	}
-	asks := o.serviceType != "" || o.sized
+	asks := o.serviceType != "" || o.sized || len(o.hosts) > 0
 	if len(names) == 0 {
 		o.docker.create.Flags().VisitAll(func(f *pflag.Flag) { asks = asks || f.Changed })
 	}
@@ -85,6 +84,9 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 
 func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions, x *protocol.Explanation) error {
 	cluster.variables = a.variables().Encode()
+	if err := o.checkHosts(ctx, cluster); err != nil {
+		return err
+	}
 	if o.serviceType != "" {
 		if err := askType(ctx, cluster, o, &prompt{out: a.Stderr}); err != nil {
 			return err

@@ -70,7 +70,7 @@ func (t *Tree) Pack(ctx context.Context) (*Layer, error) {
 }
 
 func explainTemporary(err error) error {
-	return fmt.Errorf("keep a copy of the files to send: %w: set TMPDIR, or TMP on Windows, to a directory with room", err)
+	return fmt.Errorf("keep a copy of the files to send: %w: set TMPDIR, or TMP on Windows, to a directory with free space", err)
 }
 
 // packer is a Layer under construction.

@@ -50,7 +50,7 @@ func Scan(ctx context.Context, dir string, system platform.System) (*Tree, error
 	}
 	slices.Sort(s.dirs)
 	slices.SortFunc(s.Files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
-	s.Warnings = appendWarning(s.Warnings, `not sent, because others may read images: %s: pass variables with --env-file, or write "!NAME" into `+IgnoreFile, s.secrets)
+	s.Warnings = appendWarning(s.Warnings, `not sent, because other users may be able to read the image: %s: pass variables with --env-file, or write "!NAME" into `+IgnoreFile, s.secrets)
 	s.Warnings = appendWarning(s.Warnings, "not sent, because an image cannot have sockets, pipes, devices or names that begin with .wh.: %s", s.special)
 	s.checkLinks()
 	if len(s.Files) == 0 {
@@ -250,6 +250,6 @@ func (s *scanner) checkLinks() {
 			s.Files[i].Link, _ = filepath.Rel(filepath.Dir(link), end) // both are absolute
 		}
 	}
-	s.Warnings = appendWarning(s.Warnings, "links that lead out of the directory work only if the container has their targets, as with -v: %s", outside)
+	s.Warnings = appendWarning(s.Warnings, "these links point outside the directory, and work only if you mount their targets with -v: %s", outside)
 	s.Warnings = appendWarning(s.Warnings, "links whose targets are missing or not sent will not work: %s", dangling)
 }

@@ -223,7 +223,7 @@ func TestLinksThatWillNotWorkAreNamed(t *testing.T) {
 	p := newProject(t, "in/a", "in/.gitignore=ignored", "in/ignored", "far", "in/loop->loop", "in/d/near->../a", "in/d/top->..", "in/out->../far", "in/mount->/no/such", "in/lost->b", "in/hidden->ignored", "in/round->../in/a")
 	p.write("in/d/absolute->"+p.path("in/a"), "alias->in")
 	tree := p.scan("alias")
-	wantWarnings(t, tree.Warnings, `as with -v: "mount", "out"`, `will not work: "hidden", "loop", "lost"`)
+	wantWarnings(t, tree.Warnings, `targets with -v: "mount", "out"`, `will not work: "hidden", "loop", "lost"`)
 	var links []string
 	for _, f := range tree.Files {
 		if f.Link != "" {

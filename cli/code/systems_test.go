@@ -19,7 +19,7 @@ func TestWindowsTakesModesAndLinksFromGitAndFromContents(t *testing.T) {
 	p.write("near=src/a", "far=/data", "edited=a\nb", "new=#!/bin/sh", "program=\x7fELF")
 	p.system = platform.Windows
 	tree := p.scan(".")
-	wantWarnings(t, tree.Warnings, `as with -v: "far"`)
+	wantWarnings(t, tree.Warnings, `targets with -v: "far"`)
 	_, got, _ := p.unpack(tree)
 	want := []string{
 		"workspace/edited 666 a\nb", "workspace/far 777 /data", "workspace/near 777 src/a", "workspace/new 777 #!/bin/sh",

@@ -42,7 +42,7 @@ func Expand(arguments []string) ([]Point, error) {
 			return nil, fmt.Errorf("invalid --each %q: write a name and its values, such as lr=1e-3,3e-4 or seed=1..5", argument)
 		}
 		if slices.Contains(points[0].Names, name) {
-			return nil, fmt.Errorf("--each %s is given twice: list all its values in one", name)
+			return nil, fmt.Errorf("--each %s is given twice: list all its values in one --each", name)
 		}
 		values, err := parseValues(list)
 		if err == nil && len(values)*len(points) > protocol.MaxMembers {
@@ -85,7 +85,7 @@ func parseValues(list string) (values []string, err error) {
 		case ends != nil:
 			values = appendRange(values, ends[1], ends[2], ends[3])
 		case anyRange.MatchString(item):
-			return nil, fmt.Errorf("%s is no range of whole numbers such as 1..5 or 0..100..10: list the values with commas", item)
+			return nil, fmt.Errorf("%s is not a range of whole numbers such as 1..5 or 0..100..10: list the values with commas", item)
 		default:
 			values = append(values, item)
 		}

@@ -41,7 +41,7 @@ func TestWrongSweepsAreRefused(t *testing.T) {
 		"lr": "write a name and its values", "lr=": "write a name", "=1": "write a name", "a b=1": "write a name",
 		"a=1;a=2": "twice", "a=1,,2": "empty", "a=1,": "empty", "a=1\n2": "line break",
 		"a=[2,4],[4,8]": "double quotes", "a=f(1, 2)": "double quotes",
-		"a=0.1..0.5": "no range", "a=1..": "no range", "a=1..5..0": "no range", "a=1..99999999999999999999": "no range",
+		"a=0.1..0.5": "not a range", "a=1..": "not a range", "a=1..5..0": "not a range", "a=1..99999999999999999999": "not a range",
 		"a=0..500": "at most 500", "a=1..999999999999": "at most 500", "a=1..100;b=1..6": "at most 500",
 		"a=" + strings.Repeat("x", protocol.MaxValues): "more than 1024 bytes",
 	} {

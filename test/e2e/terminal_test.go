@@ -142,7 +142,7 @@ func createAsksWhatTheSeedAsked(t *testing.T, l *lab.Lab) {
 		transcript.WriteString(term.expect(step.question))
 		term.types(step.answer)
 	}
-	transcript.WriteString(term.expect(`Successfully created!\n`))
+	transcript.WriteString(term.expect(`ddocker exec abc"\.\n`))
 	if code := term.code(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
@@ -151,15 +151,20 @@ func createAsksWhatTheSeedAsked(t *testing.T, l *lab.Lab) {
 1 : 2 CPUS, 1 GB
 2 : 1 CPU, 1 GB, 1 TITAN XP
 Select one of types \(default: 0\): 
+Ports let you reach [^:]*
 Input the number of ports \(default: 1\): 
 Docker Images\.
 0 : busybox:latest
+Enter the number of an image\.
 Select one of types \(default: 0\): 7
 .*Select one of types \(default: 0\): 0
 Input Container name \(default: alice_\d{8}-\d{6}\): abc
 Start to create
 abc
 Successfully created!
+abc runs on host h\d\.
+Ports \(host->container\): 25000->25000/tcp
+Open a shell in it with "ddocker exec abc"\.
 $`)
 	if got := transcript.String(); !want.MatchString(got) {
 		t.Errorf("the transcript is\n%s", got)

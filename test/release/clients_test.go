@@ -52,5 +52,5 @@ func checkBinds(t *testing.T, h *lab.Host) {
 	laptop.Want(t, "mkdir shared; echo seen >shared/file; ddocker run --rm -v ./shared:/data:ro busybox cat /data/file", "seen")
 	laptop.Want(t, `mkdir own; unshare -m sh -ec 'mount -t tmpfs own own; cd own; mkdir data; ! ddocker run -v ./data:/data busybox true'; rmdir own`,
 		"cannot mount files that only this machine has: .*/own/data .*--code")
-	laptop.Want(t, "ddocker why -v ./out:/out", "WARNING: ./out is made on the container's host")
+	laptop.Want(t, "ddocker why -v ./out:/out", "WARNING: ./out will be created on the container's host")
 }

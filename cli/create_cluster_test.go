@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"ddocker/protocol"
+)
+
+// starts are the commands that make a container, each with the flags that keep it from asking or attaching.
+var starts = []string{"run -d --name abc", "create -d --cpus 1 --name abc", "submit --name abc"}
+
+// newStartCluster has three hosts, and only the images "own.py" and "bash".
+func newStartCluster(t *testing.T) *jobCluster {
+	g := newJobCluster(t)
+	g.answers("GET "+protocol.PathNodes, http.StatusOK, `[{"Name":"h1"},{"Name":"h2"},{"Name":"h3.lab"}]`)
+	g.answers("GET /images/{name...}", http.StatusNotFound, `{"message":"No such image"}`)
+	g.answers("GET /images/own.py/json", http.StatusOK, `{"Config":{}}`)
+	g.answers("GET /images/bash/json", http.StatusOK, `{"Config":{}}`)
+	g.answers("POST /containers/0123/start", http.StatusNoContent, "")
+	g.answers("POST /containers/0123/wait", http.StatusOK, `{}`)
+	return g
+}
+
+func (g *agent) types(t *testing.T, line string) result {
+	return g.runs(t, "", strings.Fields(line)...)
+}
+
+func TestRunCreateAndSubmitTakeTheSameFlags(t *testing.T) {
+	for _, start := range starts {
+		g := newStartCluster(t)
+		r := g.types(t, start+" --node h1,h3.lab --ports 2 --time 2h --spare --backup 24h --code . --yes -w src --image img train")
+		got := g.members("")["abc"]
+		if r.code != 0 || !isCodeImage(got.Image) || got.WorkingDir != "/workspace/src" || !reflect.DeepEqual(got.Cmd, []string{"train"}) {
+			t.Fatalf("%s: %+v made %+v", start, r, got.Config)
+		}
+		for label, want := range map[string]string{
+			protocol.LabelNode: `/^(h1|h3\.lab)$/`, protocol.LabelPorts: "2", protocol.LabelTime: "2h", protocol.LabelBackup: "24h",
+		} {
+			if got.Labels[label] != want {
+				t.Errorf("%s: label %s is %q, want %q", start, label, got.Labels[label], want)
+			}
+		}
+	}
+}
+
+func TestRunSendsNothingUnasked(t *testing.T) {
+	for _, flags := range []string{"", "--code . --no-code"} {
+		g := newStartCluster(t)
+		g.types(t, "run -d --name abc --node h2 "+flags+" img").wants(t, 0, "0123\n")
+		if got := g.members("")["abc"]; got.Image != "img" || !reflect.DeepEqual(got.Labels, map[string]string{protocol.LabelNode: "h2"}) {
+			t.Errorf("%s: made %+v", flags, got.Config)
+		}
+	}
+}
+
+func TestWrongGuessesAreRefusedBeforeAnythingIsSent(t *testing.T) {
+	for _, start := range starts {
+		g := newStartCluster(t)
+		g.answers("POST "+protocol.PathWhyNew, http.StatusBadRequest, `{"message":"\"2:00\" is not a time"}`)
+		os.Mkdir("src", 0o777)
+		os.WriteFile("src/fit.py", nil, 0o666)
+		for words, want := range map[string]string{
+			"./run.sh":            `"./run.sh" looks like a command, not an image`,
+			"train.py":            "[OPTIONS] IMAGE train.py\n",
+			"src/fit.py":          "IMAGE src/fit.py\n",
+			"python train.py -v":  "IMAGE python train.py ...\n",
+			"python src/fit.py":   "write python:latest",
+			"python -m train":     "write python:latest",
+			"bash run.sh":         "write bash:latest",
+			"torchrun train.py":   "IMAGE torchrun train.py\n",
+			"--node h9 img":       `no host "h9": its hosts are h1, h2, h3.lab`,
+			"--time 2:00 img cmd": `"2:00" is not a time`,
+		} {
+			g.types(t, start+" --code . "+words).wants(t, 125, "", want)
+		}
+		if asked := strings.Join(g.asked, "\n"); strings.Contains(asked, protocol.PathCode) || strings.Contains(asked, "/create") {
+			t.Errorf("%s asked:\n%s", start, asked)
+		}
+	}
+	newStartCluster(t).types(t, "submit --nodes 2 --node h1 img").wants(t, 125, "", "--nodes 2 needs 2 hosts, but --node allows only h1")
+}
+
+func TestImagesThatAreNamedLikeCommandsAreAccepted(t *testing.T) {
+	for _, words := range []string{"own.py", "python", "python python train.py", "python:latest train.py", "bash -c true", "neilpang/acme.sh", "--entrypoint python python train.py"} {
+		newStartCluster(t).types(t, "run -d --name abc "+words).wants(t, 0, "0123\n")
+	}
+}
+
+func TestHostInThePlaceOfNodeIsPointedOut(t *testing.T) {
+	for line, warns := range map[string]bool{"run --host h2 ./x": true, "submit -H h2 ./x": true, "--host h2 run ./x": false, "-H h2 run ./x --host h2": false} {
+		// The image is refused before anything is dialed.
+		if r := newAgent(t).types(t, line); strings.Contains(r.stderr, "use --node h2") != warns {
+			t.Errorf("%s: %s", line, r.stderr)
+		}
+	}
+}
+
+func TestSubmitWarnsOfWordsThatMeanSomethingElse(t *testing.T) {
+	newJobCluster(t).submits(t, "--dry-run --format {{.Image}} --each seed=1-3 train.py --gpus {seed}").
+		wants(t, 0, "train.py\n", "write seed=1..3", "--gpus comes after the image", "looks like a command")
+}
+
+func TestADryRunGivesItsPlanAsData(t *testing.T) {
+	g := newJobCluster(t)
+	r := g.submits(t, "--dry-run --format json --name lr --each lr=1,2 img train {lr}")
+	var plan jobPlan
+	if err := json.Unmarshal([]byte(r.stdout), &plan); err != nil {
+		t.Fatal(err, r)
+	}
+	want := plannedMember{"lr-2", map[string]string{"lr": "2"}, []string{"train", "2"}}
+	if len(plan.Members) != 2 || !reflect.DeepEqual(plan.Members[1], want) || !reflect.DeepEqual(plan.Files, []plannedFile{{"train.py", 3}}) {
+		t.Errorf("the plan is %s", r.stdout)
+	}
+	g.submits(t, "--format json img").wants(t, 125, "", "--format needs --dry-run")
+}
+
+func TestCreateEndsWithHostPortsAndNextCommand(t *testing.T) {
+	g := seedCluster(t)
+	g.answers("GET /containers/abc/json", http.StatusOK, `{"State":{"Running":true},"Config":{"Labels":{"ddocker.node":"h2"}},
+		"NetworkSettings":{"Ports":{"25000/tcp":[{"HostIp":"0.0.0.0","HostPort":"25000"},{"HostIp":"::","HostPort":"25000"}]}}}`)
+	g.types(t, "create -d --name abc ubuntu").wants(t, 0, "abc\n",
+		"Successfully created!\nabc runs on host h2.\nPorts (host->container): 25000->25000/tcp\nOpen a shell in it with \"ddocker exec abc\".\n")
+}
+
+func TestTheCopyOfASentDirectoryIsNotShownAsAPull(t *testing.T) {
+	const pull = `{"status":"Pulling from x","id":"1"} {"status":"Downloading","id":"ab","progressDetail":{"current":1}} {"status":"Status: Downloaded"}`
+	for _, start := range starts {
+		g := newAgent(t)
+		g.answers("GET "+protocol.PathJobs, http.StatusOK, `[]`)
+		g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"`+protocol.CodePrefix+`x:1"}`)
+		g.answers("POST /containers/create", http.StatusNotFound, `{"message":"No such image"}`)
+		g.answers("POST /images/create", http.StatusOK, pull)
+		r := g.types(t, start+" --pull never --code "+writeCode(t, map[string]int64{"a": 1})+" img cmd")
+		r.wants(t, 125, "", "B.\nCopying the image to the host that will run it.\nError: ")
+	}
+	kept, err := io.ReadAll(&layerMessages{in: json.NewDecoder(strings.NewReader(pull))})
+	if err != nil || strings.Count(string(kept), "\n") != 1 || !strings.Contains(string(kept), "Downloading") {
+		t.Errorf("a terminal gets %s, %v", kept, err)
+	}
+}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+)
+
+var (
+	// noImage matches what cannot name an image: a path, or a whole command in quotes.
+	noImage = regexp.MustCompile(`^(\.|/|~|[A-Za-z]:\\)|\s`)
+	// script matches the name of a file that users run.
+	script = regexp.MustCompile(`(?i)^[^:@]+\.(py|sh|bash|r|jl|ipynb|sbatch|slurm)$`)
+	// programs begin a command, and Docker Hub has no images of these names.
+	programs = []string{
+		"python3", "ipython", "pytest", "pip", "uv", "conda", "jupyter", "torchrun", "accelerate", "deepspeed", "mpirun", "srun", "Rscript",
+		"sh", "make", "nvidia-smi", "echo", "sleep", "ls", "env", "hostname",
+	}
+	// hostName matches a value of --host that could also be one of --node.
+	hostName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_.-]*$`)
+)
+
+// looksLikeCommand reports whether the word in the place of the image is more likely the start of the command.
+func (o *createOptions) looksLikeCommand() bool {
+	if script.MatchString(o.image) {
+		_, err := os.Stat(o.image)
+		return err == nil || !strings.Contains(o.image, "/") // registries have names such as neilpang/acme.sh
+	}
+	return slices.Contains(programs, o.image)
+}
+
+// lacksInterpreter reports whether the image is named like an interpreter, and the command is only its arguments.
+// Docker Hub has the images python and bash, but they cannot run such a command.
+func (o *createOptions) lacksInterpreter() bool {
+	if o.image != "python" && o.image != "bash" || len(o.command) == 0 {
+		return false
+	}
+	first := o.command[0]
+	if !script.MatchString(first) {
+		return o.image == "python" && strings.HasPrefix(first, "-")
+	}
+	file, err := os.Stat(first)
+	return path.Base(first) == first || err == nil && file.Mode()&0o111 == 0
+}
+
+// checkImageNamed refuses a command line in which the image was forgotten. An image that the cluster has is accepted
+// under any name, if it can run the command. Without a cluster, only the words count.
+func (o *createOptions) checkImageNamed(ctx context.Context, c *cobra.Command, cluster *connection) error {
+	words := strings.Join(append([]string{o.image}, o.command[:min(len(o.command), 1)]...), " ")
+	if len(o.command) > 1 {
+		words += " ..."
+	}
+	forgotten := fmt.Errorf("%q looks like a command, not an image. Name the image before the command: %s [OPTIONS] IMAGE %s\n"+
+		`"ddocker images" lists the cluster's images`, o.image, c.CommandPath(), words)
+	if noImage.MatchString(o.image) {
+		return forgotten
+	}
+	needsEntrypoint := o.lacksInterpreter() && !c.Flags().Changed("entrypoint")
+	if !needsEntrypoint && !o.looksLikeCommand() {
+		return nil
+	}
+	if cluster != nil {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+		image, err := cluster.docker.ImageInspect(ctx, o.image)
+		cannotRun := needsEntrypoint && image.Config != nil && len(image.Config.Entrypoint) == 0
+		if !errdefs.IsNotFound(err) && !cannotRun {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w. If you do mean an image, write %s:latest", forgotten, o.image)
+}
+
+// checkNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node.
+func (a *app) checkNames(c *cobra.Command, o *createOptions) error {
+	a.warnOfHostFlag(c)
+	cluster, err := a.connect()
+	if err == nil {
+		err = o.checkImageNamed(c.Context(), c, cluster)
+	}
+	if err == nil {
+		err = o.checkHosts(c.Context(), cluster)
+	}
+	return err
+}
+
+// warnOfHostFlag warns if --host NAME stands among the container's flags. Before the command's name it is meant as it works.
+func (a *app) warnOfHostFlag(c *cobra.Command) {
+	flags := a.Args[:len(a.Args)-c.Flags().NArg()]
+	flags = flags[slices.Index(flags, c.Name())+1:]
+	isHost := func(word string) bool {
+		return word == "--host" || strings.HasPrefix(word, "--host=") || strings.HasPrefix(word, "-H")
+	}
+	if hostName.MatchString(a.host) && slices.ContainsFunc(flags, isHost) && !c.Flags().Changed("node") {
+		a.warn(fmt.Sprintf("--host only chooses the agent that ddocker connects to. To run the container on %[1]s, use --node %[1]s", a.host))
+	}
+}
