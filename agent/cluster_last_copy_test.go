@@ -242,7 +242,7 @@ func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 		s.wantInBackup("train", "/data/work", "the results")
 
 		_, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
-		s.wantError(err, `"ddocker cp --from-backup train:PATH ." reads its copy`)
+		s.wantError(err, `"ddocker cp --from-backup train:PATH ." reads its backup`)
 		var offer protocol.Revival
 		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathRevive, "train"), nil, &offer)); !offer.Done {
 			t.Errorf("the offer is %+v", offer)

@@ -123,7 +123,7 @@ func TestAWishForAWholeHostDoesNotStarveBehindSmallOnes(t *testing.T) {
 		}
 		remove("short")
 		err := h.ask(http.MethodGet, "/ddocker/why/endless", &why)
-		if err != nil || why.Hosts[0].Reason != "kept for big, the first in line" || !strings.HasSuffix(why.Change, "ddocker start --time 2h endless") {
+		if err != nil || why.Hosts[0].Reason != "reserved for big, which is queued" || !strings.HasSuffix(why.Change, "ddocker start --time 2h endless") {
 			t.Errorf("why says %+v, %v", why, err)
 		}
 		if remove("long"); !slices.Equal(h.running(), []string{"big"}) {

@@ -352,7 +352,7 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 		a.mustCreateNetwork("alone", network.CreateOptions{Labels: map[string]string{protocol.LabelSpread: "false"}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "alone", "db", nil))
 		_, err = a.create(w.soon(), wanted{name: "model", gpus: 1, network: "alone"})
-		w.wantSaid(err, "network alone is on host n1 (its label ddocker.spread=false keeps it there)")
+		w.wantSaid(err, "network alone is on host n1 (its label ddocker.spread=false limits it to one host)")
 	})
 }
 

@@ -130,7 +130,7 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		if got := h.readNotices(); len(got) != 3 || !strings.HasPrefix(got[2], "host "+leader.name+" is down") {
 			t.Errorf("the terminal shows %q", got)
 		}
-		if logs := w.logs.all(); strings.Contains(logs, "secret-") || !strings.Contains(logs, "a webhook takes no notices") {
+		if logs := w.logs.all(); strings.Contains(logs, "secret-") || !strings.Contains(logs, "a webhook does not accept notices") {
 			t.Error("the agents' logs have an address, or lack the failure")
 		}
 		leader.start()

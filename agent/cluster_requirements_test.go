@@ -140,7 +140,7 @@ func TestAStoppedContainerGetsOnlyCardsThatCanRunItsImage(t *testing.T) {
 		w.wantSaid(w.granted()["train"], "GPU-n1-3")
 		h.halt("train")
 		h.mustRun(wanted{name: "two", card: "GPU-n1-3"})
-		w.wantSaid(start(), "has 0× GPU free (2 closed: not what the image needs)")
+		w.wantSaid(start(), "has 0× GPU free (2 unavailable: not what the image needs)")
 		h.halt("two")
 		h.machine.gpus.SetDriver("545.23.08", "12.3")
 		time.Sleep(time.Minute)

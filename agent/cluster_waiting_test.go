@@ -62,10 +62,10 @@ func TestALateStartDoesNotRunAContainerAgain(t *testing.T) {
 			w.exit("fill-n1", 0)
 			w.exit("fill-n2", 0)
 			time.Sleep(pastAllGraces)
-		}, "was taken out of the line", 0},
-		"after Ctrl-C":       {func(_ *world, h, _ *member) { h.mustPost("/containers/job/kill?signal=INT") }, "was taken out of the line", 0},
+		}, "was removed from the queue", 0},
+		"after Ctrl-C":       {func(_ *world, h, _ *member) { h.mustPost("/containers/job/kill?signal=INT") }, "was removed from the queue", 0},
 		"just after its run": {func(w *world, _, other *member) { w.exit("fill-"+other.name, 0); time.Sleep(20 * time.Second) }, "", 1},
-		"long after its run": {func(w *world, _, other *member) { w.exit("fill-"+other.name, 0); time.Sleep(pastAllGraces) }, "has started by itself", 1},
+		"long after its run": {func(w *world, _, other *member) { w.exit("fill-"+other.name, 0); time.Sleep(pastAllGraces) }, "was already started from the queue", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withWaiter(t, func(t *testing.T, w *world, h, other *member) {

@@ -432,7 +432,7 @@ func TestNoListSaysWhoHasAClosedCard(t *testing.T) {
 		for _, path := range append(paths, "why/train") {
 			s.wantNoSecrets(path, s.n1.Want(http.StatusOK, "", wire.Get, "/ddocker/"+path, "").Body)
 		}
-		s.n1.Want(http.StatusOK, "1 closed: used by somebody, outside any container", wire.Get, "/ddocker/queue", "")
+		s.n1.Want(http.StatusOK, "1 unavailable: used by somebody, outside any container", wire.Get, "/ddocker/queue", "")
 		s.wantNoSecrets("why", s.n1.Want(http.StatusOK, "", wire.Post, "/ddocker/why", withGPU("")).Body)
 	})
 }

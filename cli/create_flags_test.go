@@ -125,7 +125,7 @@ func TestACreateInLineAdvisesStopAndStartsNothingTwice(t *testing.T) {
 
 func TestADetachedRunLeavesItsContainerInLine(t *testing.T) {
 	g := fullCluster(t)
-	g.runs(t, "", "run", "-d", "--wait", "--name", "left", "ubuntu").wants(t, 0, "0123\n", "abc waits for room")
+	g.runs(t, "", "run", "-d", "--wait", "--name", "left", "ubuntu").wants(t, 0, "0123\n", "abc is 1st in the queue")
 	if got := g.changes(); len(got) != 1 {
 		t.Errorf("it did %q", got)
 	}

@@ -107,7 +107,7 @@ func (c *lineClient) create(ctx context.Context, request client.ContainerCreateO
 	}
 	c.left = c.a.leavesInLine && head.waits(created.Warnings)
 	for i, warning := range created.Warnings { // docker's code prints them on the raw stream
-		created.Warnings[i] = escapeFor(c.a.Stderr, warning)
+		created.Warnings[i] = escapeFor(c.a.Stderr, protocol.RewordQueued(warning))
 	}
 	return created, err
 }

@@ -257,7 +257,10 @@ func (h *Host) closedReasons(wouldDo func(card int) bool) (why, nameless string)
 	if n == 0 {
 		return "", ""
 	}
-	why, nameless = fmt.Sprint(n, " closed"), fmt.Sprint(n, " closed")
+	if why = fmt.Sprint(n, " unavailable"); h.SaysClosed {
+		why = fmt.Sprint(n, " closed")
+	}
+	nameless = why
 	for i, c := range closures[:min(len(closures), shownReasons)] {
 		comma := "; "
 		if i == 0 {

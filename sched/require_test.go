@@ -190,7 +190,7 @@ func TestOnlyCardsThatCanRunTheImageAreGranted(t *testing.T) {
 		t.Fatalf("granted %+v: %v", g, lack)
 	}
 	h.Held.Add(g)
-	if lack, _ := Fit(h, one); lack.String() != "h has 0× GPU free (1 closed: not what the image needs)" {
+	if lack, _ := Fit(h, one); lack.String() != "h has 0× GPU free (1 unavailable: not what the image needs)" {
 		t.Errorf("while the suited card is held: %s", lack)
 	}
 	for _, r := range []Request{{GPUs: []GPUWish{{}, {}}}, {GPUs: []GPUWish{{}, {Model: "A40"}}}, {GPUs: []GPUWish{{UUID: "a"}}}, {AllGPUs: true}} {

@@ -22,7 +22,8 @@ const shownHolders = 4
 // holder is a container that holds cards which a refused request could use.
 type holder struct {
 	*protocol.CardHolder
-	host string
+	host     string
+	starting bool // the cluster is about to start it
 }
 
 // AddHolders adds the containers that hold the wanted cards to a refusal for lack of GPUs. It
@@ -35,13 +36,16 @@ func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	}
 	idle := "stopped, and keeps them until it is removed"
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
-		idle = "it does not run, and frees them soon"
+		idle = "not running, and releases them soon unless it is started"
 	}
 	var words []string
+	holders := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
 	sees, stopped := a.Sight(c), a.Stopped(c.Context())
-	for _, h := range a.holding(r) {
+	for _, h := range holders {
 		switch {
 		case !sees(h.Owner):
+		case h.starting:
+			words = append(words, h.Name+" on "+h.host+" (starting)")
 		case stopped[h.ID]:
 			words = append(words, fmt.Sprintf("%s on %s (%s)", h.Name, h.host, idle))
 		default:
@@ -74,7 +78,7 @@ func (a *Cards) holding(r *sched.Request) (list []holder) {
 				fit++
 				user := known.holders[h.Cards[i].UUID]
 				if user != nil && !slices.ContainsFunc(here, func(o holder) bool { return o.CardHolder == user }) {
-					here = append(here, holder{user, h.Name})
+					here = append(here, holder{user, h.Name, l.PlacementOf(user.ID).Called()})
 				}
 			}
 			if fit >= len(r.GPUs) {

@@ -167,7 +167,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		o.Reserve.Name = o.Reserve.Name[1:]
 	}
 	if top == nil {
-		return nil, wire.Invalid("read the request: it is no JSON object")
+		return nil, wire.Invalid("read the request: it is not a JSON object")
 	}
 	s := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings)
 	overlay, err := a.Overlay(c)
@@ -310,7 +310,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }
@@ -321,14 +321,14 @@ const maxPortWarnings = 4
 // addWarnings passes the warnings on, and tells the client that the container waits for room. It also adds a warning for each port
 // that the client chose, if that port of this host already belongs to another container. The new
 // container then answers only at the address of its own host, as it does if relays are off.
-func (a *Containers) addWarnings(answer *wire.Recorder, p *ledger.Placement, warnings []string) {
+func (a *Containers) addWarnings(c *fleet.Call, answer *wire.Recorder, p *ledger.Placement, warnings []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		on, here := l.Node(p.Node), l.Host(a.Cfg.Self)
 		if p.Gang() != nil {
 			return // it always waits for its mates
 		}
 		if p.Waits() {
-			warnings = append(warnings, fmt.Sprintf("%s waits for room, %s in line: see \"ddocker queue\"", p.Name, ledger.Ordinal(l.Position(p, time.Now()))))
+			warnings = append(warnings, protocol.QueuedWarning(p.Name, ledger.Ordinal(l.Position(p, time.Now())), c.UserAgent()))
 			return
 		}
 		if on == nil || here == nil || p.Node == a.Cfg.Self {
@@ -410,7 +410,7 @@ func (a *Containers) makeOn(ctx context.Context, p *ledger.Placement, index uint
 		answer.Headers.Set(wire.HeaderBusy, again)
 	}
 	if _, err := io.Copy(&answer.Body, io.LimitReader(resp.Body, wire.MaxBody)); err != nil {
-		return nil, fmt.Errorf("create %s: the answer of host %s broke off; see \"ddocker ps -a\" for whether the container was made: %w", p.Name, a.Hosts.Name(p.Node), err)
+		return nil, fmt.Errorf("create %s: the answer of host %s broke off; see \"ddocker ps -a\" for whether the container was created: %w", p.Name, a.Hosts.Name(p.Node), err)
 	}
 	a.Cfg.Crash.At(crash.CreateTold)
 	return answer, nil
@@ -443,7 +443,7 @@ func (a *Containers) lost(ctx context.Context, p *ledger.Placement, err error) e
 	if fleet.NotSent(err) {
 		return a.unreached(ctx, p, err)
 	}
-	return fmt.Errorf("create %s: the connection to host %s broke off; see \"ddocker ps -a\" for whether the container was made: %w", p.Name, a.Hosts.Name(p.Node), err)
+	return fmt.Errorf("create %s: the connection to host %s broke off; see \"ddocker ps -a\" for whether the container was created: %w", p.Name, a.Hosts.Name(p.Node), err)
 }
 
 // randomName returns a random name that is free, in Docker's style.

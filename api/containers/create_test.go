@@ -68,7 +68,7 @@ func TestCreateIsRefusedInOneSentence(t *testing.T) {
 		{"?name=a", apitest.Busybox, 400, "Invalid container name (a)"},
 		{"?name=../etc", apitest.Busybox, 400, "Invalid container name"},
 		{"?name=web", `[]`, 400, "not a JSON object"},
-		{"?name=web", ``, 400, "no JSON object"},
+		{"?name=web", ``, 400, "not a JSON object"},
 		{"?name=web", `{"Image":"none:1"}`, 404, "No such image: none:1"},
 		{"?name=taken", apitest.Busybox, 409, "already in use"},
 		{"?name=web", `{"Image":"busybox","HostConfig":{"Memory":1099511627776}}`, 503, "no host has 1 TB free"},
@@ -238,6 +238,6 @@ func TestTheHostsNetworkIsThatOfTheAskedHostOrComesWithAWarning(t *testing.T) {
 			t.Errorf("a chosen host comes with the warning %q", said)
 		}
 		w.WantWords(create(w.Hosts[0], "away", "", core), "away has the network of host n2, not that of n1")
-		w.WantWords(create(w.Hosts[0], "later", `"ddocker.wait":""`, core), "later gets the network of whichever host", "waits for room")
+		w.WantWords(create(w.Hosts[0], "later", `"ddocker.wait":""`, core), "later gets the network of whichever host", "later is 1st in the queue")
 	})
 }

@@ -54,7 +54,7 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 	if len(commands) == 0 {
 		return
 	}
-	warning := fmt.Sprintf("container %s may have the network aliases of its successor, so that clients reach either: run %s", t.Name, strings.Join(commands, " and "))
+	warning := fmt.Sprintf("container %s may have the same network aliases as the container that replaced it, so clients could reach either one: run %s", t.Name, strings.Join(commands, " and "))
 	if other, _ := url.PathUnescape(h.Get(protocol.HeaderWarning)); other != "" {
 		warning += "; " + other
 	}
@@ -70,7 +70,7 @@ func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if d := l.RecordOf(t); d != nil && strings.HasPrefix(d.Container, ref) && l.Placement(d.Placement) != nil {
 			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`container %s on host %s was replaced by its backup, and its ID starts neither: use "ddocker start %s", or for the old one "ddocker start %s" without -a and -i`,
+				`container %s on host %s was replaced by its backup, so its ID is ambiguous: start the new container with "ddocker start %s", or the old one with "ddocker start %s" (without -a and -i)`,
 				t.Name, d.Host, l.Placement(d.Placement).Name, t.Name)}
 		}
 	})

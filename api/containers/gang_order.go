@@ -42,7 +42,7 @@ func (a *Containers) orderGang(c *fleet.Call, w *wish.Wish, job *ledger.Job, o *
 	case mode == "" || mode == "default" || mode == "bridge":
 		g.Network = ledger.GangOwnNetwork
 	case g.Size > 1 && !slices.ContainsFunc(r.Endpoints, func(e ledger.Endpoint) bool { return len(e.Asked) == 0 }):
-		return wire.Invalid("the members of job %s could not reach each other on network %s: leave out --network and --ip, or name a network that spreads over hosts%s",
+		return wire.Invalid("the members of job %s could not reach each other on network %s: leave out --network and --ip, or name a multi-host network%s",
 			job.Name, mode, a.explainConfined(r.Networks))
 	}
 	if g.Network == ledger.GangOwnNetwork && len(w.Networks()) > 0 {
@@ -63,7 +63,7 @@ func (a *Containers) explainConfined(networks []string) string {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
 		for _, name := range networks {
 			if o := l.Object(ledger.Network, name); o != nil && o.Span == nil {
-				return fmt.Sprintf(" (network %s stays on one host: %s)", name, o.WhyConfined())
+				return fmt.Sprintf(" (network %s is limited to one host: %s)", name, o.WhyConfined())
 			}
 		}
 		return ""
@@ -78,7 +78,7 @@ func (a *Containers) checkUntied(job *ledger.Job, r *ledger.Reserve) error {
 	} else if r.Request.Host != "" {
 		why = strings.TrimSuffix("it is tied to host "+r.Request.Host+": "+r.Request.HostReason, ": ")
 	} else if why != "" {
-		why = "one of its networks does not spread" + why
+		why = "it uses a single-host network" + why
 	}
 	if why == "" || job.Gang.Size == 1 {
 		return nil

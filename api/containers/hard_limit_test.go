@@ -29,7 +29,7 @@ func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 		h.Want(http.StatusOK, why, wire.Get, "/ddocker/why/second", "")
 		h.Want(http.StatusOK, why, wire.Get, protocol.PathQueue, "")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/first?force=1", "")
-		h.Want(http.StatusOK, "there is room", wire.Get, protocol.PathQueue, "")
+		h.Want(http.StatusOK, "resources are free", wire.Get, protocol.PathQueue, "")
 	})
 }
 

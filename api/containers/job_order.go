@@ -46,7 +46,7 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 	case body.HostConfig.AutoRemove:
 		return wire.Invalid(`a job cannot have --rm: its container keeps its result until "ddocker jobs rm" or "ddocker jobs prune"`)
 	case !body.HostConfig.RestartPolicy.IsNone():
-		return wire.Invalid("a job cannot have --restart: give --retries")
+		return wire.Invalid("a job cannot have --restart: use --retries")
 	}
 	if job.Index > 1 {
 		o.retry = "" // submit pulls only for the first member; the hosts of the others fetch the image themselves

@@ -29,7 +29,7 @@ func TestAJobThatCannotBeIsRefusedWithTheReason(t *testing.T) {
 			member("a", `,"ddocker.job.index":"501"`, ""):                        "takes a number from 0 to 500",
 			member("a", `,"ddocker.job.values":"\u001b[2J"`, ""):                 "must be one line",
 			member("a", "", `,"HostConfig":{"AutoRemove":true}`):                 "cannot have --rm",
-			member("a", "", `,"HostConfig":{"RestartPolicy":{"Name":"always"}}`): "give --retries",
+			member("a", "", `,"HostConfig":{"RestartPolicy":{"Name":"always"}}`): "use --retries",
 			`{"Image":"busybox","Labels":{"ddocker.job.after":"a"}}`:             "needs the label ddocker.job",
 		} {
 			h.Want(http.StatusBadRequest, reason, wire.Post, "/containers/create", body)

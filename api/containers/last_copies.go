@@ -24,7 +24,7 @@ func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
 		})
 	}
 	if restore != "" && !keeps {
-		wire.Fail(w, http.StatusConflict, `container %s is lost and has a backup: %s. Its removal would delete that copy until all hosts have the newest ddocker: `+
+		wire.Fail(w, http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
 			`see "ddocker nodes". To delete both, run "ddocker backup %s off --force"`, ref, restore, ref)
 		return
 	}

@@ -46,7 +46,7 @@ func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
 		loseWithCopy(w)
 		h := w.Hosts[0]
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/web?force=1", "")
-		h.Want(http.StatusConflict, "would delete that copy", wire.Del, "/containers/db?force=1", "")
+		h.Want(http.StatusConflict, "would also delete the backup", wire.Del, "/containers/db?force=1", "")
 		h.Want(http.StatusOK, `"State":"lost"`, wire.Get, protocol.PathBackups, "")
 		h.Want(http.StatusNoContent, "", wire.Del, protocol.FillPath(protocol.PathBackup, "db")+"?force=1", "")
 		h.Want(http.StatusNotFound, "", wire.Get, protocol.FillPath(protocol.PathBackup, "db"), "")

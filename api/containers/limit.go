@@ -16,7 +16,7 @@ import (
 func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
 	fields, err := wire.Receive(w, c.Request, wire.UpdateShape())
 	if err == nil && fields == nil {
-		err = wire.Invalid("read the request: it is no JSON object")
+		err = wire.Invalid("read the request: it is not a JSON object")
 	}
 	if err == nil {
 		err = a.admitUpdate(c, fields)
@@ -37,7 +37,7 @@ func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
 // renewCopy asks for a new copy of a container whose restart policy has changed: a restore gets the policy of the copy.
 func (a *Containers) renewCopy(c *fleet.Call, p *ledger.Placement) error {
 	if _, err := a.Decide(c.Context(), ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Now: true}}); err != nil {
-		a.Log.Warn("the copy of a container keeps the old restart policy until it is renewed", "container", p.Name, "err", err)
+		a.Log.Warn("the backup of a container keeps the old restart policy until it is renewed", "container", p.Name, "err", err)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				p := l.PlacementOf(one.Ref) // it may have joined the line since the list was made
 				return p.HasTurn() || p.IsMigrating() || p != nil && spared[p.ID] || l.IsDisplaced(one.Ref)
 			}) {
-				return 0, errors.New("it moves, stands in line or has made way, its job is under way, or a restore has left it behind")
+				return 0, errors.New("it is moving, queued or preempted, its job has not ended, or a restore has left it behind")
 			}
 			query := url.Values{"all": {"1"}, "size": {"1"}, "filters": {wire.Filters{"id": {one.Ref}}.String()}}
 			var now []struct{ SizeRw int64 }

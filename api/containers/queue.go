@@ -37,7 +37,7 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 	case p.Rests():
 		_, err = a.JoinLine(c.Context(), p, ledger.StartArrived)
 	default:
-		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + ` has its place, and need not stand in line: "ddocker restart ` + t.Name + `" runs it again`}
+		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + ` already has its resources and does not need to be queued: run it again with "ddocker restart ` + t.Name + `"`}
 	}
 	if err != nil {
 		wire.FailWith(w, err)
@@ -54,13 +54,13 @@ func (a *Containers) putFirst(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if t.Placement == nil || !t.Placement.Waits() {
-		wire.Fail(w, http.StatusConflict, "container %s does not stand in line", t.Name)
+		wire.Fail(w, http.StatusConflict, "container %s is not queued", t.Name)
 		return
 	}
 	first := &ledger.First{Placement: t.Placement.ID, All: a.Who(c).Admin() && t.Placement.Owner != a.Who(c).Name}
 	if wire.ParseBool(c.URL.Query().Get("all")) {
 		if !a.Who(c).Admin() {
-			wire.FailWith(w, wire.Forbidden("only an administrator can put a container before those of others"))
+			wire.FailWith(w, wire.Forbidden("only an administrator can put a container ahead of other users in the queue"))
 			return
 		}
 		first.All = true

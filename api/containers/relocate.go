@@ -92,7 +92,7 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 	}
 	index, refusal, err := a.move(life, move)
 	if err != nil {
-		return false, fmt.Errorf("create %s: host %s has no room for it, and the containers that tie it to that host may be moving to another one, see \"ddocker ps -a\" for where they are: %w",
+		return false, fmt.Errorf("create %s: host %s is full, and the containers that tie it to that host may be moving to another one, see \"ddocker ps -a\" for where they are: %w",
 			o.Reserve.Name, a.Hosts.Name(group[0].Node), err)
 	}
 	if refusal != nil {

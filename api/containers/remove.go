@@ -98,7 +98,7 @@ func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
 	if err == nil || p == nil || !p.Waits() || p.Turn.Stays {
 		return nil
 	}
-	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: "container " + p.Name + ` stands in line, and the cluster's leader does not answer: see "ddocker nodes", and try again`}
+	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: "container " + p.Name + ` is queued, and the cluster's leader does not answer: see "ddocker nodes", and try again`}
 }
 
 // linkNamed returns the two parts of a link's name, such as "web/db", if the request is to remove

@@ -64,9 +64,9 @@ func whyUnstartable(in *container.InspectResponse, files containerFiles) (why st
 	case !lacksProgram(in, files):
 		return ""
 	case strings.Contains(in.Path, "/"):
-		why = fmt.Sprintf("its command %q is no executable file", in.Path)
+		why = fmt.Sprintf("its command %q is not an executable file", in.Path)
 	default:
-		why = fmt.Sprintf("its command %q is no executable file in its $PATH", in.Path)
+		why = fmt.Sprintf("its command %q is not an executable file in its $PATH", in.Path)
 	}
 	if _, err := files.stat("/"); err != nil { // the container itself may be what the engine has not found
 		return ""

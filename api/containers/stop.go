@@ -180,7 +180,7 @@ func (a *Containers) stopUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledg
 		wire.FailWith(w, why)
 		return
 	}
-	wire.Fail(w, http.StatusServiceUnavailable, "container %s has got its signal, but the cluster may start it again, so repeat this later: %s", t.Name, why)
+	wire.Fail(w, http.StatusServiceUnavailable, "container %s has received the signal, but the cluster may start it again, so repeat this later: %s", t.Name, why)
 }
 
 // noteStop records that a user stops a container that the cluster has started: the next start is a new one. The stop

@@ -24,7 +24,7 @@ func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if !a.ReadsEnv(c, t) && !plainPS.MatchString(c.URL.Query().Get("ps_args")) {
-		wire.FailWith(w, wire.Forbidden(`these options of ps could show the container's environment, which only its owner and admins may read: give none, "aux", or "-o pid,user,args"`))
+		wire.FailWith(w, wire.Forbidden(`these options of ps could show the container's environment, which only its owner and admins may read: use no options, "aux", or "-o pid,user,args"`))
 		return
 	}
 	a.Send(w, c, t.Node, t.Container)

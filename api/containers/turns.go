@@ -110,7 +110,7 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	if !hasWay {
 		return err
 	}
-	return ledger.RefusalIn(err).Between("", "; others would make way for it if it waited")
+	return ledger.RefusalIn(err).Between("", "; if it were queued, other containers would be preempted for it")
 }
 
 // warnOfShare returns what the owner should know about a container that has just got its place, or joined the line, and
@@ -137,34 +137,34 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
 		return l.Gate().CheckHardLimit(p).Message
 	case p.Spare && p.AutoRemove:
-		return "this container will not make way although it is spare: with --rm its files would be lost"
+		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
-		return "this container will not make way although it is spare: it is a part of a compose project"
+		return "this container will not be preempted despite --spare: it is part of a compose project"
 	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
 	}
-	head := fmt.Sprintf("%s has %d of %d GPUs", p.Owner, has, share)
+	head := fmt.Sprintf("%s's GPU quota is used up (%d of %d allocated)", p.Owner, has, share)
 	switch {
 	case share == 0:
-		head = p.Owner + " has no share of GPUs"
+		head = p.Owner + "'s GPU quota is 0"
 	case has > share:
-		head = fmt.Sprintf("%s has %d GPUs and a share of %d", p.Owner, has, share)
+		head = fmt.Sprintf("%s is over the GPU quota (%d allocated, quota %d)", p.Owner, has, share)
 	case has < share:
-		head += " and asks for more than the rest"
+		head = fmt.Sprintf("this request exceeds %s's GPU quota (%d of %d already allocated)", p.Owner, has, share)
 	}
-	subject := "this one"
+	subject := "this container"
 	if p.Job != nil && p.Job.Index > 0 && p.Gang() == nil {
 		subject = "each further member of job " + p.Job.Name
 	}
 	switch {
 	case p.Waits() && l.NeverMakesWay(p):
-		return head + ": no other user makes way for " + subject
+		return head + ": " + subject + " waits for free GPUs instead of preempting other users"
 	case p.Waits(): // a gang waits also if there is room
-		return head + ": no other user makes way for " + subject + ", and once it runs it makes way when somebody waits"
+		return head + ": " + subject + " waits for free GPUs instead of preempting other users, and can be preempted once it runs"
 	case l.NeverMakesWay(p):
-		return head + ": this one is never stopped and fills that share first, so older ones may have to make way when somebody waits"
+		return head + ": this container cannot be preempted and counts against the quota first, so " + p.Owner + "'s older containers can be preempted"
 	}
-	return head + ": " + subject + " makes way when somebody waits"
+	return head + ": " + subject + " can be preempted when someone is queued for its GPUs"
 }
 
 // warnOfCreated is warnOfShare for a create, whose reservation is at this index of the log.

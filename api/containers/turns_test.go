@@ -50,11 +50,11 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
 		w.As("carol", ledger.Member)
 		h.Create("train", oneWaiting)
-		h.Want(http.StatusOK, "None makes way for it now", wire.Get, "/ddocker/why/train", "")
-		h.Want(http.StatusOK, "none makes way for it: too few", wire.Get, protocol.PathQueue, "")
+		h.Want(http.StatusOK, "Nothing can be preempted for it now", wire.Get, "/ddocker/why/train", "")
+		h.Want(http.StatusOK, "nothing can be preempted for it: too few", wire.Get, protocol.PathQueue, "")
 		time.Sleep(time.Hour)
-		h.Want(http.StatusServiceUnavailable, "others would make way for it if it waited", wire.Post, "/containers/create", oneCard)
-		h.Want(http.StatusOK, "Others would make way for it", wire.Post, protocol.PathWhyNew, oneCard)
+		h.Want(http.StatusServiceUnavailable, "if it were queued, other containers would be preempted for it", wire.Post, "/containers/create", oneCard)
+		h.Want(http.StatusOK, "Other containers would be preempted for it", wire.Post, protocol.PathWhyNew, oneCard)
 		w.GiveNotice()
 		want := protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
 		why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
@@ -133,7 +133,7 @@ func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
 		w.SetLimits(settings.Limit{GPUs: new(1)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "nb", oneCard)
-		h.Want(http.StatusCreated, "fills that share first", wire.Post, "/containers/create?name=brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
+		h.Want(http.StatusCreated, "counts against the quota first", wire.Post, "/containers/create?name=brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
 		if h.Want(http.StatusOK, `"Exempt":"rm"`, wire.Post, "/ddocker/keep/brief", ""); w.Placement("brief").Kept != nil {
 			t.Error("it counts as kept")
 		}
@@ -150,10 +150,10 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.GiveNotice()
 		w.As("dave", ledger.Member)
-		h.Want(http.StatusServiceUnavailable, "kept for a container that stands in line", wire.Post, "/containers/create", oneCard)
+		h.Want(http.StatusServiceUnavailable, "reserved for a queued container", wire.Post, "/containers/create", oneCard)
 		h.Create("small", oneWaiting)
-		h.Want(http.StatusOK, "kept for big, for which others make way", wire.Get, "/ddocker/why/small", "")
-		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "kept for another container") {
+		h.Want(http.StatusOK, "reserved for big, for which containers are being preempted", wire.Get, "/ddocker/why/small", "")
+		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "reserved for another queued container") {
 			t.Errorf("the line has %s", wire.Raw(small))
 		}
 	})
@@ -244,21 +244,33 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		warnings := func(name, body string) string {
 			return strings.Join(apitest.Read[struct{ Warnings []string }](w, h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name="+name, body)).Warnings, "\n")
 		}
-		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "bob has 0 of 1 GPUs and asks for more than the rest: this one makes way")
+		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "this request exceeds bob's GPU quota (0 of 1 already allocated): this container can be preempted")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/both", "")
 		if got := warnings("first", oneCard); got != "" {
 			t.Errorf("within the share: %q", got)
 		}
 		time.Sleep(time.Second)
-		const beyond = "bob has 1 of 1 GPUs: this one makes way when somebody waits"
+		const beyond = "bob's GPU quota is used up (1 of 1 allocated): this container can be preempted when someone is queued for its GPUs"
 		w.WantWords(warnings("second", oneCard), beyond)
 		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(protocol.HeaderWarning); got != url.PathEscape(beyond) {
 			t.Errorf("its start says %q", got)
 		}
-		w.WantWords(warnings("third", oneWaiting), "bob has 2 GPUs and a share of 1: no other user makes way for this one, and once it runs it makes way when somebody waits")
-		h.Want(http.StatusCreated, "will not make way although it is spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
-		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "make way") {
+		w.WantWords(warnings("third", oneWaiting), "bob is over the GPU quota (2 allocated, quota 1): this container waits for free GPUs instead of preempting other users, and can be preempted once it runs")
+		h.Want(http.StatusCreated, "will not be preempted despite --spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
+		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "preempted") {
 			t.Errorf("a refusal beyond the share says %s", got)
 		}
+	})
+}
+
+func TestARefusalDoesNotPromiseTheGPUsOfAContainerThatIsStarting(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{Time: time.Hour})
+		h := w.Hosts[0]
+		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
+		h.Create("next", apitest.BodyWithGPUs(2, inLine, ""))
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
+		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
+		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", oneCard)
 	})
 }

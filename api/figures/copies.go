@@ -130,7 +130,7 @@ func (a figures) spreadCopies(ctx context.Context, hosts []string) error {
 	return err
 }
 
-var errNoKeeper = errors.New("no other host is up that has a ddocker which keeps copies")
+var errNoKeeper = errors.New("no other host that is up runs a ddocker new enough to keep copies")
 
 // spread sends the keepers of a meter what they lack. A host that fails is replaced by the next in
 // rank. This host drops its copy if enough hosts above it have everything. Spread fails if no other host has it.

@@ -40,7 +40,7 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) {
 		if !s.sees(one.User) {
 			one.User = usage.Others
 		}
-		s.add("waiting", "Containers of this host that stand in line.", 1, "user", one.User, "model", one.Model)
+		s.add("waiting", "Containers of this host that are queued.", 1, "user", one.User, "model", one.Model)
 	}
 	a.membership(s)
 	if a.Cfg.OwnChecks != nil {
@@ -80,7 +80,7 @@ func (s *scrape) room(l *ledger.Ledger, node string) {
 	if n == nil {
 		return
 	}
-	s.add("node_drained", "Whether an administrator has closed the host for new containers.", truth(n.Drained != ""))
+	s.add("node_drained", "Whether an administrator has drained the host, so that it takes no new containers.", truth(n.Drained != ""))
 	s.add("node_cores", "Cores that the host offers.", float64(h.Cores.Count()))
 	s.add("node_free_cores", "Cores that no container holds.", float64(h.FreeMilliCPU())/1000)
 	s.add("node_memory_bytes", "Memory that the host offers.", float64(h.Memory))
@@ -96,25 +96,25 @@ func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
 	add := func(name, help string, value float64) {
 		s.add("gpu_"+name, help, value, "gpu", c.Index, "uuid", c.UUID, "model", c.Model, "container", container, "user", user)
 	}
-	add("held", "Whether somebody holds the card.", truth(user != ""))
-	add("free", "Whether a new container could get the card.", truth(c.Free))
+	add("held", "Whether a container holds the GPU.", truth(user != ""))
+	add("free", "Whether a new container could get the GPU.", truth(c.Free))
 	r := c.Reading
 	if r == nil {
 		return
 	}
 	if percent, known := c.Utilization(); known {
 		add("utilization_ratio", "Part of the latest sample in which a kernel ran, from 0 to 1.", float64(percent)/100)
-		add("asleep_seconds", "For how long the holder of the card has done no work.", meter.Asleep(c).Seconds())
+		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Asleep(c).Seconds())
 	}
 	if r.Memory > 0 && r.Used != gpu.Unread {
-		add("memory_bytes", "Memory of the card.", float64(r.Memory))
-		add("memory_used_bytes", "Memory of the card that is in use.", float64(r.Used))
+		add("memory_bytes", "Memory of the GPU.", float64(r.Memory))
+		add("memory_used_bytes", "Memory of the GPU that is in use.", float64(r.Used))
 	}
 	if r.Temperature != gpu.Unread {
-		add("temperature_celsius", "Temperature of the card.", float64(r.Temperature))
+		add("temperature_celsius", "Temperature of the GPU.", float64(r.Temperature))
 	}
 	if r.Power != gpu.Unread {
-		add("power_watts", "Power that the card draws.", float64(r.Power)/1000)
+		add("power_watts", "Power that the GPU draws.", float64(r.Power)/1000)
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *scrape) checks(last protocol.Checks) {
 	}
 	for _, name := range last.Names {
 		failed := slices.ContainsFunc(last.Complaints, func(c protocol.Complaint) bool { return c.Check == name })
-		s.add("check_failed", "Whether a check of \"ddocker doctor\" failed at the host's last look.", truth(failed), "check", name)
+		s.add("check_failed", "Whether a check of \"ddocker doctor\" failed when the host last ran it.", truth(failed), "check", name)
 	}
 }
 

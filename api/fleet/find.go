@@ -274,7 +274,7 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 	forget := ` ("ddocker rm ` + ref + `" forgets it)`
 	a.Cfg.Log.View(func(l *ledger.Ledger) { // compose shows only its first error
 		if mate := l.FindCopyInProject(&lost.Placement); mate != nil {
-			forget = "; container " + mate.Name + " of its project has a backup: " + l.AdviseRestore(mate) + `. This one has none: "ddocker rm ` + ref + `" forgets it`
+			forget = "; container " + mate.Name + " of its project has a backup: " + l.AdviseRestore(mate) + `. This container has no backup: "ddocker rm ` + ref + `" forgets it`
 		}
 	})
 	advice := cmp.Or(a.AdviseCopy(ref), forget)

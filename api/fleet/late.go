@@ -53,7 +53,7 @@ func (a *Fleet) CheckLate(ctx context.Context, p *ledger.Placement) (runs bool, 
 	case p.Stopped || p.Why != "" || in.State.Status == "created":
 		return false, leftLine(p.Name, p)
 	case time.Since(in.State.FinishedAt) > LateFor:
-		return false, &ledger.Refusal{Code: ledger.Conflict, Message: "container " + p.Name + " has started by itself and has ended: start it again if it is to run once more"}
+		return false, &ledger.Refusal{Code: ledger.Conflict, Message: "container " + p.Name + " was already started from the queue and has ended: start it again if you want another run"}
 	}
 	return false, nil
 }

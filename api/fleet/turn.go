@@ -64,7 +64,7 @@ func (a *Fleet) addClosure(node string, err error) error {
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if h := l.Host(node); h != nil && h.Closed != "" {
-			err = ledger.RefusalIn(err).Between("", fmt.Sprintf("; it cannot stand in line while %s is %s", h.Name, h.Closed))
+			err = ledger.RefusalIn(err).Between("", fmt.Sprintf("; it cannot be queued while %s is %s", h.Name, h.Closed))
 		}
 	})
 	return err
@@ -238,11 +238,11 @@ func hasRun(was, now *ledger.Placement) bool {
 func leftLine(name string, p *ledger.Placement) error {
 	switch {
 	case p == nil:
-		return &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + name + " was removed while it waited for room"}
+		return &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + name + " was removed while it was queued"}
 	case p.Why == "":
-		return &ledger.Refusal{Code: ledger.Conflict, Message: "container " + p.Name + " was taken out of the line: start it again if it is to run"}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: "container " + p.Name + " was removed from the queue: start it again if you still want it to run"}
 	}
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s could not start when its turn had come: %s", p.Name, p.Why)}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s left the queue but could not start: %s", p.Name, p.Why)}
 }
 
 // AwaitStart waits until the holder has started a container that has a turn, and returns the container as it is then.

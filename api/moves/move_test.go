@@ -758,8 +758,8 @@ func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
 		askMove(w, `{"wait":true,"start":true}`)
 		start := askLater(h, wire.Post, "/containers/nb/start?ddocker.wait=&joined=1")
 		h.Want(http.StatusOK, "n2 has 1 core free", wire.Get, protocol.PathQueue, "")
-		h.Want(http.StatusOK, "moves with its files to the host that has room first", wire.Get, protocol.PathQueue, "")
-		if why := h.Want(http.StatusOK, "It waits for any host", wire.Get, "/ddocker/why/nb", ""); strings.Contains(why.Body, `"Never"`) {
+		h.Want(http.StatusOK, "moves with its files to the first host that has free resources", wire.Get, protocol.PathQueue, "")
+		if why := h.Want(http.StatusOK, "It can run on any host", wire.Get, "/ddocker/why/nb", ""); strings.Contains(why.Body, `"Never"`) {
 			t.Error(why.Body)
 		}
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/busy-n2", "")

@@ -51,7 +51,7 @@ func New(f *fleet.Fleet, jobs *why.Explainer) *Board {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		b.memory = memory{}
-		b.Log.Warn("notices may be told once more", "file", f.Cfg.NoticesFile, "err", err)
+		b.Log.Warn("notices may be repeated", "file", f.Cfg.NoticesFile, "err", err)
 	}
 	if b.memory.Seen == nil {
 		b.memory.Seen = map[string]notice.Marks{}
@@ -125,6 +125,6 @@ func (b *Board) remember(change func(*memory) bool) {
 	text := wire.Raw(&b.memory)
 	b.mu.Unlock()
 	if err := durable.Write(b.Cfg.NoticesFile, text); err != nil {
-		b.Log.Warn("notices may be told once more after the next start", "err", err)
+		b.Log.Warn("notices may be repeated after the next start", "err", err)
 	}
 }

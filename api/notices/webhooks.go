@@ -107,9 +107,9 @@ func (b *Board) noteFailures(addresses []string, hooks map[string]*hook) {
 		switch failures[i] = h.receiver.Failure(); failures[i] {
 		case h.logged:
 		case "":
-			b.Log.Info("a webhook takes notices again", "number", i+1)
+			b.Log.Info("a webhook accepts notices again", "number", i+1)
 		default:
-			b.Log.Warn(`a webhook takes no notices: see "notify" in "ddocker config show"`, "number", i+1, "why", failures[i])
+			b.Log.Warn(`a webhook does not accept notices: see "notify" in "ddocker config show"`, "number", i+1, "why", failures[i])
 		}
 		h.logged = failures[i]
 	}

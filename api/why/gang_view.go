@@ -111,7 +111,7 @@ func (a *Explainer) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.
 	needs := fmt.Sprintf("it needs %d hosts", size)
 	switch {
 	case room == size:
-		return "there is room: it is about to start"
+		return aboutToStart
 	case p.Gang().Bound:
 		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Mates(p))
 	case size == 1:
@@ -121,7 +121,7 @@ func (a *Explainer) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.
 	if has == "" {
 		has = fmt.Sprint(room, " have")
 	}
-	return needs + ", and " + has + " room"
+	return needs + ", and " + has + " enough free resources"
 }
 
 func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
@@ -139,7 +139,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 	for _, h := range l.Hosts() {
 		may := func(m *ledger.Placement) bool { return !m.Turn.Stays || m.Node == h.ID }
 		_, asked := p.Request.Admits(h)
-		if at, known := l.RoomAt(p, h.ID, now); known && asked && a.Hosts.Answers(h.ID) && p.Gang().WhyUnsuited(l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
+		if at, known := l.RoomAt(p, h.ID, now); known && asked && a.Hosts.Answers(h.ID) && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
 			rooms = append(rooms, at)
 		}
 	}
@@ -151,7 +151,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		kept = append(kept, nameOf(l, node))
 	}
 	if slices.Sort(kept); len(kept) > 0 {
-		row.Why += "; kept for it: " + strings.Join(kept, ", ")
+		row.Why += "; reserved for it: " + strings.Join(kept, ", ")
 	}
 	for _, m := range l.Mates(p) {
 		if !a.Hosts.Answers(m.Node) && m.NeedsItsHost() {

@@ -51,7 +51,7 @@ func TestWhySaysHowAContainerHasFailedAlsoIfItKeepsItsPlace(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Create("big", apitest.Busybox)
-		for code, words := range map[int]string{137: "exit code 137, out of memory", 3: "exit code 3: see"} {
+		for code, words := range map[int]string{137: "ran out of memory and ended with exit code 137", 3: "exit code 3: see"} {
 			h.Want(http.StatusNoContent, "", wire.Post, "/containers/big/start", "")
 			h.Twin.Exit("big", code)
 			time.Sleep(time.Second)

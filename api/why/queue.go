@@ -64,7 +64,7 @@ func (a *Explainer) Line() []Waiter {
 			}
 			if over := gate.CheckHardLimit(p); over != nil {
 				row.Why = over.Message
-				rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for its owner's hard limit"}})
+				rows = append(rows, Waiter{row, waitReasons{row.Why, "its owner is at the hard limit for GPUs"}})
 				continue
 			}
 			if p.Job != nil {
@@ -117,16 +117,18 @@ type outlook struct {
 	why   waitReasons
 }
 
+// aboutToStart is why a container waits that lacks nothing.
+const aboutToStart = "resources are free: it is about to start"
+
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
-	const room = "there is room: it is about to start"
-	all := outlook{whole: room, why: waitReasons{room, room}}
+	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
 	misfit, earmarked := sched.Misfit{Request: &p.Request}, len(l.Earmarked()) > 0
 	for _, h := range hosts {
 		if lack, ok := sched.Fit(h, &p.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
 		} else if earmarked && l.KeptFor(h.ID, p, &p.Request, now).IsEarmarked() {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "kept for another container in line"})
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
 			continue
 		}
 		if at, ok := l.RoomAt(p, h.ID, now); ok && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
@@ -150,15 +152,15 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 	case !a.Hosts.Answers(p.Node) && p.NeedsItsHost():
 		return "host " + l.Node(p.Node).Name + ", which has its container, does not answer"
 	case p.Turn.Away:
-		return "no host with room can get its image now"
+		return "no host with free resources can get its image now"
 	case kept != nil:
-		return "host " + kept.Name + " is kept for it; " + lacks
+		return "host " + kept.Name + " is reserved for it; " + lacks
 	}
 	return lacks
 }
 
 // roamWords say that a container in line may leave with its files.
-const roamWords = "it moves with its files to the host that has room first"
+const roamWords = "it moves with its files to the first host that has free resources"
 
 // asRoaming returns a container in line with what it asks of any host.
 func asRoaming(p *ledger.Placement) *ledger.Placement {

@@ -43,7 +43,7 @@ func explainRuledOut(l *ledger.Ledger, p *ledger.Placement) string {
 	if more := len(reasons) - shown; more > 0 {
 		reasons = append(reasons[:shown], fmt.Sprintf("and %d more hosts likewise", more))
 	}
-	return fmt.Sprintf(" Ruled out for its image: %s; %s.", strings.Join(reasons, "; "), p.Request.WayOut())
+	return fmt.Sprintf(" Its image cannot run on some hosts: %s; %s.", strings.Join(reasons, "; "), p.Request.WayOut())
 }
 
 // anyImage is the image of a dry run that asks about no image in particular.

@@ -66,28 +66,28 @@ func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
 func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	switch {
 	case hasWay && w.ID == "":
-		return " Others would make way for it."
+		return " Other containers would be preempted for it."
 	case hasWay:
-		return " Others can make way for it, unless those before it in line need that room."
+		return " Other containers can be preempted for it, unless those ahead of it in the queue need the same resources."
 	}
-	return " None makes way for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of those in its way have slept long enough, are over their time, spare or beyond a share") + "."
+	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of the containers that hold the resources have been idle long enough, or are past their time limit, spare or over quota") + "."
 }
 
 // findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
 func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
 	if w.Waits() && w.HasFailedAfterStop(now) {
-		return "its start has failed after others had made way, and it gets no more for an hour"
+		return "it failed to start after an earlier preemption, so it must wait an hour for the next"
 	}
 	for _, try := range w.Tried {
 		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
-			return "host " + n.Name + " could not get its image or make it, and is left alone for an hour"
+			return "host " + n.Name + " could not get its image or create it, so nothing is preempted there for an hour"
 		}
 	}
 	switch {
 	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
-		return "it has slept itself, so only containers that are spare or beyond a share go for it"
+		return "it was itself preempted for being idle, so it can only preempt containers that are spare or over quota"
 	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
-		return "it was over its time itself, so none goes for it for that reason"
+		return "it was itself preempted for passing its time limit, so it cannot preempt others for passing theirs"
 	}
 	return ""
 }
@@ -97,6 +97,6 @@ func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Ti
 	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
 		return
 	}
-	more := "; none makes way for it: " + cmp.Or(findHindrance(l, w, now), "too few in its way have a reason to")
+	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), "too few containers are idle, past their time limit, spare or over quota")
 	row.Why, row.why.owner = row.Why+more, row.why.owner+more
 }

@@ -41,13 +41,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	}
 	p := t.Placement
 	if p == nil {
-		wire.Fail(w, http.StatusConflict, "container %s was made outside the cluster, on host %s", t.Name, a.Hosts.Name(t.Node))
+		wire.Fail(w, http.StatusConflict, "container %s was created with plain docker on host %s, so the cluster has not scheduled it", t.Name, a.Hosts.Name(t.Node))
 		return
 	}
-	x := protocol.Explanation{Name: p.Name, Wants: p.Request.String(), Hosts: []protocol.HostReason{}}
-	if x.Wants == new(sched.Request).String() {
-		x.Wants = "no particular resources"
-	}
+	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Hosts: []protocol.HostReason{}}
 	if p.IsMigrating() {
 		x.Says = a.explainMove(p)
 		wire.Reply(w, http.StatusOK, x)
@@ -63,7 +60,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says = fmt.Sprintf("It has %s on host %s.", has, a.Hosts.Name(p.Node))
 		}
 		if p.Spare && x.Standing == nil {
-			x.Says += " It is spare: its owner says that it can be stopped when others need its place."
+			x.Says += " It is marked --spare, so it may be stopped when others need its resources."
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			x.Says += explainRuledOut(l, p)
@@ -100,12 +97,12 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		}
 		x.Hosts = a.reasons(sees, l, r, p, may, now)
 		if p.Waits() && never(x.Hosts) {
-			x.Says = "It stands in line, but cannot run until the hosts or the settings change: no host could take it now, even if the host were empty."
+			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
 			x.Says = a.standing(l, p, now, sees)
 		}
 		if p.Waits() && p.Turn.Roam != nil {
-			x.Says += " It waits for any host: " + roamWords + "."
+			x.Says += " It can run on any host: " + roamWords + "."
 		}
 		explainNetworks(&x, l, p, sees)
 		if p.Gang() == nil {
@@ -118,6 +115,14 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
+}
+
+// describeWants returns what a request asks for, in words that follow "wants".
+func describeWants(r *sched.Request) string {
+	if wants := r.String(); wants != new(sched.Request).String() {
+		return wants
+	}
+	return "no particular resources"
 }
 
 // explainHardLimit returns a sentence about a container that the hard limit keeps from starting.
@@ -147,13 +152,13 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	}
 	switch {
 	case end != nil && end.Cause == ledger.CauseEngine:
-		return "It was interrupted by its Docker Engine, as at a restart or a shutdown. "
+		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted. "
 	case end == nil || end.Code == 0 || end.Cause == ledger.CauseGang:
 		return ""
 	case end.Cause == ledger.CauseMemory:
-		return fmt.Sprintf("It has ended with exit code %d, out of memory: it needs a higher --memory. ", end.Code)
+		return fmt.Sprintf("It ran out of memory and ended with exit code %d: it needs a higher --memory. ", end.Code)
 	case end.Cause == ledger.CauseGPU:
-		return fmt.Sprintf(`It has ended with exit code %d, and had lost its GPU: see "ddocker doctor". `, end.Code)
+		return fmt.Sprintf(`It lost its GPU and ended with exit code %d: see "ddocker doctor". `, end.Code)
 	}
 	return fmt.Sprintf(`It has ended with exit code %d: see "ddocker logs %s". `, end.Code, p.Name)
 }
@@ -190,17 +195,17 @@ func reservationOf(p *ledger.Placement) *ledger.Reserve {
 func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees func(owner string) bool) string {
 	if !p.Waits() {
 		if p.Why != "" {
-			return "It could not start when its turn had come: " + fleet.ParseSentence(l, p.Why).For(sees) + "."
+			return "It left the queue but could not start: " + fleet.ParseSentence(l, p.Why).For(sees) + "."
 		}
 		h := l.Host(p.Node)
-		where := "It does not run, and its files are on host " + h.Name
+		where := "It is not running, and its files are on host " + h.Name
 		switch {
 		case !l.CouldHold(p.Node, reservationOf(p)), h.Closed == "" && !l.CouldWake(p):
 			return where + ", which could not take it even if it were empty."
 		case !a.Hosts.Answers(p.Node):
 			return where + ", which does not answer."
 		case h.Closed != "":
-			return fmt.Sprintf("%s, which is %s. It cannot stand in line there: start it with \"ddocker start %s\" when the host has room, or elsewhere with --move.", where, h.Closed, p.Name)
+			return fmt.Sprintf("%s, which is %s. It cannot be queued there: start it with \"ddocker start %s\" when the host has free resources, or add --move to start it elsewhere.", where, h.Closed, p.Name)
 		}
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}
@@ -208,10 +213,10 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 	p = l.EntryOf(p)
 	at := slices.IndexFunc(line, func(w *ledger.Placement) bool { return w.ID == p.ID })
 	if at <= 0 {
-		return "It is the next in line."
+		return "It is next in the queue."
 	}
 	before := line[at-1]
-	return fmt.Sprintf("It is %s in line, after %s: %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now))
+	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now))
 }
 
 // shownName returns the name of a container, if the caller may see it.
@@ -244,7 +249,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	sees := a.Sight(c)
-	x, waits := protocol.Explanation{Wants: r.Request.String(), Hosts: []protocol.HostReason{}}, false
+	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
 		for _, h := range l.Hosts() {
@@ -266,9 +271,9 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		case over != nil:
 			x.Says, x.Hosts = explainHardLimit(over), []protocol.HostReason{}
 		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyRoom }):
-			x.Says, waits = fmt.Sprintf("It would be %s in line.", ledger.Ordinal(l.WouldStand(r, now))), true
+			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", ledger.Ordinal(l.WouldStand(r, now))), true
 		default:
-			x.Says = "No host can take it now, and it cannot stand in line."
+			x.Says = "No host can take it now, and it cannot be queued."
 		}
 		x.Change = a.change(l, r, nil, may, now)
 	})
@@ -299,7 +304,7 @@ func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	for _, h := range x.Hosts {
 		for i := range h.InWay {
 			if h.InWay[i].Stopped = stopped[h.InWay[i].ID]; h.InWay[i].Stopped {
-				rule = ` Stopped containers keep their places until they are removed, unless the settings say "stopped": "rest".`
+				rule = ` Stopped containers keep their resources until they are removed, unless the settings say "stopped": "rest".`
 			}
 		}
 	}
@@ -381,7 +386,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Free, one.Lacks, one.OnlyRoom = h.FreeFor(&r.Request), missing(h, &r.Request), true
 			if one.InWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {
 				for _, before := range ahead[h.ID] {
-					one.Reason = "needed by " + shownName(before, sees) + ", which stands in line before it"
+					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
 				}
 			}
 			if state := lackedCardState(h, &r.Request); len(one.InWay) == 0 && state != "" {
@@ -394,9 +399,9 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 				one.Room = &at
 			}
 			if first := l.KeptFor(h.ID, asks, &r.Request, now); first.IsEarmarked() {
-				one.Reason, one.Room = "kept for "+shownName(first, sees)+", for which others make way", nil
+				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {
-				one.Reason, one.Room = "kept for "+shownName(first, sees)+", the first in line", nil
+				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", which is queued", nil
 			}
 		}
 		list = append(list, one)
@@ -520,7 +525,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
 			next = fmt.Sprintf("ddocker move --start %s %s %s", flag, p.Name, l.Node(on).Name)
 		} else if p != nil {
-			next = "make it anew with " + flag
+			next = "recreate it with " + flag
 		}
 		return fmt.Sprintf("It would run now on host %s %s: %s", l.Node(on).Name, words, next)
 	}
@@ -533,7 +538,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		}
 	}
 	for _, model := range otherModels(l, &r.Request) {
-		said := try("with another model", "", fmt.Sprintf("--gpus %d:'%s'", len(r.Request.GPUs), model), func(c *ledger.Reserve) {
+		said := try("with another GPU model", "", fmt.Sprintf("--gpus %d:'%s'", len(r.Request.GPUs), model), func(c *ledger.Reserve) {
 			for i := range c.Request.GPUs {
 				c.Request.GPUs[i] = sched.GPUWish{Model: model}
 			}
@@ -583,13 +588,13 @@ func (a *Explainer) explainBackup(p *ledger.Placement) string {
 	case is == nil:
 		return ""
 	case !is.Failing.IsZero():
-		return fmt.Sprintf(` Its backup fails: see "ddocker backup %s".`, p.Name)
+		return fmt.Sprintf(` Its backups are failing: see "ddocker backup %s".`, p.Name)
 	case is.Consistency == protocol.Inconsistent:
-		return fmt.Sprintf(` Host %s has an inconsistent copy of it: see "ddocker backup %s".`, is.Host, p.Name)
+		return fmt.Sprintf(` Host %s has an inconsistent backup of it: see "ddocker backup %s".`, is.Host, p.Name)
 	case is.Host != "":
-		return fmt.Sprintf(" Host %s has a copy of it, which is renewed every %s.", is.Host, is.Every)
+		return fmt.Sprintf(" Host %s has a backup of it, which is renewed every %s.", is.Host, is.Every)
 	}
-	return " Its backup has no copy yet."
+	return " Its first backup is not complete yet."
 }
 
 // explainMove says how far the move of a container has come.
@@ -597,14 +602,14 @@ func (a *Explainer) explainMove(p *ledger.Placement) string {
 	from, to := a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
 	what, how := fmt.Sprintf("It is moving from host %s to host %s", from, to), "its files are being copied"
 	if from == to {
-		what = "It is getting another size on host " + to
+		what = "It is being resized on host " + to
 	}
 	if p.IsFrozen() {
-		how = "it is stopped for the last bytes"
+		how = "it is stopped while the last changes are copied"
 	} else if p.Migration.Early {
-		how = "its files are being copied, and it runs on until the time of the drain"
+		how = "its files are being copied, and it keeps running until the deadline of the drain"
 	}
-	return fmt.Sprintf(`%s: %s. "ddocker move %s %s" follows that, "ddocker move --cancel %[3]s" ends it.`, what, how, p.Name, to)
+	return fmt.Sprintf(`%s: %s. Watch the progress with "ddocker move %s %s", or cancel with "ddocker move --cancel %[3]s".`, what, how, p.Name, to)
 }
 
 // explainNetworks adds each network of the placement that spans several hosts.

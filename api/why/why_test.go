@@ -31,10 +31,10 @@ func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
 				h.Want(http.StatusOK, "No host could run it", wire.Post, "/ddocker/why", asksGPUs(3))
 				for body, reason := range map[string]string{onN2: c.reason, apitest.BodyWithPorts(7, `"ddocker.wait":""`): "it has no port from 65530 up"} {
 					h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", body)
-					w.WantWords(h.Want(http.StatusOK, "it cannot stand in line", wire.Post, "/ddocker/why", body).Body, reason)
+					w.WantWords(h.Want(http.StatusOK, "it cannot be queued", wire.Post, "/ddocker/why", body).Body, reason)
 				}
 				h.Create("train", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
-				h.Want(http.StatusOK, "It would be 1st in line.", wire.Post, "/ddocker/why", waits(""))
+				h.Want(http.StatusOK, "It would be 1st in the queue.", wire.Post, "/ddocker/why", waits(""))
 			})
 		})
 	}
@@ -55,8 +55,8 @@ func TestAStoppedContainerOnADrainedHostCanStartButNotStandInLine(t *testing.T) 
 		h.Create("train", both)
 		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/nodes/n1/drain", "")
 		w.WantWords(h.Want(http.StatusOK, "", wire.Get, "/ddocker/why/old", "").Body,
-			`which is drained by alice`, `start it with \"ddocker start old\" when the host has room`, `"Lacks":"2× GPU"`, `"Name":"train"`)
-		h.Want(http.StatusServiceUnavailable, "it cannot stand in line while n1 is drained by alice", wire.Post, "/containers/old/start?ddocker.wait=", "")
+			`which is drained by alice`, `start it with \"ddocker start old\" when the host has free resources`, `"Lacks":"2× GPU"`, `"Name":"train"`)
+		h.Want(http.StatusServiceUnavailable, "it cannot be queued while n1 is drained by alice", wire.Post, "/containers/old/start?ddocker.wait=", "")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/train", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/old/start", "")
 	})
@@ -69,7 +69,7 @@ func TestWhySaysThatNoHostCanHoldAWaitingContainerAnyMore(t *testing.T) {
 		for _, name := range []string{"one", "two", "late"} {
 			h.Create(name, `{"Image":"busybox","Labels":{"ddocker.wait":""},"HostConfig":{"Memory":10000000000}}`)
 		}
-		h.Want(http.StatusOK, "It is the next in line.", wire.Get, "/ddocker/why/late", "")
+		h.Want(http.StatusOK, "It is next in the queue.", wire.Get, "/ddocker/why/late", "")
 		s := settings.Default()
 		s.ImageReplicas, s.Buffer.Memory = 1, 12<<30
 		w.Configure(s)
@@ -104,7 +104,7 @@ func TestWhoWaitsIsToldWhy(t *testing.T) {
 		w.As("carol", "member")
 		h.Create("eval", waits(""))
 		h.Want(http.StatusOK, `"Name":"sweep"`, wire.Get, "/ddocker/queue", "")
-		h.Want(http.StatusOK, "It is 2nd in line, after eval: its owner has fewer GPUs.", wire.Get, "/ddocker/why/sweep", "")
+		h.Want(http.StatusOK, "It is 2nd in the queue, after eval, which belongs to a user who holds fewer GPUs.", wire.Get, "/ddocker/why/sweep", "")
 		h.Want(http.StatusOK, `"Lacks":"1× GPU"`, wire.Get, "/ddocker/why/eval", "")
 		h.Want(http.StatusOK, "It would run now, on host n2.", wire.Post, "/ddocker/why", asksGPUs(1))
 		h.Want(http.StatusOK, "No host could run it", wire.Post, "/ddocker/why", asksGPUs(9))
@@ -125,6 +125,6 @@ func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
 		h := w.Hosts[1]
 		h.Create("old", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
 		h.Want(http.StatusOK, `"Stopped":true`, wire.Post, "/ddocker/why", waits(""))
-		h.Want(http.StatusOK, "Stopped containers keep their places until they are removed", wire.Post, "/ddocker/why", waits(""))
+		h.Want(http.StatusOK, "Stopped containers keep their resources until they are removed", wire.Post, "/ddocker/why", waits(""))
 	})
 }

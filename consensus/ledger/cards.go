@@ -107,7 +107,7 @@ func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
 	for _, uuid := range [...]string{c.UUID, c.Of} {
 		for _, id := range l.cards[uuid] {
 			if id != n.Node && uuid != "" {
-				return claimReason(l.nodes[id], uuid)
+				return l.claimReason(l.nodes[id], uuid)
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
 		case d.Of == c.UUID && c.UUID != "":
 			return blocked("its MIG devices are registered", "", "")
 		case d.UUID == c.UUID && i != j:
-			return blocked("another card of the host has the same UUID", "", "")
+			return blocked(l.say(sameUUIDWords), "", "")
 		}
 	}
 	return sched.Closure{}
@@ -176,7 +176,7 @@ func (h *holders) add(g *sched.Grant, by holder) {
 }
 
 // claimReason says why node n claims the card or a part of it.
-func claimReason(n *Node, uuid string) sched.Closure {
+func (l *Ledger) claimReason(n *Node, uuid string) sched.Closure {
 	h := holdersOn(n)
 	if by, held := h.cards[uuid]; held {
 		return blocked("held by ", by.name, " on host "+n.Name)
@@ -184,5 +184,5 @@ func claimReason(n *Node, uuid string) sched.Closure {
 	if by, held := h.parts[uuid]; held {
 		return blocked("parts of it are held by ", by.name, " on host "+n.Name)
 	}
-	return blocked("also registered by host "+n.Name+", but a card can only be in one machine", "", "")
+	return blocked("also registered by host "+n.Name+l.say(twoHostsWords), "", "")
 }

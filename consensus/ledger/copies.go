@@ -97,9 +97,9 @@ func (l *Ledger) ChooseCopy(p *Placement, consistent bool) (*Copy, *Refusal) {
 		return all[at], nil
 	}
 	if len(all) > 0 {
-		return nil, refuse(Conflict, "the only copy of container %s is inconsistent: leave out --consistent to use that copy", p.Name).Refusal
+		return nil, refuse(Conflict, l.say(inconsistentWords), p.Name).Refusal
 	}
-	return nil, refuse(Conflict, "no other host has a copy of container %s", p.Name).Refusal
+	return nil, refuse(Conflict, l.say(noBackupWords), p.Name).Refusal
 }
 
 // CopyOn returns the newest copy that a node has of a placement, or nil.

@@ -31,13 +31,13 @@ func isWhole(members []*Placement) bool {
 }
 
 // WhyUnsuited says why a node takes no member of the gang. It is empty if it does, and for a nil gang.
-func (g *Gang) WhyUnsuited(n *Node) string {
+func (l *Ledger) WhyUnsuited(g *Gang, n *Node) string {
 	switch {
 	case g == nil:
 	case g.RDMA && (n.Survey == nil || !n.Survey.RDMA):
 		return "it has no active RDMA port"
 	case g.Size > 1 && g.Network != GangHostNetwork && n.WhyUnable() != "":
-		return "no network spreads to it: " + n.WhyUnable()
+		return l.say(noSpansWords) + n.WhyUnable()
 	}
 	return ""
 }
@@ -59,7 +59,7 @@ func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 			why = h.Name + " " + lack.Predicate()
 		} else if lack, fits := fitEmpty(n, c.Request); !fits {
 			why = lack.Nameless().String()
-		} else if unsuited := g.WhyUnsuited(n); unsuited != "" && n.Survey != nil { // otherwise it is just joining
+		} else if unsuited := l.WhyUnsuited(g, n); unsuited != "" && n.Survey != nil { // otherwise it is just joining
 			why = h.Name + ": " + unsuited
 		}
 		if why == "" {
@@ -72,7 +72,7 @@ func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 		return nil
 	}
 	if len(reasons) == 0 {
-		reasons = []string{"the cluster has no more"}
+		reasons = []string{"the cluster has no more hosts"}
 	}
 	return &Refusal{Code: Full, Prospect: Unfit, Message: fmt.Sprintf("job %s needs %d hosts, and only %d could ever take a member: %s",
 		c.Job.Name, g.Size, could, strings.Join(reasons, "; "))}
@@ -101,7 +101,7 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	assign := func(choose func(i int) []*sched.Host, slow bool) {
 		for i, p := range members {
 			for _, h := range choose(i) {
-				if nodes[i] == "" && !taken[h.ID] && l.IsSlowFor(p.Gang(), h.ID) == slow && p.Gang().WhyUnsuited(l.nodes[h.ID]) == "" && fits(p, h.ID) {
+				if nodes[i] == "" && !taken[h.ID] && l.IsSlowFor(p.Gang(), h.ID) == slow && l.WhyUnsuited(p.Gang(), l.nodes[h.ID]) == "" && fits(p, h.ID) {
 					nodes[i], taken[h.ID] = h.ID, true
 				}
 			}
@@ -169,7 +169,7 @@ func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahea
 	first := members[0]
 	nodes, grants := l.findPlaces(members, before, l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
 	if slices.Contains(nodes, "") {
-		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf("job %s needs room on %d hosts", first.Job.Name, len(members))}}
+		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf(l.say(gangFullWords), first.Job.Name, len(members))}}
 	}
 	if first.Gang().Network == GangOwnNetwork {
 		if why := l.defineJobNetwork(first, nodes); why != "" {

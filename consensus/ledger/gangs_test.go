@@ -69,8 +69,8 @@ const (
 
 func TestAGangHoldsAllItsPlacesOrNone(t *testing.T) {
 	for name, steps := range map[string]string{
-		"one host has no room":        `reserve x x on=n2 cpu=1000 ! needed by; call a on=n1 ! needs room on 2 hosts;` + bothWait,
-		"only rank 0 is called":       `call b on=n1,n2 ! does not stand in line`,
+		"one host has no room":        `reserve x x on=n2 cpu=1000 ! needed by; call a on=n1 ! needs free resources on 2 hosts;` + bothWait,
+		"only rank 0 is called":       `call b on=n1,n2 ! is not queued`,
 		"a member is missing":         `release b; call a on=n1,n2 ! must wait; reserve x x on=n1 cpu=4000; x is holding`,
 		"a host cannot take part":     `survey n2 unable=old; call a on=n1,n2 ! needs room; reserve x x on=n1 cpu=4000`,
 		"a member cannot be made":     `call a on=n1,n2; release b on=n2;` + bothWait + `; call a on=n1,n2 ! needs room; wait 2; call a on=n1,n2`,
@@ -83,13 +83,13 @@ func TestAGangHoldsAllItsPlacesOrNone(t *testing.T) {
 		"a host is removed early":     gangCalled + `remove n2; a is waiting; call a on=n1 ! must wait`,
 		"a start of one member":       `halt a stopped; wake a on=n1 ! only with the other members`,
 		"a start while others end":    gangCalled + gangStarts + `rest a ca on=n1 exit=1; wake a on=n1 wait ! some still run`,
-		"a start without a member":    `halt a stopped; release b; wake a on=n1 wait ! lacks its member of rank 1`,
+		"a start without a member":    `halt a stopped; release b; wake a on=n1 wait ! is missing its member of rank 1`,
 		"a move of one member":        `move b to=n2 ! moves only with its job`,
 		"other terms under its name":  `release b; reserve b g-1 on=n1 wait job=g/index=2/nodes=3/net=own ! is in use; reserve b g-1 on=n1 wait job=g/index=2 ! is in use`,
 		"its network is only for it":  gangCalled + `reserve x x on=n1 net=ddocker.job.g ! only for the members; define network ddocker.job.h home=n1 ! only for the members`,
 		"no subnet is free":           `survey n1 taken=172.16.0.0/12; call a on=n1,n2;` + bothRest,
 		"a lost member was replaced":  `miss n1 root=b b; reserve c g-1 on=n2 wait job=g/index=2/nodes=2/net=own; adopt n1 b:cb:other fresh; b is resting; c is waiting`,
-		"hosts are kept only for one": `arrange a host=n1 more=n2 until=60 away; reserve x x on=n2 cpu=1000 ! kept for; reserve x x on=n2 cpu=1000 time=30`,
+		"hosts are kept only for one": `arrange a host=n1 more=n2 until=60 away; reserve x x on=n2 cpu=1000 ! reserved for; reserve x x on=n2 cpu=1000 time=30`,
 	} {
 		t.Run(name, func(t *testing.T) { playJobs(t, gangWaits("")+steps) })
 	}
@@ -176,7 +176,7 @@ func TestAGangTakesSlowHostsLastAndIsRefusedIfTooFewCouldTakeIt(t *testing.T) {
 	l.survey(&Survey{Node: "n2", Unable: "it is rootless"})
 	for g, want := range map[Gang]string{
 		{Size: 2}:                           "",
-		{Size: 3}:                           "only 2 could ever take a member: n2: no network spreads to it: it is rootless",
+		{Size: 3}:                           "only 2 could ever take a member: n2: it cannot join multi-host networks: it is rootless",
 		{Size: 3, Network: GangHostNetwork}: "",
 		{Size: 4, Network: GangHostNetwork}: "only 3 could ever take a member: the cluster has no more",
 		{Size: 2, RDMA: true}:               "n1: it has no active RDMA port",

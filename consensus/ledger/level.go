@@ -68,7 +68,8 @@ const level17 = 17
 // level18 is the first level at which the stop of a job can be taken back while the job has its place.
 const level18 = 18
 
-// level19 is the first level at which the settings say whether "ddocker run" gets the additional options.
+// level19 is the first level at which the settings say whether "ddocker run" gets the additional options, and
+// at which stored texts have their second [wording].
 const level19 = 19
 
 // KeepsAbout reports whether all nodes read Register.About.
@@ -296,7 +297,9 @@ func (l *Ledger) raise(c *Raise) Result {
 		return refuse(Invalid, "cannot raise the log version to %d: this ddocker reads only versions up to %d", c.To, Version)
 	}
 	before := l.level
-	if l.level = max(before, c.To); before < level7 && l.level >= level7 {
+	l.level = max(before, c.To)
+	crosses := func(level int) bool { return before < level && l.level >= level }
+	if crosses(level7) || crosses(level19) { // the hosts depend on these
 		for _, n := range l.nodes {
 			l.putNode(n)
 		}

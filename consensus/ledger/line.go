@@ -118,7 +118,7 @@ type Terms struct {
 func (l *Ledger) setTerms(c *Terms) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, "placement %s has been released", c.Placement)
+		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
 	if old.Gang() != nil {
 		l.changeGang(old.Job.Name, func(p *Placement, _ *Gang) { p.Time, p.Spare = c.Time, c.Spare })
@@ -144,13 +144,6 @@ func (l *Ledger) noteTurn(p *Placement) {
 		delete(l.waiting, p.ID)
 	}
 }
-
-// Why a host is closed for a request because of the line. Refusals do not name the containers there: the
-// caller may not be allowed to see them.
-const (
-	keptWords   = "kept for a container that stands in line"
-	neededWords = "needed by a container that stands in line"
-)
 
 // rank is what decides about a place in line. Lower ones come first.
 type rank struct {
@@ -415,7 +408,7 @@ func (l *Ledger) inLine(n *Node, r *sched.Request, at *ahead) *sched.Lack {
 	if _, fits := sched.Fit(n.host, r); !fits {
 		return nil
 	}
-	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: neededWords}
+	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(neededWords)}
 }
 
 // stand puts a reservation in line that finds no room now. Its container is made on the first
@@ -481,7 +474,7 @@ func emptied(n *Node) *sched.Host {
 func (l *Ledger) call(c *Call, at time.Time) Result {
 	p := l.placements[c.Placement]
 	if !p.standsInLine() || !p.IsMade() {
-		return refuse(Unknown, "placement %s does not stand in line, or its container is not made yet", c.Placement)
+		return refuse(Unknown, l.say(notReadyWords), c.Placement)
 	}
 	before := l.aheadOf(p.ID, at)
 	if refusal := l.refuseBarred(p, before); refusal != nil {
@@ -497,7 +490,7 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 		}
 		n := l.nodes[h.ID]
 		if r := p.next(h.ID); l.isKept(h.ID, p, &r, at) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: keptWords})
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: l.say(keptWords)})
 			continue
 		}
 		grant, lack, ok := l.grantOn(n, p, before[h.ID])
@@ -573,7 +566,7 @@ func (l *Ledger) arrange(c *Arrange) Result {
 func (l *Ledger) putFirst(c *First) Result {
 	chosen := l.EntryOf(l.placements[c.Placement])
 	if !chosen.standsInLine() {
-		return refuse(Unknown, "the container does not stand in line")
+		return refuse(Unknown, "%s", l.say(notQueuedWords))
 	}
 	if c.All {
 		p, turn := *chosen, *chosen.Turn

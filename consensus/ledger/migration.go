@@ -289,7 +289,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 	case p.Gang() != nil:
 		return "it is a member of job " + p.Job.Name + ", which runs on several hosts at once"
 	case p.Displaced:
-		return "another container has taken its place"
+		return l.say(replacedWords)
 	case l.placements[p.Replaces] != nil || l.Successor(p) != nil:
 		return "it replaces another container, or is being replaced"
 	}
@@ -299,7 +299,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 			return "network " + key.name + " was made there with plain docker"
 		case o == nil, o.Cache, l.uses[key][p.Node] == 1, l.mayLeave(p, o):
 		case key.kind == Network:
-			return fmt.Sprintf("other containers there use network %s, which does not spread (%s)", key.name, o.WhyConfined())
+			return fmt.Sprintf(l.say(sharedNetWords), key.name, l.say(o.whyConfined()))
 		case key.kind == Project:
 			return "the other containers of project " + key.name + " are there"
 		default:
@@ -350,7 +350,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		place, lack, ok := l.findRestingPlace(asks, n)
 		if r := asks.next(id); ok && holds {
 			if prospect = Later; l.isKept(id, asks, &r, now) {
-				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)}, false
 			} else {
 				place, lack, ok = l.grantOn(n, asks, before[id])
 			}
@@ -372,7 +372,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 	switch {
 	case p == nil:
-		return refuse(Unknown, "placement %s has been released", c.Placement).Refusal
+		return refuse(Unknown, l.say(releasedWords), c.Placement).Refusal
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
 	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():

@@ -123,7 +123,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 			if replaces == "" {
 				if l.isKept(n.Node, draft, &c.Request, now) {
 					if !sparing {
-						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords})
+						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)})
 					}
 					continue
 				}
@@ -278,7 +278,7 @@ func (l *Ledger) confirmAll(all Confirms) (result Result) {
 func (l *Ledger) confirm(c *Confirm) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, "placement %s has been released", c.Placement)
+		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
 	if c.Node != "" && c.Node != old.Node {
 		return refuse(Unknown, "placement %s has moved to another host", c.Placement)
@@ -290,7 +290,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 		return refuse(Unknown, "container %s has moved to another host", old.Name)
 	}
 	if old.IsMigrating() && c.Container != old.Container {
-		l.abort(old, "it was made anew for other GPUs meanwhile")
+		l.abort(old, l.say(remadeWords))
 		old = l.placements[c.Placement]
 	}
 	p := *old
@@ -311,7 +311,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 func (l *Ledger) rename(c *Rename) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, "placement %s has been released", c.Placement)
+		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
 	if c.Name == "" {
 		return refuse(Invalid, "a container needs a name")

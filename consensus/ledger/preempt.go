@@ -245,25 +245,25 @@ func (l *Ledger) areWhole(list []*Placement) bool {
 }
 
 // refuseOutdated is the result of a command of preemption that was decided on an older state.
-func refuseOutdated(entry string) Result {
-	return refuse(Conflict, "the containers in the way of placement %s have changed", entry)
+func (l *Ledger) refuseOutdated(entry string) Result {
+	return refuse(Conflict, l.say(victimsWords), entry)
 }
 
 func (l *Ledger) preempt(c *Preempt) Result {
 	w, shares := l.placements[c.For], l.Shares()
 	if len(c.Nodes)+len(c.Victims) > 0 && !w.standsInLine() {
-		return refuseOutdated(c.For)
+		return l.refuseOutdated(c.For)
 	}
 	var victims []*Placement
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
 		if !l.isDue(shares, w, v) || l.WaiterOf(p) != nil && p.Preemption.For != w.ID {
-			return refuseOutdated(c.For)
+			return l.refuseOutdated(c.For)
 		}
 		victims = append(victims, p)
 	}
 	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetRoom(shares, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
-		return refuseOutdated(c.For)
+		return l.refuseOutdated(c.For)
 	}
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
@@ -302,7 +302,7 @@ func NewestNotice(noticed []*Placement) (at time.Time) {
 func (l *Ledger) yield(c *Yield) Result {
 	w, shares := l.placements[c.For], l.Shares()
 	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.Turn.Earmarked, c.Node) {
-		return refuseOutdated(c.For)
+		return l.refuseOutdated(c.For)
 	}
 	if c.Unable {
 		tried := *w
@@ -313,20 +313,20 @@ func (l *Ledger) yield(c *Yield) Result {
 	}
 	noticed := l.NoticedFor(w.ID)
 	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w, noticed) || !l.HasJustRoom(w) {
-		return refuseOutdated(c.For)
+		return l.refuseOutdated(c.For)
 	}
 	all := true
 	for _, p := range noticed {
 		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: shares.Of(p.Owner).Idle}
 		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
-			return refuseOutdated(c.For)
+			return l.refuseOutdated(c.For)
 		} else if p.Node == c.Node {
 			seen.Run, seen.Woke, seen.Asleep = c.Victims[at].Run, c.Victims[at].Woke, c.Victims[at].Asleep
 		} else if l.at.Sub(p.Preemption.Agreed).Abs() > agreedFor {
 			all = false
 		}
 		if !l.isDue(shares, w, seen) {
-			return refuseOutdated(c.For)
+			return l.refuseOutdated(c.For)
 		}
 	}
 	for _, p := range noticed {
@@ -433,7 +433,7 @@ func (l *Ledger) reprieve(c *Reprieve) Result {
 func (l *Ledger) keep(c *Keep) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, "placement %s has been released", c.Placement)
+		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
 	together := l.Together(old)
 	switch {

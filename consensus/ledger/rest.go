@@ -273,7 +273,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return l.wakeGang(old, c)
 	}
 	if old.Waits() && !c.Runs {
-		return refuse(Full, "container %s stands in line, and starts when it is its turn", old.Name)
+		return refuse(Full, l.say(queuedWords), old.Name)
 	}
 	grant, lack, ok := l.regain(old, at)
 	if c.Runs {
@@ -328,7 +328,7 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
-		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)}, false
 	}
 	before := l.aheadOf(p.ID, now)[p.Node]
 	grant, lack, ok := l.grantOn(n, p, before)

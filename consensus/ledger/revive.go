@@ -95,7 +95,7 @@ func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refu
 	} else if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
 		plan.Before, plan.Lost = l.lost[at], true
 	} else {
-		return nil, refuse(Unknown, "placement %s has been released", placement).Refusal
+		return nil, refuse(Unknown, l.say(releasedWords), placement).Refusal
 	}
 	p := &plan.Before.Placement
 	if plan.Lost {
@@ -120,7 +120,7 @@ func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refu
 	keeper := l.nodes[plan.Copy.Node]
 	place, lack, ok := l.findRevivalPlace(p, keeper, plan.Lost)
 	if !ok {
-		return nil, refuse(Conflict, "host %s has the copy of container %s, but cannot run it: %s", keeper.Name, p.Name, lack.Nameless()).Refusal
+		return nil, refuse(Conflict, l.say(cannotRunWords), keeper.Name, p.Name, lack.Nameless()).Refusal
 	}
 	plan.place, plan.Empty = *place, plan.Copy.Shared
 	for _, v := range plan.Copy.Volumes {
@@ -142,7 +142,7 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
 	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
-		return refuse(Conflict, "no other host has a copy of container %s", p.Name).Refusal
+		return refuse(Conflict, l.say(noBackupWords), p.Name).Refusal
 	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
 		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
 	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:

@@ -19,25 +19,26 @@ const (
 )
 
 // WhyConfined says why a network stays on one host, and how to get one that spreads. It is empty for other objects.
-func (o *Object) WhyConfined() string {
-	const again = "create a new one"
+func (o *Object) WhyConfined() string { return o.whyConfined().text }
+
+func (o *Object) whyConfined() wording {
 	switch {
 	case o.Kind != Network || o.Span != nil:
-		return ""
+		return wording{}
 	case o.Stays:
-		return "it was made with plain docker: for a network that spreads over hosts, " + again + " through the cluster"
+		return plainNetWords
 	}
 	switch o.Confined {
 	case ConfinedLabel:
-		return "its label ddocker.spread=false keeps it there"
+		return labelNetWords
 	case ConfinedDriver:
-		return "for a network that spreads over hosts, " + again + " with the driver bridge and its usual options"
+		return driverNetWords
 	case ConfinedAddresses:
-		return "for a network that spreads over hosts, " + again + " without --ip-range and --aux-address, and with at most one subnet of 64 or more addresses for each IP version"
+		return addressesNetWords
 	case ConfinedPool:
-		return `no subnet of network_pool was free for it: see "ddocker doctor", then ` + again + ", which spreads over hosts"
+		return poolNetWords
 	}
-	return "it is older than networks that spread over hosts: " + again + ", which does"
+	return oldNetWords
 }
 
 // KeepsSpans reports whether all nodes read what networks need to spread.
@@ -51,7 +52,7 @@ func (l *Ledger) MaySurvey() bool {
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
 	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.nodeName(node))
-	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
+	if why := l.say(o.whyConfined()); why != "" && l.KeepsSpans() {
 		return where + " (" + why + ")"
 	}
 	return where
@@ -113,7 +114,7 @@ func (n *Node) WhyUnable() string {
 // WhyUnjoinable says why the reservation's networks or its gang rule out the node. It is empty if they do not.
 func (l *Ledger) WhyUnjoinable(c *Reserve, node string) string {
 	if c.Job != nil {
-		if why := c.Job.Gang.WhyUnsuited(l.nodes[node]); why != "" {
+		if why := l.WhyUnsuited(c.Job.Gang, l.nodes[node]); why != "" {
 			return why
 		}
 	}
@@ -150,7 +151,7 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 		}
 		for _, node := range append([]string{n.Node}, others...) {
 			if why := l.nodes[node].WhyUnable(); why != "" && !apart {
-				return fmt.Sprintf("network %s cannot spread to it, because of host %s: %s", name, l.nodeName(node), why)
+				return fmt.Sprintf(l.say(unjoinableWords), name, l.nodeName(node), why)
 			}
 		}
 	}

@@ -97,7 +97,7 @@ func (p *Placement) EndsAt() time.Time {
 	return p.HeldSince().Add(p.Time)
 }
 
-// WhyBefore says why one container stands in line before another one.
+// WhyBefore says why one container stands in line before another one, in words that follow its name.
 func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	gpus, cores := l.shares()
 	shares := l.Shares()
@@ -105,21 +105,21 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	plain := func(p *Placement) bool { return !p.Request.AllGPUs && len(p.Request.GPUs) == 0 }
 	switch {
 	case first.Turn.First > second.Turn.First:
-		return "an administrator put it first"
+		return "was put first by an administrator"
 	case shares.Covers(first) != shares.Covers(second):
-		return "it is within its owner's share"
+		return "is within its owner's GPU quota"
 	case long(first):
-		return "it has waited for more than a day"
+		return "has waited for more than a day"
 	case plain(first) != plain(second):
-		return "it needs a GPU"
+		return "needs a GPU"
 	case !plain(first) && gpus[first.Owner] < gpus[second.Owner]:
-		return "its owner has fewer GPUs"
+		return "belongs to a user who holds fewer GPUs"
 	case plain(first) && cores[first.Owner] < cores[second.Owner]:
-		return "its owner has fewer cores"
+		return "belongs to a user who holds fewer cores"
 	case first.Owner == second.Owner && first.Turn.Since.After(second.Turn.Since):
-		return "its owner put it first"
+		return "was put first by its owner"
 	}
-	return "it has waited longer"
+	return "has waited longer"
 }
 
 // RoomFor returns the node on which a reservation would get a place now, or "". Only the given nodes

@@ -318,7 +318,7 @@ func (n *Cards) Report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
 	if err := n.AmendObservation(ctx, func(o *ledger.Observe) { o.Cards = n.Closed() }); err != nil {
-		n.Log.Debug("closed GPUs not reported yet", "err", err)
+		n.Log.Debug("unavailable GPUs not reported yet", "err", err)
 	}
 }
 

@@ -298,7 +298,7 @@ func (n *Cards) logChange(before, now trial) bool {
 	case len(now.refused) > 0 && !maps.Equal(now.refused, before.refused):
 		n.Log.Warn("some GPUs are not offered: the Docker Engine does not give them to containers", "gpus", strings.Join(slices.Sorted(maps.Keys(now.refused)), ","))
 	case now.aliasFault != "" && now.aliasFault != before.aliasFault:
-		n.Log.Warn("CDI does not work: a container is made anew when it gets other GPUs", "why", now.aliasFault)
+		n.Log.Warn("CDI does not work: a container is recreated when it gets other GPUs", "why", now.aliasFault)
 	default:
 		return now.way != before.way || now.err != before.err || now.aliasFault != before.aliasFault || !maps.Equal(now.refused, before.refused)
 	}

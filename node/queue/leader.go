@@ -24,7 +24,7 @@ func (n *Leader) CallNext(ctx context.Context) (accepted bool) {
 		_, _, err := n.Cfg.Log.Propose(soon, c)
 		cancel()
 		if err != nil {
-			n.Log.Debug("the line has changed meanwhile", "err", err)
+			n.Log.Debug("the queue has changed meanwhile", "err", err)
 			accepted = false
 		}
 	}

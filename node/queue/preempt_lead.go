@@ -50,7 +50,7 @@ func (n *Leader) planPreemptions() error {
 			next = ledger.Command{Rest: quit}
 		}
 		if _, err := n.Record(next); err != nil {
-			n.Log.Debug("containers in the way of the line have changed meanwhile", "err", err)
+			n.Log.Debug("containers to preempt have changed meanwhile", "err", err)
 			break
 		}
 		n.Cfg.Crash.At(crash.PreemptNoticed)
@@ -71,7 +71,7 @@ func (n *Leader) examineWaiter(c *ledger.Preempt) *ledger.Rest {
 	ctx, cancel := context.WithTimeout(n.Life, examineTimeout)
 	defer cancel()
 	if why := n.Cfg.WhyUnstartable(ctx, w); why != "" {
-		n.Log.Warn("no container makes way for one that cannot start", "container", w.Name, "why", why)
+		n.Log.Warn("nothing is preempted for a container that cannot start", "container", w.Name, "why", why)
 		return &ledger.Rest{Placement: w.ID, Quit: true, Why: why}
 	}
 	return nil
@@ -117,7 +117,7 @@ func (n *Leader) askActivities() Activities {
 		})
 	}
 	if err := asking.Wait(); err != nil {
-		n.Log.Debug("a host does not say which of its containers sleep", "err", err)
+		n.Log.Debug("a host does not say which of its containers are idle", "err", err)
 	}
 	return seen
 }

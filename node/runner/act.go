@@ -52,7 +52,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case Rest:
 		return n.rest(r, l)
 	case Adopt:
-		return n.repair(r, p, "container runs, but its place was given away", n.adopt(r, p, c))
+		return n.repair(r, p, "container runs, but its resources were given away", n.adopt(r, p, c))
 
 	case RecordPolicy:
 		return n.recordPolicy(p, c.Restart)

@@ -54,7 +54,7 @@ type refusedCreate struct {
 }
 
 func (e *refusedCreate) Error() string {
-	return fmt.Sprintf("make container %s anew: %s", e.name, e.message)
+	return fmt.Sprintf("recreate container %s: %s", e.name, e.message)
 }
 
 // createConnected creates a placement's container on all its networks. It returns the ID also with an error if the container

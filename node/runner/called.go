@@ -80,7 +80,7 @@ func (n *Runners) startCalled(r *runner, p *ledger.Placement, c *engine.Details)
 	if err := n.admitAndStart(id); err != nil {
 		return n.notStarted(p, c, err)
 	}
-	n.Log.Info("container from the line started", "container", p.Name)
+	n.Log.Info("queued container started", "container", p.Name)
 	return n.begin(p) // at once: with --rm the next look may find no container
 }
 
@@ -172,7 +172,7 @@ func (n *Runners) sendBack(p *ledger.Placement, why error, again bool) error {
 			return why
 		}
 	}
-	n.Log.Warn("container from the line not started", "container", p.Name, "again", again, "err", why)
+	n.Log.Warn("queued container not started", "container", p.Name, "again", again, "err", why)
 	rest := &ledger.Rest{Placement: p.ID, Why: why.Error(), Quit: true} // it is back on its former host
 	hasPreempted := p.Turn != nil && !p.Turn.Freed.IsZero()
 	switch {
@@ -184,7 +184,7 @@ func (n *Runners) sendBack(p *ledger.Placement, why error, again bool) error {
 		return why
 	}
 	if _, err := n.Record(ledger.Command{Rest: rest}); err != nil {
-		n.Log.Warn("its place is not free yet", "container", p.Name, "err", err)
+		n.Log.Warn("the resources of a container are not released yet", "container", p.Name, "err", err)
 	}
 	return why
 }

@@ -39,7 +39,7 @@ func (n *Runners) shelve(d ledger.Displaced) error {
 		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
 	}
 	n.Cfg.Crash.At(crash.ShelveRenamed)
-	n.Log.Warn("a container is back whose copy was started elsewhere: it stays, stopped and renamed", "container", name)
+	n.Log.Warn("a container is back whose backup was started elsewhere: it stays, stopped and renamed", "container", name)
 	_, err = n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}})
 	return err
 }

@@ -20,7 +20,7 @@ func (n *Runners) freeze(r *runner, p *ledger.Placement, has *engine.Details) er
 	case has.Running && has.AutoRemove:
 		return host.Final(errors.New("it runs with --rm, so a stop would remove its files"))
 	case has.Running && p.Migration.Drain && !n.evacuationOf(p).IsDue(time.Now()):
-		return host.Final(errors.New("it was started meanwhile, and may run on"))
+		return host.Final(errors.New("it was started in the meantime, and is allowed to keep running"))
 	case has.Running && p.Rests():
 		return host.Final(fmt.Errorf("it was started on host %s with plain docker", n.Cfg.Name))
 	case has.Running:

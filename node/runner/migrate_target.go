@@ -89,7 +89,7 @@ func (n *Runners) pull(p *ledger.Placement, m *migration, final bool) (sent int6
 // checkVolumesAbsent returns an error if this engine has a volume with the name of one that travels. It would be overwritten.
 func (n *Runners) checkVolumesAbsent(p *ledger.Placement) error {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnant(p.ID, n.Cfg.ID) }) {
-		return fmt.Errorf("host %s has not removed yet what an earlier move has left there", n.Cfg.Name)
+		return fmt.Errorf("host %s has not finished cleaning up after an earlier move", n.Cfg.Name)
 	}
 	if certain, err := n.Objects.CheckNoNamesakes(p.Migration.Volumes); err != nil || !certain {
 		return cmp.Or(err, fmt.Errorf("host %s cannot tell which volumes it has", n.Cfg.Name))
@@ -257,7 +257,7 @@ func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error 
 		return nil
 	}
 	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
-		return fmt.Errorf("keep the backup's other copy (make room, or give that copy up with --discard-other-copy): %w", err)
+		return fmt.Errorf("keep the backup's other copy (free some disk space, or give that copy up with --discard-other-copy): %w", err)
 	}
 	return nil
 }

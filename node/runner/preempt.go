@@ -75,7 +75,7 @@ func (n *Runners) yield(entry string) error {
 	yield := &ledger.Yield{For: entry, Node: n.Cfg.ID}
 	if w := n.Placement(entry); w.IsEarmarked() && slices.Contains(w.Turn.Earmarked, n.Cfg.ID) {
 		if err := n.Images.Prefetch(w); err != nil && n.Life.Err() == nil {
-			n.Log.Warn("no container makes way here for one whose image does not come", "container", w.Name, "err", err)
+			n.Log.Warn("nothing is preempted here for a container whose image cannot be fetched", "container", w.Name, "err", err)
 			yield.Unable = true
 			_, err = n.Record(ledger.Command{Yield: yield})
 			return err
@@ -175,7 +175,7 @@ func (n *Runners) terminate(r *runner, p *ledger.Placement, has *engine.Details)
 func (n *Runners) auditPreemption(r *runner, p *ledger.Placement) {
 	n.remember(r, func(m *Memory) { m.Preempting = true })
 	if !n.recall(r).Decided.Equal(p.Preemption.At) {
-		n.Log.Info("container makes way", "container", p.Name, "reason", p.Preemption.Reason, "for", p.Preemption.Name)
+		n.Log.Info("preempting container", "container", p.Name, "reason", p.Preemption.Reason, "for", p.Preemption.Name)
 		n.Cfg.Preempted(p)
 		n.note(r, func(notes *Notes) { notes.Decided, notes.Signalled = p.Preemption.At, engine.SignalledNone })
 	}

@@ -50,10 +50,10 @@ func (b besideContainer) prepare() ([]byte, error) {
 			return nil, err
 		}
 	}
-	n.Log.Info("making a container anew for its place", "container", p.Name)
+	n.Log.Info("recreating a container with the resources that it was given", "container", p.Name)
 	body, err := n.bodyAnew(p, old)
 	if err != nil {
-		return nil, fmt.Errorf("make container %s anew with other cards: %w", p.Name, err)
+		return nil, fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
 	}
 	if old.Name != host.AsideName(p, old.ID) {
 		if err := n.Cfg.Engine.Rename(n.Life, old.ID, host.AsideName(p, old.ID)); err != nil {
@@ -68,7 +68,7 @@ func (b besideContainer) prepare() ([]byte, error) {
 func (b besideContainer) giveFiles(id string) error {
 	if n := b.n; n.Cfg.Files != nil {
 		if err := n.Cfg.Files.PassLog(n.Life, b.p.Container, id); err != nil {
-			n.Log.Info("the log of a container begins anew", "container", b.p.Name, "err", err)
+			n.Log.Info("the log of a recreated container starts empty", "container", b.p.Name, "err", err)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (n *Runners) rest(r *runner, l *Look) error {
 	if err := n.giveBack(p, c.Restart, end); err != nil {
 		return err
 	}
-	n.Log.Info("container rests: its place is free", "container", p.Name)
+	n.Log.Info("stopped container has released its resources", "container", p.Name)
 	if p.Job == nil || !p.Grant.Shares() { // a reconciliation lists all containers, which is too much for each member of a sweep
 		n.Kick() // others may use its cores
 	}

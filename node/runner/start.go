@@ -84,7 +84,7 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	}
 	// One that stood in line when it was lost has cards that are not its own, until it is adopted and called.
 	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInLine(container)); p != nil && !holds(p) && (p.Patient || p.HasTurn()) && p.Name == made.Name {
-		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s has no place on host %s yet: try again in a moment", p.Name, n.Cfg.Name)}
+		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the resources of container %s on host %s are not recorded yet: try again in a moment", p.Name, n.Cfg.Name)}
 	}
 	return nil, nil
 }
@@ -173,7 +173,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 	}
 	if err != nil {
 		if kept := n.giveBack(now, p.Restart, nil); kept != nil {
-			n.Log.Debug("place of a container that did not start not free yet", "container", p.Name, "err", kept)
+			n.Log.Debug("resources of a container that did not start not released yet", "container", p.Name, "err", kept)
 		}
 		return "", err
 	}
@@ -250,7 +250,7 @@ func (n *Runners) regain(p *ledger.Placement, runs bool) (*ledger.Placement, err
 		return nil, refusal
 	}
 	if err != nil {
-		return nil, fmt.Errorf("start %s: ask for its place on %s: %w", p.Name, n.Cfg.Name, err)
+		return nil, fmt.Errorf("start %s: reserve its resources on %s: %w", p.Name, n.Cfg.Name, err)
 	}
 	return result.Placement, nil
 }

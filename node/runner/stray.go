@@ -59,7 +59,7 @@ func (n *Runners) enlist(container string) error {
 		}
 	}
 	if _, err = n.Record(ledger.Command{Enlist: c}); err != nil && n.PlacementOf(container) == nil {
-		return fmt.Errorf("give container %s a place on host %s: %w", c.Name, n.Cfg.Name, err)
+		return fmt.Errorf("record the resources of container %s on host %s: %w", c.Name, n.Cfg.Name, err)
 	}
 	n.Kick()
 	return nil
@@ -123,7 +123,7 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 // readyStray prepares the start of a stray. It returns the placement, or nil if the stray may start without one.
 func (n *Runners) readyStray(container string) (*ledger.Placement, error) {
 	if err := n.ReadLedger(); err != nil {
-		return nil, fmt.Errorf("find out whether the container still has its place: %w", err)
+		return nil, fmt.Errorf("find out whether the container still has its resources: %w", err)
 	}
 	if n.mayEnlist(container) {
 		if err := n.enlist(container); err != nil {
@@ -179,5 +179,5 @@ func (n *Runners) placeStray(container string) (*ledger.Placement, error) {
 
 // refuseUnplaced refuses what a stray can only do with a placement.
 func (n *Runners) refuseUnplaced(name string) error {
-	return host.Busy(`container %s has no place on host %s yet: try again in a moment, or when "ddocker nodes" shows that all hosts are upgraded`, name, n.Cfg.Name)
+	return host.Busy(`the resources of container %s on host %s are not recorded yet: try again in a moment, or when "ddocker nodes" shows that all hosts are upgraded`, name, n.Cfg.Name)
 }

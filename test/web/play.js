@@ -181,14 +181,14 @@ const plays = {
       await tabTo(alice, `[name=${field}]`);
       await alice.keyboard.type(text);
     }
-    await see(alice, '#why', /1st in line.*train \(bob\)/);
+    await see(alice, '#why', /1st in the queue.*train \(bob\)/);
     await look(alice, 'form');
     await alice.keyboard.press('Enter'); // the focus has outlasted the updates
     await see(alice, '#line .mine', /sweep.*about/);
     await see(alice, '#week .week', 'bob');
     await look(alice, 'overview');
     await click(alice, 'Reasons of sweep');
-    await see(alice, '#why', 'It is the next in line');
+    await see(alice, '#why', 'It is next in the queue');
     ddocker('rm', '-f', 'train');
     await see(alice, 'pre', 'on GPU-h3');
     await click(alice, 'Overview');

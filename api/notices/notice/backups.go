@@ -20,11 +20,11 @@ func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []N
 	if f.At.Before(first) {
 		return nil
 	}
-	text := say("the backup of %s has failed for %s, and there is no copy", p.Name, sayLength(now.Sub(f.Since)))
+	text := say("backups of %s have been failing for %s, and it has no backup", p.Name, sayLength(now.Sub(f.Since)))
 	if c := l.CopyOf(p); c != nil {
-		text = say("the backup of %s has failed for %s, and its copy is %s old", p.Name, sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
+		text = say("backups of %s have been failing for %s, and the last good one is %s old", p.Name, sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
 	}
-	return tellOwner(p, protocol.NoticeBackup, first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(": %s", command("ddocker backup "+p.Name)))
+	return tellOwner(p, protocol.NoticeBackup, first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", command("ddocker backup "+p.Name)))
 }
 
 // tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.
@@ -37,14 +37,14 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		if !isBack || hasOldName || !r.Gets(old.Owner()) {
 			continue
 		}
-		text := say("host %s is back with the old %s, which is stopped and called %s now", d.Host, d.Name, old.Name)
+		text := say("host %s is back with the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
 		if !restored {
-			text = say("host %s is back with the old %s, whose place a newer container has taken. It is called %s", d.Host, d.Name, old.Name)
+			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
 		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
-			text = text.then(". %s on %s comes from its copy, and lacks what was written after that", p.Name, l.Node(p.Node).Name)
+			text = text.then(". %s on %s was restored from a backup, and is missing what was written after that backup", p.Name, l.Node(p.Node).Name)
 		}
-		text = text.then(". Nothing was overwritten. Get files with %s, and when you need nothing of the old one: %s",
+		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
 			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + d.Container, Event: protocol.NoticeBoth, At: d.Shelved, User: old.Owner(), Container: old.Name, Text: text})
 	}

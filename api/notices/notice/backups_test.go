@@ -13,7 +13,7 @@ func TestFailingBackupsAreNewsAfterAnHourAndThenDaily(t *testing.T) {
 	for failing, want := range map[time.Duration]time.Duration{45 * time.Minute: 0, time.Hour: time.Hour, 24 * time.Hour: time.Hour, 26 * time.Hour: 25 * time.Hour} {
 		p := &ledger.Placement{Name: "nb", Backup: &ledger.Backup{Every: 24 * time.Hour, Failure: &ledger.BackupFailure{Since: since, At: since.Add(failing)}}}
 		got := tellBackupFailure(ledger.New(), p, since.Add(failing))
-		if len(got) == 0 != (want == 0) || want != 0 && (got[0].At.Sub(since) != want || !strings.HasSuffix(got[0].Text.String(), `and there is no copy: "ddocker backup nb"`)) {
+		if len(got) == 0 != (want == 0) || want != 0 && (got[0].At.Sub(since) != want || !strings.HasSuffix(got[0].Text.String(), `and it has no backup. See "ddocker backup nb"`)) {
 			t.Errorf("after %v: %v", failing, got)
 		}
 	}

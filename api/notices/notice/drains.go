@@ -64,7 +64,7 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 	case h.Stays() && !p.IsMigrating():
 		text := say("stays on %s, which %s has drained: %s", host, e.By, h.Why.For(r.Sees))
 		if !h.IsGivenUp() && !p.Rests() && !e.Due.IsZero() {
-			if text = text.then(". If that changes, it is stopped and moved"); e.Due.Sub(now) >= time.Second {
+			if text = text.then(". If that changes, it will be stopped and moved"); e.Due.Sub(now) >= time.Second {
 				text = text.then(", %s at the earliest", when)
 			}
 		}
@@ -73,13 +73,13 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 		return nil
 	case e.Due.IsZero():
 		return tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
-			say("runs on %s, which %s has drained: it moves with its files when it has stopped. To move it now: %s", host, e.By, command("ddocker move "+p.Name)))
+			say("runs on %s, which %s has drained: it will move with its files once it stops. To move it now: %s", host, e.By, command("ddocker move "+p.Name)))
 	}
 	if again := e.Due.Add(-lastCall); !again.After(now) {
 		at = latest(at, again)
 	}
 	told := tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
-		say("runs on %s, which %s has drained: it is stopped, moved and started again %s, and what is only in memory is lost. To choose the moment: %s",
+		say("runs on %s, which %s has drained: it will be stopped, moved and restarted %s, and what is only in memory is lost. To choose the moment: %s",
 			host, e.By, when, command("ddocker move "+p.Name)))
 	told[0].Due = e.Due
 	return told

@@ -17,7 +17,7 @@ func TestADrainWarnsAgainOnlyForANewTimeAndShortlyBefore(t *testing.T) {
 		return round
 	}
 	warning := func(when string) string {
-		return "drain nb: nb runs on a, which ann has drained: it is stopped, moved and started again in " + when +
+		return "drain nb: nb runs on a, which ann has drained: it will be stopped, moved and restarted in " + when +
 			`, and what is only in memory is lost. To choose the moment: "ddocker move nb"`
 	}
 	order("5h", 5*time.Hour)

@@ -56,15 +56,15 @@ func tellTurn(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	waited := sayLength(p.Waited)
 	switch isSweep := p.Job != nil && p.Job.Index == 1 && p.Gang() == nil; {
 	case isSweep && !p.Called() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
-		told := tellOwner(p, protocol.NoticeTurn, p.Woke, say("sweep %s has its turn after %s in line", p.Job.Name, waited))
+		told := tellOwner(p, protocol.NoticeTurn, p.Woke, say("sweep %s has started after %s in the queue", p.Job.Name, waited))
 		told[0].Container = p.Job.Name
 		return told
 	case isSweep, p.State() != ledger.StateHolding, p.Preemption != nil:
 		return nil
 	case p.Gang() != nil:
-		return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %d hosts", p.Job.Name, waited, p.Gang().Size))
+		return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has started on %d hosts after %s in the queue", p.Job.Name, p.Gang().Size, waited))
 	}
-	return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has its turn after %s in line, and runs on %s", p.Name, waited, l.Node(p.Node).Name))
+	return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has started on %s after %s in the queue", p.Name, l.Node(p.Node).Name, waited))
 }
 
 // tellMakeWay tells of a stop that is to come. One that comes without notice is told when it is over.
@@ -80,9 +80,9 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 	if left := due.Sub(now); left >= time.Second {
 		when = say("in %s", sayLength(left))
 	}
-	text := say("%s %s and must make way for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
+	text := say("%s %s and will be preempted for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
 	if by.Reason.NeedsNotice() {
-		text = text.then(". If you need it: %s", command("ddocker keep "+p.NameInLine()))
+		text = text.then(". To keep it running: %s", command("ddocker keep "+p.NameInLine()))
 	}
 	told := tellOwner(p, protocol.NoticeMakeWay, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
@@ -100,11 +100,11 @@ func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
 	} else if p.HasTurn() {
 		at = latest(at, p.Turn.Since)
 	}
-	text := say("%s has made way for %s, because it %s. Its files stay", p.NameInLine(), sayWaiter(by, r), sayFormerReason(by.Reason))
+	text := say("%s was preempted for %s, because it %s. Its files are kept", p.NameInLine(), sayWaiter(by, r), sayFormerReason(by.Reason))
 	if p.HasTurn() {
-		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in line"))
+		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in the queue"))
 	}
-	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(": %s", command("ddocker start --wait "+p.Name)))
+	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(". To start it again: %s", command("ddocker start --wait "+p.Name)))
 }
 
 func sayWaiter(by *ledger.Preemption, r Reader) Text {
@@ -119,13 +119,13 @@ func sayWaiter(by *ledger.Preemption, r Reader) Text {
 
 func sayReason(r ledger.Reason) Text {
 	return say(map[ledger.Reason]string{
-		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "is beyond your share", ledger.ReasonAsleep: "sleeps", ledger.ReasonTime: "is over its time",
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "is over your GPU quota", ledger.ReasonAsleep: "is idle", ledger.ReasonTime: "is past its time limit",
 	}[r])
 }
 
 func sayFormerReason(r ledger.Reason) Text {
 	return say(map[ledger.Reason]string{
-		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "was beyond your share", ledger.ReasonAsleep: "slept", ledger.ReasonTime: "was over its time",
+		ledger.ReasonSpare: "is spare", ledger.ReasonShare: "was over your GPU quota", ledger.ReasonAsleep: "was idle", ledger.ReasonTime: "was past its time limit",
 	}[r])
 }
 
@@ -134,11 +134,11 @@ func tellFailure(p *ledger.Placement) []Notice {
 	switch why := command("ddocker why " + p.Name); {
 	case p.Job != nil, p.State() != ledger.StateResting, p.Stopped:
 	case p.Why != "":
-		return tellOwner(p, protocol.NoticeFailed, p.Woke, say("%s had its turn and could not start: %s", p.Name, why))
+		return tellOwner(p, protocol.NoticeFailed, p.Woke, say("%s left the queue but could not start. See %s", p.Name, why))
 	case p.End != nil && p.End.Cause == ledger.CauseMemory:
-		return tellOwner(p, protocol.NoticeMemory, p.End.At, say("%s has run out of memory: %s", p.Name, why))
+		return tellOwner(p, protocol.NoticeMemory, p.End.At, say("%s has run out of memory. See %s", p.Name, why))
 	case p.End != nil && p.End.Cause == ledger.CauseGPU:
-		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has lost its GPU: %s", p.Name, why))
+		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has lost its GPU. See %s", p.Name, why))
 	}
 	return nil
 }

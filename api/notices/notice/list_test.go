@@ -138,12 +138,12 @@ func TestATurnIsNewsOnlyAfterAWait(t *testing.T) {
 	s.pass(3 * time.Hour)
 	s.end("soon", 1, "")
 	s.run("late")
-	s.wantNews("turn late: late has its turn after 3 h in line, and runs on a")
+	s.wantNews("turn late: late has started on a after 3 h in the queue")
 	s.end("late", 0, "")
 	s.do(ledger.Command{Wake: &ledger.Wake{Placement: "late", Node: "a"}})
 	s.wantNews()
 	s.end("late", 137, ledger.CauseMemory)
-	s.wantNews(`out-of-memory late: late has run out of memory: "ddocker why late"`)
+	s.wantNews(`out-of-memory late: late has run out of memory. See "ddocker why late"`)
 	if s.pass(notice.MaxAge + time.Second); len(s.list()) > 0 {
 		t.Errorf("after a week: %v", s.list())
 	}
@@ -158,7 +158,7 @@ func TestASweepHasOneTurnAndOneEnd(t *testing.T) {
 	s.pass(10 * time.Minute)
 	s.end("other", 137, ledger.CauseMemory)
 	s.run("lr-1")
-	s.wantNews("turn lr: sweep lr has its turn after 10 min in line")
+	s.wantNews("turn lr: sweep lr has started after 10 min in the queue")
 	s.end("lr-1", 0, "")
 	s.run("lr-2")
 	s.end("lr-2", 137, ledger.CauseMemory)
@@ -194,7 +194,7 @@ func TestASleeperIsWarnedAndToldHowToStartAgain(t *testing.T) {
 	s.do(preempt)
 	due := s.now.Add(15 * time.Minute)
 	s.pass(time.Minute)
-	s.wantNews(`make-way nb: nb sleeps and must make way for train of alice: it stops in 14 min, and what is only in memory is lost. If you need it: "ddocker keep nb"`)
+	s.wantNews(`make-way nb: nb is idle and will be preempted for train of alice: it stops in 14 min, and what is only in memory is lost. To keep it running: "ddocker keep nb"`)
 	if n := s.list()[0]; !n.Keep || !n.Due.Equal(due) {
 		t.Errorf("%+v", n)
 	}
@@ -207,7 +207,7 @@ func TestASleeperIsWarnedAndToldHowToStartAgain(t *testing.T) {
 	s.yield("nb")
 	s.end("nb", 0, "")
 	s.sees = func(owner string) bool { return owner == "bob" }
-	s.wantNews(`made-way nb: nb has made way for another user's container, because it slept. Its files stay: "ddocker start --wait nb"`)
+	s.wantNews(`made-way nb: nb was preempted for another user's container, because it was idle. Its files are kept. To start it again: "ddocker start --wait nb"`)
 }
 
 func TestAGangMakesWayAndEndsAsOne(t *testing.T) {
@@ -216,19 +216,19 @@ func TestAGangMakesWayAndEndsAsOne(t *testing.T) {
 	s.run("g-0", "g-1")
 	s.add("train", "alice", "a", nil)
 	s.do(ledger.Command{Preempt: &ledger.Preempt{For: "train", Nodes: []string{"a"}, Victims: append(s.asleep("g-0"), s.asleep("g-1")...)}})
-	s.wantNews(`make-way g: g sleeps and must make way for train of alice: it stops in 15 min, and what is only in memory is lost. If you need it: "ddocker keep g"`)
+	s.wantNews(`make-way g: g is idle and will be preempted for train of alice: it stops in 15 min, and what is only in memory is lost. To keep it running: "ddocker keep g"`)
 	s.pass(15 * time.Minute)
 	s.yield("g-0")
 	s.yield("g-1")
 	s.end("g-0", 0, "")
 	s.wantNews()
 	s.end("g-1", 143, "")
-	s.wantNews("made-way g: g has made way for train of alice, because it slept. Its files stay, and it is back in line")
+	s.wantNews("made-way g: g was preempted for train of alice, because it was idle. Its files are kept, and it is back in the queue")
 	s.run("train")
 	s.wantNews()
 	s.pass(5 * time.Minute)
 	s.end("train", 0, "")
-	for _, want := range [][]string{{"turn g: g has its turn after 5 min in line, and runs on 2 hosts"}, nil} {
+	for _, want := range [][]string{{"turn g: g has started on 2 hosts after 5 min in the queue"}, nil} {
 		s.run("g-0", "g-1")
 		s.wantNews(want...)
 		s.end("g-1", 3, "")
