@@ -17,7 +17,7 @@ import (
 
 func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		const rm, why = `,"AutoRemove":true`, "hard limit, which is 1 for bob; others hold 1"
+		const rm, why = `,"AutoRemove":true`, "hard limit, which is 1 for bob; such containers already hold 1"
 		w.SetLimits(settings.Limit{HardGPUs: new(1)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "first", apitest.BodyWithGPUs(1, "", rm))

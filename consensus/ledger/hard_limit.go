@@ -126,9 +126,9 @@ func (l *Ledger) refuseOverLimit(p *Placement, wanted, held int) *Refusal {
 	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %d for %s", limit, p.Owner)
 	if wanted > limit {
 		r.Prospect = Unfit
-		r.Message = fmt.Sprintf(`%s; this one asks for %d: ask for fewer, or run it without --rm and compose, such as with "ddocker submit"`, head, wanted)
+		r.Message = fmt.Sprintf(l.say(overLimitWords), head, wanted)
 	} else {
-		r.Message = fmt.Sprintf(`%s; others hold %d, and this one asks for %d more: see "ddocker ps --filter label=ddocker.owner=%s"`, head, held, wanted, p.Owner)
+		r.Message = fmt.Sprintf(l.say(atLimitWords), head, held, wanted, p.Owner)
 	}
 	return r
 }
