@@ -79,7 +79,7 @@ func runAgent(ctx context.Context, cfg link.Config) error {
 		err = a.run(ctx)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w: make room on the disk of %s and start the agent again; containers keep running", err, cfg.DataDir)
+		err = fmt.Errorf("%w: free some space on the disk of %s and start the agent again; containers keep running", err, cfg.DataDir)
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func buildOrRejoin(ctx context.Context, cfg link.Config) (*agent, error) {
 	}
 	if membership.AsDeparture(err) != nil {
 		if err := dismantleLeft(&cfg); err != nil {
-			cfg.Logger.Warn("devices of networks that spread are left", "err", err)
+			cfg.Logger.Warn("cannot remove the devices of multi-host networks", "err", err)
 		}
 	}
 	return a, err
@@ -353,7 +353,7 @@ func (a *agent) run(ctx context.Context) error {
 	defer a.engine.Close()
 	if membership.AsDeparture(err) != nil {
 		if err := dismantle(a.node.Cfg.Spreading); err != nil {
-			a.Cfg.Logger.Warn("devices of networks that spread are left until the next start", "err", err)
+			a.Cfg.Logger.Warn("the devices of multi-host networks stay until the agent starts again", "err", err)
 		}
 	}
 	err = errors.Join(err, a.audit.Close(), a.endMesh())

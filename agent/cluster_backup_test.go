@@ -187,7 +187,7 @@ func (s *saved) wantBoth(files string) {
 func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper, ports := s.keeper(), s.entry.placement("nb").Grant.Ports
-		s.wantError(s.call(http.MethodPost, protocol.PathRevive, "copy=1", nil), "n4 answers and has container nb")
+		s.wantError(s.call(http.MethodPost, protocol.PathRevive, "copy=1", nil), "n4 is up and has container nb")
 		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathBackup, "nb"), nil, nil), "belongs to kim")
 		s.write(s.far, s.old, "after the copy")
 		s.split(s.far)
@@ -285,7 +285,7 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 
 		first.disks.SetFull(true)
 		var is protocol.Backup
-		if s.must(s.call(http.MethodPost, protocol.PathBackup, "every=10m&now=1", &is)); !strings.Contains(is.Why, "not enough room") || is.Host != first.name {
+		if s.must(s.call(http.MethodPost, protocol.PathBackup, "every=10m&now=1", &is)); !strings.Contains(is.Why, "not enough disk space") || is.Host != first.name {
 			t.Errorf("with all disks full: %+v", is)
 		}
 		s.wantStages(first)
@@ -314,7 +314,7 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 		keeper := s.keeper()
 		s.far.twin.SwapDisk(nil)
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
-		s.wantError(keeper.post("/ddocker/leave", nil), "backups of containers that no host shows (nb)")
+		s.wantError(keeper.post("/ddocker/leave", nil), "backups of containers that no reachable host has (nb)")
 		keeper.mustPost("/ddocker/leave?force=1")
 		s.must(s.awaitEnd(keeper))
 		s.rejoin(keeper, s.entry, s.entry.token())

@@ -99,7 +99,7 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 		})
 		s.wantStages(keeper, s.keeper())
 		wantBoth("third")
-		s.wantError(keeper.post("/ddocker/leave", nil), "the last consistent copies of containers (nb)")
+		s.wantError(keeper.post("/ddocker/leave", nil), "the last consistent backups of containers (nb)")
 
 		s.copyNow()
 		if is := s.backup(); is.Consistency != protocol.Consistent || is.Sound != nil {
@@ -148,7 +148,7 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 		id := list[at].ID[:12]
 		s.wantInBackup(id, "/data/work", other)
 		s.wantInBackup(id, "/data/unchanged", "in both")
-		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", nil), "its copy is not needed")
+		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", nil), "its backup is not needed")
 
 		kim, path := s.entry.dockerOf("kim"), protocol.FillPath(protocol.PathRevive, id)
 		s.must(errors.Join(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}), kim.ContainerRename(s.soon(), "nb", "nb-replaced")))
@@ -327,7 +327,7 @@ func TestOnlyAnAdminRestoresRightsThatUsersLack(t *testing.T) {
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
 		var offer protocol.Revival
 		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), &offer))
-		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can start the copy of container nb")
+		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can restore the backup of container nb")
 		s.entry.mustPost(fmt.Sprint(protocol.FillPath(protocol.PathRevive, "nb"), "?copy=", offer.Copy))
 	})
 }

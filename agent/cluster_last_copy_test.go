@@ -82,7 +82,7 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 		s.copyNow()
 
 		var offer protocol.Revival
-		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "answers and has container nb")
+		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "is up and has container nb")
 		if s.must(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
 			t.Fatalf("the offer is %+v", offer)
 		}

@@ -190,7 +190,7 @@ func TestADeadHostIsRemovedAndAMachineWithItsNameTakesItsPlace(t *testing.T) {
 		again := w.add()
 		again.name = "n3"
 		again.start(joining(h, h.token()))
-		const want = `a node named n3 is already in the cluster, at 10.0.0.3:7722, and does not answer: to replace it with this machine, run "ddocker node rm n3" on n1 and join again; otherwise start this one with another --name`
+		const want = `a node named n3 is already in the cluster, at 10.0.0.3:7722, and does not answer: to replace it with this machine, run "ddocker node rm n3" on n1 and join again; otherwise start this agent with another --name`
 		if said := again.refused(); !strings.HasSuffix(said, want) {
 			t.Errorf("the new machine says: %s", said)
 		}

@@ -324,7 +324,7 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 		a.mustCreateNetwork("shop", network.CreateOptions{})
 		a.mustRun(wanted{name: "db", gpus: 1, on: "n1", network: "shop"})
 		_, err := a.create(w.soon(), wanted{name: "model", gpus: 1, network: "shop"})
-		w.wantSaid(err, "network shop cannot spread to host n2: no packet reaches host n1 on UDP port 7723", "ufw allow 7723/udp")
+		w.wantSaid(err, "network shop cannot be extended to host n2: no packet reaches host n1 on UDP port 7723", "ufw allow 7723/udp")
 		time.Sleep(time.Second)
 		w.want("devices", w.spread(), "")
 
@@ -342,7 +342,7 @@ func TestAHostThatCannotBeReachedSaysWhatHelps(t *testing.T) {
 		}
 
 		_, err = a.docker().NetworkCreate(w.soon(), "lan", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "10.0.0.0/24"}}}})
-		w.wantSaid(err, "subnet 10.0.0.0/24 has the address of host n1")
+		w.wantSaid(err, "subnet 10.0.0.0/24 contains the address of host n1")
 		a.mustCreateNetwork("tiny", network.CreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: "10.9.0.0/28"}}}})
 		w.must(nil, a.docker().NetworkConnect(w.soon(), "tiny", "db", nil))
 		made, err := a.docker().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: "n2"}}, &container.HostConfig{NetworkMode: "tiny"}, nil, nil, "far")

@@ -114,7 +114,7 @@ func TestNoticesComeOnceThroughAChangeOfLeader(t *testing.T) {
 		chat.want(t, 15*time.Second, works, "done early")
 		chat.want(t, 55*time.Second, works)
 		complaints := h.checks("?now=1").Complaints
-		if len(complaints) != 1 || complaints[0].Problem != `webhook 1 of "notify" takes no notices: it does not answer within 10s` {
+		if len(complaints) != 1 || complaints[0].Problem != `webhook 1 of "notify" does not accept notices: it does not answer within 10s` {
 			t.Errorf("doctor finds %+v", complaints)
 		}
 		h.postBody(protocol.PathSettings, `{"notify": ["http://10.3.0.1`+works+`"]}`)

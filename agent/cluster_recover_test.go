@@ -40,7 +40,7 @@ func TestAMachineRecoversTheClusterWhenMostVotersAreLost(t *testing.T) {
 		made := map[string]string{"kept": by.mustRun(wanted{name: "kept", on: by.name})}
 		w.alike()
 		by.stop()
-		if said, err := by.recovers("y\n", false); err == nil || !strings.Contains(err.Error(), " still answers: there may be a quorum") ||
+		if said, err := by.recovers("y\n", false); err == nil || !strings.Contains(err.Error(), " still answers, so the cluster may have a quorum") ||
 			!strings.Contains(err.Error(), lost.name) || !strings.Contains(err.Error(), last.name) || strings.Contains(said, "sure") {
 			t.Errorf("while the others run it says %q, %v", said, err)
 		}

@@ -66,7 +66,7 @@ func (h *member) restore(saved []byte, words ...string) {
 			h.of.t.Errorf("the report lacks %q: %s", word, report)
 		}
 	}
-	if bytes.Contains(report, []byte("have not adopted")) {
+	if bytes.Contains(report, []byte("still restoring the owners")) {
 		h.of.t.Errorf("%s", report)
 	}
 }
@@ -164,7 +164,7 @@ func TestARestoreKeepsWhatCameSinceAndRevivesNothing(t *testing.T) {
 		w.must(nil, err)
 
 		for _, o := range w.hosts { // whichever leads
-			o.restore(saved, "removed, and stay so: eve (admin)", "n3 (not in the snapshot)", "none to bring back")
+			o.restore(saved, "removed, and stay removed: eve (admin)", "n3 (not in the snapshot)", "none to restore")
 		}
 		time.Sleep(70 * time.Second)
 		h.wantEquipped("bob")
@@ -218,7 +218,7 @@ func TestABackupBringsALostClusterBack(t *testing.T) {
 		w.rejoin(n3, n1, token)
 		w.whole()
 		w.eventually("bob has his things", func() bool { return n1.belongings("bob") == equipment("bob") })
-		n2.restore(saved, "none to bring back")
+		n2.restore(saved, "none to restore")
 		n1.wantEquipped("ann", "bob")
 		if _, err := n1.create(w.soon(), wanted{name: "second", on: "n3", gpus: 1}); err == nil {
 			t.Error("the GPU of bob's container was granted again")

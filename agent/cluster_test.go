@@ -32,7 +32,7 @@ func TestClusterRefusesAJoinInOneSentence(t *testing.T) {
 		"a mistyped token": {"n9", "^mistyped join token: .* `ddocker token`$", func(_ *world, good string) string {
 			return good[:len(good)-1] + string(rune('a'+(good[len(good)-1]-'a'+1)%26))
 		}},
-		"no token": {"n9", `^to join 10.0.0.1 a token is needed: run "ddocker token" there and give it with --token$`,
+		"no token": {"n9", `^joining 10.0.0.1 needs a token: run "ddocker token" on that host, and pass the result with --token$`,
 			func(*world, string) string { return "" }},
 		"another cluster's token": {"n9", "^join the cluster of 10.0.0.1: .*belongs to another cluster than the token$",
 			func(w *world, _ string) string {
@@ -48,9 +48,9 @@ func TestClusterRefusesAJoinInOneSentence(t *testing.T) {
 				time.Sleep(time.Minute)
 				return made.Token
 			}},
-		"a taken name": {"n1", "^join the cluster of 10.0.0.1: a node named n1 is already in the cluster, at 10.0.0.1:7722: start this one with another --name$",
+		"a taken name": {"n1", "^join the cluster of 10.0.0.1: a node named n1 is already in the cluster, at 10.0.0.1:7722: start this agent with another --name$",
 			func(_ *world, good string) string { return good }},
-		"a name that differs in case": {"N1", "a node named n1 is already in the cluster, at 10.0.0.1:7722: start this one with another --name$",
+		"a name that differs in case": {"N1", "a node named n1 is already in the cluster, at 10.0.0.1:7722: start this agent with another --name$",
 			func(_ *world, good string) string { return good }},
 		"an address as a name": {"10.0.0.9", `"10.0.0.9" is not a valid name for a node$`,
 			func(_ *world, good string) string { return good }},

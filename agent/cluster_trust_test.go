@@ -352,14 +352,14 @@ func TestWhoReturnsIsToldInWordsWhyNot(t *testing.T) {
 		want string
 		do   func(w *world, h *member)
 	}{
-		"removed meanwhile": {`^host n2 was removed from the cluster by alice at .*, and run here: ddocker agent --join 10\.0\.0\.[13]:7722 --token TOKEN$`,
+		"removed meanwhile": {`^host n2 was removed from the cluster by alice at .*, then run here: ddocker agent --join 10\.0\.0\.[13]:7722 --token TOKEN$`,
 			func(w *world, h *member) {
 				id := w.idOf(h)
 				h.stop()
 				w.propose(ledger.Command{Remove: &ledger.Remove{Node: id, By: "alice", Force: true}})
 				h.start()
 			}},
-		"under another's name": {`^a node named n3 is already in the cluster, at 10.0.0.3:7722: start this one with another --name or with its previous name, n2$`,
+		"under another's name": {`^a node named n3 is already in the cluster, at 10.0.0.3:7722: start this agent with another --name or with its previous name, n2$`,
 			func(w *world, h *member) {
 				h.stop()
 				h.start(func(c *link.Config) { c.Name = "n3" })

@@ -19,14 +19,14 @@ import (
 
 const agentHelp = `Run the agent, which makes this machine's Docker Engine part of a cluster.
 
-The first start founds a new cluster, unless --join and --token are given: then
+The first start creates a new cluster, unless --join and --token are given: then
 this machine joins the cluster of that host. Later starts need neither flag, even
 if the machine has a new address. Containers keep running when the agent stops.
 
 The agent needs one port, for both TCP and UDP. All traffic on it is encrypted.
 Remote clients use the Docker API on this port, with a certificate of the
-cluster. Local users in the group "ddocker" use the unix socket. Networks that
-spread over hosts need UDP port 7723, too.
+cluster. Local users in the group "ddocker" use the unix socket. Multi-host
+networks also need UDP port 7723.
 
 Every flag can also be set in the environment: DDOCKER_DATA_DIR sets --data-dir.`
 
@@ -86,13 +86,13 @@ func agentCommand(version string) *cobra.Command {
 	host, _ := os.Hostname() // without a host name, the user has to set --name
 	host, _, _ = strings.Cut(host, ".")
 	f := c.Flags()
-	f.StringVar(&cfg.DataDir, "data-dir", defaultDataDir, "keep certificates and the replicated log in this `directory`")
+	f.StringVar(&cfg.DataDir, "data-dir", defaultDataDir, "keep certificates and the cluster's state in this `directory`")
 	f.StringVar(&cfg.Listen, "listen", ":"+link.DefaultPort, "listen on this `address`, TCP and UDP")
-	f.StringVar(&cfg.Advertise, "advertise", "", "`address` at which other nodes reach this one (default: this machine's address, with the port of --listen)")
+	f.StringVar(&cfg.Advertise, "advertise", "", "`address` at which other hosts reach this host (default: this machine's address, with the port of --listen)")
 	f.StringVar(&cfg.Socket, "socket", defaultSocket, "serve local clients on this unix socket `path`")
 	f.StringVar(&cfg.InfoFile, "config", "", "`info.json` with the settings for a new cluster, and with hosts to try when rejoining")
 	f.StringVar(&cfg.DockerHost, "docker-host", "", "`address` of this machine's Docker Engine (default: DOCKER_HOST, or unix:///var/run/docker.sock)")
-	f.StringVar(&cfg.Name, "name", host, "`name` of this node, unique in the cluster")
+	f.StringVar(&cfg.Name, "name", host, "`name` of this host, unique in the cluster")
 	f.StringVar(&cfg.Join, "join", "", "join the cluster of this `host[:port]`")
 	f.StringVar(&cfg.Token, "token", "", "join `token`, as \"ddocker token\" prints it")
 	f.StringVar(&level, "log-level", "info", "lowest level of messages to log: debug, info, warn or error")

@@ -173,5 +173,5 @@ func (v *connLimiter) refuse(w http.ResponseWriter, who string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	json.NewEncoder(w).Encode(map[string]string{"message": fmt.Sprintf(
-		"%s has too many open requests on host %s: end some of them, or use another host", who, v.host)})
+		"%s has too many open requests on host %s: close some of them, or connect to another host", who, v.host)})
 }

@@ -68,13 +68,13 @@ func (a *agent) dropStages(ctx context.Context, left bool) {
 	stages, err := a.files.Stages()
 	for _, stage := range stages {
 		if !left || last == nil || slices.Contains(*last, stage) {
-			a.Cfg.Logger.Warn(`the copy of a container stays in the directories "ddocker-stages" of the engine`, "copy", stage)
+			a.Cfg.Logger.Warn(`cannot remove a container's copied files from Docker's "ddocker-stages" directories`, "copy", stage)
 			continue
 		}
 		daemon.SdNotify(false, "EXTEND_TIMEOUT_USEC=3600000000") // millions of files take longer than systemd waits
 		err = errors.Join(err, a.files.Drop(ctx, stage))
 	}
 	if err != nil {
-		a.Cfg.Logger.Warn(`copies of containers are left in the directories "ddocker-stages" of the engine`, "err", err)
+		a.Cfg.Logger.Warn(`cannot remove the copied files of containers from Docker's "ddocker-stages" directories`, "err", err)
 	}
 }

@@ -93,7 +93,7 @@ func (e imageEngine) disk() (free, total int64, err error) {
 		return 0, 0, err
 	}
 	if r.Dir == "" {
-		return 0, 0, errors.New("the engine's disk is on another machine")
+		return 0, 0, errors.New("the Docker Engine's disk is on another machine")
 	}
 	var s unix.Statfs_t
 	if err := unix.Statfs(r.Dir, &s); err != nil {

@@ -52,7 +52,7 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 				t.Fatalf("user %d: %v, want %s", as, err, want)
 			}
 		}
-		logIn(0, "root gets no key")
+		logIn(0, "root cannot log in")
 		logIn(5, "cannot confirm the account 5")
 		logIn(71302, "<nil>")
 		deleted.Store(true)
@@ -75,7 +75,7 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 			return string(text)
 		}
 		w.wantSaid(ask(http.MethodGet, protocol.PathUserKeys, nil), `"User":"mira"`)
-		w.wantSaid(ask(http.MethodPost, protocol.PathLogin+"?hash="+hash, nil), "a key cannot ask for a key")
+		w.wantSaid(ask(http.MethodPost, protocol.PathLogin+"?hash="+hash, nil), "cannot request a new key while logged in with a key")
 
 		upload := must(laptop.DialTLSContext(t.Context(), "", there.ip+":7722"))
 		defer upload.Close()
@@ -92,6 +92,6 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 		if time.Sleep(time.Second); len(ended) != 2 {
 			t.Errorf("%d of 2 requests have ended after a second", len(ended))
 		}
-		w.wantSaid(ask(http.MethodGet, "/containers/json", nil), "was revoked", "ddocker login ssh://")
+		w.wantSaid(ask(http.MethodGet, "/containers/json", nil), "expired or revoked", "ddocker login ssh://")
 	})
 }

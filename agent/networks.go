@@ -71,7 +71,7 @@ func dismantleLeft(cfg *link.Config) error {
 func dismantleCommand() *cobra.Command {
 	var cfg link.Config
 	c := &cobra.Command{
-		Use: "dismantle", Short: "Remove this machine's devices for networks that spread", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
+		Use: "dismantle", Short: "Remove this machine's devices for multi-host networks", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(*cobra.Command, []string) error {
 			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket)
 			return dismantleLeft(&cfg)

@@ -114,7 +114,7 @@ func listenSocket(path string, book *accounts.Book) (net.Listener, error) {
 	}
 	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		c.Close()
-		return nil, fmt.Errorf("another agent serves %s: give this one another --socket, or stop that one", path)
+		return nil, fmt.Errorf("another agent already listens on %s: stop that agent, or use another --socket", path)
 	}
 	// If a container that mounts the socket starts first, the engine creates an empty directory in
 	// its place.

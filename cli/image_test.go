@@ -145,7 +145,7 @@ func TestPruneAsksFirst(t *testing.T) {
 func TestReplicateTellsOfEveryHost(t *testing.T) {
 	g := newAgent(t)
 	g.HandleFunc("POST /ddocker/images/lab/base:1/replicate", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, `{"status":"Bringing image lab/base:1 to 2 more hosts"}`+"\n"+
+		fmt.Fprint(w, `{"status":"Copying image lab/base:1 to 2 more hosts"}`+"\n"+
 			`{"host":"gpu2","status":"Pulling fs layer"}`+"\n"+
 			`{"host":"gpu2","status":"Downloading","progressDetail":{"current":5,"total":10}}`+"\n"+
 			`{"host":"gpu3","error":"the disk is full"}`+"\n"+
@@ -153,7 +153,7 @@ func TestReplicateTellsOfEveryHost(t *testing.T) {
 			`{"host":"gpu2","done":true}`+"\n")
 	})
 	g.runs(t, "", "image", "replicate", "--all", "lab/base:1").wants(t, 1,
-		"Bringing image lab/base:1 to 2 more hosts\ngpu2: Pulling fs layer\ngpu3: failed\ngpu2: done\n", "Error: host gpu3: the disk is full\n")
+		"Copying image lab/base:1 to 2 more hosts\ngpu2: Pulling fs layer\ngpu3: failed\ngpu2: done\n", "Error: host gpu3: the disk is full\n")
 	for _, c := range []struct{ args, query string }{
 		{"", ""}, {"--all", "?all=1"}, {"--hosts gpu2,gpu3", "?hosts=gpu2%2Cgpu3"}, {"--hosts gpu2 --hosts gpu3", "?hosts=gpu2%2Cgpu3"}, {"-n 3", "?n=3"},
 	} {
@@ -167,10 +167,10 @@ func TestReplicateTellsOfEveryHost(t *testing.T) {
 
 func TestReplicateNamesAHostThatFailsOnce(t *testing.T) {
 	g := newAgent(t)
-	g.answers("POST /ddocker/images/b/replicate", http.StatusOK, `{"host":"gpu3","error":"bring image b to host gpu3: no room"}
-		{"host":"gpu1","error":"bring image b to host gpu10: no room"}`)
+	g.answers("POST /ddocker/images/b/replicate", http.StatusOK, `{"host":"gpu3","error":"copy image b to host gpu3: no room"}
+		{"host":"gpu1","error":"copy image b to host gpu10: no room"}`)
 	g.runs(t, "", "image", "replicate", "b").wants(t, 1, "gpu3: failed\ngpu1: failed\n",
-		"Error: bring image b to host gpu3: no room\nError: host gpu1: bring image b to host gpu10: no room\n")
+		"Error: copy image b to host gpu3: no room\nError: host gpu1: copy image b to host gpu10: no room\n")
 }
 
 func TestPruneNamesTheHostsThatWereLeftOut(t *testing.T) {
@@ -191,7 +191,7 @@ func TestReplicateDrawsABarForEveryHost(t *testing.T) {
 	g := newAgent(t)
 	half := make(chan struct{})
 	g.HandleFunc("POST /ddocker/images/base/replicate", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, `{"status":"Bringing image base to 2 more hosts"}{"host":"gpu2","status":"Downloading","progressDetail":{"current":5,"total":10}}`+
+		fmt.Fprint(w, `{"status":"Copying image base to 2 more hosts"}{"host":"gpu2","status":"Downloading","progressDetail":{"current":5,"total":10}}`+
 			`{"host":"gpu3","status":"Downloading","progressDetail":{"current":3,"total":10}}`)
 		w.(http.Flusher).Flush()
 		<-half

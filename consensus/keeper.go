@@ -117,7 +117,7 @@ func (k *keeper) note(err error) error {
 	switch refused := err != nil; {
 	case k.refusing.Swap(refused) == refused:
 	case refused:
-		k.log.Error("cannot write the log of this host, which neither votes nor leads until then: is the disk of the data directory full?", "err", err)
+		k.log.Error("cannot write this host's raft log, so the host cannot vote or lead: is the disk of the data directory full?", "err", err)
 	default:
 		k.log.Info("the log of this host can be written again")
 	}

@@ -52,7 +52,7 @@ func (c *Consensus) ensureLevel(ctx context.Context, cmd *ledger.Command) (*ledg
 
 func upgradeFirst(level int, hosts []string) *ledger.Refusal {
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-		"not all hosts have a ddocker that can do this (it needs log version %d): upgrade it on %s", level, strings.Join(hosts, ", "))}
+		"this needs a newer ddocker on all hosts (log version %d): upgrade it on %s", level, strings.Join(hosts, ", "))}
 }
 
 // raise raises the level to the version to, if all nodes read it. It runs on the leader. Removed

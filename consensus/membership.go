@@ -218,7 +218,7 @@ func (c *Consensus) checkQuorum(ctx context.Context, next change) error {
 		return errors.New("it has been removed")
 	}
 	if !c.enoughAnswer(ctx, others, voters/2, func(answer) bool { return true }) {
-		return fmt.Errorf("too few of the %d voters after this change answer", voters)
+		return fmt.Errorf("too few of the %d voters that there would be after this change answer", voters)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ type StoredState struct {
 }
 
 // errNothing means that the stores have never belonged to a cluster.
-var errNothing = errors.New("this node has no copy of a cluster's ledger")
+var errNothing = errors.New("this host has no saved cluster state")
 
 // Examine reads the stores of a node that is off. It also applies the entries of which the node
 // does not know whether they were committed.

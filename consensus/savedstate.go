@@ -54,11 +54,11 @@ func (c *Consensus) restoreState() error {
 	in := bufio.NewReader(bytes.NewReader(state))
 	line, err := in.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("read the saved ledger: %w", err)
+		return fmt.Errorf("read the saved cluster state: %w", err)
 	}
 	var o clusterView
 	if err := json.Unmarshal(line, &o); err != nil {
-		return fmt.Errorf("read the saved ledger: %w", err)
+		return fmt.Errorf("read the saved cluster state: %w", err)
 	}
 	if err := c.fsm.Restore(io.NopCloser(in)); err != nil {
 		return err

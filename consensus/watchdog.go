@@ -75,7 +75,7 @@ func (e ending) Error() error {
 
 // ErrRestartNeeded ends Run after raft was blocked because it could not write a term or a replacement
 // of entries, as soon as the disk has room again. The agent must restart.
-var ErrRestartNeeded = errors.New("there is room for the log of this host again: restart the agent (systemd does so by itself)")
+var ErrRestartNeeded = errors.New("this host's disk has space for the raft log again: restart the agent (systemd does so by itself)")
 
 // watch returns an error when no further entry can be applied, when the disk has room again for
 // what raft could not write, or when this node leads and no longer commits anything. The last

@@ -58,9 +58,9 @@ func staysInconsistent(l *ledger.Ledger, p *ledger.Placement, now time.Time) (la
 
 // describeInconsistent returns a note, because a database that never stops writing would keep a complaint for good.
 func describeInconsistent(b BackupFault) complaint {
-	has := "has no consistent copy"
+	has := "is inconsistent"
 	if !b.Copied.IsZero() {
-		has = "has had no consistent copy since " + b.Copied.UTC().Format(copyClock)
+		has = "was last consistent at " + b.Copied.UTC().Format(copyClock)
 	}
 	return complaint{
 		Problem: fmt.Sprintf("the backup of %s %s: its files change while they are copied", withOwner(b.Name, b.Owner), has),
@@ -77,16 +77,16 @@ func faultyBackups(c *Cluster) (all []complaint) {
 				notes = append(notes, describeInconsistent(b))
 				continue
 			}
-			has, state := "has no copy", "is overdue"
+			has, state := "there is no complete backup yet", "is overdue"
 			if !b.Copied.IsZero() {
-				has = "its copy is from " + b.Copied.UTC().Format(copyClock)
+				has = "the latest backup is from " + b.Copied.UTC().Format(copyClock)
 			}
 			if b.Failure != nil {
 				state = "has been failing since " + b.Failure.Since.UTC().Format(copyClock)
 			}
 			x := complaint{
 				Problem: fmt.Sprintf("the backup of %s %s, and %s", withOwner(b.Name, b.Owner), state, has),
-				Advice:  fmt.Sprintf(`"ddocker backup %s now" tries again, and says what is in the way`, b.Name),
+				Advice:  fmt.Sprintf(`run "ddocker backup %s now" to try again and see why it fails`, b.Name),
 			}
 			if b.Failure != nil {
 				x.Problem += ": " + b.Failure.Why
@@ -96,7 +96,7 @@ func faultyBackups(c *Cluster) (all []complaint) {
 			case b.Done:
 				x.Advice = fmt.Sprintf(`bring the host back, or read the job's results with "ddocker cp --from-backup %s:PATH ."`, b.Name)
 			default:
-				x.Advice = fmt.Sprintf(`bring the host back, or start the copy with "ddocker start --from-backup %s"`, b.Name)
+				x.Advice = fmt.Sprintf(`bring the host back, or restore the backup with "ddocker start --from-backup %s"`, b.Name)
 			}
 			found = append(found, x)
 		}

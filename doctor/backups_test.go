@@ -72,11 +72,11 @@ func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
 	l.deposit("db", "")
 	expect(t, "the first copy is being made", l.judge(), "")
 	l.now = l.now.Add(6*time.Hour + time.Minute)
-	expect(t, "no first copy", l.judge(), "gpu1 backups: the backup of nb (kim) is overdue, and has no copy $")
+	expect(t, "no first copy", l.judge(), "gpu1 backups: the backup of nb (kim) is overdue, and there is no complete backup yet $")
 	l.deposit("nb", "no room")
 	l.now = l.now.Add(time.Hour)
-	expect(t, "stale and failing", l.judge(), "gpu1 backups: the backup of db (kim) is overdue, and its copy is from 2026-01-02 00:00 UTC $\n"+
-		"gpu1 backups: the backup of nb (kim) has been failing since 2026-01-02 06:01 UTC, and has no copy: no room $")
+	expect(t, "stale and failing", l.judge(), "gpu1 backups: the backup of db (kim) is overdue, and the latest backup is from 2026-01-02 00:00 UTC $\n"+
+		"gpu1 backups: the backup of nb (kim) has been failing since 2026-01-02 06:01 UTC, and there is no complete backup yet: no room $")
 	l.deposit("db", "")
 	l.deposit("nb", "")
 	expect(t, "renewed", l.judge(), "")
@@ -95,12 +95,12 @@ func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
 	copyAfter(time.Minute, protocol.Inconsistent)
 	expect(t, "the first copy", l.check().Notes, "")
 	copyAfter(6*time.Hour, protocol.Inconsistent)
-	expect(t, "never consistent", l.check().Notes, "gpu1 backups: the backup of db (kim) has no consistent copy"+cause)
+	expect(t, "never consistent", l.check().Notes, "gpu1 backups: the backup of db (kim) is inconsistent"+cause)
 	copyAfter(time.Hour, protocol.Consistent)
 	copyAfter(6*time.Hour, protocol.Inconsistent)
 	expect(t, "inconsistent once", l.check().Notes, "")
 	copyAfter(6*time.Hour, protocol.Inconsistent)
-	expect(t, "inconsistent twice", l.check().Notes, "gpu1 backups: the backup of db (kim) has had no consistent copy since 2026-01-01 07:01 UTC"+cause)
+	expect(t, "inconsistent twice", l.check().Notes, "gpu1 backups: the backup of db (kim) was last consistent at 2026-01-01 07:01 UTC"+cause)
 }
 
 func TestTheAdviceAfterADeadDiskRunsNoFinishedJobAgain(t *testing.T) {

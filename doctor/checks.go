@@ -69,7 +69,7 @@ func JudgeHost(f *Facts) (all []protocol.Complaint) {
 	for _, c := range checks {
 		var found []complaint
 		if why := f.Unread[c.name]; why != "" {
-			found = one("could not check "+c.name+": "+why, "", "mend that, or try again when the host is less busy")
+			found = one("could not check "+c.name+": "+why, "", "fix that error, or try again when the host is less busy")
 		}
 		if c.host != nil {
 			found = append(found, c.host(f)...)
@@ -89,7 +89,7 @@ func limit(found []complaint) []complaint {
 	if more <= 0 {
 		return found
 	}
-	return append(found[:maxComplaints], complaint{Problem: fmt.Sprintf("%d more of this kind", more), Advice: "mend those above, and ask again", Note: found[0].Note})
+	return append(found[:maxComplaints], complaint{Problem: fmt.Sprintf("%d more of this kind", more), Advice: `fix the problems above, and run "ddocker doctor" again`, Note: found[0].Note})
 }
 
 // SplitNotes separates the notes from the complaints. Complaints is not nil.

@@ -68,14 +68,14 @@ func TestOneHost(t *testing.T) {
 		"an outsider's access":   {Facts{Denied: []survey.Container{{Name: "x"}}}, "card-access: x * $ docker restart x"},
 		"outdated rules":         {Facts{Outdated: []survey.Container{nb}}, "card-access: nb (bob) has device rules * $"},
 		"a large disk":           {Facts{Disks: []Disk{{Used: 19e12, Free: 1e12}}}, ""},
-		"a stopped container":    {full([]survey.Container{nb}), "disk: * 95% full*; stopped containers keep 10B: nb (bob) 10B; by owner: bob 10B $"},
+		"a stopped container":    {full([]survey.Container{nb}), "disk: * 95% full*; stopped containers use 10B: nb (bob) 10B; by owner: bob 10B $"},
 		"logs and volumes": {
 			full([]survey.Container{nb, {Name: "job", Owner: "eve", Running: true, Size: 2000, Logs: 9000}, {Name: "out", Logs: 500}}, survey.Volume{Name: "data", Owner: "bob", Size: 3000}),
-			"disk: *; logs take 9.5kB: job (eve) 9kB, out 500B; volumes keep 3kB: data (bob) 3kB; running containers keep 2kB: job (eve) 2kB; by owner: eve 11kB, bob 3.01kB, no owner 500B $",
+			"disk: *; logs use 9.5kB: job (eve) 9kB, out 500B; volumes use 3kB: data (bob) 3kB; running containers use 2kB: job (eve) 2kB; by owner: eve 11kB, bob 3.01kB, no owner 500B $",
 		},
 		"inodes":               {Facts{Disks: []Disk{{UsedInodes: 99, FreeInodes: 1}}}, "inodes: *"},
 		"kill":                 {Facts{Kills: []Kill{{nb, now, false}}}, "memory: nb (bob) * $ ddocker update --memory 2048m * && ddocker start nb"},
-		"kill with --rm":       {Facts{Kills: []Kill{{nb, now, true}}}, "memory: * removed itself $"},
+		"kill with --rm":       {Facts{Kills: []Kill{{nb, now, true}}}, "memory: * was removed because of --rm $"},
 		"old kills":            {Facts{Kills: []Kill{{nb, now.Add(-25 * time.Hour), false}, {nb, now.Add(-2 * time.Hour), true}}}, ""},
 		"this clock":           {Facts{Paths: []Path{late, late, {}, {}}}, "clock: * 2m0s behind * $ timedatectl set-ntp true"},
 		"another's clock":      {Facts{Paths: []Path{late, good}}, ""},
@@ -97,7 +97,7 @@ func TestTheAdviceForAClosedCardOpensIt(t *testing.T) {
 	for want, c := range map[string]gpu.Card{
 		"":    {Fault: gpu.FaultNeedsReboot},
 		reset: {Fault: gpu.FaultNeedsReset},
-		reset + `; the agent cannot see that reset, so then run "rm '/a b/GPU-a.json'"`: {Fault: gpu.FaultNeedsReset, Record: "/a b/GPU-a.json"},
+		reset + `; the agent cannot detect that reset, so afterwards run "rm '/a b/GPU-a.json'"`: {Fault: gpu.FaultNeedsReset, Record: "/a b/GPU-a.json"},
 	} {
 		c.Index, c.Closed = "1:0", "Xid 48"
 		found := JudgeHost(&Facts{GPUs: gpu.State{Known: true, Cards: []gpu.Card{c}}})
@@ -132,7 +132,7 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 		"stale mount":           {Facts{Fstab: fstab, Traits: broken("Stale file handle")}, "mounts: * $ umount -cl /a && mount /a"},
 		"stale, not in fstab":   {Facts{Traits: broken("Stale file handle")}, "mounts: * $"},
 		"slow driver":           {Facts{GPUs: gpu.State{Reason: "GPU driver is slow: nvmlInit"}, Bus: []BusCard{{}}}, "driver: * $"},
-		"one bad reading":       {Facts{GPUs: gpu.State{Known: true, Reason: "card 0: its model cannot be read"}}, "cards: * $"},
+		"one bad reading":       {Facts{GPUs: gpu.State{Known: true, Reason: "GPU 0: its model cannot be read"}}, "cards: * $"},
 		"lost card":             {Facts{GPUs: gpu.State{Known: true, Reason: "card 0: GPU is lost", Fault: gpu.FaultNeedsReset}}, "cards: * $ reboot"},
 		"slow trial":            {Facts{GPUs: card, Toolkit: sched.ParseClosure("unknown: context deadline exceeded")}, "toolkit: * $"},
 		"slow toolkit":          {Facts{GPUs: card, Toolkit: sched.ParseClosure("withheld: nvidia-container-cli: driver rpc error: timed out")}, "toolkit: * $"},
@@ -141,7 +141,7 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 		"A100 with nouveau":     {Facts{GPUs: noDriver, Bus: []BusCard{{"a", "nouveau", false}}}, "driver: * $"},
 		"nouveau took over":     {Facts{GPUs: noDriver, Bus: []BusCard{{"a", "nouveau", true}}, Registered: []sched.Card{{}}}, "driver: * $"},
 		"old card for a screen": {Facts{GPUs: card, Bus: []BusCard{{"a", "", true}}}, ""},
-		"old computing card":    {Facts{GPUs: card, Bus: []BusCard{{"a", "", false}}}, "cards: * has not taken it $"},
+		"old computing card":    {Facts{GPUs: card, Bus: []BusCard{{"a", "", false}}}, "cards: * is not bound to the NVIDIA driver $"},
 	} {
 		expect(t, name, JudgeHost(&c.Facts), c.want)
 	}
@@ -190,7 +190,7 @@ func TestHostsCompared(t *testing.T) {
 		"other server":    {func(h []*Host) { h[0].Mounts[0].Source = "old:/home" }, "h0 mounts: /home is old:/home here*"},
 		"other name":      {func(h []*Host) { h[0].Mounts[0].Address, h[3].Mounts[0].Source = "10.1.1.1:/home", "10.1.1.1:/home" }, ""},
 		"one is newer":    {func(h []*Host) { h[2].Version = "v1.10.0" }, "h0 versions: *\nh1 versions: *\nh3 versions: *"},
-		"without doctor":  {func(h []*Host) { h[2].Report, h[2].Old = nil, true }, "h2 versions: it was not checked*"},
+		"without doctor":  {func(h []*Host) { h[2].Report, h[2].Old = nil, true }, "h2 versions: the host was not checked*"},
 		"two zones":       {func(h []*Host) { h[0].Zone, h[1].Zone, h[2].Zone, h[3].Zone = "a", "a", "b", "b" }, ""},
 		"three zones":     {func(h []*Host) { h[0].Zone, h[1].Zone, h[3].Zone, h[1].Vote = "a", "a", "c", ledger.Always }, "h0 zones: * $ ddocker raft demote --auto -y h1"},
 	} {

@@ -23,10 +23,11 @@ func agentDown(f *Facts) []complaint {
 		return nil
 	}
 	if f.Outsider != "" { // an agent that starts here may found a second cluster
-		return one(f.AgentDown+"; "+f.Outsider, "", `"ddocker -H ssh://HOST doctor" checks the cluster of HOST; "ddocker setup info.json" makes a cluster, or adds this machine to one`)
+		return one(f.AgentDown+"; "+f.Outsider, "", `to check an existing cluster, run "ddocker -H ssh://HOST doctor"; `+
+			`to create a cluster or add this machine to one, run "ddocker setup info.json"`)
 	}
-	return one(f.AgentDown+"; only this machine was checked, and not its GPUs", restartAgent,
-		`containers keep running; "journalctl -u ddocker" says what happened; "ddocker -H ssh://HOST doctor" asks another host`)
+	return one(f.AgentDown+"; only this machine was checked, without its GPUs", restartAgent,
+		`containers keep running; "journalctl -u ddocker" says what happened; to check the rest of the cluster, run "ddocker -H ssh://HOST doctor"`)
 }
 
 func silentHosts(c *Cluster) (found []complaint) {
@@ -36,21 +37,22 @@ func silentHosts(c *Cluster) (found []complaint) {
 	}
 	cutOff := !slices.ContainsFunc(c.Hosts, func(h *Host) bool { return h != c.Self && (h.Silence == "" || strings.HasPrefix(h.Silence, MachineUp)) })
 	for _, h := range c.Hosts {
-		x := complaint{Host: h.Name, Problem: "it does not answer, and was not checked: " + h.Silence}
+		x := complaint{Host: h.Name, Problem: "the host does not answer, and was not checked: " + h.Silence}
 		switch {
 		case h.Silence == "":
 			continue
 		case barred[h]:
-			x.Problem, x.Advice = "its agent runs, but "+c.Self.Name+" cannot ask it, so it was not checked", "mend the network between them"
+			x.Problem, x.Advice = "its agent runs, but "+c.Self.Name+" cannot reach it, so the host was not checked", "fix the network between the two hosts"
 		case strings.Contains(h.Silence, "certificate"):
 			x.Command, x.Advice = setClock, "check the clock of "+c.Self.Name+", too"
 		case strings.HasPrefix(h.Silence, MachineUp):
-			x.Command, x.Advice = restartIfEnabled, `"journalctl -u ddocker" says what happened; if the machine was installed anew, use "ddocker setup"`
+			x.Command, x.Advice = restartIfEnabled, `"journalctl -u ddocker" says what happened; if the machine was reinstalled, use "ddocker setup"`
 		case cutOff:
-			x.Advice = "no other host answers, so look at the network of " + c.Self.Name + ` first; then run "ddocker doctor" on ` + h.Name
+			x.Advice = "no other host answers, so check the network of " + c.Self.Name + ` first; then run "ddocker doctor" on ` + h.Name
 		default:
 			x.Command = restartIfEnabled
-			x.Advice = fmt.Sprintf(`look at its power, its cable and port %d, too; if it is gone for good: "ddocker node rm %s"; "ddocker backup" lists the containers that can be restored elsewhere`, h.Address.Port(), h.Name)
+			x.Advice = fmt.Sprintf(`also check its power, its cable and port %d; if the host is permanently gone, run "ddocker node rm %s"; `+
+				`"ddocker backup" lists the containers that can be restored elsewhere`, h.Address.Port(), h.Name)
 		}
 		found = append(found, x)
 	}
@@ -70,9 +72,9 @@ func noLeader(c *Cluster) []complaint {
 			why.Down = append(why.Down, h.Name)
 		}
 	}
-	advice := `bring the voters back; if most are lost for good, see "ddocker raft recover --help"`
+	advice := `bring the voters back; if most are permanently lost, see "ddocker raft recover --help"`
 	if !why.LacksQuorum() {
-		advice = "ask again in some seconds: an election may be under way"
+		advice = "try again in a few seconds: an election may be under way"
 	}
 	return []complaint{{Host: c.Self.Name, Problem: why.Error(), Advice: advice}}
 }
@@ -100,16 +102,16 @@ func mixedVersions(c *Cluster) (found []complaint) {
 	version, on := commonest(hosts, func(h *Host) string { return h.Version })
 	for _, h := range c.Hosts {
 		x := complaint{
-			Host: h.Name, Problem: fmt.Sprintf("its ddocker has version %s, that of %s has %s", h.Version, some(on), version),
-			Advice: `run "ddocker setup --upgrade info.json" with the newest program`,
+			Host: h.Name, Problem: fmt.Sprintf("its ddocker has version %s, but the version on %s is %s", h.Version, some(on), version),
+			Advice: `run "ddocker setup --upgrade info.json" with the newest ddocker`,
 		}
 		switch {
 		case h.Old:
-			x.Problem = "it was not checked: its ddocker, version " + h.Version + ", has no doctor yet"
+			x.Problem = "the host was not checked: its ddocker, version " + h.Version + ", has no doctor yet"
 		case h.Report == nil || h.Version == version:
 			continue
 		case h.Replaced:
-			x.Command, x.Advice = restartAgent, "another program is installed there already; containers keep running"
+			x.Command, x.Advice = restartAgent, "another version is already installed there and only needs this restart; containers keep running"
 		}
 		found = append(found, x)
 	}
@@ -142,8 +144,8 @@ func votersInOneZone(c *Cluster) []complaint {
 		return nil
 	}
 	return []complaint{{
-		Host: names[0], Problem: fmt.Sprintf("%d of %d voters are in zone %s (%s), so the cluster stops with that zone; %s could vote instead", len(names), len(voters), zone, some(names), some(others)),
-		Command: strings.Join(commands, " && "), Advice: `the cluster spreads the votes by itself: watch "ddocker raft peers"`,
+		Host: names[0], Problem: fmt.Sprintf("%d of %d voters are in zone %s (%s), so the cluster stops if that zone fails; %s could vote instead", len(names), len(voters), zone, some(names), some(others)),
+		Command: strings.Join(commands, " && "), Advice: `the cluster rebalances the votes by itself: watch "ddocker raft peers"`,
 	}}
 }
 
@@ -153,6 +155,6 @@ func oldCertificate(f *Facts) []complaint {
 	if f.CertificateEnd.IsZero() || f.CertificateEnd.Sub(f.Now) > f.CertificateLife/6 {
 		return nil
 	}
-	return one("its certificate was not renewed: other hosts refuse it from "+f.CertificateEnd.Local().Format("Jan 2 15:04 MST")+" on", "",
-		`bring back a host that signs ("ddocker ca ls"); "journalctl -u ddocker" says why the renewal fails`)
+	return one("its certificate was not renewed: other hosts will refuse it after "+f.CertificateEnd.Local().Format("Jan 2 15:04 MST"), "",
+		`bring back a host that can sign certificates (see "ddocker ca ls"); "journalctl -u ddocker" says why the renewal fails`)
 }

@@ -40,8 +40,8 @@ func (h heap) largest() string {
 }
 
 // limitLogs is the remedy for large logs, given the file of the engine's settings.
-const limitLogs = `; limit logs with "--log-opt max-size=100m", or for all new containers with ` +
-	`"log-opts": {"max-size": "100m", "max-file": "3"} in %s, from the engine's next start`
+const limitLogs = `; limit logs with "--log-opt max-size=100m", or for all new containers with "log-opts": ` +
+	`{"max-size": "100m", "max-file": "3"} in %s, which takes effect when Docker restarts`
 
 // fullDisks says who fills a disk. It proposes no command, because each would destroy somebody's files.
 func fullDisks(f *Facts) (found []complaint) {
@@ -51,12 +51,12 @@ func fullDisks(f *Facts) (found []complaint) {
 		}
 		c := complaint{
 			Problem: fmt.Sprintf("%s is %d%% full, %s are free", d.title(), 100*d.Used/(d.Used+d.Free), size(d.Free)),
-			Advice:  "enlarge the disk, or remove files of other programs there: the agent needs all of its own",
+			Advice:  "enlarge the disk, or remove other programs' files from it; do not remove any of the agent's files",
 		}
 		if d.Engine {
 			kept, logs := d.describeContent()
 			c.Problem += kept
-			c.Advice = `ask the owners to remove what they no longer need, or enlarge the disk; "ddocker system df -v" shows all that each keeps`
+			c.Advice = `ask the owners to remove what they no longer need, or enlarge the disk; "ddocker system df -v" shows what each user stores`
 			if logs {
 				c.Advice += fmt.Sprintf(limitLogs, f.engineSetup().settings)
 			}
@@ -69,7 +69,7 @@ func fullDisks(f *Facts) (found []complaint) {
 // describeContent says what the engine keeps on the disk, the largest kinds first, and whether logs are
 // among them. It leaves out a kind that has less than a hundredth of the largest one's bytes.
 func (d Disk) describeContent() (text string, hasLogs bool) {
-	logs, running, stopped, volumes := &heap{words: "logs take"}, &heap{words: "running containers keep"}, &heap{words: "stopped containers keep"}, &heap{words: "volumes keep"}
+	logs, running, stopped, volumes := &heap{words: "logs use"}, &heap{words: "running containers use"}, &heap{words: "stopped containers use"}, &heap{words: "volumes use"}
 	owners := map[string]int64{}
 	add := func(to *heap, what survey.Container, bytes int64) {
 		if bytes > 0 {

@@ -16,18 +16,18 @@ func engineFaults(f *Facts) []complaint {
 	e := f.engineSetup()
 	if f.EngineSilent {
 		return one(host.EngineSilent, "timeout 60 docker -c default ps -q || "+e.restart,
-			`a restart ends its containers, so a busy engine gets a minute first; "`+e.log+`" says what happened`)
+			`restarting Docker stops its containers, so this command first gives it a minute to answer; "`+e.log+`" says what happened`)
 	}
 	if f.EngineStalls {
 		return one("its Docker Engine answers pings, but not \"docker info\", as when containerd hangs", "timeout 60 docker -c default info || "+e.restartAll,
-			`a restart ends its containers, so a busy engine gets a minute first; "`+e.logAll+`" says what happened`)
+			`restarting Docker stops its containers, so this command first gives it a minute to answer; "`+e.logAll+`" says what happened`)
 	}
 	if f.StartFault != "" {
 		return one(host.StartsNothing+f.StartFault, "",
-			`mend that, and the host opens by itself; "`+e.restart+`" brings back a bridge or iptables chains, but ends its containers`)
+			`fix that error, and the host takes containers again by itself; "`+e.restart+`" restores a missing bridge or iptables chains, but stops the host's containers`)
 	}
 	if lacks := f.Engine.Lacks.String(); lacks != "" {
-		return one(lacks, "", "enable these cgroup controllers; for a rootless engine, delegate them to its user")
+		return one(lacks, "", "enable these cgroup controllers; for rootless Docker, delegate them to its user")
 	}
 	return nil
 }
@@ -63,17 +63,17 @@ func memoryKills(f *Facts) (found []complaint) {
 		if age > 24*time.Hour || k.Gone && age > time.Hour {
 			continue
 		}
-		c := complaint{Problem: owned(k.Container) + " was killed for lack of memory at " + k.At.Local().Format("15:04 MST")}
-		c.Command, c.Advice = shell(client(k.Container), "start", k.Name), "or leave it to its owner: this is shown for a day"
+		c := complaint{Problem: owned(k.Container) + " ran out of memory and was killed at " + k.At.Local().Format("15:04 MST")}
+		c.Command, c.Advice = shell(client(k.Container), "start", k.Name), "or leave it to the container's owner: this is shown for a day"
 		if k.Running {
 			c.Problem = "a process of " + c.Problem
 		}
 		switch {
 		case k.Gone:
-			c.Problem += ", and removed itself"
+			c.Problem += ", and was removed because of --rm"
 			c.Command, c.Advice = "", "run it again with more memory; this is shown for an hour"
 		case k.Memory == 0:
-			c.Problem += ": it has no limit, and the host had none left"
+			c.Problem += ": the container has no memory limit, and the host had no memory left"
 			c.Command, c.Advice = "", `tell its owner; "ddocker stats" shows who uses the memory; this is shown for a day`
 		default:
 			c.Problem += "; its limit is " + units.BytesSize(float64(k.Memory))
@@ -98,8 +98,8 @@ func dockerGroup(f *Facts) (found []complaint) {
 		if exists && !slices.Contains(ours, name) {
 			command += " && " + shell("gpasswd", "-a", name, "ddocker")
 		}
-		found = append(found, one(name+" is in the group docker, so can become root, and make containers without an owner",
-			command, `counts from the next login; "ddocker context install" lets plain docker use the cluster`)...)
+		found = append(found, one(name+" is in the group docker, and so can become root and create containers without an owner",
+			command, `takes effect at the user's next login; "ddocker context install" lets plain docker use the cluster`)...)
 	}
 	return found
 }
@@ -107,8 +107,8 @@ func dockerGroup(f *Facts) (found []complaint) {
 func openEngine(f *Facts) (found []complaint) {
 	for _, address := range f.Engine.Open {
 		c := complaint{
-			Problem: "its Docker Engine listens on " + address + " and asks for no certificate: any client of that port is root",
-			Advice:  `take the address out of the engine's flag -H or its setting "hosts", and restart it`,
+			Problem: "its Docker Engine listens on " + address + " without requiring a certificate: anyone who reaches that port has root access",
+			Advice:  `remove the address from dockerd's flag -H or from "hosts" in daemon.json, and restart Docker`,
 		}
 		if file := f.EngineFiles[address]; file != "" {
 			edit := `s#(-H|--host)[ =]*%s##`

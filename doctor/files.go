@@ -33,14 +33,14 @@ func brokenMounts(f *Facts) (found []complaint) {
 		if m.Fault == "" {
 			continue
 		}
-		command, advice := "", "look at its server and the network, and ask again; leave it mounted, or what is written there stays on this host"
+		command, advice := "", `check the file server and the network, and run "ddocker doctor" again; do not unmount it, or files written there will stay on this host`
 		switch {
 		case !dead.MatchString(m.Fault):
 		case mountAt(f.Fstab, m.Path) == nil:
-			advice = `when its server is up, unmount it with "umount -cl" and mount it as before; ` + restartUsers
+			advice = `when the file server is up, unmount the directory with "umount -cl" and mount it as before; ` + restartUsers
 		default: // with -c, umount does not touch the directory, which would hang
 			command = shell("umount", "-cl", m.Path) + " && " + shell("mount", m.Path)
-			advice = "only when its server is up, or an empty directory is left; " + restartUsers
+			advice = "run this only when the file server is up, or you are left with an empty directory; " + restartUsers
 		}
 		found = append(found, one(fmt.Sprintf("%s (%s) cannot be used: %s", m.Path, m.Source, m.Fault), command, advice)...)
 	}
@@ -141,11 +141,11 @@ func userNumbers(c *Cluster) (found []complaint) {
 				if key := [2]string{h.ID, user}; h.Users[user] != usual && !told[key] {
 					told[key] = true
 					x := complaint{
-						Host: h.Name, Problem: fmt.Sprintf("%s is user %d here and %d on %s; they share %s", user, h.Users[user], usual, some(on), s.Path),
-						Command: shell("usermod", "-u", strconv.Itoa(usual), user), Advice: "while " + user + " is logged out; files outside the home directory need chown",
+						Host: h.Name, Problem: fmt.Sprintf("%s has user ID %d here and %d on %s, and these hosts share %s", user, h.Users[user], usual, some(on), s.Path),
+						Command: shell("usermod", "-u", strconv.Itoa(usual), user), Advice: "run this while " + user + " is logged out; files outside the home directory need chown",
 					}
 					if slices.Contains(slices.Collect(maps.Values(h.Users)), usual) {
-						x.Command, x.Advice = "", fmt.Sprintf(`%d is another user here: give %s one unused number on all hosts, with "usermod -u"`, usual, user)
+						x.Command, x.Advice = "", fmt.Sprintf(`user ID %d belongs to another user here: give %s the same unused ID on all hosts, with "usermod -u"`, usual, user)
 					}
 					found = append(found, x)
 				}

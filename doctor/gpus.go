@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	endsContainers = `this ends the containers of the host, unless "ddocker node drain --move" has taken them away`
-	setAside       = "a card that is not for containers can be bound to pci-stub"
+	endsContainers = `this stops the host's containers, unless you first move them with "ddocker node drain --move"`
+	setAside       = "bind a GPU that is not meant for containers to pci-stub"
 )
 
 // readingFault proposes a reboot only if waiting cannot help.
@@ -19,7 +19,7 @@ func readingFault(what, why string, fault gpu.Fault, advice string) []complaint 
 	if fault == gpu.FaultNeedsReset {
 		return one(what+why, "reboot", advice)
 	}
-	return one(what+why, "", `this may pass: ask again in some minutes; if it stays, read "dmesg | grep NVRM", and reboot when the containers can end`)
+	return one(what+why, "", `this may be temporary: check again in a few minutes; if it persists, read "dmesg | grep NVRM", and reboot when the containers can be stopped`)
 }
 
 func driverFaults(f *Facts) []complaint {
@@ -30,17 +30,17 @@ func driverFaults(f *Facts) []complaint {
 	wanted := len(f.Registered) > 0 || slices.ContainsFunc(f.Bus, func(c BusCard) bool { return !c.Display || c.Driver != "nouveau" })
 	switch {
 	case fault == gpu.FaultUpgraded:
-		return one(why, "reboot", "containers that run are fine until then; new ones get no GPU")
+		return one(why, "reboot", "running containers keep working until the reboot; new containers get no GPU")
 	case fault == gpu.FaultNoUVM:
-		return one("its GPUs are withheld: "+why, "modprobe nvidia-uvm", `if that fails, "dmesg | grep -i nvidia" says why; the module must have the version of the loaded driver`)
+		return one("its GPUs are unavailable: "+why, "modprobe nvidia-uvm", `if that fails, "dmesg | grep -i nvidia" says why; the module must have the version of the loaded driver`)
 	case f.GPUs.Known, fault == gpu.FaultLeftAlone, fault == gpu.FaultNotRead, !wanted:
 		return nil
 	case fault == gpu.FaultNoLibrary:
 		return one(why, "", "install the NVIDIA driver of the host's distribution, and reboot; "+setAside)
 	case fault == gpu.FaultNotLoaded:
-		return one("its GPUs are unknown: "+why, "modprobe nvidia", `if this kernel has no such module, "dkms autoinstall" builds it`)
+		return one("its GPUs cannot be read: "+why, "modprobe nvidia", `if this kernel has no such module, "dkms autoinstall" builds it`)
 	}
-	return readingFault("its GPUs are unknown: ", why, fault, endsContainers+`; "dmesg | grep NVRM" may say more`)
+	return readingFault("its GPUs cannot be read: ", why, fault, endsContainers+`; "dmesg | grep NVRM" may say more`)
 }
 
 func driverUpdates(f *Facts) []complaint {
@@ -55,7 +55,7 @@ func cardFaults(f *Facts) (found []complaint) {
 	if !f.GPUs.Known {
 		return nil
 	}
-	const advice = endsContainers + "; if it happens again, look at the card's power and cooling"
+	const advice = endsContainers + "; if it happens again, check the GPU's power and cooling"
 	shown := map[string]bool{} // UUIDs and addresses
 	for _, c := range f.GPUs.Cards {
 		shown[c.UUID], shown[c.Of], shown[gpu.KernelAddress(c.Bus)] = true, true, true
@@ -66,9 +66,9 @@ func cardFaults(f *Facts) (found []complaint) {
 				advice += `; or drain the host, run "nvidia-smi --gpu-reset -i ` + whole + `" and activate the host`
 			}
 			if c.Fault == gpu.FaultNeedsReset && c.Record != "" {
-				advice += `; the agent cannot see that reset, so then run "` + shell("rm", c.Record) + `"`
+				advice += `; the agent cannot detect that reset, so afterwards run "` + shell("rm", c.Record) + `"`
 			}
-			found = append(found, one("GPU "+whole+" is withheld: "+c.Closed, "reboot", advice)...)
+			found = append(found, one("GPU "+whole+" is unavailable: "+c.Closed, "reboot", advice)...)
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU
@@ -84,7 +84,7 @@ func cardFaults(f *Facts) (found []complaint) {
 		case !addressed, shown[c.Address]:
 		case c.Driver == "nouveau", c.Display && c.Driver != "nvidia": // for the screen, unless it is registered
 		case c.Driver != "nvidia":
-			found = append(found, one("the GPU at "+c.Address+" is on the PCI bus, but the driver has not taken it", "",
+			found = append(found, one("the GPU at "+c.Address+" is on the PCI bus, but is not bound to the NVIDIA driver", "",
 				`"dmesg | grep NVRM" says whether it needs another driver; `+setAside)...)
 		default:
 			missing = append(missing, "the GPU at "+c.Address+" is on the PCI bus, but")
@@ -108,7 +108,7 @@ func toolkitFaults(f *Facts) []complaint {
 	if f.SomeGiven {
 		closed = "a GPU is " + f.Toolkit.String()
 	}
-	const ifItStays = "if the complaint stays, install nvidia-container-toolkit again, or another version of it"
+	const ifItStays = "if the problem persists, reinstall nvidia-container-toolkit, or try another version of it"
 	switch {
 	case f.Unsupported != "":
 		return one("GPUs are not supported on "+f.Unsupported+": NVIDIA's toolkit cannot give single GPUs by their UUIDs there", "",
@@ -121,9 +121,9 @@ func toolkitFaults(f *Facts) []complaint {
 	case !f.Toolkit.IsZero() && f.Describe != "":
 		return one(closed, f.Describe, ifItStays)
 	case !f.Toolkit.IsZero():
-		return one(closed, "", `this may pass: ask again, which repeats the test; if it stays, read "journalctl -u docker" and "nvidia-container-cli info"`)
+		return one(closed, "", `this may be temporary: run "ddocker doctor" again to repeat the test; if it persists, read "journalctl -u docker" and "nvidia-container-cli info"`)
 	case f.CDI != "":
-		return one("CDI does not work, so a container is made anew when it gets other GPUs: "+f.CDI, f.Describe, ifItStays)
+		return one("CDI does not work, so a container is recreated whenever it gets different GPUs: "+f.CDI, f.Describe, ifItStays)
 	}
 	return nil
 }
@@ -152,19 +152,20 @@ func runcFaults(f *Facts) []complaint {
 			"upgrade runc to 1.1.7 or later; its package is runc or containerd.io")
 	case runcNeedsLinks.MatchString(runc) && f.Engine.CgroupDriver == "systemd" && len(f.Unlinked) > 0:
 		return one(fmt.Sprintf("containers may lose their GPUs when they are updated or systemd reloads: runc %s with the cgroup driver systemd needs links in /dev/char, which lacks %s", runc, some(f.Unlinked)),
-			"nvidia-ctk system create-dev-char-symlinks --create-all", "the links last until the next boot; runc 1.1.7 and later need none")
+			"nvidia-ctk system create-dev-char-symlinks --create-all", "the links last until the next boot; runc 1.1.7 and later do not need them")
 	}
 	return nil
 }
 
 func lostAccess(f *Facts) (found []complaint) {
 	for _, c := range f.Outdated {
-		found = append(found, one(owned(c)+" has device rules with numbers that its GPUs no longer have, and these may open other devices to it", "",
-			`when its programs can end, "`+shell("ddocker", "stop", c.Name)+`" and "`+shell("ddocker", "start", c.Name)+`" make it anew, unless it was run with --rm`)...)
+		found = append(found, one(owned(c)+" has device rules with outdated GPU device numbers, which may give it access to other devices", "",
+			`when its programs can be stopped, run "`+shell("ddocker", "stop", c.Name)+`" and "`+shell("ddocker", "start", c.Name)+`" to recreate it; `+
+				"do not do so if it runs with --rm, because stopping would delete it")...)
 	}
 	for _, c := range f.Denied {
 		found = append(found, one(owned(c)+" cannot open its GPUs any more, as happens after a plain docker update or a reload of systemd",
-			shell(client(c), "restart", c.Name), "programs that have a GPU open already are fine until then")...)
+			shell(client(c), "restart", c.Name), "programs that already have a GPU open keep working until the restart")...)
 	}
 	return found
 }

@@ -84,7 +84,7 @@ func missingData(c *Cluster) (found []complaint) {
 		if len(what) == 0 {
 			continue
 		}
-		advice := "mount its disk, or undo the change of data-root, image store or userns-remap, and restart docker: all returns to its owners. If the data is gone for good"
+		advice := "mount Docker's disk, or undo the change of data-root, image store or userns-remap, and restart Docker: the owners then get everything back. If the data is permanently lost"
 		if len(results) > 0 {
 			advice += `, "ddocker cp --from-backup ID:PATH ." reads the results of the finished jobs ` + some(results)
 		}
@@ -97,7 +97,7 @@ func missingData(c *Cluster) (found []complaint) {
 		if len(commands) > 0 {
 			advice += ": " + strings.Join(commands, "; ")
 		}
-		found = append(found, complaint{Host: h.Name, Problem: "its Docker Engine runs without data that it had. Missing: " + strings.Join(what, "; "), Advice: advice})
+		found = append(found, complaint{Host: h.Name, Problem: "its Docker Engine no longer sees some of its data. Missing: " + strings.Join(what, "; "), Advice: advice})
 	}
 	return found
 }

@@ -137,7 +137,7 @@ func closedPort(h *Host, proto string, from []string) []complaint {
 // The usual MTU, and one that passes nearly every tunnel.
 const ethernetMTU, safeMTU = 1500, 1280
 
-const keepMTU = "put it into the host's network settings, too"
+const keepMTU = "also put the MTU into the host's network settings"
 
 // device returns the word of a shell for the interface that has the host's address.
 func (h *Host) device() string {
@@ -167,7 +167,7 @@ func packetSizes(c *Cluster) (found []complaint) {
 		}
 		if len(stalls[h]) > 0 {
 			found = append(found, complaint{
-				Host: h.Name, Problem: "small packets pass between it and " + some(stalls[h]) + ", but large messages do not: its MTU seems too large for the network",
+				Host: h.Name, Problem: "small packets pass between this host and " + some(stalls[h]) + ", but large messages do not: its MTU seems too large for the network",
 				Command: fmt.Sprintf("ip link set %s mtu %d", h.device(), mtu), Advice: keepMTU + "; or raise the MTU of the switch or tunnel",
 			})
 		}

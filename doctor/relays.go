@@ -47,7 +47,7 @@ const (
 	maxOpened, maxHeld = 8, 64
 	// someClientPort stands for the port from which a client calls.
 	someClientPort = 49152
-	switchOff      = `"relays": "off" in info.json makes ports answer only on their containers' hosts`
+	switchOff      = `or turn relays off with "relays": "off" in info.json, so that a port answers only on its container's host`
 )
 
 // blockedRelays complains if the host's firewall lets no client reach ports on which it answers for others,
@@ -71,7 +71,7 @@ func blockedRelays(f *Facts) []complaint {
 		return nil
 	}
 	slices.Sort(ports)
-	advice := "on a container's own host Docker's rules come first, so " + f.Firewall + " does not protect its ports there: DOCKER-USER does; " + switchOff
+	advice := f.Firewall + " does not protect published ports on a container's own host, where Docker's rules come first: use DOCKER-USER rules for that; " + switchOff
 	switch f.Firewall {
 	case "firewalld":
 		commands = append(commands, "firewall-cmd --reload")
@@ -162,17 +162,17 @@ func unseenRules(f *Facts) []complaint {
 	if why == "" || r.Limited || len(r.Held)+len(r.Relayed) == 0 {
 		return nil
 	}
-	return one("relays cannot follow its firewall, so a client that it keeps from published ports may get in at another host: "+why, "",
+	return one("relays cannot apply this host's firewall rules, so a client that is blocked from published ports here may get in through another host: "+why, "",
 		`list the networks that may use relays under "relays" in info.json; `+switchOff)
 }
 
 func unjudgedRules(r Relays) []complaint {
 	if _, fits, _ := r.Rules.Encode(); r.Rules.HasRules() && !fits {
-		return one("it has too many DOCKER-USER rules to send them to other hosts, so these let no client through to its containers", "", "remove rules; "+switchOff)
+		return one("the host has too many DOCKER-USER rules to send to other hosts, so their relays let no client through to its containers", "", "remove some rules; "+switchOff)
 	}
 	for _, network := range r.Networks {
 		if rule := r.Rules.Doubt(network); rule != "" {
-			return one("relays cannot judge one of its rules, so clients that it may keep out reach published ports only on their containers' hosts: "+rule, "",
+			return one("relays cannot evaluate one of its firewall rules, so clients that the rule may block reach published ports only on each container's own host: "+rule, "",
 				`list trusted networks under "relays" in info.json, and let each pass before that rule: "`+iptablesFor(network.Addr())+` -I DOCKER-USER -s NETWORK -j RETURN"; `+switchOff)
 		}
 	}
@@ -210,8 +210,8 @@ func barredRelays(r Relays) []complaint {
 		return nil
 	}
 	slices.Sort(ports)
-	return one(fmt.Sprintf("its rules for published ports keep out %s, so its containers' ports %s do not answer there", some(names), some(slices.Compact(ports))),
-		strings.Join(commands, " && "), "that lets in the users and containers of these hosts; other clients are still judged by the rules. Save it for the next boot; "+switchOff)
+	return one(fmt.Sprintf("its firewall rules for published ports block %s, so its containers' ports %s do not answer there", some(names), some(slices.Compact(ports))),
+		strings.Join(commands, " && "), "this lets in the users and containers of these hosts; the rules still apply to other clients. Save it for the next boot; "+switchOff)
 }
 
 // olderRelays complains of hosts whose relays ask no firewall.
@@ -219,8 +219,8 @@ func olderRelays(c *Cluster) (found []complaint) {
 	for _, h := range c.Hosts {
 		if c.Publishes && (h.Old || h.Report != nil && !h.GuardsRelays) {
 			found = append(found, complaint{
-				Host: h.Name, Problem: "its ddocker is too old to follow DOCKER-USER rules: it relays for every client, and other hosts do so for its containers",
-				Advice: `run "ddocker setup --upgrade info.json" with the newest program`,
+				Host: h.Name, Problem: "its ddocker is too old to apply DOCKER-USER rules: this host relays for every client, and other hosts relay every client to its containers",
+				Advice: `run "ddocker setup --upgrade info.json" with the newest ddocker`,
 			})
 		}
 	}

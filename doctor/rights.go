@@ -53,15 +53,15 @@ func riskySettings(c *Cluster) (found []complaint) {
 		if writable {
 			verb = "read and change"
 		}
-		x := complaint{Advice: fmt.Sprintf(`take it out of %q in the output of "ddocker config show", and apply that with "ddocker config apply"; containers that exist keep it`, field)}
+		x := complaint{Advice: fmt.Sprintf(`remove it from %q in the output of "ddocker config show", and apply the result with "ddocker config apply"; existing containers keep it`, field)}
 		switch is {
 		case exposesNothing:
 			return
 		case exposesRoot:
-			x.Problem = "is as good as root on the hosts, for every user"
+			x.Problem = "gives every user root access to the hosts"
 		case exposesHomes:
-			x.Problem = "lets every user " + verb + " the homes of all others, with their ssh keys"
-			x.Advice += `. "bind_roots": ["/home/{user}"] lets users mount only their own`
+			x.Problem = "lets every user " + verb + " all other users' home directories, including their ssh keys"
+			x.Advice += `. With "bind_roots": ["/home/{user}"], users can mount only their own home directory`
 		case exposesShared:
 			x.Problem, x.Note = "lets every user "+verb+" all files there, whoever owns them", true
 			x.Advice = "unless that is wanted, " + x.Advice

@@ -18,7 +18,7 @@ func judgeSettings(t *testing.T, text string) []complaint {
 }
 
 func TestSettingsThatGiveRootOrTheFilesOfOthersAreNamed(t *testing.T) {
-	const root, homes, shared, harmless = "as good as root", "the homes of all others", "whoever owns them", ""
+	const root, homes, shared, harmless = "root access to the hosts", "all other users' home directories", "whoever owns them", ""
 	for field, byProblem := range map[string]map[string][]string{
 		"additional_options": {
 			root: {"-v /:/host:ro", "-v /var/run/docker.sock:/s:ro", "--volume=/etc/:/e", "-v /etc:/e:ro", "-v /usr/local:/l", "-v /dev:/dev", "-v /var:/v",
@@ -51,7 +51,7 @@ func TestAPathIsJudgedByTheDataDirectoriesOfEachHost(t *testing.T) {
 	for path, exposes := range map[string]bool{"/data": true, "/data/docker/volumes/": true, "/data/docker-files": false, "/data/{user}": false} {
 		for _, s := range []settings.Settings{{BindRoots: []string{path}}, {Options: []string{"-v " + strings.Replace(path, "{user}", "$USER", 1) + ":/d:ro"}}} {
 			found := riskySettings(&Cluster{Hosts: hosts, Settings: s})
-			named := len(found) == 1 && !found[0].Note && strings.Contains(found[0].Problem, "as good as root") && strings.Contains(found[0].Problem, "host gpu2")
+			named := len(found) == 1 && !found[0].Note && strings.Contains(found[0].Problem, "root access to the hosts") && strings.Contains(found[0].Problem, "host gpu2")
 			if named != exposes {
 				t.Errorf("the roots %q and the options %q give %+v", s.BindRoots, s.Options, found)
 			}

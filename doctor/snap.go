@@ -29,8 +29,8 @@ func toolkitOrSnapFaults(f *Facts) []complaint {
 	for i, c := range found {
 		if f.Snap && (c.Command != "" || !f.Toolkit.IsZero()) {
 			found[i].Command = "snap set docker nvidia-support.cdi.device-name-strategy=uuid && " + f.engineSetup().restart
-			found[i].Advice = endsContainers + `; this Docker is a snap with its own NVIDIA toolkit, which must name GPUs by UUID. ` +
-				`From 29.2 on it gives no GPUs while the host has a toolkit, too; "` + f.engineSetup().log + `" says more`
+			found[i].Advice = endsContainers + "; this Docker is a snap with its own NVIDIA toolkit, which must name GPUs by UUID. " +
+				`Since version 29.2 it provides no GPUs if the host has a toolkit installed, too; "` + f.engineSetup().log + `" says more`
 		}
 	}
 	return found

@@ -66,24 +66,24 @@ func noteUnless(urgent bool, found []complaint) []complaint {
 func spreadFaults(f *Facts) (found []complaint) {
 	s := f.Spread
 	if s.Survey.Unable != "" {
-		return noteUnless(s.Used, one("it takes no part in networks that spread: "+s.Survey.Unable, "",
-			"until that is mended, its containers reach only those on the same host"))
+		return noteUnless(s.Used, one("the host cannot use multi-host networks: "+s.Survey.Unable, "",
+			"until that is fixed, its containers reach only containers on the same host"))
 	}
 	if s.Failure != "" {
-		found = one("its part in networks that spread is not set up: "+s.Failure, "", `its agent keeps trying; "journalctl -u ddocker" says since when`)
+		found = one("multi-host networks could not be set up on this host: "+s.Failure, "", `its agent keeps trying; "journalctl -u ddocker" says since when`)
 	}
 	for _, name := range s.Misfits {
-		found = append(found, one("its containers on network "+name+" reach no other host: its Docker Engine has that network with other addresses than the cluster gave it", "",
-			fmt.Sprintf(`create them again on a new network; "ddocker ps -a --filter network=%s" lists them`, name))...)
+		found = append(found, one("its containers on network "+name+" reach no other host: its Docker Engine has different addresses for that network than the cluster assigned", "",
+			fmt.Sprintf(`recreate the containers on a new network; "ddocker ps -a --filter network=%s" lists them`, name))...)
 	}
 	if s.Survey.Userspace && !s.Plain {
-		found = append(found, noteUnless(false, one("its kernel has no WireGuard, so its agent encrypts the packets of networks that spread: "+
-			"that takes a core or two, may not fill a gigabit link, and stops the packets while the agent is down", "",
-			`boot a kernel with the module wireguard; where the hosts have a switch of their own, "network_encryption": "off" needs none`))...)
+		found = append(found, noteUnless(false, one("its kernel has no WireGuard, so the agent itself encrypts the traffic of multi-host networks: "+
+			"that takes a core or two, may not fill a gigabit link, and stops the traffic while the agent is down", "",
+			`boot a kernel with the module wireguard; if the hosts have a private switch, you can set "network_encryption": "off" instead`))...)
 	}
 	if s.Port != 0 && f.Firewall == "ufw" && f.FiltersBridges && s.Rules != nil && s.Rules.Blind == "" && !s.Rules.HasChain() {
 		found = append(found, noteUnless(false, one("its Docker Engine does not use iptables, and br_netfilter is on: ufw then drops TCP between containers, also on one host",
-			"ufw route allow in on br-+ out on br-+", "the engine's own rules still keep networks apart"))...)
+			"ufw route allow in on br-+ out on br-+", "Docker's own rules still isolate networks from each other"))...)
 	}
 	return found
 }
@@ -93,8 +93,8 @@ func plainPackets(c *Cluster) []complaint {
 		return nil
 	}
 	return noteUnless(false, []complaint{{
-		Host: c.Self.Name, Problem: fmt.Sprintf("networks spread without encryption, on all hosts: any machine or container that reaches port %d/udp of a host "+
-			"can send packets into every user's network, and any on the way can read them", c.SpreadPort),
+		Host: c.Self.Name, Problem: fmt.Sprintf("multi-host networks are not encrypted on any host: "+
+			"any machine or container that reaches port %d/udp of a host can send packets into every user's network, and any machine on the path can read them", c.SpreadPort),
 		Advice: `let only the cluster's hosts reach that port, or set "network_encryption": "on" in info.json`,
 	}})
 }
@@ -106,8 +106,8 @@ func spreadPort(f *Facts) (found []complaint) {
 		return nil
 	}
 	if s.PortTaken {
-		found = noteUnless(s.Used, one(fmt.Sprintf("another program has port %d/udp, which networks need to spread", s.Port), "",
-			fmt.Sprintf(`"ss -ulpn sport = :%d" shows which; give it another port, or set "network_port" in info.json`, s.Port)))
+		found = noteUnless(s.Used, one(fmt.Sprintf("another program uses port %d/udp, which multi-host networks need", s.Port), "",
+			fmt.Sprintf(`"ss -ulpn sport = :%d" shows the program; move it to another port, or set "network_port" in info.json`, s.Port)))
 	}
 	port := sched.Port{Number: s.Port, Proto: "udp"}
 	var barred, commands []string
@@ -126,7 +126,7 @@ func spreadPort(f *Facts) (found []complaint) {
 		return found
 	}
 	slices.Sort(barred)
-	return append(found, noteUnless(cut, one(fmt.Sprintf("its firewall blocks port %d/udp for %s, which networks need to spread", s.Port, some(barred)),
+	return append(found, noteUnless(cut, one(fmt.Sprintf("its firewall blocks port %d/udp for %s, and multi-host networks need that port", s.Port, some(barred)),
 		joinRules(f.Firewall, commands), adviseOnSpreadPort(f.Firewall, s.Plain)))...)
 }
 
@@ -149,9 +149,9 @@ func joinRules(program string, commands []string) string {
 }
 
 func adviseOnSpreadPort(program string, plain bool) string {
-	advice := "the port answers only to the keys of the cluster's hosts, and only while a network spreads"
+	advice := "the port answers only the cluster's hosts, which it knows by their keys, and only while a multi-host network is in use"
 	if plain {
-		advice = "without encryption, let only the cluster's hosts in"
+		advice = "encryption is off, so let only the cluster's hosts in"
 	}
 	if program == "" {
 		advice += "; save the rule for the next boot"
@@ -171,8 +171,8 @@ func (c *Cluster) tunnels() []route {
 func silentTunnels(c *Cluster) (found []complaint) {
 	for h, others := range blame(c.tunnels(), func(r route) bool { return r.TunnelSilent }) {
 		found = append(found, complaint{
-			Host: h.Name, Problem: fmt.Sprintf("no packet crosses port %d/udp between it and %s, so their containers do not reach each other", c.SpreadPort, some(others)),
-			Advice: "open that port in both directions; look at firewalls between the hosts, at rules for outgoing packets, and at tables of nftables",
+			Host: h.Name, Problem: fmt.Sprintf("no packet crosses port %d/udp between this host and %s, so their containers do not reach each other", c.SpreadPort, some(others)),
+			Advice: "open that port in both directions; check firewalls between the hosts, rules for outgoing packets, and nftables tables",
 		})
 	}
 	return found
@@ -198,7 +198,7 @@ func spreadPacketSizes(c *Cluster) (found []complaint) {
 	for h, others := range lost {
 		slices.Sort(others)
 		found = append(found, complaint{
-			Host: h.Name, Problem: "small packets of networks that spread pass between it and " + some(others) + ", but full-sized ones do not: connections between containers stall",
+			Host: h.Name, Problem: "small packets of multi-host networks pass between this host and " + some(others) + ", but full-sized packets do not: connections between containers stall",
 			Command: fmt.Sprintf("ip link set %s mtu %d", h.device(), fits[h]), Advice: keepMTU + "; or raise the MTU of the other host, the switch or the tunnel",
 		})
 	}
@@ -216,7 +216,7 @@ func smallMTUs(c *Cluster) (found []complaint) {
 		for _, h := range hosts {
 			if h.MTU < max(usual, min(largest.MTU, ethernetMTU)) {
 				found = append(found, complaint{
-					Host: h.Name, Problem: fmt.Sprintf("the MTU of %s is %d, and %d on %s in the same network: full-sized packets of networks that spread may not reach it", h.Interface, h.MTU, largest.MTU, largest.Name),
+					Host: h.Name, Problem: fmt.Sprintf("the MTU of %s is %d, and %d on %s in the same network: full-sized packets of multi-host networks may not reach this host", h.Interface, h.MTU, largest.MTU, largest.Name),
 					Advice: "give all hosts of that network the same MTU",
 				})
 			}
@@ -240,11 +240,12 @@ func overlaps(f *Facts) (found []complaint) {
 		if len(names) == 0 {
 			continue
 		}
-		problem := fmt.Sprintf("its route to %s overlaps with network %s: containers there miss a part of that route, or this host misses the containers", t.Prefix, some(names))
+		problem := fmt.Sprintf("its route to %s overlaps with network %s: "+
+			"either containers on that network cannot reach part of that route, or this host cannot reach the containers", t.Prefix, some(names))
 		if t.Network != "" {
-			problem = fmt.Sprintf("its Docker Engine's network %s (%s) overlaps with network %s, which cannot come to this host", t.Network, t.Prefix, some(names))
+			problem = fmt.Sprintf("its Docker Engine's network %s (%s) overlaps with network %s, which therefore cannot be used on this host", t.Network, t.Prefix, some(names))
 		}
-		found = append(found, noteUnless(urgent, one(problem, "", "a network that is created again without --subnet gets a free one; if this recurs, "+anotherPool))...)
+		found = append(found, noteUnless(urgent, one(problem, "", "recreate the network without --subnet to get a free subnet; if this recurs, "+anotherPool))...)
 	}
 	return found
 }
@@ -262,12 +263,13 @@ func poolFaults(c *Cluster) []complaint {
 	x := complaint{Host: c.Self.Name, Advice: anotherPool}
 	switch {
 	case p.UsedUp && len(routes) > 0:
-		x.Problem = fmt.Sprintf("new networks stay on one host: no subnet of %s is free, and hosts have routes to %s", some(ranges), some(routes))
+		x.Problem = fmt.Sprintf("new networks are limited to one host: no subnet of %s is free, and hosts have routes to %s", some(ranges), some(routes))
 	case p.UsedUp:
-		x.Problem = fmt.Sprintf("new networks stay on one host: other networks have all subnets of %s", some(ranges))
-		x.Advice = `"ddocker network ls" shows them; or ` + anotherPool
+		x.Problem = fmt.Sprintf("new networks are limited to one host: other networks use all subnets of %s", some(ranges))
+		x.Advice = `remove unused networks (see "ddocker network ls"); or ` + anotherPool
 	case len(routes) > 0:
-		x.Problem = fmt.Sprintf("new networks get subnets of %s, of which your site uses a part: they avoid the routes to %s, but no addresses behind a default route", some(ranges), some(routes))
+		x.Problem = fmt.Sprintf("new networks get subnets of %s, and your site uses part of that range: "+
+			"they avoid the routes to %s, but may clash with addresses behind a default route", some(ranges), some(routes))
 	default:
 		return nil
 	}

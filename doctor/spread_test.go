@@ -33,11 +33,11 @@ func TestOneHostsPartInNetworks(t *testing.T) {
 		complaints, notes string
 	}{
 		"healthy":            {func(*Facts, *Spread) {}, "", ""},
-		"unable":             {behind("ufw", closed, func(_ *Facts, s *Spread) { s.Survey.Unable = "no VXLAN" }), "", "network-host: it takes no part *: no VXLAN $"},
+		"unable":             {behind("ufw", closed, func(_ *Facts, s *Spread) { s.Survey.Unable = "no VXLAN" }), "", "network-host: the host cannot use *: no VXLAN $"},
 		"unable, and needed": {func(_ *Facts, s *Spread) { s.Survey.Unable, s.Used = "no VXLAN", true }, "network-host: *: no VXLAN $", ""},
 		"userspace":          {func(_ *Facts, s *Spread) { s.Survey.Userspace, s.Used = true, true }, "", "network-host: its kernel has no WireGuard*"},
 		"userspace, plain":   {func(_ *Facts, s *Spread) { s.Survey.Userspace, s.Plain = true, true }, "", ""},
-		"a failure":          {func(_ *Facts, s *Spread) { s.Failure = "no\nbridge" }, "network-host: * not set up: no bridge $", ""},
+		"a failure":          {func(_ *Facts, s *Spread) { s.Failure = "no\nbridge" }, "network-host: * could not be set up on this host: no bridge $", ""},
 		"a misfit":           {func(_ *Facts, s *Spread) { s.Misfits = []string{"shop"} }, "network-host: its containers on network shop *", ""},
 		"filtered bridges":   {behind("ufw", "", func(f *Facts, _ *Spread) { f.FiltersBridges = true }), "", "network-host: * $ ufw route allow *"},
 		"Docker's chains":    {behind("ufw", "-A DOCKER-USER -j RETURN", func(f *Facts, _ *Spread) { f.FiltersBridges = true }), "", ""},
@@ -51,7 +51,7 @@ func TestOneHostsPartInNetworks(t *testing.T) {
 		"iptables": {behind("", closed, nil), "", "network-port: * $ iptables -I INPUT -p udp --dport 7723 -j ACCEPT"},
 		"firewalld": {behind("firewalld", "", func(f *Facts, _ *Spread) { f.ZonePorts = []PortRange{{7723, 7723, "tcp"}} }), "",
 			"network-port: * $ firewall-cmd --permanent --add-port=7723/udp && firewall-cmd --reload"},
-		"taken":             {func(_ *Facts, s *Spread) { s.PortTaken = true }, "", "network-port: another program has port 7723/udp*"},
+		"taken":             {func(_ *Facts, s *Spread) { s.PortTaken = true }, "", "network-port: another program uses port 7723/udp*"},
 		"taken, and needed": {func(_ *Facts, s *Spread) { s.PortTaken, s.Used = true, true }, "network-port: another program *", ""},
 
 		"a later route":           {beside(vpn, true, false), "", "network-subnets: its route to 172.16.0.0/12 * shop (172.31.252.0/22)*"},
@@ -83,25 +83,25 @@ func TestTheNetworksOfHostsCompared(t *testing.T) {
 		complaints, notes string
 	}{
 		"healthy": {func(*Cluster, []*Host) {}, "", ""},
-		"plain":   {func(c *Cluster, _ []*Host) { c.Plain = true }, "", "h0 network-host: networks spread without encryption* 7723/udp *"},
+		"plain":   {func(c *Cluster, _ []*Host) { c.Plain = true }, "", "h0 network-host: multi-host networks are not encrypted* 7723/udp *"},
 		"a host's note": {func(_ *Cluster, h []*Host) {
 			h[1].Notes = []complaint{{Host: "h1", Check: checkSpreadHost, Problem: "slow", Advice: "wait", Note: true}}
 		}, "", "h1 network-host: slow $"},
-		"silent": {func(_ *Cluster, h []*Host) { silence(h) }, "h3 network-port: no packet crosses port 7723/udp between it and h0, h1, *", ""},
+		"silent": {func(_ *Cluster, h []*Host) { silence(h) }, "h3 network-port: no packet crosses port 7723/udp between this host and h0, h1, *", ""},
 		"silent, with a cause": {func(_ *Cluster, h []*Host) {
 			silence(h)
 			h[3].Complaints = []complaint{{Host: "h3", Check: checkSpreadPort, Problem: "blocked", Command: "open"}}
 		}, "h3 network-port: blocked $ open", ""},
 		"silent, restarted since": {func(_ *Cluster, h []*Host) { silence(h); h[3].Uptime = 0 }, "", ""},
 
-		"a black hole":  {func(_ *Cluster, h []*Host) { h[0].Paths[1].TunnelLoses = 1500 }, "h0 network-mtu: * it and h1, * $ ip link set eth0 mtu 1280", ""},
+		"a black hole":  {func(_ *Cluster, h []*Host) { h[0].Paths[1].TunnelLoses = 1500 }, "h0 network-mtu: * this host and h1, * $ ip link set eth0 mtu 1280", ""},
 		"a smaller MTU": {func(_ *Cluster, h []*Host) { h[0].Paths[1].TunnelLoses, h[1].MTU = 1500, 1400 }, "h0 network-mtu: * $ ip link set eth0 mtu 1400", ""},
 		"not yet used":  {func(_ *Cluster, h []*Host) { h[1].MTU = 1400 }, "", "h1 network-mtu: the MTU of eth0 is 1400, and 1500 on h0 *"},
 		"older hosts":   {func(c *Cluster, h []*Host) { h[1].MTU, c.SpreadPort = 1400, 0 }, "", ""},
 
 		"the default pool is used up": {pool(Pool{UsedUp: true, Routes: routes}), "", "h0 network-subnets: * routes to 172.24.0.0/14 (h1, h2) $"},
 		"a chosen pool is used up":    {pool(Pool{UsedUp: true, Set: true}), "h0 network-subnets: * all subnets of 172.24.0.0/13 $", ""},
-		"the site uses a part":        {pool(Pool{Set: true, Routes: routes}), "", "h0 network-subnets: * uses a part: *"},
+		"the site uses a part":        {pool(Pool{Set: true, Routes: routes}), "", "h0 network-subnets: * uses part of that range: *"},
 	} {
 		cluster := healthy()
 		cluster.SpreadPort = 7723

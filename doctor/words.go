@@ -30,7 +30,7 @@ func plain(c complaint) complaint {
 		c.Problem = string(text[:maxProblem]) + "..."
 	}
 	if strings.Map(printable, c.Command) != c.Command {
-		c.Command, c.Advice = "", "mend it by hand: a name has characters that cannot be printed"
+		c.Command, c.Advice = "", "fix it by hand: a name has characters that cannot be printed"
 	}
 	return c
 }

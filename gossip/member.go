@@ -49,7 +49,7 @@ func (g *Gossip) report(ctx context.Context, capacity int) {
 		for _, m := range g.Members() {
 			if other, taken := at[m.Addr]; taken && m.Alive && !reported[[2]string{other.ID, m.ID}] {
 				reported[[2]string{other.ID, m.ID}] = true
-				g.log.Error("two hosts advertise the same address, and only one of them can be reached: start the other one with --advertise and its own address",
+				g.log.Error("two hosts advertise the same address, so only one of them can be reached: start the other host with --advertise and its own address",
 					"addr", m.Addr, "hosts", other.Name+", "+m.Name)
 			}
 			if m.Alive {

@@ -49,7 +49,7 @@ func (n *Node) Place(ctx context.Context, c ledger.Reserve) (*ledger.Placement, 
 			return result.Placement, index, nil
 		}
 		if refusal = ledger.RefusalIn(err); refusal == nil {
-			return nil, 0, fmt.Errorf("reserve a place for %s: %w", c.Name, err)
+			return nil, 0, fmt.Errorf("reserve resources for %s: %w", c.Name, err)
 		}
 		if refusal.OverLimit || refusal.Code != ledger.Full && (refusal.Code != ledger.Unknown || given == c.ImageID) {
 			break
@@ -72,7 +72,7 @@ func (n *Node) nameFree(ctx context.Context, name string) error {
 		return nil
 	}
 	if err := n.Cfg.Log.Read(ctx); err != nil { // the name may just have been freed, even by this node's Abandon
-		return fmt.Errorf("reserve a place for %s: %w", name, err)
+		return fmt.Errorf("reserve resources for %s: %w", name, err)
 	}
 	if n.Cfg.Log.View(look); taken == nil {
 		return nil
@@ -90,7 +90,7 @@ func (n *Node) pick(ctx context.Context, c *ledger.Reserve) error {
 		}
 	}
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return fmt.Errorf("reserve a place for %s: %w", c.Name, err)
+		return fmt.Errorf("reserve resources for %s: %w", c.Name, err)
 	}
 	n.awaitJoining(ctx)
 	found, refusal := n.Images.Find(c)

@@ -67,7 +67,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	}
 	surveyErr := n.Networks.Survey(ctx) // before the first observation, which opens the host
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return fmt.Errorf("read the ledger: %w", err)
+		return fmt.Errorf("read the cluster state: %w", err)
 	}
 	storage, lostErr := n.Objects.ReconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
@@ -196,14 +196,14 @@ func (n *Node) carryOut(ctx context.Context, s Step) error {
 			n.Log.Warn("leftover container not removed yet", "container", s.name, "err", err)
 		}
 		if what != "" {
-			n.Log.Warn("leftover container kept on this host: it was used", "container", s.name, "has", what)
+			n.Log.Warn("leftover container not removed, because it has been used", "container", s.name, "has", what)
 			n.kept[s.Remove] = true
 		}
 		return nil
 	}
 	_, _, err := n.Cfg.Log.Propose(ctx, s.Command)
 	if refusal := ledger.RefusalIn(err); refusal != nil {
-		n.Log.Warn("the ledger refused a change", "step", s.why, "err", refusal)
+		n.Log.Warn("the cluster refused a change", "step", s.why, "err", refusal)
 		return nil
 	}
 	if err != nil {
@@ -244,7 +244,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		switch {
 		case second && open[p.ID]: // it is being made anew
 		case second && (c.Name == host.AsideName(p, c.ID) || aside[p.ID] && c.Name == p.Name && c.Fresh):
-			steps = slices.Insert(steps, 0, Step{why: "removing what is left of making a container anew", name: c.Name, placement: p.ID, Old: c.ID})
+			steps = slices.Insert(steps, 0, Step{why: "removing what is left of recreating a container", name: c.Name, placement: p.ID, Old: c.ID})
 		case p != nil && p.Container == c.ID && aside[p.ID] && !open[p.ID]:
 			found[p.ID] = true // its runner gives it its name back
 		case p != nil && host.Belongs(p, &c):
@@ -264,7 +264,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		// never happened: the container is still on its old host.
 		late := p.Presence() == ledger.PresenceReserved && !labelled[p.ID]
 		steps = append(steps, Step{
-			why: "releasing placement without a container", name: p.Name, placement: p.ID,
+			why: "releasing the resources of a missing container", name: p.Name, placement: p.ID,
 			Command: ledger.Command{Release: &ledger.Release{Placement: p.ID, Node: p.Node, Expired: late, Unseen: p.IsMade()}},
 		})
 	}

@@ -11,7 +11,7 @@ umask: 0o022
 description: |-
   clients of ddocker for laptops
   The command ddocker for macOS, Windows and Linux, in /usr/share/ddocker.
-  The members of a cluster copy it from there to their own machines.
+  The users of a cluster copy it from there to their own machines.
 contents:
   - {src: clients, dst: /usr/share/ddocker/clients, type: tree}
   - {src: doc/*, dst: /usr/share/doc/ddocker-clients/}

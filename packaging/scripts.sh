@@ -42,7 +42,7 @@ advise_change_over() {
   [ -z "$other" ] || [ "$(realpath -m "$other")" = /usr/bin/ddocker ] || echo "  rm -f $other &&"
   echo "  rm -f $etc/ddocker.service $etc/ddocker.socket &&"
   echo "  systemctl reenable ddocker && systemctl restart ddocker"
-  [ -n "$other" ] || echo "Its unit starts the agent through another program: see that this runs /usr/bin/ddocker."
+  [ -n "$other" ] || echo "Its unit starts the agent through another program: make sure that it runs /usr/bin/ddocker."
 }
 
 # At a purge the package's own files and agent are gone. What is still there is another installation's.
@@ -89,7 +89,7 @@ removing() {
   if hidden; then return; fi
   if systemd_runs; then units stop ddocker.socket ddocker.service || true; fi
   # The devices of networks that spread outlive a stopped agent.
-  [ -n "$(running_agent)" ] || /usr/bin/ddocker dismantle || echo "Devices of networks that spread are left until the next boot." >&2
+  [ -n "$(running_agent)" ] || /usr/bin/ddocker dismantle || echo "The devices of multi-host networks stay until the next boot." >&2
   rm -f /etc/systemd/system/*.wants/ddocker.service /etc/systemd/system/*.wants/ddocker.socket
 }
 

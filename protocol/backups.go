@@ -100,7 +100,7 @@ func (o Omission) String() string {
 	case OmitOthers:
 		why = "a volume of another user"
 	case OmitCache:
-		why = "a cache, of which each host has its own"
+		why = "a cache volume, which is separate on each host"
 	case OmitRemote:
 		why = "a volume that is mounted from elsewhere"
 	case OmitMemory:
@@ -108,12 +108,12 @@ func (o Omission) String() string {
 	case OmitMounted:
 		why = "a file system that the host has mounted there"
 	case OmitAdded:
-		why = "a volume that the service has got since"
+		why = "a volume that was added to the service later"
 	case OmitLog:
 		return "the log (its log driver keeps it elsewhere)"
 	case OmitImage:
 		if why = "a mounted image"; o.Path == "" {
-			return "the image (no host has it, so the copy can be read but not started)"
+			return "the image (no host has it, so the backup can be read but not started)"
 		}
 	}
 	return o.Path + " (" + why + ")"

@@ -139,7 +139,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 	var tunnels map[string]*doctor.Path
 	defer func() {
 		if all.Wait(); unread != nil {
-			f.Unread["relay-rules"] = "relays go by the rules that they last read, or let no client in: " + unread.Error()
+			f.Unread["relay-rules"] = "port relays use the firewall rules that they read last, or refuse all clients if they have read none: " + unread.Error()
 		}
 		if f.Spread.Rules = rules; f.EngineSilent || f.EngineStalls {
 			f.Spread.Failure = "" // that is the cause

@@ -178,12 +178,12 @@ func (f *addressFinder) Watch(ctx context.Context, own netip.Addr, peers func() 
 		case !now.IsValid(), now == own:
 			moved = netip.Addr{}
 		case !kept && now == moved:
-			return fmt.Errorf("this machine's address has changed from %s to %s: restart the agent, unless systemd does so", own, now)
+			return fmt.Errorf("this machine's address has changed from %s to %s: restart the agent (systemd does so by itself)", own, now)
 		case !kept:
 			moved = now
 		case now != warned:
 			warned = now
-			f.log.Warn("packets to other hosts leave from another address than the advertised one; if other hosts cannot reach this one, restart the agent or set --advertise",
+			f.log.Warn("packets to other hosts are not sent from the advertised address; if other hosts cannot reach this host, restart the agent or set --advertise",
 				"advertised", own, "now", now)
 		}
 	}

@@ -55,7 +55,7 @@ func LoadOrJoin(ctx context.Context, cfg *link.Config) (*identity.Identity, erro
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	case cfg.Join != "" && cfg.Token == "":
-		return nil, fmt.Errorf("to join %s a token is needed: run \"ddocker token\" there and give it with --token", cfg.Join)
+		return nil, fmt.Errorf(`joining %s needs a token: run "ddocker token" on that host, and pass the result with --token`, cfg.Join)
 	case cfg.Token != "" && cfg.Join == "":
 		return nil, errors.New("--token needs --join, the host to join")
 	case cfg.Join != "":
@@ -68,7 +68,7 @@ func LoadOrJoin(ctx context.Context, cfg *link.Config) (*identity.Identity, erro
 // the rest when there is a log. After a crash, they are repeated at the next start.
 func foundCluster(cfg *link.Config) (*identity.Identity, error) {
 	if link.FileExists(cfg.DataDir, fileKey) && !link.FileExists(cfg.DataDir, fileFounding) {
-		return nil, fmt.Errorf("%s belonged to a cluster, but its certificates are gone: join again with --join HOST --token TOKEN and another --name, or give an empty --data-dir to found a new cluster", cfg.DataDir)
+		return nil, fmt.Errorf("%s belonged to a cluster, but its certificates are gone: join again with --join HOST --token TOKEN and another --name, or use an empty --data-dir to create a new cluster", cfg.DataDir)
 	}
 	ca, err := identity.NewAuthority(identity.NewID())
 	if err != nil {
@@ -207,7 +207,7 @@ func (a *Membership) FinishFounding(ctx context.Context) error {
 	if err := os.Remove(marker); err != nil {
 		return err
 	}
-	a.Cfg.Logger.Info("founded a cluster; to add a machine, run \"ddocker token\" here and \"ddocker agent --join HOST --token TOKEN\" there",
+	a.Cfg.Logger.Info(`created a new cluster; to add a machine, run "ddocker token" here and "ddocker agent --join HOST --token TOKEN" there`,
 		"cluster", a.ID.Cluster(), "host", a.Cfg.Advertise)
 	return nil
 }

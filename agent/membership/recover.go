@@ -48,12 +48,12 @@ func (r *Recovery) Run(ctx context.Context) error {
 	}
 	self := rem.Ledger.Node(r.ID.NodeID())
 	if self == nil {
-		return fmt.Errorf("this machine is not a node in its own copy of the ledger")
+		return fmt.Errorf("the cluster state on this machine does not list this machine as a host: run the command on another host")
 	}
 	fmt.Fprintf(r.Out, "Last entry:  %d of term %d\nVoters:      %s\n", rem.Index, rem.Term, namesOf(rem.Ledger, rem.Voters))
 	Summarize(r.Out, rem.Ledger)
 	if up := r.answering(ctx, rem); len(up) > 0 && !r.Force {
-		return fmt.Errorf("%s still answers: there may be a quorum, or there will be one when the other voters start; use --force to recover anyway", strings.Join(up, ", "))
+		return fmt.Errorf("%s still answers, so the cluster may have a quorum, or get one when the other voters start; use --force to recover anyway", strings.Join(up, ", "))
 	}
 	fmt.Fprintf(r.Out, "%s will be the only voter. Changes after entry %d will be lost.\n", self.Name, rem.Index)
 	if !r.Yes {

@@ -68,7 +68,7 @@ func LoadSecrets(dir string) (*Secrets, error) {
 		err = errors.New("it names no key")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s, which says which keys the cluster uses: %w; move it away, and the agent asks the other nodes", s.path, err)
+		return nil, fmt.Errorf("read %s, which records the keys that the cluster uses: %w; move the file away and start the agent again, which then asks the other hosts", s.path, err)
 	}
 	return s, nil
 }

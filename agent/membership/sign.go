@@ -115,11 +115,11 @@ func (a *Membership) checkName(node, name string) error {
 	known := fmt.Sprintf("a node named %s is already in the cluster, at %s", taken.Name, taken.Address)
 	switch {
 	case own != nil:
-		return fmt.Errorf("%s: start this one with another --name or with its previous name, %s", known, own.Name)
+		return fmt.Errorf("%s: start this agent with another --name or with its previous name, %s", known, own.Name)
 	case a.Alive(taken.Node):
-		return fmt.Errorf("%s: start this one with another --name", known)
+		return fmt.Errorf("%s: start this agent with another --name", known)
 	}
-	return fmt.Errorf("%s, and does not answer: to replace it with this machine, run \"ddocker node rm %s\" on %s and join again; otherwise start this one with another --name",
+	return fmt.Errorf(`%s, and does not answer: to replace it with this machine, run "ddocker node rm %s" on %s and join again; otherwise start this agent with another --name`,
 		known, taken.Name, a.Cfg.Name)
 }
 

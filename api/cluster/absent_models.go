@@ -45,7 +45,8 @@ func absentModels(types []settings.Type, present []string) (warnings []string) {
 			if len(warnings) == maxAbsent {
 				return append(warnings, "more types ask for GPUs that no host has")
 			}
-			warnings = append(warnings, fmt.Sprintf("type %q asks for the GPU %q, which no host has, so it cannot be created until such a host joins: %s", t.Name, model, instead))
+			warnings = append(warnings, fmt.Sprintf("type %q asks for the GPU model %q, which no host has, "+
+				"so containers of this type cannot be created until such a host joins: %s", t.Name, model, instead))
 		}
 	}
 	return warnings

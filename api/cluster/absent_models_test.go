@@ -23,7 +23,7 @@ func TestATypeWithAModelThatNoHostHasIsAppliedWithAWarning(t *testing.T) {
 		if len(got) != 1 {
 			t.Fatalf("got %q", got)
 		}
-		w.WantWords(strings.Join(got, ""), `type "ordered" asks for the GPU "H100", which no host has`, "RTX 3090")
+		w.WantWords(strings.Join(got, ""), `type "ordered" asks for the GPU model "H100", which no host has`, "RTX 3090")
 		w.Hosts[0].Want(http.StatusOK, "H100", wire.Get, "/ddocker/settings", "")
 	})
 }

@@ -51,7 +51,7 @@ func (a *Cluster) readChown(c *fleet.Call) (*ledger.Chown, error) {
 	names, from := query["names"], command.From
 	c.Audit.On(command.To)
 	if len(names) == 0 && from == "" {
-		return nil, wire.Invalid("name the things to give away, or their owner")
+		return nil, wire.Invalid("name the containers, volumes, networks or images that should change owner, or name their current owner with --from")
 	}
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (a *Cluster) checkOwner(command *ledger.Chown, user string) error {
 		has[b.Key] = has[b.Key] || b.Kind == command.Kind
 	}
 	if slices.ContainsFunc(command.Keys, func(key string) bool { return !has[key] }) {
-		return wire.Invalid("not every %s of these belongs to %s: nothing was changed; without --from, any owner will do", command.Kind, user)
+		return wire.Invalid("not every %s that you named belongs to %s, so nothing was changed: leave out --from to change them whoever owns them", command.Kind, user)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (a *Cluster) imageKeys(ref string) (names []string, err error) {
 		}
 	})
 	if err == nil && len(names) == 0 {
-		err = wire.Invalid("image %s has no name in the cluster, and only names have owners: give it one with \"ddocker tag\"", ref)
+		err = wire.Invalid(`image %s has no name in the cluster, and only named images have owners: name it with "ddocker tag"`, ref)
 	}
 	return names, err
 }

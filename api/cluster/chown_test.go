@@ -127,7 +127,7 @@ func TestAPrivateVolumeKeepsItsNameAndItsData(t *testing.T) {
 		if owner := w.Placement("job").Owner; owner != "carol" {
 			t.Errorf("the refusal has given her container to %s", owner)
 		}
-		chown(w, http.StatusBadRequest, "not every container of these belongs to carol", "to=bob&from=carol&kind=container&names=first")
+		chown(w, http.StatusBadRequest, "not every container that you named belongs to carol", "to=bob&from=carol&kind=container&names=first")
 		chown(w, http.StatusOK, "container job of carol uses volume data--carol of bob", "to=bob&from=carol&kind=volume&names=data")
 		if his := mounts("bob", "next"); his != hers {
 			t.Errorf("bob's data is %s, and carol's was %s", his, hers)
@@ -228,7 +228,7 @@ func TestChownSaysWhichSecretsItGivesAway(t *testing.T) {
 		n1.Create("kept", `{"Image":"busybox","Env":["A=1"],"Labels":{"ddocker.secrets":"A"}}`)
 		n1.Create("plain", `{"Image":"busybox","Env":["A=1"]}`)
 		n1.Create("job", `{"Image":"busybox","Env":["A=1","B=2"],"Labels":{"ddocker.secrets":"A, B"}}`)
-		chown(w, http.StatusOK, `"Warnings":["container job has the secrets \"A,B\", which bob can read now: its former owner may want to revoke them"]`,
+		chown(w, http.StatusOK, `"Warnings":["container job has the secrets \"A,B\", which bob can now read: its previous owner may want to revoke them"]`,
 			"to=bob&kind=container&names=job&names=plain")
 	})
 }

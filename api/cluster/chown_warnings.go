@@ -77,7 +77,7 @@ func (a *Cluster) containerWarnings(c *fleet.Call, owner string, things []ledger
 		json.Unmarshal(one.Body, &list) // a host that does not answer has none
 		for _, r := range list {
 			if secrets := engine.SecretNames(r.Labels[protocol.LabelSecrets]); names[r.ID] != "" && len(secrets) > 0 {
-				warnings = append(warnings, fmt.Sprintf("container %s has the secrets %.200q, which %s can read now: its former owner may want to revoke them", names[r.ID], strings.Join(secrets, ","), owner))
+				warnings = append(warnings, fmt.Sprintf("container %s has the secrets %.200q, which %s can now read: its previous owner may want to revoke them", names[r.ID], strings.Join(secrets, ","), owner))
 			}
 			for _, m := range r.Mounts {
 				if names[r.ID] != "" && m.Type == admission.MountBind && m.Source != a.Cfg.Socket && !wish.BelowAny(m.Source, allowed) {

@@ -88,7 +88,7 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 	}
 	if err != nil || json.Unmarshal(body, &d.logs) != nil {
 		a.Log.Warn("disk usage leaves out the logs of a host", "host", one.Name, "err", err)
-		return d, "could not measure its logs: the journal of host " + a.Cfg.Name + " says why"
+		return d, `could not measure its logs: run "journalctl -u ddocker" on host ` + a.Cfg.Name + " to see why"
 	}
 	return d, ""
 }

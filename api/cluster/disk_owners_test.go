@@ -88,7 +88,7 @@ func TestDiskUsageNamesTheHostsThatItLacks(t *testing.T) {
 		})
 		w.Hosts[2].FailAndSettle()
 		want := []protocol.MissingUsage{
-			{Host: "n1", Why: "could not measure its logs: the journal of host n1 says why"}, // a twin has no files
+			{Host: "n1", Why: "could not measure its logs: run \"journalctl -u ddocker\" on host n1 to see why"}, // a twin has no files
 			{Host: "n2", Why: "runs an older ddocker, which does not count logs: upgrade it"},
 			{Host: "n3", Why: "does not answer"},
 		}

@@ -51,11 +51,11 @@ func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) {
 func checkLogin(who fleet.Caller, add *ledger.AddLogin) error {
 	switch {
 	case who.Proof == fleet.ByCertificate:
-		return wire.Forbidden("a key cannot ask for a key: run \"ddocker login ssh://%s\"", add.Host)
+		return wire.Forbidden(`you cannot request a new key while logged in with a key: run "ddocker login ssh://%s"`, add.Host)
 	case who.Name == rootName:
-		return wire.Forbidden("root gets no key: run \"ddocker login ssh://USER@%s\" with your own account, or see \"ddocker user add --help\"", add.Host)
+		return wire.Forbidden(`root cannot log in: run "ddocker login ssh://USER@%s" with your own account, or see "ddocker user add --help"`, add.Host)
 	case who.Proof != fleet.ByAccount:
-		return wire.Forbidden("host %s cannot confirm the account %s: try again when \"getent passwd\" knows it there", add.Host, who.Name)
+		return wire.Forbidden(`host %s cannot confirm the account %s: try again when "getent passwd" finds the account on that host`, add.Host, who.Name)
 	case !fleet.KeyHash.MatchString(add.Hash), add.Replaces != "" && !fleet.KeyHash.MatchString(add.Replaces):
 		return wire.Invalid("a key must be given as its SHA-256 hash, in hexadecimal")
 	case !machineName.MatchString(add.Machine):

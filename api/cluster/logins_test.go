@@ -34,10 +34,10 @@ func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 		}
 		for _, role := range []ledger.Role{ledger.Admin, ledger.Member} {
 			as("alice", role, fleet.ByCertificate)
-			h.Want(http.StatusForbidden, "a key cannot ask for a key", wire.Post, login("a"), "")
+			h.Want(http.StatusForbidden, "cannot request a new key while logged in with a key", wire.Post, login("a"), "")
 		}
 		as("root", ledger.Admin, fleet.ByAccount)
-		h.Want(http.StatusForbidden, "root gets no key", wire.Post, login("a"), "")
+		h.Want(http.StatusForbidden, "root cannot log in", wire.Post, login("a"), "")
 		as("bob", ledger.Member, fleet.ByNumber)
 		h.Want(http.StatusForbidden, "cannot confirm the account bob", wire.Post, login("b"), "")
 		as("bob", ledger.Member, fleet.ByAccount)

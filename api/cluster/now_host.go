@@ -67,7 +67,7 @@ func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said h
 	case err != nil || json.Unmarshal(body, into) != nil:
 		return silentHost()
 	case old:
-		said.tooOld, said.note = n, "its ddocker is too old to tell the memory and the last hour of its GPUs: upgrade it"
+		said.tooOld, said.note = n, "its ddocker is too old to report GPU memory and the last hour's load: upgrade it"
 		for uuid, percent := range local.ReadLoads(header) {
 			if slices.ContainsFunc(n.Capacity.Cards, func(c sched.Card) bool { return c.UUID == uuid }) {
 				said.Cards = append(said.Cards, protocol.CardReading{UUID: uuid, Utilization: &percent})

@@ -54,7 +54,7 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, bool) {
 		return nil, false
 	}
 	if stored := len(wire.Raw(s.Settings)); stored > maxStored {
-		wire.Fail(w, http.StatusBadRequest, "%s: the settings take %d bytes in the cluster's log, which has room for %d: remove some of the %d types, or shorten the lists",
+		wire.Fail(w, http.StatusBadRequest, "%s: the settings take %d bytes in the cluster's log, and the limit is %d: remove some of the %d types, or shorten the lists",
 			name, stored, maxStored, len(s.Types))
 		return nil, false
 	}

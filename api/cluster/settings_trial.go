@@ -108,14 +108,14 @@ func (a *Cluster) warnOfSettings(s *settings.File) []string {
 			continue
 		}
 		if err := a.checkKnown(user); wire.IsUnknown(err) || wire.IsRefused(err, ledger.Invalid) {
-			warnings = append(warnings, fmt.Sprintf(`the limits have a line for %q, but neither the cluster nor host %s knows a user of that name: see "ddocker user ls"`, user, a.Cfg.Name))
+			warnings = append(warnings, fmt.Sprintf(`"limits" has an entry for %q, but neither the cluster nor host %s knows a user of that name: see "ddocker user ls"`, user, a.Cfg.Name))
 			if strangers++; strangers == maxStrangers {
 				break
 			}
 		}
 	}
 	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
-		warnings = append(warnings, `stopped containers keep their GPUs and never make way, whatever the limits say: "stopped": "rest" frees their places`)
+		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
 	return warnings
 }

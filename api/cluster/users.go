@@ -121,7 +121,8 @@ func (a *Cluster) checkKnown(name string) error {
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("host %s cannot look up user %s (%s): try again later", a.Cfg.Name, name, err)}
 	}
 	return &ledger.Refusal{Code: ledger.Unknown, Message: fmt.Sprintf(
-		"No such user: %s: it was never added, owns nothing, and has no account on host %s: check the name, ask a host that has the account, or see \"ddocker user add --help\"", name, a.Cfg.Name)}
+		"No such user: %s: this user was never added, owns nothing, and has no account on host %s: "+
+			`check the name, run the command on a host that has the account, or see "ddocker user add --help"`, name, a.Cfg.Name)}
 }
 
 // addKey lets the certificate whose key has the given hash act for a user. The answer has what

@@ -64,7 +64,7 @@ func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 		"restart policy": func(h *apitest.Host, id string) {
 			h.ReplaceAnswer("/containers/"+id+"/json", fmt.Sprintf(`{"RestartCount":2,"State":{"Running":true,"StartedAt":%s}}`, wire.Raw(time.Now())))
 		},
-		"does not tell whether it runs": func(h *apitest.Host, _ string) { h.KillEngine() },
+		"does not report whether the container is running": func(h *apitest.Host, _ string) { h.KillEngine() },
 	} {
 		withDrain(t, func(w *apitest.World) { w.Hosts[0].Start("nb", "n1") }, func(w *apitest.World, show func() protocol.Evacuation) {
 			for p := w.Placement("nb"); !p.WasResumed() || p.Called(); p = w.Placement("nb") {

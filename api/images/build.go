@@ -192,7 +192,7 @@ func (a *Images) publishName(ctx context.Context, name, id, was string, owners [
 	role := ledger.Member
 	a.Cfg.Log.View(func(l *ledger.Ledger) { role = l.RoleOf(owner) })
 	if old != nil && old.Owner == "" && (was != "" || old.Node != a.Cfg.Self) && role != ledger.Admin {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("image %s has no owner: only admins may give its name to another image", name)}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("image %s has no owner, so only admins may reuse its name: choose another name", name)}
 	}
 	return a.Cfg.Images.MoveName(ctx, ledger.Image{ID: id, Name: name, Owner: owner})
 }

@@ -69,17 +69,17 @@ func (a *Images) explainTaken(c *fleet.Call, name string, err error) error {
 
 // takenByStranger returns the refusal of a name whose image the caller may not see.
 func takenByStranger(name string) error {
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the name of image %s is taken by a user whose images you cannot see: ask an admin for it", name)}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the name of image %s is taken by a user whose images you cannot see: ask an admin to free the name", name)}
 }
 
 // abandoned returns the refusal of a name whose image was being made on a host that does not answer.
 func (a *Images) abandoned(i *ledger.Image) *ledger.Refusal {
 	remedy := ""
 	if a.Gone(i.Node) {
-		remedy = fmt.Sprintf(", choose another name, or free this one with \"ddocker rmi -f %s\"", i.Name)
+		remedy = fmt.Sprintf(`, choose another name, or free the name with "ddocker rmi -f %s"`, i.Name)
 	}
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-		"image %s was being made on host %s, which does not answer: see \"ddocker nodes\"%s", i.Name, a.Hosts.Name(i.Node), remedy)}
+		`image %s was being made on host %s, which does not answer: see "ddocker nodes"%s`, i.Name, a.Hosts.Name(i.Node), remedy)}
 }
 
 // freeClaim releases the claim on a name if the host that was making the image is dead and force is

@@ -49,7 +49,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	}
 	if size > MaxCodeLayer {
 		return nil, &wire.StatusError{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
-			"the layer of a directory may have %s, and this one has %s: name what jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
+			"the code directory is too large: the limit is %s, and it has %s: list the files that jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
 	}
 	base, err := a.FindPublished(c.Context(), ref)
 	if err == nil {

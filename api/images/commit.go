@@ -127,7 +127,7 @@ func (a *Images) commitThere(c *fleet.Call, node string, claim ledger.Claim, bod
 		if fleet.NotSent(err) {
 			a.giveUp(c.Context(), claim)
 		}
-		return nil, fmt.Errorf("commit: lost the connection to host %s: \"ddocker images\" shows whether the image was made: %w", a.Hosts.Name(node), err)
+		return nil, fmt.Errorf(`commit: lost the connection to host %s: "ddocker images" shows whether the image was created: %w`, a.Hosts.Name(node), err)
 	}
 	return resp, nil
 }

@@ -130,5 +130,5 @@ func (a *Images) warnOfSecrets(ctx context.Context, node string, reply []byte) s
 		return ""
 	}
 	list := strings.Join(names[:min(len(names), maxWarned)], ",")
-	return fmt.Sprintf(`the image has the value of %.1000s, which any user who runs or saves it can read: "ddocker commit --secret %.1000[1]s" makes an image without`, list)
+	return fmt.Sprintf(`the image contains the value of %.1000s, which any user who runs or saves the image can read: use "ddocker commit --secret %.1000[1]s" to leave it out`, list)
 }

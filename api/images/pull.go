@@ -193,7 +193,8 @@ func (a *Images) samePlatform(c *fleet.Call, found ledger.FoundImage) error {
 	body, _ := a.Hosts.Get(c.Context(), list[0].ID, "/images/"+list[0].Ref+"/json", nil) // without an answer the platform is unknown, which suits
 	if is := PlatformOf(body); !PlatformSuits(is, want) {
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			"image %s already exists for %s, not for %s: keep it under another name with \"ddocker tag\" if no registry has it, and remove it first with \"ddocker rmi %s\"", found.Name, platforms.Format(is), asked, found.Name)}
+			`image %s already exists for %s, not for %s: if no registry has that image, save it under another name with "ddocker tag"; `+
+				`then run "ddocker rmi %s" and pull again`, found.Name, platforms.Format(is), asked, found.Name)}
 	}
 	return nil
 }

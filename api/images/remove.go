@@ -30,7 +30,7 @@ func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) {
 	query := c.URL.Query()
 	force := wire.ParseBool(query.Get("force"))
 	if query.Has("platforms") {
-		wire.FailWith(w, wire.Invalid("an image is removed from the cluster for all platforms, not for some of them"))
+		wire.FailWith(w, wire.Invalid("an image can only be removed from the cluster for all platforms at once: leave out --platform"))
 		return
 	}
 	if freed, err := a.freeClaim(c.Context(), c.Ref, force); freed != "" || err != nil {

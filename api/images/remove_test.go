@@ -134,7 +134,7 @@ func TestClaimOfADeadHostIsGivenUpByForce(t *testing.T) {
 		h.Replica.Propose(w.Context(), ledger.Command{Claim: &ledger.Claim{Claim: "c1", Name: "kd:1", Node: dead.ID}})
 		h.Want(http.StatusConflict, "image kd:1 is being made on host n2: wait", wire.Del, "/images/kd:1?force=1", "")
 		dead.Fail()
-		const remedy = `on host n2, which does not answer: see \"ddocker nodes\", choose another name, or free this one with \"ddocker rmi -f kd:1\"`
+		const remedy = `on host n2, which does not answer: see \"ddocker nodes\", choose another name, or free the name with \"ddocker rmi -f kd:1\"`
 		for _, request := range [][2]string{
 			{wire.Post, "/commit?container=web&repo=kd&tag=1"}, {wire.Post, "/images/busybox/tag?repo=kd&tag=1"},
 			{wire.Post, "/images/create?fromImage=kd&tag=1"}, {wire.Del, "/images/kd:1"},

@@ -36,7 +36,7 @@ func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
 		_, have := a.lacking(found)
 		out.Status("", "Image %s is on %s already", c.Ref, hostCount(have, ""))
 	} else {
-		out.Status("", "Bringing image %s to %s", c.Ref, hostCount(len(targets), "more "))
+		out.Status("", "Copying image %s to %s", c.Ref, hostCount(len(targets), "more "))
 	}
 	var bringing sync.WaitGroup
 	for _, to := range targets {

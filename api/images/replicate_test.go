@@ -17,9 +17,9 @@ func TestImageIsReplicatedWhereItIsAskedFor(t *testing.T) {
 		says  string
 		want  []string
 	}{
-		{"?all=1", 3, "Bringing image mine:1 to 3 more hosts", []string{"n1", "n2", "n3", "n4"}},
+		{"?all=1", 3, "Copying image mine:1 to 3 more hosts", []string{"n1", "n2", "n3", "n4"}},
 		{"?hosts=n3,,id-n4,n3,n2,", 3, "", []string{"n2", "n3", "n4"}},
-		{"?n=2", 1, "Bringing image mine:1 to 1 more host\"", []string{"n1", "n2"}},
+		{"?n=2", 1, "Copying image mine:1 to 1 more host\"", []string{"n1", "n2"}},
 		{"?n=1", 0, "Image mine:1 is on 1 host already", []string{"n2"}},
 		{"", 0, "", []string{"n2"}},
 	} {

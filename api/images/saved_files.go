@@ -73,7 +73,7 @@ func (a *Images) checkExport(c *fleet.Call, node string, images []ledger.FoundIm
 func (a *Images) checkFilesOwner(c *fleet.Call, facts imageFacts) error {
 	of := facts.Config.Labels[engine.LabelFiles]
 	if of != "" && !a.ReadsEnv(c, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Target { return ledger.Target{Placement: l.Placement(of)} })) {
-		return wire.Forbidden("this image has the files of a container: only the container's owner and admins may use it")
+		return wire.Forbidden("this image contains the files of a container, so only the container's owner and admins may use it")
 	}
 	return nil
 }

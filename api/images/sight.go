@@ -103,7 +103,7 @@ func (a *Images) nameFree(c *fleet.Call, name string) error {
 	if old == nil || a.Who(c).Admin() || old.Owner != "" {
 		return nil
 	}
-	return &ledger.Refusal{Code: ledger.Conflict, Message: "the name of image " + name + " is taken, and only admins may give it to another image: choose another"}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: "the name of image " + name + " is taken, and only admins may reuse it: choose another name"}
 }
 
 // VisibleImages removes from the list the names that the caller may not see, and images without any

@@ -345,7 +345,7 @@ func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *w
 
 // refuseOthers returns the refusal of a container that has another user's network or volume.
 func refuseOthers(kind ledger.Kind, name, owner string) error {
-	return wire.Forbid(ledger.Sentencef("the container cannot start until an admin gives it and all that it uses one owner (see \"ddocker chown --help\"): %s belongs to %s",
+	return wire.Forbid(ledger.Sentencef(`the container cannot start until an admin gives it the same owner as everything that it uses (see "ddocker chown --help"): %s belongs to %s`,
 		ledger.Phrase{Words: string(kind) + " " + name, Instead: ledger.HiddenObject, Owner: owner}, ledger.NameUser(owner)))
 }
 

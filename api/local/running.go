@@ -19,7 +19,7 @@ import (
 // the kernel has mounted: since the start, a link may have been changed, or changed back. Only where that
 // cannot be seen, the paths are resolved as before a start.
 
-var errNowhere = errors.New("it leads nowhere")
+var errNowhere = errors.New("the path does not exist")
 
 // runningContainer has the parts of an inspection that the check of a run needs.
 type runningContainer struct {

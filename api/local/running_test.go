@@ -181,7 +181,7 @@ func TestAPathThatCannotBeExaminedKillsNothing(t *testing.T) {
 		status int
 		words  string
 	}{
-		{syscall.EACCES, false, 403, `root of host n1 may not enter ROOT/bob, as on NFS with root_squash: mount that directory itself, or let root pass with \"chmod o+x ROOT/bob\"`},
+		{syscall.EACCES, false, 403, `root on host n1 cannot enter ROOT/bob, as happens on NFS with root_squash: mount that directory itself, or let root in with \"chmod o+x ROOT/bob\"`},
 		{syscall.ESTALE, false, 503, "cannot resolve the path: stale file handle"},
 		{syscall.EIO, true, 503, "its disk or file server does not answer"},
 	} {

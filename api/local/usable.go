@@ -151,14 +151,14 @@ func (l *Local) refuseDenied(g *admission.Gate, source string, denied *deniedErr
 	case !mayKnow(g, source, denied):
 		return l.outsideRoots(g, source)
 	case denied.passable:
-		return wire.Forbidden(`mount of %s: root of host %s may not look at %s, whatever its mode, as on a FUSE mount of a user: mount that file system with "-o allow_root", or use another directory`,
+		return wire.Forbidden(`mount of %s: root on host %s cannot access %s, whatever its mode, as happens on a user's FUSE mount: mount that file system with "-o allow_root", or use another directory`,
 			source, l.Cfg.Name, denied.file)
 	}
 	instead := "mount that directory itself, or "
 	if g != nil && !wish.BelowAny(closed, g.Settings.Roots(g.User)) {
 		instead = "its owner can "
 	}
-	return wire.Forbidden(`mount of %s: root of host %s may not enter %s, as on NFS with root_squash: %slet root pass with "chmod o+x %s"`,
+	return wire.Forbidden(`mount of %s: root on host %s cannot enter %s, as happens on NFS with root_squash: %slet root in with "chmod o+x %s"`,
 		source, l.Cfg.Name, closed, instead, quoteForShell(closed))
 }
 

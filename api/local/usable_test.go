@@ -77,7 +77,7 @@ func TestADirectoryThatRootMayNotEnterIsRefusedForEverybody(t *testing.T) {
 				h.Want(http.StatusNoContent, "", wire.Post, "/containers/job/start", "")
 				w.Settle()
 				closeDir(t, root+"/bob")
-				reason := "root of host n1 may not enter " + root + "/bob, as on NFS with root_squash: mount that directory itself"
+				reason := "root on host n1 cannot enter " + root + "/bob, as happens on NFS with root_squash: mount that directory itself"
 				h.Want(http.StatusForbidden, reason, wire.Post, "/containers/job/restart", "")
 				time.Sleep(time.Hour)
 				h.Want(http.StatusOK, `"Running":true`, wire.Get, "/containers/job/json", "")
@@ -109,7 +109,7 @@ func TestTheAdviceForAClosedDirectoryCanBeFollowed(t *testing.T) {
 		w.AllowBinds(root + "/our lab")
 		w.As("bob", ledger.Member)
 		const create = "/containers/create?name=job"
-		h.Want(http.StatusForbidden, `root_squash: its owner can let root pass with \"chmod o+x '`+root+`/our lab'\"`, wire.Post, create, binds(root+"/our lab/bob/work:/w"))
+		h.Want(http.StatusForbidden, `root_squash: its owner can let root in with \"chmod o+x '`+root+`/our lab'\"`, wire.Post, create, binds(root+"/our lab/bob/work:/w"))
 		h.Want(http.StatusForbidden, "or what it links to, is not for users", wire.Post, create, binds(root+"/our lab/bob/keys:/w"))
 
 		h.API.Local.EvalSymlinks = func(path string) (string, error) {

@@ -58,7 +58,7 @@ func (l *Local) usage(w http.ResponseWriter, r *http.Request) {
 		answer.Meter, err = l.Cfg.Usage.ID(), errors.Join(err, unlisted)
 	}
 	if err != nil {
-		answer.Missing = []protocol.MissingUsage{{Host: l.Cfg.Name, Why: "has trouble with its records: " + err.Error()}}
+		answer.Missing = []protocol.MissingUsage{{Host: l.Cfg.Name, Why: "has a problem with its usage records: " + err.Error()}}
 	}
 	wire.Reply(w, http.StatusOK, answer)
 }

@@ -57,7 +57,7 @@ func (l *Local) admitWay(ctx context.Context, container string, unixSocket bool)
 		traces = unixSocket && slices.ContainsFunc(slices.Concat(s.Allow, s.Options), ptrace.MatchString)
 	})
 	if traces { // a unix socket gives a handle of the process at its other end
-		return nil, errors.New("unix sockets and ssh agents are not forwarded while the cluster's settings give containers SYS_PTRACE, with which they could reach into ddocker's agent")
+		return nil, errors.New("unix sockets and ssh agents are not forwarded, because the cluster's settings give containers SYS_PTRACE, which would let them access the ddocker agent")
 	}
 	ctx, cancel := context.WithTimeout(ctx, wayPatience)
 	defer cancel()

@@ -30,7 +30,7 @@ func (a *Moves) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledger.Pl
 	}
 	t, ok := a.Lookup(w, c, c.Ref)
 	if ok && t.Placement == nil {
-		wire.Fail(w, http.StatusConflict, "container %s was made outside the cluster, and can have no backup", t.Name)
+		wire.Fail(w, http.StatusConflict, "container %s was created outside the cluster, so it cannot be backed up", t.Name)
 		return nil, false
 	}
 	if ok {
@@ -88,7 +88,7 @@ func (a *Moves) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 		}
 	})
 	if is == nil {
-		wire.Fail(w, http.StatusConflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, p.Name, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s has no backup: turn backups on with "ddocker backup %s 24h"`, p.Name, p.Name)
 		return
 	}
 	if f := p.Backup.Failure; f != nil {
@@ -114,14 +114,14 @@ func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, wire.Invalid("%s", err))
 		return
 	case set.Every > 0 && p.Displaced:
-		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because a restore has left it behind: "ddocker cp %s:PATH ." saves its files`, p.Name, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it was replaced by a restored backup: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)
 		return
 	case set.Every > 0 && p.AutoRemove:
-		wire.Fail(w, http.StatusConflict, `container %s can have no backup, because it runs with --rm and goes with its files when it ends: "ddocker commit" saves them`, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it runs with --rm and is deleted with its files when it exits: save them with "ddocker commit"`, p.Name)
 		return
 	case a.placement(p.ID) == nil:
 		restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(p) })
-		wire.Fail(w, http.StatusConflict, `container %s is lost or removed, so it cannot be copied: %s`, p.Name, cmp.Or(restore, `see "ddocker backup"`))
+		wire.Fail(w, http.StatusConflict, "container %s is lost or removed, so it cannot be backed up: %s", p.Name, cmp.Or(restore, `see "ddocker backup"`))
 		return
 	}
 	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})
@@ -149,9 +149,9 @@ func (a *Moves) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 		case now.Backup.Asked == 0:
 			return true
 		case now.IsMigrating() && now.Migration.Early, a.containers.IsStalled(now): // that may take hours
-			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`container %s is moving, and is copied after that: see "ddocker why %s"`, p.Name, p.Name)}
+			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`container %s is moving, and will be backed up after the move: see "ddocker why %s"`, p.Name, p.Name)}
 		case a.Gone(now.Node):
-			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s does not answer: container %s is copied when it is back", a.Hosts.Name(now.Node), p.Name)}
+			failure = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s does not answer: container %s will be backed up when the host is back", a.Hosts.Name(now.Node), p.Name)}
 		}
 		return failure != nil
 	})
@@ -202,7 +202,7 @@ func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) {
 	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
 	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
 		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
-			`the backup of %s may have the last copy of its files, because no host shows them all: %s, and "ddocker backup %s off --force" deletes it for good`, ref, restore, ref)})
+			`the backup of %s may be the last copy of its files, because no reachable host has them all: %s, and "ddocker backup %s off --force" deletes the backup permanently`, ref, restore, ref)})
 		return
 	}
 	command := ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Off: true}}

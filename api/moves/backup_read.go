@@ -81,7 +81,7 @@ func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) erro
 			return wish.BelowAny(at, []string{volume}) && wish.BelowAny(volume, []string{o.Path})
 		}
 		if o.Path != "" && wish.BelowAny(at, []string{o.Path}) && !slices.ContainsFunc(x.Volumes, isNested) {
-			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the copy of container %s lacks %s", name, o)}
+			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the backup of container %s does not include %s", name, o)}
 		}
 	}
 	return nil
@@ -90,10 +90,10 @@ func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) erro
 func (a *Moves) explainUnread(p *ledger.Placement, has *ledger.Copy, at string, err error) error {
 	if errors.Is(err, errdefs.ErrNotFound) {
 		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
-			"the copy of container %s has no file %s: it has the volumes and what the container has written, but not the files of the image", p.Name, at)}
+			"the backup of container %s has no file %s: a backup contains the volumes and what the container has written, but not the files of the image", p.Name, at)}
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
-		`cannot read the copy of container %s on host %s (see "ddocker nodes" and "ddocker backup %s"): %s`, p.Name, a.Hosts.Name(has.Node), p.Name, err)}
+		`cannot read the backup of container %s on host %s (see "ddocker nodes" and "ddocker backup %s"): %s`, p.Name, a.Hosts.Name(has.Node), p.Name, err)}
 }
 
 func encodePathStat(at string, first *tar.Header) string {
@@ -116,9 +116,9 @@ func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []protoc
 	case has.Consistency == protocol.Inconsistent:
 		flaw = "is inconsistent"
 	case slices.ContainsFunc(omitted, below):
-		flaw = "lacks mounts below this path"
+		flaw = "does not include the mounts below this path"
 	default:
 		return ""
 	}
-	return fmt.Sprintf(`the copy of %s UTC %s: see "ddocker backup %s"`, has.At.Format(time.DateTime), flaw, name)
+	return fmt.Sprintf(`the backup of %s UTC %s: see "ddocker backup %s"`, has.At.Format(time.DateTime), flaw, name)
 }

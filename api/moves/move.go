@@ -61,7 +61,7 @@ func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequ
 	ctx, host := c.Context(), a.Hosts.Name(t.Node)
 	c.Audit.With(describeMoveForAudit(host, r.Host, &r))
 	if t.Placement == nil {
-		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it counts as made outside the cluster ("ddocker commit" makes an image of it for any host)`})
+		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it is not managed by the cluster (use "ddocker commit" to save it as an image that any host can run)`})
 	}
 	plan, err := a.PlanMove(ctx, t.Placement.ID, a.Who(c), r)
 	if err != nil {
@@ -235,10 +235,10 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 	}
 	switch {
 	case m.Stage == protocol.MoveStarting && a.Gone(p.Node) && time.Since(m.Ended) > doubtPatience:
-		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and starts it when it is back"
+		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and will start the container when it is back"
 	case m.Stage == protocol.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
 		if m.Stage, m.Runs = outcomeOf(p.Migrated), a.StateOf(ctx, p) == "running"; !m.Runs {
-			m.Unstarted = "host " + m.Host + ` still tries (see "ddocker doctor")`
+			m.Unstarted = "host " + m.Host + ` is still trying to start the container (see "ddocker doctor")`
 		}
 	case m.Stage == protocol.MoveCopying && a.Hosts.Answers(p.Target()):
 		var progress local.Progress

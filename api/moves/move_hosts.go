@@ -242,7 +242,7 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	if err == nil || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported) {
 		return err
 	}
-	return fmt.Errorf("%s does not say whether its disk has room: %w", m.Hosts.Name(node), err)
+	return fmt.Errorf("%s did not report its free disk space: %w", m.Hosts.Name(node), err)
 }
 
 func (m *planner) lackedImageBytes(node string) (bytes int64) {

@@ -66,7 +66,7 @@ type planner struct {
 // the container's owner may not see. Other errors come from hosts that do not answer.
 func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller, r protocol.MoveRequest) (*PlannedMove, error) {
 	if r.Wait && (r.Host != "" || r.Resizes()) {
-		return nil, wire.Invalid("a container that waits for any host keeps its size: give it another size or host with a move of its own")
+		return nil, wire.Invalid(`--wait cannot be combined with a host or a new size: resize the container, or name its host, in a separate "ddocker move"`)
 	}
 	ctx = fleet.WithLookups(ctx)
 	m := &planner{Moves: a, asked: r, by: by}
@@ -209,9 +209,9 @@ func (m *planner) resize() (resized bool, err error) {
 	case err != nil:
 		return false, wire.Invalid("%s", err)
 	case r.Memory != nil && *r.Memory != 0 && *r.Memory < leastMemory:
-		return false, wire.Invalid("the least memory that a container can have is 6MB: write a size such as 16g, or 0 for no limit")
+		return false, wire.Invalid("a container needs at least 6MB of memory: write a size such as 16g, or 0 for no limit")
 	case r.NanoCPUs != nil && *r.NanoCPUs != 0 && *r.NanoCPUs < leastNanoCPUs:
-		return false, wire.Invalid("the least that a container can have is 0.01 cores: write a number such as 4, or 0 for no limit")
+		return false, wire.Invalid("a container needs at least 0.01 cores: write a number such as 4, or 0 for no limit")
 	case r.Type == "":
 		now.MilliCPU, now.Cores, now.Memory = was.MilliCPU, was.Cores, was.Memory
 	}
@@ -281,7 +281,7 @@ func (m *planner) complete() {
 		m.Warnings = append(m.Warnings, "not moved: "+o.String())
 	}
 	if m.wish.HostConfig.NetworkMode == "host" {
-		m.Warnings = append(m.Warnings, m.Name+" has the network of its host, so it will not answer at the address of "+m.From+" any more")
+		m.Warnings = append(m.Warnings, m.Name+" uses the host network, so it will no longer answer at the address of "+m.From)
 	}
 }
 

@@ -25,7 +25,7 @@ func (a *Moves) describeRun(ctx context.Context, p *ledger.Placement, m *protoco
 		RestartCount int
 	}
 	if err := a.ReadInspection(ctx, p.Node, p.Container, &in); err != nil {
-		m.Unstarted = "host " + m.Host + " does not tell whether it runs"
+		m.Unstarted = "host " + m.Host + " does not report whether the container is running"
 		return
 	}
 	started, _ := time.Parse(time.RFC3339Nano, in.State.StartedAt) // engines write the zero time if there is none
@@ -35,7 +35,7 @@ func (a *Moves) describeRun(ctx context.Context, p *ledger.Placement, m *protoco
 	switch m.Runs = in.State.Running; {
 	case p.Stopped, p.WasPreempted():
 	case in.State.Restarting, m.Runs && in.RestartCount > 0 && age < shortRun:
-		m.Unstarted = "it exits, and its restart policy starts it again" + logs
+		m.Unstarted = "it keeps exiting, and its restart policy keeps restarting it" + logs
 	case m.Runs:
 		m.Watched = age < startWatch && time.Since(m.Ended) < startPatience
 	case p.Job != nil && in.State.ExitCode == 0: // only a job is meant to end

@@ -136,7 +136,7 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 	}
 	withMoves(t, func(w *apitest.World, _ *apitest.Host) {
 		w.Hosts[0].CreateOutside("nb")
-		wantRefusal(w, protocol.KindTied, `{}`, "counts as made outside the cluster")
+		wantRefusal(w, protocol.KindTied, `{}`, "is not managed by the cluster")
 	})
 }
 
@@ -175,7 +175,7 @@ func TestHostsThatCannotTakeAContainerSayWhy(t *testing.T) {
 		h.Create("nb", `{"Image":"busybox","Env":["constraint:node==n1","constraint:node!=n3"],"HostConfig":{"NanoCpus":2000000000}}`)
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
 		w.Hosts[1].Disks.SetFull(true)
-		wantRefusal(w, protocol.KindUnfit, `{}`, "n3 does not meet constraint:node!=n3", "n2: not enough room on the disk")
+		wantRefusal(w, protocol.KindUnfit, `{}`, "n3 does not meet constraint:node!=n3", "n2: not enough disk space")
 		w.Hosts[1].Disks.SetFull(false)
 		w.CreatePinned("busy", "n2", 3)
 		wantRefusal(w, protocol.KindFull, `{"host":"n2"}`, "n2 has 1 core free", "only n2 will do")
@@ -562,7 +562,7 @@ func TestAMoveEndsAlthoughItsSourceIsDeadAndCannotStartTheContainer(t *testing.T
 		w.Settle()
 		w.Hosts[0].Fail()
 		time.Sleep(2 * time.Minute)
-		if m := finishMove(w); m.Stage != protocol.MoveFailed || m.Host != "n1" || !strings.Contains(m.Unstarted, "starts it when it is back") {
+		if m := finishMove(w); m.Stage != protocol.MoveFailed || m.Host != "n1" || !strings.Contains(m.Unstarted, "will start the container when it is back") {
 			w.Errorf("%+v", m)
 		}
 	})
@@ -582,7 +582,7 @@ func TestAMoveWhoseHostsAreBothDeadSaysWhatItWaitsFor(t *testing.T) {
 		w.Hosts[1].Fail()
 		apitest.WantList(t, "silent", finishMove(w).Silent, "n1", "n2")
 		h.Want(http.StatusServiceUnavailable, "is moving to host n2, which does not answer", wire.Post, "/containers/nb/stop", "")
-		h.Want(http.StatusConflict, "is copied after that", wire.Post, "/ddocker/containers/nb/backup?now=1", "")
+		h.Want(http.StatusConflict, "will be backed up after the move", wire.Post, "/ddocker/containers/nb/backup?now=1", "")
 	})
 }
 
@@ -639,7 +639,7 @@ func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 		}
 		h.Want(http.StatusOK, "", wire.Del, "/images/model:1?force=1", "")
 		w.Settle()
-		wantRefusal(w, protocol.KindTied, `{}`, "that name does not mean the same image")
+		wantRefusal(w, protocol.KindTied, `{}`, "that name means a different image")
 	})
 }
 
@@ -651,7 +651,7 @@ func TestTheVolumeOfAProjectMovesWithAContainerOfItsOwn(t *testing.T) {
 		w.Hosts[0].Create("nb", service)
 		w.Hosts[0].Create("editor", service)
 		w.CopyFile("nb", "/pages")
-		wantRefusal(w, protocol.KindTied, `{}`, "container editor uses volume pages, too (stop both", "ddocker cp nb:PATH .")
+		wantRefusal(w, protocol.KindTied, `{}`, "container editor uses volume pages, too (for host maintenance, just stop both", "ddocker cp nb:PATH .")
 		for _, name := range []string{"nb", "editor"} {
 			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
 		}

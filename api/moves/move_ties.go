@@ -62,7 +62,7 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		return nil
 	}
 	if m.p.Displaced {
-		m.addBar(`a restore has left it behind (save its files with "ddocker cp %s:PATH .")`, m.Name)
+		m.addBar(`it was replaced by a restored backup (save its files with "ddocker cp %s:PATH .")`, m.Name)
 		return nil
 	}
 	neighbours, err := m.listNeighbours(ctx)
@@ -77,7 +77,7 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		if t, refusal := m.Resolve(ctx, ref); refusal == nil {
 			name = m.nameNeighbour(t.Container, t.Name)
 		}
-		m.addTie("it shares a namespace, volumes or a link with %s (make both anew on the other host)", name)
+		m.addTie("it shares a namespace, volumes or a link with %s (recreate both on the other host)", name)
 	}
 	m.examineImages(ctx)
 	m.examineDevices()
@@ -89,7 +89,7 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		return err
 	}
 	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyTied(m.p) }); why != "" && len(m.ties) == 0 {
-		m.addTie("%s (make them anew together on the other host)", why)
+		m.addTie("%s (recreate them together on the other host)", why)
 	}
 	return nil
 }
@@ -98,11 +98,11 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) error {
 	switch state := &m.inspection.State; {
 	case state.Running && m.wish.HostConfig.AutoRemove:
-		m.addBar(`it runs with --rm, so its stop would remove its files (let it end, or save it with "ddocker commit")`)
+		m.addBar(`it runs with --rm, so stopping it would delete its files (let it finish, or save it with "ddocker commit")`)
 	case state.Paused:
-		m.addBar(`it is paused, and its memory cannot travel (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
+		m.addBar(`it is paused, and its memory cannot be moved (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
 	case state.Running && m.p.Rests():
-		m.addBar(`it was started with plain docker and has no place in the cluster (run "ddocker stop %s" first)`, m.Name)
+		m.addBar(`it was started with plain docker, so the cluster has allocated no resources to it (run "ddocker stop %s" first)`, m.Name)
 	case state.Dead || state.Status == container.StateRemoving:
 		m.addBar("it is being removed")
 	}
@@ -116,7 +116,7 @@ func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) 
 	}
 	followers, err := m.findFollowers(ctx, neighbours)
 	for _, name := range followers {
-		m.addBar("%s shares a namespace, volumes or a link with it (make both anew, or leave them where they are)", name)
+		m.addBar("%s shares a namespace, volumes or a link with it (recreate both, or leave them where they are)", name)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (m *planner) examineImages(ctx context.Context) {
 	for _, ref := range refs {
 		var found ledger.FoundImage
 		if m.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(ref) }); !slices.Contains(m.p.Mounted, found.ID) {
-			m.addTie("it mounts image %s, and that name does not mean the same image on other hosts (make it anew there)", ref)
+			m.addTie("it mounts image %s, and that name means a different image on other hosts (recreate the container there)", ref)
 		}
 	}
 	if len(refs) > 0 {
@@ -222,7 +222,7 @@ func (m *planner) examineImages(ctx context.Context) {
 func (m *planner) examineDevices() {
 	for _, device := range m.wish.Devices() {
 		if !fleet.IsSameEverywhere(device) {
-			m.addTie("it uses device %s of that host (make it anew where the device is)", device)
+			m.addTie("it uses device %s of that host (recreate the container on a host that has the device)", device)
 		}
 	}
 	for _, w := range m.Migrate.Request.GPUs {
@@ -236,13 +236,13 @@ func (m *planner) examineDevices() {
 func (m *planner) examineNetworks() {
 	for name := range m.inspection.NetworkSettings.Networks {
 		if name != "default" && !slices.Contains(wire.Predefined, name) && !slices.Contains(m.p.Networks, name) {
-			m.addTie(`network %s was made there with plain docker (run "ddocker network disconnect %[1]s %s" first)`, name, m.Name)
+			m.addTie(`network %s was created on that host with plain docker (run "ddocker network disconnect %[1]s %s" first)`, name, m.Name)
 		}
 	}
 	for _, w := range m.p.Request.Ports {
 		relayed := sched.IsLoopback(w.IP) && w.Proto == "tcp" && w.End == 0 // by the host that was asked for it
 		if !sched.IsAllAddresses(w.IP) && !relayed {
-			m.addTie("it publishes a port at address %s of that host (make it anew without the address)", w.IP)
+			m.addTie("it publishes a port at address %s of that host (recreate the container without the address)", w.IP)
 		}
 	}
 }
@@ -266,7 +266,7 @@ func (m *planner) examinePaths(ctx context.Context) error {
 			return err
 		}
 		if reach.Tie != fleet.Untied {
-			m.addTie("it mounts %s, whose files only that host has (keep them in a volume or on a network file system, and make it anew with that)", source)
+			m.addTie("it mounts %s, whose files only that host has (put them in a volume or on a network file system, and recreate the container with that mount)", source)
 		}
 		if reach.Tie == fleet.Untied && len(reach.Rules) == 0 { // every host has this path, but perhaps with files of its own
 			m.unshared = append(m.unshared, source)
@@ -298,17 +298,17 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		user := slices.IndexFunc(neighbours, func(c container.Summary) bool {
 			return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
 		})
-		const anew = "copy its files into a plain volume, and make the container anew with that"
+		const anew = "copy its files into a plain volume, and recreate the container with that volume"
 		switch device := v.Options["device"]; {
 		case v.Driver != "local":
 			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, anew)
 		case wish.Directory(v.Driver, v.Options) != "" || v.Options["type"] == "overlay":
 			m.addTie("volume %s is %s of that host (%s)", name, device, anew)
 		case device != "" && (o == nil || len(o.Spec) == 0) && !m.wish.Describes(name):
-			m.addTie(`volume %s was made there with plain docker, so no other host knows its options (make it and the container anew with ddocker)`, name)
+			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case device != "": // the target mounts it, too
 		case user >= 0:
-			m.addTie(`%s uses volume %s, too (stop both for an update of the host, and they keep their files; "ddocker cp %s:PATH ." gets these for new containers elsewhere)`,
+			m.addTie(`%s uses volume %s, too (for host maintenance, just stop both: they keep their files; to recreate them elsewhere, fetch the files with "ddocker cp %s:PATH .")`,
 				m.nameListed(&neighbours[user]), name, m.Name)
 		default:
 			m.Migrate.Volumes = append(m.Migrate.Volumes, ledger.MountedVolume{Name: name, At: mounted.Destination})

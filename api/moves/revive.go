@@ -101,7 +101,7 @@ func (a *Moves) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) erro
 	p, keeper := &plan.Before.Placement, plan.Copy.Node
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s answers and has container %s, so its copy is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
 		}
 	}
 	if _, err := a.Hosts.Get(ctx, keeper, "/_ping", nil); err != nil {
@@ -138,7 +138,7 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) err
 	}
 	refused, err := a.findRefusedRights(c.Caller, c, in.HostConfig)
 	if len(refused) > 0 {
-		return wire.Forbidden(`only an admin can start the copy of container %s, because %s; "ddocker cp --from-backup" reads its files`, name, refused[0])
+		return wire.Forbidden(`only an admin can restore the backup of container %s, because %s; you can read its files with "ddocker cp --from-backup"`, name, refused[0])
 	}
 	return err
 }
@@ -151,13 +151,14 @@ func (a *Moves) refuseKeepersVolume(ctx context.Context, p *ledger.Placement, ke
 	if now := a.placement(p.ID); now != nil && now.Node == keeper && slices.Contains(now.Volumes, volume) {
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`another request has just restored container %s on host %s: see "ddocker ps -a"`, p.Name, a.Hosts.Name(keeper))}
 	}
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s has the copy of container %s, and another volume of the name %s: an admin must save and remove that there`, a.Hosts.Name(keeper), p.Name, volume)}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s has the backup of container %s, but also a different volume named %s: "+
+		"an admin must first save and remove that volume on that host", a.Hosts.Name(keeper), p.Name, volume)}
 }
 
 func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
 	return &wire.StatusError{
 		Status:  http.StatusServiceUnavailable,
-		Message: fmt.Sprintf(`the copy of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(keeper)),
+		Message: fmt.Sprintf(`the backup of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(keeper)),
 	}
 }
 
@@ -165,7 +166,7 @@ func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
 func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
 	if err != nil {
-		return wire.Invalid(`the query "copy" must have the number of the copy, as a GET of this path tells it`)
+		return wire.Invalid(`the query "copy" must be the backup's number, which a GET of this path returns as Copy`)
 	}
 	if !p.IsReviving() {
 		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}
@@ -189,7 +190,7 @@ func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
 	case now.IsReviving():
 		return a.refuseSilentKeeper(p, now.Node)
 	case now.Migrated != nil && now.Migrated.Why != "":
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the copy of container %s was not started: %s", p.Name, now.Migrated.Why)}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the backup of container %s was not restored: %s", p.Name, now.Migrated.Why)}
 	}
 	return nil
 }

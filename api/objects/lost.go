@@ -41,7 +41,8 @@ func (a *Objects) CheckNewVolume(name, user string) error {
 	}
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
 		if lost.Placement.Owner == user {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`volume %s may be lost with your container %s on host %s: %swait until that is back, or give both up with "ddocker rm %s", which deletes no files`,
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("volume %s may belong to your container %s, which is missing on host %s: "+
+				`%swait until the container is back, or give up both with "ddocker rm %s", which deletes no files`,
 				name, lost.Placement.Name, lost.Host, a.adviseRestoreFirst(&lost), ledger.Short(lost.ID()))}
 		}
 	}
@@ -70,7 +71,7 @@ func (a *Objects) checkLostUsers(kind ledger.Kind, f Found) error {
 				backup = `it has a backup, see "ddocker backup". Otherwise `
 			}
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`the volume may be in use by a container that is missing on host %s: %swait until that is back, or give it up first: see "ddocker ps -a"`, host, backup)}
+				`the volume may be in use by a container that is missing on host %s: %swait until the container is back, or remove the container first: see "ddocker ps -a"`, host, backup)}
 		}
 	}
 	return nil

@@ -390,14 +390,14 @@ func (a *Objects) recordDetached(ctx context.Context, t attachment) {
 // checkSameHost refuses to connect a container to a network that cannot be on its host.
 func (a *Objects) checkSameHost(t attachment) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		at, why := t.network.Node, "a network that was made with plain docker does not reach from one host to another"
+		at, why := t.network.Node, "a network that was created with plain docker is limited to one host"
 		if o, p := t.network.Object, t.container.Placement; o != nil && p != nil {
 			if refusal := l.CheckAttach(p, o.Name); refusal != nil {
 				err = refusal
 			}
 			return
 		} else if o != nil {
-			at, why = cmp.Or(l.Anchor(o), t.container.Node), "a network does not reach from one host to another for a container that was made with plain docker"
+			at, why = cmp.Or(l.Anchor(o), t.container.Node), "a container that was created with plain docker cannot use multi-host networks"
 			if o.Span != nil && l.UsedOn(o, t.container.Node) {
 				return
 			}

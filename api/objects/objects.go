@@ -470,7 +470,7 @@ func (a *Objects) CheckEmpty(ctx context.Context, node, path string, of url.Valu
 	}
 	var found struct{ What, Message string }
 	if err := json.Unmarshal(answer.Body.Bytes(), &found); err != nil || answer.Status != http.StatusOK {
-		return fmt.Errorf("host %s cannot say what is in %s: %d %s", a.Hosts.Name(node), strings.Join(append(of["container"], of["volume"]...), ", "), answer.Status, found.Message)
+		return fmt.Errorf("host %s cannot check the contents of %s: %d %s", a.Hosts.Name(node), strings.Join(append(of["container"], of["volume"]...), ", "), answer.Status, found.Message)
 	}
 	if found.What != "" {
 		return fmt.Errorf("it contains data (%s): %w", found.What, ErrNotEmpty)

@@ -48,7 +48,7 @@ func (a *Objects) CheckObjectUse(c *fleet.Call, kind ledger.Kind, ref string) er
 	if err := a.May(c, fleet.Owns, &t); !wire.IsUnknown(err) || kind == ledger.Network {
 		return err
 	}
-	return &wire.StatusError{Status: http.StatusConflict, Message: "the name of " + t.Name + " is taken: choose another"}
+	return &wire.StatusError{Status: http.StatusConflict, Message: "the name of " + t.Name + " is taken: choose another name"}
 }
 
 // RowObject returns the ledger's object for a row of a list, or nil if the cluster did not create

@@ -41,7 +41,7 @@ func (a *Objects) checkSparesHosts(subnets []ledger.Subnet) error {
 		for _, s := range subnets {
 			narrower := func(t ledger.Taken) bool { return t.Prefix.Contains(at.Addr()) && t.Prefix.Bits() > s.Prefix.Bits() }
 			if n.Survey != nil && !s.Chosen && s.Prefix.Contains(at.Addr()) && !slices.ContainsFunc(n.Survey.Taken, narrower) {
-				return wire.Invalid("subnet %s has the address of host %s, which its bridge would cut off: choose another --subnet, or leave it out", s.Prefix, n.Name)
+				return wire.Invalid("subnet %s contains the address of host %s, which would become unreachable: choose another --subnet, or leave it out", s.Prefix, n.Name)
 			}
 		}
 	}

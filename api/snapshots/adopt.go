@@ -61,7 +61,7 @@ func (a snapshots) handOutThings(ctx context.Context, p *plan) error {
 		}
 	}
 	a.Cfg.Log.View(p.reportThings)
-	p.warn(`these hosts have not adopted all their things yet, and go on trying: %s; see "ddocker doctor"`, slices.Compact(slices.Sorted(slices.Values(late))))
+	p.warn(`these hosts are still restoring the owners of their containers, volumes, networks and images: %s; see "ddocker doctor"`, slices.Compact(slices.Sorted(slices.Values(late))))
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (p *plan) reportThings(l *ledger.Ledger) {
 			forgotten = append(forgotten, was.Name)
 		}
 	}
-	p.warn("the cluster has no room to remember the owners of these containers: %s; restore the snapshot again when their hosts have them", forgotten)
+	p.warn("the cluster cannot remember the owners of so many missing containers, and has left out these: %s; restore the snapshot again when their hosts have them", forgotten)
 	for _, lost := range p.things.Objects {
 		s := p.stocks[lost.Host]
 		note(lost.Object.Kind, s != nil && s.has(lost.Ref().ObjectRef))
@@ -159,7 +159,7 @@ func (p *plan) reportThings(l *ledger.Ledger) {
 		}
 		return strings.Join(parts, ", ")
 	}
-	p.did("Owners", cmp.Or(words(now), "none to bring back"))
+	p.did("Owners", cmp.Or(words(now), "none to restore"))
 	if len(later) > 0 {
 		p.did("Owners later", words(later)+", when their hosts have them")
 	}

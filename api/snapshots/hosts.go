@@ -72,10 +72,10 @@ func (p *plan) restoreHosts() {
 	if len(others) > 0 {
 		p.did("Hosts kept", join(others)+" (not in the snapshot)")
 	}
-	p.warn("these hosts of the snapshot have not joined: %s; each gets its labels and its owners when it joins under that name", absent)
-	p.warn("these hosts of the snapshot were removed, and stay so: %s", removed)
-	p.warn(`these hosts are drained, as in the snapshot: %s; to open one, run "ddocker node activate NAME"`, drained)
-	p.warn(`these hosts are open in the snapshot, but stay drained: %s; to open one, run "ddocker node activate NAME"`, stayDrained)
+	p.warn("these hosts of the snapshot have not joined: %s; their labels and owners are restored when they join under the same names", absent)
+	p.warn("these hosts of the snapshot were removed, and stay removed: %s", removed)
+	p.warn(`these hosts are drained, as in the snapshot: %s; to use a host again, run "ddocker node activate NAME"`, drained)
+	p.warn(`these hosts are active in the snapshot, but stay drained: %s; to use a host again, run "ddocker node activate NAME"`, stayDrained)
 }
 
 // restoreLabels gives a node the saved labels. In another cluster it also keeps those that it has.

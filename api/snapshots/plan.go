@@ -38,9 +38,9 @@ func planRestore(now, saved *ledger.Ledger, stocks map[string]*stock) *plan {
 		p.origin = *o
 	}
 	if p.own {
-		p.did("Snapshot", "of this cluster: what was made since then stays, with its owner")
+		p.did("Snapshot", "of this cluster: anything created since then stays, with its owner")
 	} else {
-		p.did("Snapshot", "of another cluster: this one keeps its members, tokens and keys")
+		p.did("Snapshot", "of another cluster: this cluster keeps its hosts, tokens and keys")
 	}
 	p.restoreUsers()
 	p.restoreSettings()

@@ -125,7 +125,7 @@ func TestRightsThatWereTakenStayTaken(t *testing.T) {
 		if anew {
 			c = found(t, "new", "h1")
 			c.wantWords(fmt.Sprint(planRestore(c.Ledger, saved, nil).Restored), "Admins ann, bob}", `Rights given "privileged" in allow, "devices" in allow, "/home" in`)
-			c.wantWords(c.restore(saved), `do not work here: eve; write a new one for each with "ddocker user add NAME`,
+			c.wantWords(c.restore(saved), `do not work here: eve; write a new file for each user with "ddocker user add NAME`,
 				`do not work here: bob; each must run "ddocker login`)
 			if c.want(allUsers, allRights); len(c.User("eve").Keys)+len(c.User("bob").Logins) > 0 {
 				t.Error("a key of the other cluster was taken over")
@@ -137,7 +137,7 @@ func TestRightsThatWereTakenStayTaken(t *testing.T) {
 			s.Allow, s.BindRoots = []string{"device=/dev/fuse", "swap"}, []string{"/home/{user}", "/data", "/etc"}
 		})
 		for range 2 {
-			c.wantWords(c.restore(saved), "removed, and stay so: ann (admin), eve;", "stay without it: bob;", "and stay: kim",
+			c.wantWords(c.restore(saved), "removed, and stay removed: ann (admin), eve;", "stay without it: bob;", "and stay: kim",
 				`"privileged" in allow`, `"/home" in bind_roots`, `"--cap-add SYS_ADMIN" in additional_options`, `"all" in visibility`, "ddocker config apply")
 			c.want("bob, kim", "30000 [device=/dev/fuse] [/home/{user} /data] [--shm-size 8g -v /sets:/sets:ro --cap-drop MKNOD]own")
 		}

@@ -65,7 +65,7 @@ func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) {
 	switch old := slices.IndexFunc(nodes, func(n *ledger.Node) bool { return !n.KeepsUsage() }); {
 	case !wire.ParseBool(c.URL.Query().Get("usage")):
 	case old >= 0:
-		missing = []protocol.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the file has no hours at all: upgrade it"}}
+		missing = []protocol.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the snapshot contains no GPU-hours at all: upgrade it"}}
 	default:
 		days, missing = figures.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
 	}
@@ -120,7 +120,7 @@ func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []u
 		return nil, err
 	}
 	p := ledger.See(a.Cfg.Log, func(now *ledger.Ledger) *plan { return planRestore(now, saved, stocks) })
-	const partly = "a part of the snapshot was restored, so restore it again: %w"
+	const partly = "only part of the snapshot was restored, so restore it again: %w"
 	for i, command := range p.commands {
 		if _, err := a.Decide(ctx, command); err != nil && i == 0 {
 			return nil, err
@@ -132,7 +132,7 @@ func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []u
 		return nil, fmt.Errorf(partly, err)
 	}
 	if err := figures.Import(ctx, a.Fleet, days); err != nil {
-		return nil, fmt.Errorf("all but the GPU-hours was restored, so restore the snapshot again: store them on host %s: %w", a.Cfg.Name, err)
+		return nil, fmt.Errorf("everything except the GPU-hours was restored, so restore the snapshot again: store the GPU-hours on host %s: %w", a.Cfg.Name, err)
 	}
 	p.did("GPU-hours", cmp.Or(count(usage.CountMeters(days), "host"), "none in the snapshot"))
 	return &p.Restore, nil

@@ -50,7 +50,7 @@ func (p *plan) restoreSettings() {
 	}
 	if !saved.RelaysWithin(now) {
 		next.Relays = now.Relays
-		taken = append(taken, `the further networks in relays`)
+		taken = append(taken, "the additional networks in relays")
 	}
 	if saved.NetworkPlain && !now.NetworkPlain {
 		next.NetworkPlain = false
@@ -71,7 +71,7 @@ func (p *plan) restoreSettings() {
 	if given := slices.Concat(words("allow", allow), words("bind_roots", roots)); len(given) > 0 {
 		p.did("Rights given", join(given))
 	}
-	p.warn(`these rights were taken from users, and stay so: %s; to give them again, add them to the output of "ddocker config show" and run "ddocker config apply"`, taken)
+	p.warn(`these rights were revoked, and stay revoked: %s; to grant them again, add them to the output of "ddocker config show" and run "ddocker config apply"`, taken)
 }
 
 // restoreWebhooks returns the present webhooks, and those of the snapshot that were not removed: their readers would
@@ -88,7 +88,7 @@ func (p *plan) restoreWebhooks(saved, had, now []string) []string {
 			next = append(next, address)
 		}
 	}
-	p.warn(`these webhooks of the snapshot are not in "notify" now, and do not come back: %s; "ddocker config apply" adds one`, left)
+	p.warn(`these webhooks of the snapshot are not in "notify" now, and are not restored: %s; add them with "ddocker config apply"`, left)
 	return next
 }
 

@@ -52,7 +52,7 @@ func (p *plan) restoreThings() {
 	}
 	if !p.own {
 		p.trustLabels()
-		p.warn("these hosts do not answer: %s; they adopt what the snapshot has when they are back, and what is newer with another restore", silent)
+		p.warn("these hosts do not answer: %s; they get the snapshot's owners when they are back; for anything newer than the snapshot, restore it again then", silent)
 	}
 }
 
@@ -169,8 +169,8 @@ func (p *plan) restoreObjects(saved []ledger.LostObject) {
 		}
 		p.things.Objects = append(p.things.Objects, lost)
 	}
-	p.warn(`this cluster has already given these names away: %s; the data is untouched, see "docker volume inspect" and "ddocker chown"`, taken)
-	p.warn(`their engines do not have these volumes: %s; unless they are known to be removed, the names stay reserved until they are back, or until "ddocker volume rm NAME"`, missing)
+	p.warn(`these names are already taken in this cluster: %s; the data is untouched, see "docker volume inspect" and "ddocker chown"`, taken)
+	p.warn(`these volumes are missing on their hosts: %s; unless a volume is known to be removed, its name stays reserved until it is back or you run "ddocker volume rm NAME"`, missing)
 }
 
 // isLeftover reports whether the object was removed, and the node has yet to remove its instance.
@@ -192,7 +192,7 @@ func (p *plan) restoreImages(saved []ledger.LostImage) {
 			changed, done[lost.Name] = append(changed, lost.Name+" of "+lost.Owner), true
 		}
 	}
-	p.warn(`these names stand for other images than in the snapshot, and have no owner: %s; see "ddocker chown USER image NAME"`, changed)
+	p.warn(`these names refer to different images than in the snapshot, and have no owner: %s; see "ddocker chown USER image NAME"`, changed)
 }
 
 // trustLabels gives the containers that another cluster made after its snapshot the owners that their labels
@@ -245,7 +245,7 @@ func (p *plan) trustLabels() {
 			}
 		}
 	}
-	p.warn(`these are not in the snapshot, and have no owner: %s; if one is a user's, run "ddocker chown USER KIND NAME"`, ownerless)
+	p.warn(`these are not in the snapshot, and have no owner: %s; to assign an owner, run "ddocker chown USER KIND NAME"`, ownerless)
 }
 
 // noUser stands for no owner, or for several. No user has this name.

@@ -77,7 +77,7 @@ func TestThingsAreRememberedAsTheirEnginesHaveThem(t *testing.T) {
 		{"things were made since", "new", engineWith("data own shared", box("c9", "later", "p9", "bob", "exited", "own", "shared"), box("c8", "of-an-image", "p2", "ann", "exited", "shared")),
 			"[job c1 resting], [remade c2 holding], [removed c3 holding], data ann, own bob, app:1 ann, c9 bob", "container of-an-image, volume shared on h1"},
 		{"the engine runs without its disk", "new", engineWith(""),
-			"[job c1 resting], [remade c2 holding], [removed c3 holding], data ann, removed ann, app:1 ann", "do not have these volumes"},
+			"[job c1 resting], [remade c2 holding], [removed c3 holding], data ann, removed ann, app:1 ann", "volumes are missing on their hosts"},
 		{"the host does not answer", "new", nil,
 			"job c1 resting, remade c2 holding, removed c3 holding, data ann, removed ann, app:1 ann", "do not answer: h1"},
 		{"the same cluster has forgotten things", "old", engineWith("data", box("c2", "remade", "p2", "ann", "exited"), box("c9", "later", "p9", "bob", "exited")),
@@ -134,5 +134,5 @@ func TestTheReportPromisesOnlyTheOwnersThatAreRemembered(t *testing.T) {
 		now.do(ledger.Command{Inherit: &ledger.Inherit{Things: ledger.Things{Containers: part}}})
 	}
 	p.reportThings(now.Ledger)
-	now.wantWords(fmt.Sprint(p.Restore), "Owners later 4096 containers", "these containers: job0, job1;")
+	now.wantWords(fmt.Sprint(p.Restore), "Owners later 4096 containers", "has left out these: job0, job1;")
 }

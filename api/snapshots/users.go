@@ -70,13 +70,13 @@ func (p *plan) restoreUsers() {
 	if len(admins) > 0 {
 		p.did("Admins", join(admins))
 	}
-	p.warn(`these users were removed, and stay so: %s; to have one again, run "ddocker user add NAME", with "--role admin" for an administrator`, removed)
+	p.warn(`these users were removed, and stay removed: %s; to add a user again, run "ddocker user add NAME", with "--role admin" for an administrator`, removed)
 	p.warn(`these users lost the role admin, and stay without it: %s; to give it again, run "ddocker user role NAME admin"`, lowered)
-	p.warn(`these users are no administrators in the snapshot, and lose that role: %s; to give it again, run "ddocker user role NAME admin"`, demoted)
-	p.warn(`these users came from an older snapshot and are not in this one, so they are removed: %s; to have one again, run "ddocker user add NAME"`, dropped)
+	p.warn(`these users are not administrators in the snapshot, and lose that role: %s; to give it again, run "ddocker user role NAME admin"`, demoted)
+	p.warn(`these users came from an older snapshot and are not in this one, so they are removed: %s; to add a user again, run "ddocker user add NAME"`, dropped)
 	p.warn(`these users are not in the snapshot, and stay: %s`, added)
-	p.warn(`the files of these users are of the other cluster's CA, and do not work here: %s; write a new one for each with "ddocker user add NAME -o NAME.tar"`, fileless)
-	p.warn(`the logins of these users are of the other cluster, and do not work here: %s; each must run "ddocker login ssh://HOST" again`, loggedOut)
+	p.warn(`the login files of these users were signed by the other cluster's CA, and do not work here: %s; write a new file for each user with "ddocker user add NAME -o NAME.tar"`, fileless)
+	p.warn(`these users logged in to the other cluster, and their logins do not work here: %s; each must run "ddocker login ssh://HOST" again`, loggedOut)
 }
 
 func withRole(u *ledger.User) string {

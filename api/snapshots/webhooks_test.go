@@ -21,7 +21,7 @@ func TestARemovedWebhookDoesNotComeBack(t *testing.T) {
 	for _, c := range []cluster{old, fresh} {
 		c.configure(func(s *settings.Settings) { s.Notify = want })
 		warnings := c.restore(saved) + c.restore(later)
-		if strings.Count(warnings, "do not come back: number 1;") != 2 || strings.Contains(warnings, "secret") || !slices.Equal(c.Settings().Notify, want) {
+		if strings.Count(warnings, "are not restored: number 1;") != 2 || strings.Contains(warnings, "secret") || !slices.Equal(c.Settings().Notify, want) {
 			t.Errorf("the webhooks are %q, with the warnings:\n%s", c.Settings().Notify, warnings)
 		}
 	}

@@ -130,7 +130,7 @@ func (w *joinedAnswer) WriteHeader(status int) {
 func (w *joinedAnswer) Write(p []byte) (int, error) {
 	switch refused := w.later != nil && w.status != http.StatusOK; {
 	case w.holds && refused:
-		w.held = []byte("ddocker: the container has moved, and its new host does not say how it ends: see \"ddocker ps -a\"\n")
+		w.held = []byte("ddocker: the container has moved, and its new host does not report its exit code: see \"ddocker ps -a\"\n")
 	case w.holds:
 		w.held = append(w.held, p[:min(len(p), wire.MaxBody-len(w.held))]...)
 	case !refused:

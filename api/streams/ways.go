@@ -30,7 +30,7 @@ func (a *Streams) containerWay(w http.ResponseWriter, c *fleet.Call) {
 	switch owner := c.URL.Query().Get("owner"); {
 	case !ok:
 	case owner != "" && t.Placement != nil && t.Placement.Owner != owner:
-		wire.FailWith(w, wire.Forbidden("the name %s now belongs to a container of %s: connect again if you mean that one", t.Name, t.Placement.Owner))
+		wire.FailWith(w, wire.Forbidden("the name %s now belongs to a container of %s: connect again if you mean that container", t.Name, t.Placement.Owner))
 	default:
 		a.serveWay(w, c, t.Node, t.Container, "container "+t.Name)
 	}

@@ -56,7 +56,7 @@ func TestAWayThatCannotOpenSaysWhy(t *testing.T) {
 		for _, way := range []string{"dial", "dial?port=65536", "dial?port=-1", "listen?port=x", "dial?path=@abstract", "listen?port=1&path=relative"} {
 			refused(way, http.StatusBadRequest, "name a port")
 		}
-		refused("dial?port=80&id=other&way=signals", http.StatusConflict, `it is not running: "ddocker start web"`)
+		refused("dial?port=80&id=other&way=signals", http.StatusConflict, `it is not running: start it with "ddocker start web"`)
 		refused("accept?connection=x", http.StatusConflict, "no such connection")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/web/start", "")
 		refused("sftp", http.StatusConflict, "the agent does not reach its Docker Engine by a unix socket")

@@ -193,7 +193,7 @@ func membersOf(object json.RawMessage, normalize func(string) string) (members [
 			return nil, err
 		}
 		if other, twice := seen[normalize(m.key)]; twice {
-			return nil, fmt.Errorf("the keys %q and %q are the same to Docker: give one", min(other, m.key), max(other, m.key))
+			return nil, fmt.Errorf("the keys %q and %q are the same to Docker: give only one of them", min(other, m.key), max(other, m.key))
 		}
 		seen[normalize(m.key)] = m.key
 		members = append(members, m)

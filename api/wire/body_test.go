@@ -36,7 +36,7 @@ func TestBodyIsWrittenAnewAsDockerDocumentsIt(t *testing.T) {
 
 func TestBodyThatCanBeReadInTwoWaysIsRefused(t *testing.T) {
 	for body, want := range map[string]string{
-		`{"Image":"a","image":"b"}`:                                        `the keys "Image" and "image" are the same to Docker: give one`,
+		`{"Image":"a","image":"b"}`:                                        `the keys "Image" and "image" are the same to Docker: give only one of them`,
 		`{"Image":"a","Image":"b"}`:                                        "the same to Docker",
 		`{"HostConfig":{},"HOSTCONFIG":{}}`:                                "the same to Docker",
 		`{"HostConfig":{"Binds":[],"binds":["/:/host"]}}`:                  `in HostConfig: the keys "Binds" and "binds"`,

@@ -16,5 +16,5 @@ func ExampleShape_Read() {
 	fmt.Println(err)
 	// Output:
 	// {"HostConfig":{"Privileged":true},"Image":"busybox"} <nil>
-	// read the request: the keys "Image" and "image" are the same to Docker: give one
+	// read the request: the keys "Image" and "image" are the same to Docker: give only one of them
 }

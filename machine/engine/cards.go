@@ -104,7 +104,7 @@ func RequestedCards(r DeviceRequest) (Cards, error) {
 	names, others := cardNames(r.DeviceIDs)
 	c := Cards{Specified: len(r.DeviceIDs) > len(others), Names: names}
 	if len(others) > 0 {
-		return c, fmt.Errorf("only device requests for NVIDIA GPUs can be placed: %s is not one", others[0])
+		return c, fmt.Errorf("only device requests for NVIDIA GPUs are supported: %s is not an NVIDIA GPU", others[0])
 	}
 	return c, nil
 }

@@ -65,7 +65,7 @@ func (e *Engine) Storage(ctx context.Context) (Storage, error) {
 // reachableInfo returns the engine's information if the agent can use the files of its containers.
 func (e *Engine) reachableInfo(ctx context.Context) (info system.Info, err error) {
 	if !e.local {
-		return info, outOfReach("its engine is not reached through a unix socket, and may be on another machine")
+		return info, outOfReach("its Docker Engine is not reached through a unix socket, and may be on another machine")
 	}
 	c, err := e.docker(ctx)
 	if err != nil {
@@ -81,7 +81,7 @@ func (e *Engine) reachableInfo(ctx context.Context) (info system.Info, err error
 		return info, outOfReach("its agent does not run as root")
 	}
 	if _, err := os.Stat(filepath.Join(info.DockerRootDir, "containers")); err != nil {
-		return info, outOfReach("its agent does not see the engine's directory: %v", err)
+		return info, outOfReach("its agent cannot see Docker's data directory: %v", err)
 	}
 	return info, nil
 }
@@ -89,13 +89,13 @@ func (e *Engine) reachableInfo(ctx context.Context) (info system.Info, err error
 func checkStorage(info system.Info) error {
 	switch snapshots := usesSnapshotter(info); {
 	case slices.Contains(info.SecurityOptions, "name=rootless"):
-		return outOfReach("its engine is rootless")
+		return outOfReach("its Docker Engine is rootless")
 	case snapshots && info.Driver != "overlayfs":
-		return outOfReach("its engine has the snapshotter %s, not overlayfs", info.Driver)
+		return outOfReach("its Docker Engine uses the snapshotter %s, not overlayfs", info.Driver)
 	case snapshots && (info.Containerd == nil || info.Containerd.Address == ""):
-		return outOfReach("its engine uses containerd's store and does not tell containerd's address, as Docker 27 and later do")
+		return outOfReach("its Docker Engine uses containerd's store but does not report containerd's address, which needs Docker 27 or later")
 	case !snapshots && info.Driver != "overlay2":
-		return outOfReach("its engine has the storage driver %s, not overlay2", info.Driver)
+		return outOfReach("its Docker Engine uses the storage driver %s, not overlay2", info.Driver)
 	}
 	return nil
 }

@@ -31,9 +31,9 @@ func (e *Engine) Enter(ctx context.Context, id string) (*inside.Container, error
 	name := strings.TrimPrefix(in.Name, "/")
 	switch {
 	case in.State.Paused:
-		return nil, fmt.Errorf("it is paused: \"ddocker unpause %s\" lets it go on", name)
+		return nil, fmt.Errorf(`it is paused: resume it with "ddocker unpause %s"`, name)
 	case !in.State.Running || in.State.Restarting:
-		return nil, fmt.Errorf("it is not running: \"ddocker start %s\" starts it", name)
+		return nil, fmt.Errorf(`it is not running: start it with "ddocker start %s"`, name)
 	case !e.local:
 		return nil, errRemote
 	}

@@ -127,7 +127,7 @@ func (e *Engine) TryStart(ctx context.Context) (fault string, err error) {
 	case !late:
 		return err.Error(), nil
 	case e.started.Load() != before:
-		return "", fmt.Errorf("the engine is busy, and starts other containers: %w", err)
+		return "", fmt.Errorf("the Docker Engine is busy starting other containers: %w", err)
 	}
 	if err := e.Ping(ctx); err != nil {
 		return "", err

@@ -203,7 +203,7 @@ const (
 )
 
 // errStalled is the cause with which a stalled transfer is cancelled.
-var errStalled = errors.New("the engine neither reads nor answers")
+var errStalled = errors.New("the Docker Engine has stopped reading and does not answer")
 
 // stall is the timer of a transfer. It calls cancel with errStalled when the engine has been silent
 // for too long. It is paused while the transfer waits for anything else.

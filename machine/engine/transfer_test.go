@@ -256,7 +256,7 @@ func TestLoadEndsWhenTheEngineSpeaksNoMore(t *testing.T) {
 		scripted(t, answer, func(t *testing.T, e *engine.Engine) {
 			began := time.Now()
 			err := e.LoadImage(t.Context(), strings.NewReader("archive"))
-			if err == nil || !strings.Contains(err.Error(), "neither reads nor answers") || time.Since(began) != 30*time.Minute {
+			if err == nil || !strings.Contains(err.Error(), "has stopped reading and does not answer") || time.Since(began) != 30*time.Minute {
 				t.Errorf("%s: after %v: %v", is, time.Since(began), err)
 			}
 		})
@@ -272,7 +272,7 @@ func TestLoadEndsWhenTheEngineReadsNoMore(t *testing.T) {
 		defer twin.Unhang()
 		began := time.Now()
 		err := e.LoadImage(t.Context(), archive)
-		if err == nil || !strings.Contains(err.Error(), "neither reads nor answers") || time.Since(began) != 2*time.Minute {
+		if err == nil || !strings.Contains(err.Error(), "has stopped reading and does not answer") || time.Since(began) != 2*time.Minute {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
@@ -364,7 +364,7 @@ func TestSaveEndsWhenTheEngineSendsNoMore(t *testing.T) {
 				began = time.Now()
 				_, err = body.Read(make([]byte, 1))
 			}
-			if err == nil || !strings.Contains(err.Error(), "neither reads nor answers") || time.Since(began) != c.after || string(got) != c.sends {
+			if err == nil || !strings.Contains(err.Error(), "has stopped reading and does not answer") || time.Since(began) != c.after || string(got) != c.sends {
 				t.Errorf("of %s: %q after %v, %v", is, got, time.Since(began), err)
 			}
 		})

@@ -20,7 +20,7 @@ const (
 
 var (
 	errStalled = fmt.Errorf("nothing has arrived for %v", stallTimeout)
-	errOldNode = &kindError{"the other host has a ddocker that cannot do this with the files of containers: upgrade it", ErrUnsupported}
+	errOldNode = &kindError{"the other host's ddocker is too old to do this with a container's files: upgrade it", ErrUnsupported}
 )
 
 func (s *Store) call(ctx context.Context, node, path string, timeout time.Duration, message, reply any) error {

@@ -64,13 +64,13 @@ type Pulled struct {
 }
 
 // ErrNoRoom means that the disk of this host is too full for a stage.
-var ErrNoRoom = errors.New("not enough room on the disk")
+var ErrNoRoom = errors.New("not enough disk space")
 
 // ErrUnsupported means that a host's engine keeps the files of containers where or how the agent cannot use them.
 var ErrUnsupported = errors.New("the files of its containers cannot be moved")
 
 // ErrRunning means that a container has run during a final pass.
-var ErrRunning = errors.New("the container was not stopped all the time")
+var ErrRunning = errors.New("the container ran while its files were copied")
 
 // ErrIncomplete means that a stage does not exist, or has no complete pass.
 var ErrIncomplete = errors.New("there is no complete copy of the files")
@@ -82,4 +82,4 @@ var ErrDamaged = errors.New("the copy is damaged")
 var ErrUncounted = errors.New("the files of the copy were not counted")
 
 // ErrMounted means that a volume is a mount point, or has one.
-var ErrMounted = errors.New("something of the host is mounted in it")
+var ErrMounted = errors.New("the host has mounted a file system inside it")

@@ -89,7 +89,7 @@ func (s *Store) readHere(x Excerpt) (io.ReadCloser, error) {
 	}
 	at, err := v.resolve(x.Path, name == "." || strings.HasSuffix(x.Path, "/"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &kindError{"the copy has no file " + x.Path, errdefs.ErrNotFound}
+		return nil, &kindError{"the backup has no file " + x.Path, errdefs.ErrNotFound}
 	} else if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (s *Store) readHere(x Excerpt) (io.ReadCloser, error) {
 		archive := tar.NewWriter(buffered)
 		err := v.archive(archive, at, name)
 		if now, unread := s.readWhole(x.Stage); err == nil && (unread != nil || now.Generation != r.Generation) {
-			err = errors.New("the copy was replaced while it was read: try again")
+			err = errors.New("the backup was replaced while it was being read: try again")
 		}
 		if err == nil {
 			err = errors.Join(archive.Close(), buffered.Flush())

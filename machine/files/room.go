@@ -74,9 +74,9 @@ func (s *Store) checkSpace(space Space, bytes, files int64) error {
 	spareFiles := space.FreeFiles - min(space.TotalFiles/20, reservedFiles)
 	switch {
 	case spare < 0:
-		return fmt.Errorf("%s: %w: the last %s are kept for the engine", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(space.Free)))
+		return fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(space.Free)))
 	case need > spare:
-		return fmt.Errorf("%s: %w: the files need %s, and it can spare %s", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
+		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
 	case space.TotalFiles > 0 && files > spareFiles:
 		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoRoom, max(spareFiles, 0))
 	}

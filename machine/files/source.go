@@ -86,7 +86,7 @@ func (s *Store) locate(ctx context.Context, q question) (engine.Directories, err
 
 func checkRemap(here, there string) error {
 	if here != there {
-		return &engine.OutOfReachError{Why: fmt.Sprintf("the owners of files differ between the hosts: its engine has userns-remap %q, the other one %q", here, there)}
+		return &engine.OutOfReachError{Why: fmt.Sprintf("file owners would differ between the hosts: userns-remap is %q on this host and %q on the other", here, there)}
 	}
 	return nil
 }

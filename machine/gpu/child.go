@@ -91,7 +91,7 @@ func watch(ctx context.Context, d *driver, w io.Writer) error {
 			return giveUp(out, fault) // a new process can use a driver that was reloaded
 		}
 		if err := out.Encode(r); err != nil {
-			return fmt.Errorf("write cards: %w", err)
+			return fmt.Errorf("write GPUs: %w", err)
 		}
 		if clock.Sleep(ctx, interval); ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -123,7 +123,7 @@ func await[T any](ctx context.Context, d *driver, out *json.Encoder, do func() T
 			return result, giveUp(out, fmt.Errorf("%s hangs", now))
 		}
 		if err := out.Encode(report{Busy: now.String()}); err != nil {
-			return result, fmt.Errorf("write cards: %w", err)
+			return result, fmt.Errorf("write GPUs: %w", err)
 		}
 	}
 }

@@ -72,8 +72,8 @@ func TestTheChildNamesTheCallThatHangs(t *testing.T) {
 		out, start := &pipe{lines: 9}, time.Now()
 		err := watch(t.Context(), newDriver(host(card), "", ""), out)
 		want := []report{
-			{Busy: "nvmlDeviceGetPowerUsage of card 0"}, {Busy: "nvmlDeviceGetPowerUsage of card 0"},
-			{Error: "nvmlDeviceGetPowerUsage of card 0 hangs"},
+			{Busy: "nvmlDeviceGetPowerUsage of GPU 0"}, {Busy: "nvmlDeviceGetPowerUsage of GPU 0"},
+			{Error: "nvmlDeviceGetPowerUsage of GPU 0 hangs"},
 		}
 		if said := reports(t, out.String()); !reflect.DeepEqual(said, want) || err == nil || err.Error() != want[2].Error {
 			t.Errorf("the child reported %+v and ended with %v", said, err)
@@ -152,8 +152,8 @@ func TestTheChildSaysWhyItGivesUp(t *testing.T) {
 	broken := host()
 	broken.DeviceGetCountFunc = func() (int, nvml.Return) { return 0, nvml.ERROR_UNKNOWN }
 	for want, lib := range map[string]*mock.Interface{
-		"start NVML: ":  {InitFunc: func() nvml.Return { return nvml.ERROR_DRIVER_NOT_LOADED }},
-		"count cards: ": broken,
+		"start NVML: ": {InitFunc: func() nvml.Return { return nvml.ERROR_DRIVER_NOT_LOADED }},
+		"count GPUs: ": broken,
 	} {
 		var out bytes.Buffer
 		err := watch(t.Context(), newDriver(lib, "", ""), &out)

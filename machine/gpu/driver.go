@@ -70,7 +70,7 @@ func (c *call) String() string {
 	if c.card == "" {
 		return c.function
 	}
-	return c.function + " of card " + c.card
+	return c.function + " of GPU " + c.card
 }
 
 // ask calls a function of the library for a card. A function that the library lacks must not be
@@ -100,7 +100,7 @@ func (d *driver) hasFunction(function string) bool {
 func (d *driver) read() (report, error) {
 	n, ret := ask(d, "nvmlDeviceGetCount", "", d.lib.DeviceGetCount)
 	if ret != nvml.SUCCESS {
-		return report{}, fmt.Errorf("count cards: %w", ret)
+		return report{}, fmt.Errorf("count GPUs: %w", ret)
 	}
 	devices, faults := d.find(n)
 	if d.refreshFacts(devices, n); d.loadUVM() {
@@ -117,12 +117,12 @@ func (d *driver) read() (report, error) {
 	for _, v := range devices {
 		card, ok := d.facts[v.uuid]
 		if !ok {
-			faults = append(faults, fmt.Errorf("card %s: its model cannot be read", v.index))
+			faults = append(faults, fmt.Errorf("GPU %s: its model cannot be read", v.index))
 			d.layout = nil // try again at the next reading
 			continue
 		}
 		if ret := d.sample(v, &card); ret != nvml.SUCCESS {
-			faults = append(faults, fmt.Errorf("card %s: %w", v.index, ret))
+			faults = append(faults, fmt.Errorf("GPU %s: %w", v.index, ret))
 			continue
 		}
 		if card.Closed = v.closed; outdated != "" {
@@ -167,7 +167,7 @@ func (d *driver) find(n int) (devices []device, faults []error) {
 	for i := range n {
 		some, err := d.open(i)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("card %d: %w", i, err))
+			faults = append(faults, fmt.Errorf("GPU %d: %w", i, err))
 		}
 		devices = append(devices, some...)
 	}

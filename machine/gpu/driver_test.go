@@ -195,7 +195,7 @@ func TestALostCardIsLeftOutAndTheOthersStay(t *testing.T) {
 	cards[0], cards[1] = b, nil
 	b.GetUtilizationRatesFunc = c.GetUtilizationRatesFunc
 	b.GetNameFunc = func() (string, nvml.Return) { return "", nvml.ERROR_UNKNOWN }
-	expect("two of three", "GPU-c", "card 1: open: ERROR_GPU_IS_LOST; card 0: its model cannot be read")
+	expect("two of three", "GPU-c", "card 1: open: ERROR_GPU_IS_LOST; GPU 0: its model cannot be read")
 	b.GetNameFunc = c.GetNameFunc
 	expect("named at last", "GPU-b GPU-c", "card 1: open: ERROR_GPU_IS_LOST", Self, Bridge)
 }

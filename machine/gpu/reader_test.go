@@ -56,12 +56,12 @@ func play(script string) int {
 		fmt.Print(twoCards[:len(twoCards)/2])
 	case "hangs":
 		fmt.Println(twoCards)
-		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of card 1"}`)
-		fmt.Println(`{"cards":null,"error":"nvmlDeviceGetPowerUsage of card 1 hangs"}`)
+		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of GPU 1"}`)
+		fmt.Println(`{"cards":null,"error":"nvmlDeviceGetPowerUsage of GPU 1 hangs"}`)
 		awaitDeath()
 	case "waits":
 		fmt.Println(twoCards)
-		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of card 1"}`)
+		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of GPU 1"}`)
 		awaitDeath()
 	case "says nothing":
 		fmt.Println(`{}`)
@@ -116,11 +116,11 @@ func TestAChildsEndIsExplained(t *testing.T) {
 		{"partly", worked, false, "GPU reader ended"},
 		{"fails", failed, false, "start NVML: driver not loaded"},
 		{"silent", failed, false, "GPU reader has been silent for 200ms"},
-		{"halves", failed, false, "read cards: unexpected end of JSON input"},
-		{"hangs", worked, false, "nvmlDeviceGetPowerUsage of card 1 hangs"},
-		{"says nothing", failed, false, "GPU reader reported no cards"},
-		{"babbles", failed, false, "read cards: invalid character 'N' looking for beginning of value"},
-		{"floods", failed, false, "read cards: bufio.Scanner: token too long"},
+		{"halves", failed, false, "read GPUs: unexpected end of JSON input"},
+		{"hangs", worked, false, "nvmlDeviceGetPowerUsage of GPU 1 hangs"},
+		{"says nothing", failed, false, "GPU reader reported no GPUs"},
+		{"babbles", failed, false, "read GPUs: invalid character 'N' looking for beginning of value"},
+		{"floods", failed, false, "read GPUs: bufio.Scanner: token too long"},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			r := New(Config{Command: child(t, c.script)})
@@ -190,7 +190,7 @@ func TestCardsAreUnknownWhileTheDriverIsSlow(t *testing.T) {
 		}
 	}
 	r.session(ctx)
-	if len(states) < 2 || !states[0].Known || states[1].Known || states[1].Reason != "GPU driver is slow: nvmlDeviceGetPowerUsage of card 1" {
+	if len(states) < 2 || !states[0].Known || states[1].Known || states[1].Reason != "GPU driver is slow: nvmlDeviceGetPowerUsage of GPU 1" {
 		t.Errorf("the states were %+v", states)
 	}
 }

@@ -108,5 +108,5 @@ func refuse(what string) error {
 	case "-l", "--loop", "-lms", "--loop-ms":
 		hint = "; ddocker nvidia-smi has its own -l"
 	}
-	return fmt.Errorf("%w: nvidia-smi %s may change the card, write a file or run forever: log in to the host to use it%s", ErrRefused, what, hint)
+	return fmt.Errorf("%w: nvidia-smi %s may change the GPU, write a file or run forever: log in to the host to use it%s", ErrRefused, what, hint)
 }

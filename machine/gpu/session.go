@@ -94,7 +94,7 @@ func (r *Reader) follow(ctx context.Context, cmd *exec.Cmd, lines io.ReadCloser)
 		}
 	}
 	if err := scan.Err(); err != nil {
-		cancel(fmt.Errorf("read cards: %w", err))
+		cancel(fmt.Errorf("read GPUs: %w", err))
 	}
 	return out, context.Cause(ctx)
 }
@@ -103,7 +103,7 @@ func (r *Reader) follow(ctx context.Context, cmd *exec.Cmd, lines io.ReadCloser)
 func (r *Reader) take(line []byte) (outcome, error) {
 	var said report
 	if err := json.Unmarshal(line, &said); err != nil {
-		return failed, fmt.Errorf("read cards: %w", err)
+		return failed, fmt.Errorf("read GPUs: %w", err)
 	}
 	switch {
 	case said.Absent:
@@ -116,7 +116,7 @@ func (r *Reader) take(line []byte) (outcome, error) {
 		r.lose("GPU driver is slow: " + said.Busy)
 		return failed, nil
 	case said.Cards == nil:
-		return failed, faultError{said.Fault, cmp.Or(said.Error, "GPU reader reported no cards")}
+		return failed, faultError{said.Fault, cmp.Or(said.Error, "GPU reader reported no GPUs")}
 	}
 	r.unused = !slices.ContainsFunc(said.Cards, func(c Card) bool { return len(c.Processes) > 0 })
 	if err := r.resets.load(); err != nil {

@@ -41,7 +41,7 @@ func SMI(ctx context.Context, w io.Writer, source Source, args []string) error {
 		return ErrNoGPU
 	}
 	if len(args) > 0 {
-		return fmt.Errorf("%w: nvidia-smi is not installed on this host, so it cannot be run with %q; without arguments a table of the cards is shown", ErrRefused, args)
+		return fmt.Errorf("%w: nvidia-smi is not installed on this host, so it cannot be run with %q; without arguments a table of the GPUs is shown", ErrRefused, args)
 	}
 	return draw(w, &state)
 }

@@ -227,9 +227,9 @@ func TestSMIPassesWhatReadsAndEnds(t *testing.T) {
 
 func TestARefusalSaysWhatAndWhy(t *testing.T) {
 	for args, want := range map[string]string{
-		"-q -f /x": "refused: nvidia-smi -f may change the card, write a file or run forever: log in to the host to use it",
-		"mig -cgi": "refused: nvidia-smi mig -cgi may change the card, write a file or run forever: log in to the host to use it",
-		"-l 1":     "refused: nvidia-smi -l may change the card, write a file or run forever: log in to the host to use it; ddocker nvidia-smi has its own -l",
+		"-q -f /x": "refused: nvidia-smi -f may change the GPU, write a file or run forever: log in to the host to use it",
+		"mig -cgi": "refused: nvidia-smi mig -cgi may change the GPU, write a file or run forever: log in to the host to use it",
+		"-l 1":     "refused: nvidia-smi -l may change the GPU, write a file or run forever: log in to the host to use it; ddocker nvidia-smi has its own -l",
 		"pmon":     "refused: nvidia-smi pmon does not end by itself: add -c with a count",
 	} {
 		if err := checkReadOnly(strings.Fields(args)); err == nil || err.Error() != want {

@@ -26,7 +26,7 @@ type NoRoomError struct{ Need, Free int64 }
 
 // Error names both sizes.
 func (e *NoRoomError) Error() string {
-	return fmt.Sprintf("the engine's disk has %s free, but bringing the image needs %s: see \"ddocker images\" for what can be removed",
+	return fmt.Sprintf(`Docker's disk has %s free, but copying the image needs %s: see "ddocker images" for what can be removed`,
 		units.HumanSize(float64(e.Free)), units.HumanSize(float64(e.Need)))
 }
 
@@ -54,7 +54,7 @@ func (e *UnavailableError) Error() string {
 	for i, f := range e.Failures {
 		reasons[i] = fmt.Sprintf("node %s: %v", f.Node, f.Err)
 	}
-	return fmt.Sprintf("no host could give image %s: %s", short(e.ID), strings.Join(reasons, "; "))
+	return fmt.Sprintf("no host could provide image %s: %s", short(e.ID), strings.Join(reasons, "; "))
 }
 
 // Unwrap returns the nodes' errors.

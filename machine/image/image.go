@@ -33,7 +33,7 @@ type Layer struct {
 var ErrNotFound = errors.New("no such image")
 
 // ErrIncomplete means that the engine has an image, but no archive of one of its layers.
-var ErrIncomplete = errors.New("the engine has a layer only in unpacked form, so the image runs on this host alone: pull or build it on another host")
+var ErrIncomplete = errors.New("the Docker Engine has a layer only in unpacked form, so the image runs on this host alone: pull or build it on another host")
 
 // Backend reads and packs the images of one kind of engine. Package image/store has the
 // implementations.

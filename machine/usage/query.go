@@ -40,7 +40,7 @@ func ParseQuery(v url.Values, now time.Time) (q Query, err error) {
 	q.by = slices.Compact(slices.Sorted(slices.Values(q.by)))
 	for _, word := range q.by {
 		if !slices.Contains([]string{"user", "model", "host", "day"}, word) {
-			return q, fmt.Errorf("cannot add up by %q: use user, model, host or day", word)
+			return q, fmt.Errorf("cannot group by %q: use user, model, host or day", word)
 		}
 	}
 	if q.Until, err = parseTime(v.Get("until"), now, now); err != nil {
@@ -57,7 +57,7 @@ func ParseQuery(v url.Values, now time.Time) (q Query, err error) {
 	}
 	q.Since, q.Until = q.Since.Truncate(quarter), q.Until.Truncate(quarter)
 	if q.Since.Equal(q.Until) {
-		return q, errors.New("the period is shorter than a quarter of an hour: for one day, end it with the next day's date")
+		return q, errors.New("the period is shorter than 15 minutes: to see one day, end the period with the next day's date")
 	}
 	for _, word := range v["zone"] {
 		var s shift

@@ -44,7 +44,7 @@ type PortError struct{ Port uint16 }
 
 // Error names the port, and the command that shows its holder.
 func (e *PortError) Error() string {
-	return fmt.Sprintf("UDP port %d is in use; see by what: sudo ss -ulpn sport = :%[1]d", e.Port)
+	return fmt.Sprintf("UDP port %d is in use; to see by which program, run: sudo ss -ulpn sport = :%[1]d", e.Port)
 }
 
 // explainPort turns the error of a bind into a [PortError].

@@ -41,7 +41,7 @@ func layOut(p Plan) (*layout, error) {
 		return nil, err
 	}
 	if l.port == 0 {
-		return nil, errors.New("networks that spread have no UDP port")
+		return nil, errors.New("multi-host networks have no UDP port")
 	}
 	var errs []error
 	known := map[string]bool{}
@@ -121,7 +121,7 @@ func checkAddress(a netip.Addr) error {
 	if a.Zone() == "" && (a.IsGlobalUnicast() || a.Is4() && a.IsLinkLocalUnicast()) {
 		return nil
 	}
-	return fmt.Errorf("networks cannot spread over the address %s", a)
+	return fmt.Errorf("multi-host networks cannot use the address %s", a)
 }
 
 // MTUs are the sizes of the largest IP packets, in bytes.

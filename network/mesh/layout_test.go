@@ -30,7 +30,7 @@ func TestWhatIsWrongInAPlanIsLeftOut(t *testing.T) {
 	}{
 		{func(p *Plan) {}, "2 1", "<nil>"},
 		{func(p *Plan) { p.Port = 0 }, "", "no UDP port"},
-		{func(p *Plan) { p.Address = netip.MustParseAddr("127.0.0.1") }, "", "over the address 127.0.0.1"},
+		{func(p *Plan) { p.Address = netip.MustParseAddr("127.0.0.1") }, "", "cannot use the address 127.0.0.1"},
 		{func(p *Plan) { p.Peers[1].Key = "" }, "1 0", "host h3: it has no valid"},
 		{func(p *Plan) { p.Peers[1].Key, p.Plain = "", true }, "2 1", "<nil>"},
 		{func(p *Plan) { p.Peers[1].Key = p.Peers[0].Key }, "1 0", "key of h2"},

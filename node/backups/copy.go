@@ -37,7 +37,7 @@ func (n *Backups) backUp(due *ledger.Placement) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	} else if err != nil {
-		n.Log.Warn("no new backup", "container", p.Name, "err", err)
+		n.Log.Warn("backup failed", "container", p.Name, "err", err)
 		deposit.Why, deposit.Unfit = err.Error(), host.IsFinal(err)
 	}
 	_, err = n.Record(ledger.Command{Deposit: &deposit})
@@ -121,11 +121,11 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
 	switch {
 	case l.HasLastCopyOfVolume(p):
-		return nil, fmt.Errorf(`one of its volumes is lost, and a new copy would replace the last one of those files: %s`, l.AdviseRestore(p))
+		return nil, fmt.Errorf("one of its volumes is lost, and a new backup would replace the last copy of those files: %s", l.AdviseRestore(p))
 	case has.AutoRemove:
-		return nil, errors.New("it runs with --rm, so it goes with its files when it ends")
+		return nil, errors.New("it runs with --rm, so it is deleted with its files when it exits")
 	case has.Joins:
-		return nil, errors.New("it has the network, the processes, the volumes or a link of another container, so a copy could not start")
+		return nil, errors.New("it shares the network, processes, volumes or a link of another container, so a restored backup could not start")
 	}
 	made := &ledger.Copy{Restart: has.Restart, Binds: has.Binds, Omitted: slices.Clone(has.Omitted)}
 	for _, at := range slices.Sorted(maps.Keys(has.Volumes)) {

@@ -111,7 +111,7 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 		case len(b.Unfit) > 0:
 			change.Why = b.Failure.Why
 		default:
-			change.Why = `no other host answers, is open and could run it: see "ddocker nodes"`
+			change.Why = `no other host is up, takes new containers and could run this container: see "ddocker nodes"`
 		}
 		list = append(list, change)
 	}
@@ -176,7 +176,7 @@ func (n *Backups) findDueBackup(l *ledger.Ledger, list []*ledger.Placement, now 
 }
 
 // errOvertaken means that a copy is not wanted any more, or that the container has moved or its host has fallen silent.
-var errOvertaken = errors.New("the backup was overtaken")
+var errOvertaken = errors.New("the backup was cancelled or is no longer needed")
 
 // mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
 func (n *Backups) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
@@ -252,7 +252,7 @@ func (n *Backups) sweepBackups() error {
 	var needed []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if needed = NeededStages(l, n.Cfg.ID); l.Node(n.Cfg.ID) == nil {
-			err = errors.New("the ledger does not have this host")
+			err = errors.New("this host is not registered in the cluster")
 		}
 	})
 	for _, stage := range stages {

@@ -50,13 +50,13 @@ func (n *Backups) FindLastCopies(ctx context.Context, force bool) (stages []stri
 	}
 	if len(names) > 0 && !force {
 		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`host %s has the backups of containers that no host shows (%s): wait for their hosts, or start each with "ddocker start --from-backup NAME" and move it away. `+
-				`With --force their files stay in the directories "ddocker-stages" of this engine, and cannot be started until it joins again`, n.Cfg.Name, strings.Join(names, ", "))}
+			`host %s has the backups of containers that no reachable host has (%s): wait for their hosts, or restore each with "ddocker start --from-backup NAME" and move it away. `+
+				`With --force the backups stay in Docker's "ddocker-stages" directories on this host, and cannot be restored until the host joins again`, n.Cfg.Name, strings.Join(names, ", "))}
 	}
 	if len(busy) > 0 && !force {
 		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`host %s has the last consistent copies of containers (%s): drain it, and run "ddocker backup NAME now" while each is stopped or writes nothing. `+
-				`With --force these copies stay in the directories "ddocker-stages" of this engine`, n.Cfg.Name, strings.Join(busy, ", "))}
+			`host %s has the last consistent backups of containers (%s): drain the host, and run "ddocker backup NAME now" while each container is stopped or writes nothing. `+
+				`With --force these backups stay in Docker's "ddocker-stages" directories on this host`, n.Cfg.Name, strings.Join(busy, ", "))}
 	}
 	return stages, nil
 }

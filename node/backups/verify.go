@@ -84,7 +84,7 @@ func (n *Backups) AdoptCopies(stages []string) {
 	found = slices.DeleteFunc(found, func(stage string) bool { _, err := n.Cfg.Files.Staged(stage); return err != nil })
 	for len(found) > 0 {
 		if _, err := n.Record(ledger.Command{Adopt: &ledger.Adopt{Node: n.Cfg.ID, Copies: host.TakeRefs(&found)}}); err != nil {
-			n.Log.Warn("this host has copies of containers that the cluster cannot use yet", "err", err)
+			n.Log.Warn("this host has backups of containers that the cluster cannot use yet", "err", err)
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func (n *Host) CatchUp() error {
 	ctx, cancel := context.WithTimeout(n.Life, ProposeTimeout)
 	defer cancel()
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return fmt.Errorf("find out whether the container still has its place: %w", err)
+		return fmt.Errorf("check whether the container still has its resources: %w", err)
 	}
 	n.Current.Store(true)
 	return nil

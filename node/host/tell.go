@@ -40,7 +40,7 @@ func (n *Host) AmendObservation(ctx context.Context, change func(*ledger.Observe
 	defer n.Reporting.Release()
 	if !n.caughtUp {
 		if err := n.Cfg.Log.Read(ctx); err != nil {
-			return fmt.Errorf("read the ledger: %w", err)
+			return fmt.Errorf("read the cluster state: %w", err)
 		}
 		n.caughtUp = true
 	}
@@ -152,7 +152,7 @@ func (n *Host) Release(placement string) error {
 		err = n.Cfg.Log.Wait(ctx, index)
 	}
 	if err != nil {
-		n.Log.Warn("placement not released yet", "placement", placement, "err", err)
+		n.Log.Warn("a container's resources are not released yet", "placement", placement, "err", err)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ func (n *Images) ProvideFrom(ctx context.Context, p *ledger.Placement, id, from 
 	if name := n.clusterName(p); name != "" && id == p.ImageID {
 		err = n.Bring(ctx, id, name, nil)
 	} else if err = n.Cfg.Images.Bring(ctx, image.Request{ID: id, Holders: func() []string { return n.holdersWith(id, from) }}); err != nil {
-		err = fmt.Errorf("bring image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
+		err = fmt.Errorf("copy image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
 	}
 	if err != nil {
 		return "", err

@@ -43,7 +43,7 @@ func (n *Images) Bring(ctx context.Context, id, name string, report func(image.P
 	if failed, ok := errors.AsType[*image.UnavailableError](err); ok {
 		err = &namedError{n.whoFailed(failed), failed}
 	}
-	return fmt.Errorf("bring image %s to host %s: %w", cmp.Or(name, ledger.Short(id)), n.Cfg.Name, err)
+	return fmt.Errorf("copy image %s to host %s: %w", cmp.Or(name, ledger.Short(id)), n.Cfg.Name, err)
 }
 
 // catchUp reads the newest state of the ledger if no host is known to have the image: the node that
@@ -54,7 +54,7 @@ func (n *Images) catchUp(ctx context.Context, id string) error {
 		return nil
 	}
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return fmt.Errorf("read the ledger: %w", err)
+		return fmt.Errorf("read the cluster state: %w", err)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (n *Images) whoFailed(e *image.UnavailableError) (words string) {
 		for _, f := range e.Failures {
 			each = append(each, fmt.Sprintf("host %s: %v", nodeName(l, f.Node), f.Err))
 		}
-		words = fmt.Sprintf("no host could give image %s: %s: see \"ddocker nodes\"", ledger.Short(e.ID), strings.Join(each, "; "))
+		words = fmt.Sprintf(`no host could provide image %s: %s: see "ddocker nodes"`, ledger.Short(e.ID), strings.Join(each, "; "))
 	})
 	return words
 }
@@ -147,7 +147,7 @@ func (n *Images) keep(ctx context.Context, id, name string) error {
 // one of them.
 func (n *Images) giveNames(ctx context.Context, have *Stock, id, name string) error {
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return fmt.Errorf("read the ledger: %w", err)
+		return fmt.Errorf("read the cluster state: %w", err)
 	}
 	names := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []string { return l.ImageNames(id) })
 	if name != "" && !slices.Contains(names, name) {

@@ -100,7 +100,7 @@ func TestImageThatDoesNotFitGoesElsewhere(t *testing.T) {
 			t.Fatalf("placed on %s", p.Node)
 		}
 		_, _, err := w.Hosts[1].Realize(w.Context(), p.ID, index, "", nodetest.BodyOf("web:1"))
-		nodetest.WantRefusal(t, err, ledger.Busy, "bring image web:1 to host n2: the engine's disk")
+		nodetest.WantRefusal(t, err, ledger.Busy, "copy image web:1 to host n2: Docker's disk")
 		if w.Placement(p.ID) != nil {
 			t.Error("the placement is still held")
 		}
@@ -117,7 +117,7 @@ func TestOnlyHostWithoutRoomIsTriedAgain(t *testing.T) {
 		for range 2 {
 			p, index := w.Hosts[0].From("web:1", "box", sched.Request{Host: "n2"})
 			_, _, err := w.Hosts[1].Realize(w.Context(), p.ID, index, "", nodetest.BodyOf("web:1"))
-			nodetest.WantRefusal(t, err, ledger.Busy, "to host n2: the engine's disk")
+			nodetest.WantRefusal(t, err, ledger.Busy, "to host n2: Docker's disk")
 		}
 	})
 }
@@ -129,7 +129,7 @@ func TestImageOfAHostThatDiedMeanwhileIsRefusedClearly(t *testing.T) {
 		p, index := h.From("web:1", "box", sched.Request{Host: "n2"})
 		w.Down["id-n1"] = true
 		_, _, err := h.Realize(w.Context(), p.ID, index, "", nodetest.BodyOf("web:1"))
-		if err == nil || !nodetest.Contains(err.Error(), "bring image web:1 to host n2: ") || !nodetest.Contains(err.Error(), `host n1, which does not answer: see "ddocker nodes"`) {
+		if err == nil || !nodetest.Contains(err.Error(), "copy image web:1 to host n2: ") || !nodetest.Contains(err.Error(), `host n1, which does not answer: see "ddocker nodes"`) {
 			t.Errorf("got %v", err)
 		}
 		if w.Placement(p.ID) != nil {
@@ -146,7 +146,7 @@ func TestHolderThatHasItNoMoreIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := w.Hosts[1].Images.Bring(w.Context(), id, "web:1", nil)
-		if err == nil || !nodetest.Contains(err.Error(), "bring image web:1 to host n2: no host could give image") || !nodetest.Contains(err.Error(), "host n1: ") {
+		if err == nil || !nodetest.Contains(err.Error(), "copy image web:1 to host n2: no host could provide image") || !nodetest.Contains(err.Error(), "host n1: ") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -100,7 +100,7 @@ func (n *Images) evict(ctx context.Context, id string) error {
 		return err
 	}
 	if ledger.FindHolding(after.Images, id) == nil {
-		n.Log.Info("copy of an image removed to make room", "image", ledger.Short(id), "names", h.Names)
+		n.Log.Info("copy of an image removed to free disk space", "image", ledger.Short(id), "names", h.Names)
 		n.Cfg.Images.Forget(id)
 	}
 	return n.tellImages(ctx, after)

@@ -20,7 +20,7 @@ import (
 // was first to do it. If it fails, Reconcile does it later.
 func (n *Images) SettleImages(ctx context.Context, index uint64) ([]engine.RemovedImage, error) {
 	if err := n.Cfg.Log.Read(ctx); err != nil {
-		return nil, fmt.Errorf("read the ledger: %w", err)
+		return nil, fmt.Errorf("read the cluster state: %w", err)
 	}
 	if err := n.Cfg.Log.Wait(ctx, index); err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func (n *Images) Apply(ctx context.Context, s NameStep, have *Stock) (removed []
 func (n *Images) proposeName(ctx context.Context, c ledger.Command) error {
 	_, _, err := n.Cfg.Log.Propose(ctx, c)
 	if refusal := ledger.RefusalIn(err); refusal != nil {
-		n.Log.Warn("the ledger refused the name of an image", "err", refusal)
+		n.Log.Warn("the cluster refused the name of an image", "err", refusal)
 		return nil
 	}
 	if err != nil {

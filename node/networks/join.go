@@ -149,12 +149,12 @@ func (n *Networks) tell(ctx context.Context, networks, probed []string) error {
 	if fault := describeFault(failed); fault != "" {
 		err = errors.New(fault)
 	} else if errors.Is(err, errNoPacket) && current.Mesh.Plain { // the port must not be open to all
-		err = fmt.Errorf(`%w on UDP port %d: "ddocker doctor --notes" has the commands that open it for the cluster's hosts alone`, err, current.Mesh.Port)
+		err = fmt.Errorf(`%w on UDP port %d: "ddocker doctor --notes" shows the commands that open the port for the cluster's hosts only`, err, current.Mesh.Port)
 	} else if errors.Is(err, errNoPacket) {
 		err = fmt.Errorf(`%w on UDP port %[2]d: open it on both hosts, with "ufw allow %[2]d/udp" or "firewall-cmd --permanent --add-port=%[2]d/udp && firewall-cmd --reload", and see "ddocker doctor"`,
 			err, current.Mesh.Port)
 	}
-	return fmt.Errorf("network %s cannot spread to host %s: %w", probed[0], n.Cfg.Name, err)
+	return fmt.Errorf("network %s cannot be extended to host %s: %w", probed[0], n.Cfg.Name, err)
 }
 
 var errNoPacket = errors.New("no packet reaches host")
@@ -208,7 +208,7 @@ func describeFault(err error) string {
 		return taken.Error()
 	}
 	if errors.Is(err, errDevices) {
-		return `its network devices are not in order: see "ddocker doctor"`
+		return `its network devices are not set up correctly: see "ddocker doctor"`
 	}
 	return ""
 }

@@ -87,7 +87,7 @@ func (n *Networks) Run(ctx context.Context) {
 		}
 		if text := fmt.Sprint(err); text != reported && ctx.Err() == nil {
 			if reported = text; err != nil {
-				n.Log.Warn("networks that spread are not in order on this host", "err", err)
+				n.Log.Warn("multi-host networks are not set up correctly on this host", "err", err)
 			}
 		}
 		if ledger.See(n.Cfg.Log, n.lacksSurvey) {
@@ -148,7 +148,7 @@ func (n *Networks) Sync(ctx context.Context) error {
 	if n.unsaved && (newMesh || newNames || due) {
 		err := n.save(n.stored)
 		if n.unsaved = err != nil; n.unsaved { // a full disk must not stop the networks
-			n.Log.Warn("the plan of networks that spread is not saved", "err", err)
+			n.Log.Warn("cannot save the plan of multi-host networks", "err", err)
 		}
 	}
 	// A client that gives up must not leave the work half done for all others.
@@ -176,7 +176,7 @@ func (n *Networks) load() *stored {
 		err = json.Unmarshal(text, &s)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.Log.Warn("cannot read the plan of networks that spread: the ledger's counts", "err", err)
+		n.Log.Warn("cannot read the saved plan of multi-host networks; using the cluster's", "err", err)
 	}
 	if err != nil || s.Node != n.Cfg.ID {
 		return &stored{}

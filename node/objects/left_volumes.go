@@ -71,7 +71,7 @@ func (n *Objects) settleOldVolume(ctx context.Context, o *ledger.Object) {
 		n.nameless[versionOf(o)] = time.Now() // a failure is not repeated at once
 	}
 	if err != nil {
-		n.Log.Warn("the volume of an old container has no name of its own yet", "volume", o.Name, "err", err)
+		n.Log.Warn("the volume of a replaced container is not renamed yet", "volume", o.Name, "err", err)
 	}
 }
 
@@ -113,7 +113,7 @@ func (n *Objects) renameVolume(ctx context.Context, name, owner string) error {
 	}
 	empty := free
 	if err == nil {
-		n.Log.Info("the volume of a removed old container has a name of its own", "was", name, "volume", free)
+		n.Log.Info("the volume of a removed, replaced container was renamed", "was", name, "volume", free)
 		empty = name
 	}
 	if err = errors.Join(err, n.discard(ctx, ledger.Leftover{Kind: ledger.Volume, Name: empty, Instance: ledger.Instance{ID: empty}})); err != nil {
@@ -127,9 +127,9 @@ func (n *Objects) renameVolume(ctx context.Context, name, owner string) error {
 func (n *Objects) refuseNamesake(name string) error {
 	old := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(n.Cfg.ID, name) })
 	if old == "" {
-		return fmt.Errorf(`host %s has another volume of the name %s, which only its own Docker Engine shows: an admin must save its files and remove it there, with plain docker`, n.Cfg.Name, name)
+		return fmt.Errorf("host %s has a different volume named %s, which only plain docker on that host shows: an admin must save its files and remove it there", n.Cfg.Name, name)
 	}
-	return fmt.Errorf(`host %s has another volume of the name %s, that of the old container %s: save that container's own files with "ddocker cp %s:PATH .", and remove it with "ddocker rm %s", which keeps the volume as %s`,
+	return fmt.Errorf(`host %s has a different volume named %s, which belongs to the old container %s: save that container's own files with "ddocker cp %s:PATH .", and remove it with "ddocker rm %s", which keeps the volume as %s`,
 		n.Cfg.Name, name, old, old, old, n.NameWithHost(name))
 }
 

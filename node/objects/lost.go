@@ -110,7 +110,7 @@ func (n *Objects) compareInventory(ctx context.Context) (none ledger.Storage, er
 	read, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
 	if err := n.Cfg.Log.Read(read); err != nil {
-		return none, fmt.Errorf("read the ledger: %w", err)
+		return none, fmt.Errorf("read the cluster state: %w", err)
 	}
 	want := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) Expected { return Expect(l, n.Cfg.ID) })
 	if want.Node == nil {
@@ -179,7 +179,7 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 // finds the rest if the agent dies in between.
 func (n *Objects) recordMiss(m ledger.Miss) error {
 	if len(m.Containers)+len(m.Objects) > 0 {
-		n.Log.Warn(`the Docker Engine runs without data that it had: see "ddocker doctor"`, "containers", len(m.Containers), "networks and volumes", len(m.Objects))
+		n.Log.Warn(`the Docker Engine no longer sees some of its data: see "ddocker doctor"`, "containers", len(m.Containers), "networks and volumes", len(m.Objects))
 	}
 	for more := m.Was != m.Now || len(m.Containers)+len(m.Objects)+len(m.Removed) > 0; more; {
 		part := ledger.Miss{Node: m.Node, Was: m.Was, Now: m.Was, Containers: host.TakeRefs(&m.Containers)}
@@ -206,7 +206,7 @@ func (n *Objects) recordAdopt(a ledger.Adopt) error {
 		if _, err := n.Record(ledger.Command{Adopt: &part}); err != nil {
 			return fmt.Errorf("record what is back on %s: %w", n.Cfg.Name, err)
 		}
-		n.Log.Info("what was lost is back with its owners", "containers", len(part.Containers), "networks and volumes", len(part.Objects))
+		n.Log.Info("lost data is back, with its owners", "containers", len(part.Containers), "networks and volumes", len(part.Objects))
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (n *Objects) SettleNetworks(ctx context.Context, placed []*ledger.Placement
 			n.Log.Info("correcting networks of container", "container", p.Name, "placement", p.ID)
 			_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Attach: &attach})
 			if refusal := ledger.RefusalIn(err); refusal != nil {
-				n.Log.Warn("the ledger refused to correct the networks of a container", "container", p.Name, "err", refusal)
+				n.Log.Warn("the cluster refused to correct the networks of a container", "container", p.Name, "err", refusal)
 			} else if err != nil {
 				return fmt.Errorf("correct the networks of container %s: %w", p.Name, err)
 			}

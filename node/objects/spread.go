@@ -32,14 +32,14 @@ func (n *Objects) fitInstance(ctx context.Context, o *ledger.Object, id string) 
 		return true, err
 	}
 	if block == ledger.NoBlock {
-		return false, host.Busy("host %s has another network of the name %s", n.Cfg.Name, o.Name)
+		return false, host.Busy("host %s has a different network named %s", n.Cfg.Name, o.Name)
 	}
 	list, err := n.Cfg.Engine.Containers(ctx)
 	if err != nil {
 		return false, err
 	}
 	if slices.ContainsFunc(list, func(c engine.Container) bool { return !c.Fresh && slices.Contains(c.Networks, o.Name) }) {
-		return false, host.Busy(`network %s cannot spread to host %s: containers there use it with the gateway of another host, see "ddocker ps -a --filter network=%[1]s"`, o.Name, n.Cfg.Name)
+		return false, host.Busy(`network %s cannot be extended to host %s: containers there use it with the gateway of another host, see "ddocker ps -a --filter network=%[1]s"`, o.Name, n.Cfg.Name)
 	}
 	return false, n.Cfg.Engine.RemoveNetwork(ctx, id)
 }

@@ -65,10 +65,10 @@ func cards(w ward) {
 	h.GPUs(w, "gpu", "gpu")
 	h.StopAgent(w)
 	h.StartAgent(w)
-	w.played(`h2 cards GPU 1 is withheld: Xid 48 \(uncorrectable memory error\)`, "reboot", w.reboot)
+	w.played(`h2 cards GPU 1 is unavailable: Xid 48 \(uncorrectable memory error\)`, "reboot", w.reboot)
 
 	h.GPUs(w, "gpu recovery=0", "gpu recovery=1 xid=154")
-	w.played("h2 cards GPU 1 is withheld", "reboot", func() { h.GPUs(w, "gpu recovery=0", "gpu recovery=0") })
+	w.played("h2 cards GPU 1 is unavailable", "reboot", func() { h.GPUs(w, "gpu recovery=0", "gpu recovery=0") })
 
 	h.GPUs(w, "gpu", "gpu xid=79 fault=15")
 	w.closed("GPU is lost")

@@ -10,10 +10,10 @@ import (
 
 func disks(w ward) {
 	w.sh(1, "ddocker run --name old -e constraint:node==h3 busybox dd if=/dev/zero of=/data bs=1M count=180")
-	w.played(`h3 disk the disk of the Docker Engine .* stopped containers keep 189MB: old \(root\)`, "", func() { w.sh(1, "ddocker rm old") })
+	w.played(`h3 disk the disk of the Docker Engine .* stopped containers use 189MB: old \(root\)`, "", func() { w.sh(1, "ddocker rm old") })
 
 	w.sh(1, `ddocker run -d --name chatty -e constraint:node==h3 busybox sh -c 'busybox yes $(busybox printf %04000d 0) | busybox head -n 46000'; ddocker wait chatty`)
-	w.played(`h3 disk the disk of the Docker Engine .* logs take 18.MB: chatty \(root\)`, "", func() { w.sh(1, "ddocker rm chatty") })
+	w.played(`h3 disk the disk of the Docker Engine .* logs use 18.MB: chatty \(root\)`, "", func() { w.sh(1, "ddocker rm chatty") })
 
 	w.sh(3, "fallocate -l 59M $H/state/ballast")
 	w.played("h3 disk the disk of the agent", "", func() { w.sh(3, "rm $H/state/ballast") })
@@ -25,7 +25,7 @@ func disks(w ward) {
 func memory(w ward) {
 	const limit, eat = " -m 32m --memory-swap 32m busybox ", "dd if=/dev/zero of=/dev/null bs=40M count=1"
 	w.try(1, "ddocker run --name train -e constraint:node==h3"+limit+"sh -c 'sleep 1; "+eat+"'")
-	w.complains(`h3 memory train \(root\) was killed for lack of memory .* its limit is 32MiB`)
+	w.complains(`h3 memory train \(root\) ran out of memory and was killed .* its limit is 32MiB`)
 	w.lab.Host(3).StopAgent(w)
 	w.lab.Host(3).StartAgent(w)
 	w.cure("h3 memory train")
@@ -45,7 +45,7 @@ func ports(w ward) {
 	w.sh(4, "iptables -A INPUT -s $(cat $H/../h2/address) -p tcp --syn --dport 7722 -j DROP")
 	w.cure("h4 port its port 7722/tcp cannot be reached from h2")
 	w.sh(2, "iptables -A INPUT -p tcp --dport 7722 -j REJECT --reject-with tcp-reset")
-	w.cure("h2 agent its agent runs, but h1 cannot ask it", "h2 port its port 7722/tcp cannot be reached from h1, h3, h4")
+	w.cure("h2 agent its agent runs, but h1 cannot reach it", "h2 port its port 7722/tcp cannot be reached from h1, h3, h4")
 }
 
 func mtu(w ward) {
@@ -56,7 +56,7 @@ func mtu(w ward) {
 		w.sh(i, "ip link set eth0 gso_max_segs 1") // packets as on a cable
 	}
 	w.lab.Host(3).Run("sh", "-c", "nsenter -t $(cat "+w.lab.Dir+"/switch/init) --net ip link set v3 mtu 1400")
-	w.cure("(h3 agent .*\n)?h3 mtu small packets pass between it and h1, h2, h4")
+	w.cure("(h3 agent .*\n)?h3 mtu small packets pass between this host and h1, h2, h4")
 }
 
 func mounts(w ward) {
@@ -74,7 +74,7 @@ func mounts(w ward) {
 	for i, number := range []string{"41004", "41001", "41004"} {
 		w.sh(i+1, "useradd -M -d /nonexistent -G ddocker -u "+number+" labuser")
 	}
-	w.cure("h2 user-ids labuser is user 41001 here and 41004 on h1, h3; they share /mnt/our data")
+	w.cure("h2 user-ids labuser has user ID 41001 here and 41004 on h1, h3, and these hosts share /mnt/our data")
 
 	w.sh(3, "kill -STOP $(cat /run/server.pid)")
 	w.complains("h3 mounts .* cannot be used: no answer in time")

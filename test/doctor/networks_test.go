@@ -30,10 +30,10 @@ func networks(w ward) {
 	w.sh(3, "iptables -F INPUT; iptables -A INPUT -p udp --dport 7723 -j DROP")
 	w.cure("h3 network-port its firewall blocks port 7723/udp")
 	w.sh(3, "iptables -F INPUT; iptables -A OUTPUT -p udp --dport 7723 -j DROP")
-	w.complains("h2 network-port no packet crosses port 7723/udp between it and h3", "h3 network-port no packet")
+	w.complains("h2 network-port no packet crosses port 7723/udp between this host and h3", "h3 network-port no packet")
 	w.sh(2, "ip link set eth0 gso_max_segs 1") // packets as on a cable
 	w.sh(3, "iptables -F OUTPUT; ip link set eth0 mtu 1400")
-	w.cure("h2 network-mtu small packets .* between it and h3")
+	w.cure("h2 network-mtu small packets .* between this host and h3")
 	w.notes("^h2 network-mtu the MTU of eth0 is 1400")
 	for _, host := range []int{2, 3} {
 		w.sh(host, "ip link set eth0 mtu 1500")
@@ -44,7 +44,7 @@ func networks(w ward) {
 	w.sh(3, "ip route del 172.16.0.0/12")
 
 	setEncryption("off")
-	w.notes("^h1 network-host networks spread without encryption")
+	w.notes("^h1 network-host multi-host networks are not encrypted")
 	w.sh(3, stateful)
 	w.cure("h3 network-port its firewall blocks port 7723/udp")
 	w.sh(1, ping)
@@ -55,7 +55,7 @@ func networks(w ward) {
 	w.sh(3, "iptables -F INPUT; setsid python3 -c 'import socket, time; s = socket.socket(type=socket.SOCK_DGRAM); s.bind((\"\", 7723)); time.sleep(600)' &>/dev/null & "+
 		"echo $! >/run/taker.pid; until ss -Huan 'sport = :7723' | grep .; do sleep 0.1; done")
 	w.lab.Host(3).StartAgent(w)
-	w.played("h3 network-port another program has port 7723/udp", "", func() { w.sh(3, "kill $(cat /run/taker.pid)") })
+	w.played("h3 network-port another program uses port 7723/udp", "", func() { w.sh(3, "kill $(cat /run/taker.pid)") })
 	w.sh(1, ping)
 
 	setEncryption("on")

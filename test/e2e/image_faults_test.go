@@ -35,7 +35,7 @@ func TestABrokenTransferLeavesNothing(t *testing.T) {
 		creating := begin(t, three, 15*megabyte, createOn(three, three, "big")...)
 		one.Cut(t)
 		three.Mend(t)
-		if r := <-creating; r.Code == 0 || !strings.Contains(r.Stderr, "no host could give image") || !strings.Contains(r.Stderr, "h1") {
+		if r := <-creating; r.Code == 0 || !strings.Contains(r.Stderr, "no host could provide image") || !strings.Contains(r.Stderr, "h1") {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		nothing(t, l, three, before)
@@ -126,7 +126,7 @@ func TestAFullDiskTakesNoImage(t *testing.T) {
 
 	t.Run("an image that does not fit is refused before it comes", func(t *testing.T) {
 		r := one.Run(createOn(one, two, "large")...)
-		if r.Code == 0 || !strings.Contains(r.Stderr, "h2") || !strings.Contains(r.Stderr, "bringing the image needs 209.7MB") {
+		if r.Code == 0 || !strings.Contains(r.Stderr, "h2") || !strings.Contains(r.Stderr, "copying the image needs 209.7MB") {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		clean(t, l, two)

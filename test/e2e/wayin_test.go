@@ -291,7 +291,7 @@ func (w wayIn) restarts(t *testing.T) {
 		w.awaitTidy(t)
 	}
 	conn := awaitEcho(t, port)
-	w.alice.Want(t, "docker stop Box; ! ssh Box.ddocker", `container Box on host h2: it is not running: "ddocker start Box"`)
+	w.alice.Want(t, "docker stop Box; ! ssh Box.ddocker", `container Box on host h2: it is not running: start it with "ddocker start Box"`)
 	wantEnd(t, conn)
 	forward.Expect(t, "Waiting for Box: it is not running")
 	w.alice.Want(t, "docker start Box", "")

@@ -210,7 +210,7 @@ func TestFirstDay(t *testing.T) {
 	})
 	step("revoked", func(t *testing.T) {
 		s.want(t, awaitFile+`ssh nb.ddocker 'echo ready; sleep 1d' </dev/null >ssh.log 2>&1 & await ready ssh.log
-			./ddocker user keys revoke $(./ddocker user keys -q); ! wait $! && ! ./ddocker ps`, `was revoked.*ddocker login ssh://`)
+			./ddocker user keys revoke $(./ddocker user keys -q); ! wait $! && ! ./ddocker ps`, `expired or revoked.*ddocker login ssh://`)
 		s.want(t, "./ddocker login ssh://gpu1; ./ddocker ps", `\bnb\b`)
 	})
 	step("the first host is down", func(t *testing.T) {

@@ -131,7 +131,7 @@ func TestPrometheusUsageAndTopSeeTheSameCluster(t *testing.T) {
 			queries[panel.Title] = strings.ReplaceAll(panel.Targets[0].Expr, "$host", ".*")
 		}
 		for title, want := range map[string]string{
-			"Free GPUs": "0 1", "In line": "1", "Hosts down": "0", "GPUs held": "1 1", "At work": "0 0.9", "GPU memory": "0 0.25 0.5", "Held without work": `[\d.]+`,
+			"Free GPUs": "0 1", "Queued": "1", "Hosts down": "0", "GPUs allocated": "1 1", "GPU utilization by user": "0 0.9", "GPU memory": "0 0.25 0.5", "Idle GPUs": `[\d.]+`,
 		} {
 			p.want(t, queries[title], want)
 		}

@@ -59,8 +59,8 @@ func spreadBehindUFW(s site) {
 	s.onBoth(listRemains, nothing)
 
 	const needsG2 = "ddocker run -d --stop-timeout 1 --name on-g2 --network shop --gpus 2 " + idle
-	alice.fails(needsG2, "cannot spread", "7723.*doctor --notes")
-	said := boss.until(notes, "^g1 network-port .*ufw allow", "^g2 network-port .*ufw allow", "network-host .*without encryption")
+	alice.fails(needsG2, "cannot be extended", "7723.*doctor --notes")
+	said := boss.until(notes, "^g1 network-port .*ufw allow", "^g2 network-port .*ufw allow", "network-host .*not encrypted")
 	for _, g := range []guest{g1, g2} {
 		s.root(g).afterwards(closePort(g))
 		s.follow(g, said, "^"+g.String()+` network-port .* \$ (ufw allow .*)`)

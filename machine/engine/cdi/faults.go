@@ -148,7 +148,7 @@ func (s *specifications) absence(uuid string) *Fault {
 		if filepath.Base(second) == toolkitFile {
 			first, second = second, first
 		}
-		return &Fault{fmt.Sprintf("the CDI specifications %s and %s name the same GPUs, so neither counts", first, second),
+		return &Fault{fmt.Sprintf("the CDI specifications %s and %s name the same GPUs, so both are ignored", first, second),
 			"mv " + quote(second) + " " + quote(second+".off")}
 	case s.unread != "":
 		return &Fault{"the CDI specification " + s.unread + " cannot be read" + s.explainUnread(), writeAnew(s.unread, hasRefreshUnit())}
@@ -271,7 +271,7 @@ func fileProblem(edits *specs.ContainerEdits) string {
 	for _, hook := range edits.Hooks {
 		// A startContainer hook is a program of the container.
 		if hook.HookName != registry.StartContainerHook && filepath.IsAbs(hook.Path) && unix.Access(hook.Path, unix.X_OK) != nil {
-			return fmt.Sprintf("names the hook %s, which is no program", hook.Path)
+			return fmt.Sprintf("names the hook %s, which is not executable", hook.Path)
 		}
 	}
 	return ""

@@ -25,7 +25,7 @@ func TestAFaultOfTheSpecificationGivesNoAliasAndNamesTheFileThatCounts(t *testin
 		{"cap9, hostPath: /dev/null", "cap9, hostPath: /dev/null/gone", "MIG-c", "names /dev/null/gone, which does not exist"},
 		{"libcuda.so.550.1", "libEGL_nvidia.so.550.1", all, "libEGL_nvidia.so.550.1, which does not exist"},
 		{"libcuda.so.550.1", "libcuda.so.580.1", all, "has the libraries of driver 580.1, and 550.1 is loaded"},
-		{"/bin/sh", "LIB/libcuda.so.550.1", all, "which is no program"},
+		{"/bin/sh", "LIB/libcuda.so.550.1", all, "which is not executable"},
 	} {
 		dirs, d := machine(t), driver() // the first directory has a good one
 		d.Version = "550.1"

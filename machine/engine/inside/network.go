@@ -45,7 +45,7 @@ func (c *Container) Dial(ctx context.Context, host string, port uint16) (conn ne
 			return c.dialFirst(ctx, "tcp", port, at.Addr())
 		}
 	}
-	return nil, fmt.Errorf("nothing listens on port %d: \"ddocker forward %s\" shows what does", port, c.Name)
+	return nil, fmt.Errorf(`nothing listens on port %d: "ddocker forward %s" lists the listening ports`, port, c.Name)
 }
 
 // dialFirst connects to the first of the addresses that answers, or returns the first one's error.
@@ -107,7 +107,7 @@ func (c *Container) lookUp(ctx context.Context, name string) (ips []netip.Addr, 
 			return ips, nil
 		}
 	}
-	return nil, fmt.Errorf("it finds no address for the name %q", name)
+	return nil, fmt.Errorf("the container cannot resolve the name %q", name)
 }
 
 // askServer returns the addresses of the first of the names that a name server knows, if it answers.
