@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ddocker/cli/platform"
 	"ddocker/cli/setup"
@@ -77,6 +79,7 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 
+	platform.ForgetParentSSH()
 	env.Stdout, env.Stderr = newEscaper(env.Stdout, env.Args), newEscaper(env.Stderr, nil)
 	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
 	defer a.router.close()
@@ -84,6 +87,9 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	root.SetArgs(append([]string{}, env.Args...))
 	a.awaitUpgrade(ctx, root)
 	ran, err := root.ExecuteContextC(ctx)
+	if errors.Is(err, pflag.ErrHelp) { // -h before the name of a command
+		err = root.Help()
+	}
 	exitCode = a.exit(ctx, err)
 	a.showNotices(ctx, ran, a.showStop(ctx, exitCode))
 	return exitCode
@@ -92,7 +98,7 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "ddocker",
-		Short:             "Use the Docker Engines of many machines as one",
+		Short:             "Run containers on your lab's machines and GPUs as if they were one",
 		Version:           a.Version,
 		Args:              cobra.ArbitraryArgs,
 		RunE:              runGroup,
@@ -106,29 +112,26 @@ func newRoot(a *app) *cobra.Command {
 	root.SetErr(a.Stderr)
 	root.SetVersionTemplate("ddocker version {{.Version}}\n")
 	root.SetFlagErrorFunc(flagError)
-	root.SetHelpFunc(func(c *cobra.Command, _ []string) { writeHelp(a.Stdout, c) })
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) { a.writeHelp(c, c.Flags().Args(), false) })
+	root.SetHelpCommand(newHelp(a))
 	root.PersistentFlags().StringVarP(&a.host, "host", "H", "",
-		"Agent to connect to: a socket path, HOST[:PORT] (over TLS) or ssh://HOST. Of a comma-separated list, the first that is up is used")
+		"Agent to connect to: a socket path, HOST[:PORT] (over TLS) or ssh://HOST. With a comma-separated list, the first agent that answers")
 	root.Flags().BoolP("version", "v", false, "Print version information and quit")
 	root.PersistentFlags().Bool("help", false, "Print usage")
-	for _, group := range dockerGroups() {
-		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
-	}
-	root.AddCommand(
-		newPs(a), newImages(a), newInspect(a), newExec(a), newStart(a), newStop(a),
-		newRm(a), newRmi(a), newSMI(a), newCreate(a), newCommit(a),
-		newVersion(a), newCompletion(), newMan(a), newTunnel(a),
-	)
-	addGroup(root, containerTitle, newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
-	addGroup(root, "Job commands:", newSubmit(a), newJobs(a))
-	addGroup(root, imageTitle, newTag(a))
-	addGroup(root, "Cluster commands:", newQueue(a), newWhoami(a), newWhy(a), newKeep(a), newDoctor(a), newNodes(a), newNode(a), newLeave(a), newToken(a), newCA(a), newUser(a), newChown(a), newAudit(a), newUsage(a), newConfig(a), newRaft(a), newContext(a))
-	addGroup(root, "Cluster commands:", newWeb(a))
-	root.AddCommand(a.Extra...)
+	addGroup(root, containerTitle, newCreate(a), newPs(a), newInspect(a), newExec(a), newStart(a), newStop(a), newRm(a),
+		newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
+	addGroup(root, jobTitle, newSubmit(a), newJobs(a), newQueue(a), newWhy(a), newKeep(a))
+	addGroup(root, clusterTitle, newSMI(a), newNodes(a), newWhoami(a), newUsage(a), newWeb(a), newVersion(a))
+	addGroup(root, imageTitle, newImages(a), newRmi(a), newCommit(a), newTag(a))
+	addGroup(root, storageTitle)
+	addGroup(root, clientTitle, newContext(a), newCompletion(), newMan(a), newTunnel(a))
+	addGroup(root, adminTitle, newDoctor(a), newConfig(a), newUser(a), newChown(a), newAudit(a),
+		newNode(a), newLeave(a), newToken(a), newCA(a), newRaft(a))
+	addGroup(root, adminTitle, a.Extra...)
 	if a.ClientOnly {
 		addHostOnly(root)
 	} else {
-		addGroup(root, "Cluster commands:", newSetup(a), newSetupListen(a))
+		addGroup(root, adminTitle, newSetup(a), newSetupListen(a))
 	}
 	for group, commands := range a.Offline {
 		if c, _, err := root.Find(strings.Fields(group)); err == nil {
@@ -141,7 +144,7 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
-// addGroup adds commands to root, under their own title in its help.
+// addGroup adds commands to root, under a title in the list of all commands. Titles appear in the order of their first use.
 func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	if !root.ContainsGroup(title) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})
@@ -156,15 +159,9 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 // unknown subcommand.
 func runGroup(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		writeHelp(c.OutOrStdout(), c)
-		return nil
+		return c.Help()
 	}
-	hint := ""
-	c.SuggestionsMinimumDistance = min(2, len(args[0])/2) // cobra sets this default for the root command only
-	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-		hint = ", did you mean " + strings.Join(near, " or ") + "?"
-	}
-	return usageError{c, 1, "unknown command: " + c.CommandPath() + " " + args[0] + hint}
+	return usageError{c, 1, unknownCommand(c, args[0])}
 }
 
 func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {

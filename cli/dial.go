@@ -132,7 +132,8 @@ func (e endpoint) explain(err error) string {
 		return fmt.Sprintf("no permission to use the ddocker agent at %v: join its group with "+
 			`"sudo usermod -aG ddocker $USER" and log in again`, e)
 	case errors.Is(err, fs.ErrNotExist): // on a new machine, a start founds a cluster
-		return sentence + `is it running? Start it with "sudo systemctl start ddocker"; on a machine that is in no cluster, use "ddocker setup" or -H instead`
+		return sentence + `is it running? If this machine is not one of the cluster's hosts, log in with "ddocker login ssh://HOST". ` +
+			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker setup"`
 	case errors.Is(err, platform.ErrRefused):
 		return sentence + `is it running? Start it` + e.there() + ` with "sudo systemctl start ddocker"`
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):

@@ -24,13 +24,6 @@ import (
 //go:linkname registered github.com/docker/cli/internal/commands.Commands
 func registered() []func(command.Cli) *cobra.Command
 
-// Titles in the help of the root command. Docker's own commands and this program's stand under
-// them.
-const (
-	containerTitle = "Container commands:"
-	imageTitle     = "Image commands:"
-)
-
 // dockerGroup is one section of the help, and the docker commands in it.
 type dockerGroup struct {
 	title string
@@ -46,12 +39,22 @@ func dockerGroups() []dockerGroup {
 			"restart", "top", "unpause", "update", "wait",
 		}},
 		{imageTitle, []string{
-			"build", "builder", "history", "image", "import", "load", "pull", "push", "save",
+			"build", "builder", "history", "image", "import", "load", "pull", "push", "save", "search",
 		}},
-		{"Network, volume and system commands:", []string{
-			"events", "info", "login", "logout", "network", "search", "system", "volume",
-		}},
+		{clusterTitle, []string{"events", "info", "system"}},
+		{storageTitle, []string{"network", "volume"}},
+		{clientTitle, []string{"login", "logout"}},
 	}
+}
+
+// dockerCommands returns docker's commands as docker defines them, by their names.
+func dockerCommands(docker command.Cli) map[string]*cobra.Command {
+	all := map[string]*cobra.Command{}
+	for _, construct := range registered() {
+		c := construct(docker)
+		all[c.Name()] = c
+	}
+	return all
 }
 
 // addDocker adds docker's commands to root, on this program's connection. Plug-ins, their hooks and
@@ -61,11 +64,7 @@ func (a *app) addDocker(root *cobra.Command) {
 	if slices.Contains(a.Args, cobra.ShellCompRequestCmd) || slices.Contains(a.Args, cobra.ShellCompNoDescRequestCmd) {
 		prepare() // PreRunE does not run for completion, which needs the connection
 	}
-	all := map[string]*cobra.Command{}
-	for _, construct := range registered() {
-		c := construct(docker)
-		all[c.Name()] = c
-	}
+	all := dockerCommands(docker)
 	for _, group := range dockerGroups() {
 		for _, name := range group.names {
 			c := all[name]

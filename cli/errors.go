@@ -58,7 +58,20 @@ func (e usageError) Error() string {
 	return text + "Run '" + path + " --help' for more information"
 }
 
+// flagError adds to an error of the flag parser what the user has probably meant. It turns a -h without a value into a
+// request for help, also where -h is short for --hostname.
 func flagError(c *cobra.Command, err error) error {
+	missing, lacksValue := errors.AsType[*pflag.ValueRequiredError](err)
+	if errors.Is(err, pflag.ErrHelp) || lacksValue && missing.GetSpecifiedName() == "h" {
+		return pflag.ErrHelp
+	}
+	unknown, isUnknown := errors.AsType[*pflag.NotExistError](err)
+	switch {
+	case isUnknown && needsCommand(c) && c.Flags().NArg() > 0: // the flag is meant for a command that does not exist
+		return usageError{c, 125, unknownCommand(c, c.Flags().Arg(0))}
+	case isUnknown:
+		return usageError{c, 125, strings.TrimSpace(err.Error() + "\n" + adviseFlag(c, unknown))}
+	}
 	return usageError{c, 125, err.Error()}
 }
 

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 func TestACommandLineThatIsWrongLeavesWithDockersCode(t *testing.T) {
@@ -38,7 +37,9 @@ func TestAnAgentThatIsNotThereIsToldOnce(t *testing.T) {
 	for _, args := range []string{"ps", "images", "rm a b c", "logs a", "nodes", "exec a ls", "create --type x --ports 0 --name a b"} {
 		r := execute(t, unread{t}, map[string]string{"DDOCKER_HOST": "unix:///nosuch.sock"}, strings.Fields(args)...)
 		r.stderr = strings.TrimPrefix(r.stderr, "Start to create\n")
-		const want = "Error: cannot reach the ddocker agent at unix:///nosuch.sock: is it running? Start it with \"sudo systemctl start ddocker\"; on a machine that is in no cluster, use \"ddocker setup\" or -H instead\n"
+		const want = "Error: cannot reach the ddocker agent at unix:///nosuch.sock: is it running? " +
+			`If this machine is not one of the cluster's hosts, log in with "ddocker login ssh://HOST". ` +
+			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker setup"` + "\n"
 		if r.code == 0 || r.stdout != "" || r.stderr != want {
 			t.Errorf("%s: exit code %d, stdout %q, stderr:\n%s\nwant:\n%s", args, r.code, r.stdout, r.stderr, want)
 		}
@@ -77,67 +78,6 @@ func TestARefusalThatIsNotJSONIsShownAsItIs(t *testing.T) {
 	g.answers("GET /ddocker/raft", http.StatusBadGateway, "")
 	g.runs(t, "", "nodes").wants(t, 1, "", "Error: no leader: 2 of 3 voters are down\n")
 	g.runs(t, "", "raft", "status").wants(t, 1, "", "Error: 502 Bad Gateway\n")
-}
-
-func TestHelpIsTheSeedsAndMore(t *testing.T) {
-	g := newAgent(t)
-	r := g.runs(t, "", "--help")
-	if r.code != 0 || !strings.HasPrefix(r.stdout, seedHelp) || !strings.Contains(r.stdout, "\n  ddocker nodes  ") {
-		t.Errorf("exit code %d:\n%s", r.code, r.stdout)
-	}
-	from := 0
-	for _, title := range []string{"\nImage commands:\n", "\n  ddocker tag ", "\nCluster commands:\n", "\n  ddocker token ", "\nMore commands:\n", "\n  ddocker version ", "\nOptions:\n"} {
-		at := strings.Index(r.stdout[from:], title)
-		if at < 0 {
-			t.Fatalf("%q is not where it should be:\n%s", title, r.stdout)
-		}
-		from += at
-	}
-	if bare := g.runs(t, ""); bare != r {
-		t.Errorf("without arguments: %+v", bare)
-	}
-	g.runs(t, "", "--version").wants(t, 0, "ddocker version 1.2.3\n")
-	g.runs(t, "", "stop", "--help").wants(t, 0, `Usage:  ddocker stop [OPTIONS] CONTAINER [CONTAINER...]
-
-Stop one or more running containers
-
-Examples:
-  ddocker stop NAME
-  ddocker stop -t 60 NAME
-
-Options:
-  -t, --timeout int   Seconds to wait before killing the container (-1: no
-                      limit; default: the container's own, or 10)
-
-Global options:
-      --help          Print usage
-  -H, --host string   Agent to connect to: a socket path, HOST[:PORT] (over TLS)
-                      or ssh://HOST. Of a comma-separated list, the first that
-                      is up is used
-`)
-}
-
-func TestEveryCommandAndFlagIsExplained(t *testing.T) {
-	var visit func(c *cobra.Command)
-	visit = func(c *cobra.Command) {
-		if c.Short == "" || (c.Args == nil && c.Runnable()) {
-			t.Errorf("%s lacks a description or a check of its arguments", c.CommandPath())
-		}
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if f.Usage == "" {
-				t.Errorf("%s: --%s is not described", c.CommandPath(), f.Name)
-			}
-		})
-		for _, line := range strings.Split(commandHelp(c), "\n") {
-			if len([]rune(line)) > helpColumns+2 {
-				t.Errorf("%s: a line of help is too long: %s", c.CommandPath(), line)
-			}
-		}
-		for _, sub := range c.Commands() {
-			visit(sub)
-		}
-	}
-	visit(newRoot(&app{Env: Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}}))
 }
 
 func TestAFileThatEndsEarlyIsNoFaultOfAnAgent(t *testing.T) {

@@ -6,99 +6,192 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// seedHelp is the start of the root command's help. It is older than the rest: its text stays as it
-// is.
-const seedHelp = `
-Usage: ddocker COMMAND [ARGUMENTS]
+// everydayHelp is the first page of the help. It has to fit a screen of 40 lines.
+const everydayHelp = `Usage: ddocker COMMAND [ARGUMENTS]
 
-Commands:
-  ddocker ps                                      List-up running containers
-  ddocker ps [-a,--all]                           List-up every container
-  ddocker images                                  List-up images
-  ddocker inspect <CONTAINER_NAME>                Container details
-  ddocker exec <CONTAINER_NAME>                   Access in container
-  ddocker start <CONTAINER_NAME>                  Start container
-  ddocker stop <CONTAINER_NAME>                   Stop container
-  ddocker rm <CONTAINER_NAME>                     Remove container
-  ddocker rmi <IMAGE_NAME>                        Remove image
-  ddocker nvidia-smi <HOST_NAME>                  Show GPU usage
-  ddocker create                                  Create/start container with selected types
-  ddocker commit <CONTAINER_NAME> <IMAGE_NAME>    Commit container
+Run containers on your lab's machines and GPUs as if they were one.
+
+Start work:
+  ddocker run IMAGE [COMMAND]      Run a container on a host with free resources
+  ddocker create                   Create and start a container, step by step
+  ddocker submit IMAGE COMMAND     Queue a job or a sweep with this directory
+
+See what is going on:
+  ddocker ps [-a]                  List running containers; with -a, all
+  ddocker jobs [JOB]               List jobs, or the members of one job
+  ddocker queue                    List the queued containers
+  ddocker why CONTAINER            Explain why a container is still queued
+  ddocker nvidia-smi [HOST]        Show GPU usage
+  ddocker whoami                   Show your role, GPU quota and what you use
+  ddocker web                      Open the cluster in a browser
+
+Work with a container:
+  ddocker logs CONTAINER           Show its output
+  ddocker exec CONTAINER           Open a shell in it
+  ddocker forward CONTAINER        Reach its ports, such as Jupyter's, from here
+  ddocker inspect CONTAINER        Show its details
+  ddocker stop CONTAINER           Stop it
+  ddocker start CONTAINER          Start it again
+  ddocker rm CONTAINER             Remove it
+
+Images:
+  ddocker images                   List images
+  ddocker commit CONTAINER IMAGE   Save a container as an image
+  ddocker rmi IMAGE                Remove an image
+
+More:
+  ddocker login ssh://HOST         Use the cluster from your laptop
+  ddocker COMMAND --help           Show a command's options and examples
+  ddocker help --all               List all commands, also for administrators
 `
 
-// helpColumns is the width of help texts, in characters.
-const helpColumns = 80
+// The titles in the list of all commands.
+const (
+	containerTitle = "Containers"
+	jobTitle       = "Jobs and the queue"
+	clusterTitle   = "The cluster"
+	imageTitle     = "Images"
+	storageTitle   = "Networks and volumes"
+	clientTitle    = "This machine"
+	adminTitle     = "Administration"
+)
 
-func writeHelp(w io.Writer, c *cobra.Command) {
-	if c.HasParent() {
-		io.WriteString(w, commandHelp(c))
+func newHelp(a *app) *cobra.Command {
+	all := false
+	c := &cobra.Command{
+		Use:   "help [OPTIONS] [COMMAND]",
+		Short: "Show the help of ddocker or of a command",
+		Args:  cobra.ArbitraryArgs,
+		ValidArgsFunction: func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			topic, _, _ := c.Root().Find(args)
+			return commandNames(topic), cobra.ShellCompDirectiveNoFileComp
+		},
+		Run: func(c *cobra.Command, args []string) {
+			topic, rest, _ := c.Root().Find(args) // every command checks its own arguments, so this cannot fail
+			a.writeHelp(topic, rest, all)
+		},
+	}
+	c.Flags().BoolVarP(&all, "all", "a", false, "List all commands, or all options of the command")
+	return c
+}
+
+// writeHelp prints the help of c, which args have followed on the command line. Without all, the two longest kinds of
+// pages show only what most users need.
+func (a *app) writeHelp(c *cobra.Command, args []string, all bool) {
+	if needsCommand(c) && len(args) > 0 {
+		a.warn(unknownCommand(c, args[0]))
+	}
+	if !c.HasParent() && !all {
+		io.WriteString(a.Stdout, everydayHelp)
 		return
 	}
-	io.WriteString(w, seedHelp)
-	for _, group := range append(c.Groups(), &cobra.Group{Title: "More commands:"}) {
-		io.WriteString(w, "\n"+group.Title+"\n")
-		for _, sub := range c.Commands() {
-			if sub.GroupID == group.ID && sub.IsAvailableCommand() && !strings.Contains(seedHelp, "ddocker "+sub.Name()+" ") {
-				fmt.Fprintf(w, "  %-48s%s\n", sub.CommandPath(), sub.Short)
-			}
-		}
-	}
-	io.WriteString(w, "\nOptions:\n"+flagUsages(c.LocalFlags())+"\nRun 'ddocker COMMAND --help' for more information on a command.\n")
+	io.WriteString(a.Stdout, commandHelp(c, all))
 }
 
 // commandHelp returns the help of one command, in docker's layout.
-func commandHelp(c *cobra.Command) string {
-	var b strings.Builder
-	b.WriteString("Usage:  " + useLine(c) + "\n\n")
-	var paragraphs []string
+func commandHelp(c *cobra.Command, all bool) string {
+	blocks := []string{hang("Usage:  ", useLine(c))}
 	for text := range strings.SplitSeq(strings.TrimSpace(firstOf(c.Long, c.Short)), "\n\n") {
-		paragraphs = append(paragraphs, fill(text))
+		blocks = append(blocks, fill(text))
 	}
-	b.WriteString(strings.Join(paragraphs, "\n\n") + "\n")
-	if c.Example != "" {
-		b.WriteString("\nExamples:\n" + strings.TrimRight(c.Example, "\n") + "\n")
-	}
-	if c.HasSubCommands() {
-		b.WriteString("\nCommands:\n")
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() {
-				width := sub.NamePadding() + 3
-				short := wrap(sub.Short, helpColumns-width, "\n"+strings.Repeat(" ", width))
-				fmt.Fprintf(&b, "  %-*s%s\n", width-2, sub.Name(), short)
-			}
+	section := func(title, body string) {
+		if body != "" {
+			blocks = append(blocks, title+":\n"+body)
 		}
-		b.WriteString("\nRun '" + c.CommandPath() + " COMMAND --help' for more information on a command.\n")
 	}
-	if c.HasAvailableLocalFlags() {
-		b.WriteString("\nOptions:\n" + flagUsages(c.LocalFlags()))
+	section("Examples", foldCommands(strings.TrimRight(c.Example, "\n")))
+	for _, group := range c.Groups() {
+		section(group.Title, commandList(c, group.ID))
 	}
-	if c.HasAvailableInheritedFlags() {
-		b.WriteString("\nGlobal options:\n" + flagUsages(c.InheritedFlags()))
+	section("Commands", commandList(c, ""))
+	if c.HasSubCommands() {
+		blocks = append(blocks, fill("Run '"+c.CommandPath()+" COMMAND --help' for more information on a command."))
 	}
-	return b.String()
+	if !hasRunFlags(c) {
+		section("Options", flagList(shownFlags(c.LocalFlags())))
+		section("Global options", flagList(shownFlags(c.InheritedFlags())))
+		return strings.Join(blocks, "\n\n") + "\n"
+	}
+	cluster, common, other := splitRunFlags(c)
+	section("Cluster options", flagList(cluster))
+	section("Common Docker options", flagList(common))
+	if all {
+		section("Other Docker options", flagList(other))
+		section("Global options", flagList(shownFlags(c.InheritedFlags())))
+	} else {
+		blocks = append(blocks, fill(fmt.Sprintf("Run 'ddocker help --all %s' to see Docker's other options.", commandWords(c))))
+	}
+	return strings.Join(blocks, "\n\n") + "\n"
 }
 
-// flagUsages lists flags like docker does, with the descriptions in a column of their own.
-func flagUsages(flags *pflag.FlagSet) string {
-	var names, texts []string
-	width := 0
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+// hasRunFlags reports whether c takes the hundred flags with which docker describes a container.
+func hasRunFlags(c *cobra.Command) bool { return c.Flags().Lookup("entrypoint") != nil }
+
+// splitRunFlags sorts the flags of such a command: the resources and whatever docker's run lacks, the few of docker's
+// that everybody needs, and the rest.
+func splitRunFlags(c *cobra.Command) (cluster, common, other []*pflag.Flag) {
+	docker := dockerCommands(new(command.DockerCli))["run"].Flags()
+	everyday := []string{"detach", "env", "interactive", "name", "publish", "rm", "tty", "volume", "workdir"}
+	var resources []*pflag.Flag
+	for _, f := range shownFlags(c.LocalFlags()) {
+		switch {
+		case f.Name == "gpus", f.Name == "cpus", f.Name == "memory":
+			resources = append(resources, f)
+		case docker.Lookup(f.Name) == nil:
+			cluster = append(cluster, f)
+		case slices.Contains(everyday, f.Name):
+			common = append(common, f)
+		default:
+			other = append(other, f)
 		}
-		names, texts = append(names, flagName(f)), append(texts, flagText(f))
-		width = max(width, len(names[len(names)-1])+3)
-	})
-	var b strings.Builder
-	for i, name := range names {
-		text := wrap(texts[i], helpColumns-width, "\n"+strings.Repeat(" ", width))
-		fmt.Fprintf(&b, "%-*s%s\n", width, name, text)
 	}
-	return b.String()
+	return append(resources, cluster...), common, other
+}
+
+// shownFlags leaves out the hidden flags, and docker's flags for Windows containers.
+func shownFlags(flags *pflag.FlagSet) (shown []*pflag.Flag) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && !slices.Contains(f.Annotations["ostype"], "windows") {
+			shown = append(shown, f)
+		}
+	})
+	return shown
+}
+
+// shownCommands leaves out the hidden subcommands of c.
+func shownCommands(c *cobra.Command) []*cobra.Command {
+	return slices.DeleteFunc(slices.Clone(c.Commands()), func(sub *cobra.Command) bool { return !sub.IsAvailableCommand() })
+}
+
+func commandNames(c *cobra.Command) (names []string) {
+	for _, sub := range shownCommands(c) {
+		names = append(names, sub.Name())
+	}
+	return names
+}
+
+// commandList lists the subcommands of c that are in one group.
+func commandList(c *cobra.Command, group string) string {
+	var rows []helpRow
+	for _, sub := range shownCommands(c) {
+		if sub.GroupID == group {
+			rows = append(rows, helpRow{fmt.Sprintf("  %-10s", sub.Name()), sub.Short})
+		}
+	}
+	return twoColumns(rows)
+}
+
+func flagList(flags []*pflag.Flag) string {
+	var rows []helpRow
+	for _, f := range flags {
+		rows = append(rows, helpRow{flagName(f), flagText(f)})
+	}
+	return twoColumns(rows)
 }
 
 // flagName returns a flag and the type of its value, such as "-n, --last int". A word in
@@ -127,45 +220,22 @@ func flagText(f *pflag.Flag) string {
 	return usage + " (default " + f.DefValue + ")"
 }
 
-// fill wraps a paragraph again if one of its lines is too long.
-func fill(text string) string {
-	long := func(line string) bool { return len(line) > helpColumns }
-	if !slices.ContainsFunc(strings.Split(text, "\n"), long) {
-		return text
-	}
-	return wrap(text, helpColumns, "\n")
-}
-
-// wrap breaks text into lines of at most width characters.
-func wrap(text string, width int, newline string) string {
-	var b strings.Builder
-	used := 0
-	for word := range strings.FieldsSeq(text) {
-		switch {
-		case used == 0:
-		case used+1+len(word) > width:
-			b.WriteString(newline)
-			used = 0
-		default:
-			b.WriteByte(' ')
-			used++
-		}
-		b.WriteString(word)
-		used += len(word)
-	}
-	return b.String()
+// needsCommand reports whether the first argument of c can only be the name of a subcommand.
+func needsCommand(c *cobra.Command) bool {
+	return c.HasSubCommands() && strings.TrimSuffix(c.Use, " COMMAND") == c.Name()
 }
 
 // useLine returns the whole usage line, such as "ddocker ps [OPTIONS]".
 func useLine(c *cobra.Command) string {
-	line := c.Use
-	if c.HasSubCommands() && !strings.HasSuffix(line, "[NAME]") { // such a command lists its subcommands below
-		line = c.Name() + " COMMAND"
+	if needsCommand(c) {
+		return c.CommandPath() + " COMMAND"
 	}
-	if c.HasParent() {
-		line = c.Parent().CommandPath() + " " + line
-	}
-	return line
+	return c.CommandPath() + strings.TrimPrefix(c.Use, c.Name())
+}
+
+// commandWords returns the path of c without the program's name, such as "jobs rm".
+func commandWords(c *cobra.Command) string {
+	return strings.TrimSpace(strings.TrimPrefix(c.CommandPath(), "ddocker"))
 }
 
 // firstOf returns the first text that is not empty, or "".

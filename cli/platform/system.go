@@ -3,6 +3,7 @@ package platform
 import (
 	"cmp"
 	"io"
+	"os"
 	"runtime"
 	"strings"
 )
@@ -22,8 +23,8 @@ const (
 // IsForeign reports whether the system's accounts, paths and sockets can have nothing to do with a host's.
 func (s System) IsForeign() bool { return s == MacOS || s == Windows }
 
-// HomeVariable returns the name of the variable with the user's home directory. Git Bash also sets HOME, but
-// docker and Windows' ssh do not read it.
+// HomeVariable returns the name of the variable with the user's home directory. On Windows, HOME may name another
+// place, where neither docker nor Windows' ssh looks for its settings.
 func (s System) HomeVariable() string {
 	if s == Windows {
 		return "USERPROFILE"
@@ -101,4 +102,10 @@ func (s System) FindBrowser(getenv func(string) string) []string {
 		return []string{"open"}
 	}
 	return []string{"rundll32", "url.dll,FileProtocolHandler"} // "start" would need a shell
+}
+
+// ForgetParentSSH removes from this process's environment the variable in which Windows' ssh describes its pipes to a
+// ProxyCommand. An ssh further down would inherit it, take it for a description of its own pipes, and hang.
+func ForgetParentSSH() {
+	os.Unsetenv("c28fc6f98a2c44abbbd89d6a3037d0d9_POSIX_FD_STATE") // fails only for an invalid name
 }

@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
+	g := newAgent(t)
+	for _, c := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"sbatch train.sh", 1, "ddocker sbatch\n" + `To queue a job or a sweep, use "ddocker submit`},
+		{"sbatch --gres=gpu:1 train.sh", 125, "ddocker sbatch\n" + `To queue a job or a sweep, use "ddocker submit`},
+		{"scancel 12", 1, `"ddocker stop NAME"`},
+		{"queue cancel a", 1, `"ddocker stop NAME"`},
+		{"smi", 1, "ddocker smi\n" + `"ddocker nvidia-smi"`},
+		{"compose up -d", 125, `"ddocker context install"`},
+		{"sumbit", 1, ", did you mean submit?\n"},
+		{"job", 1, ", did you mean jobs?\n"},
+		{"nvidia", 1, ", did you mean nvidia-smi?\n"},
+		{"drain h1", 1, ", did you mean node drain?\n"},
+		{"node uncordon h1", 1, ", did you mean activate?\n"},
+		{"config get", 1, ", did you mean show?\n"},
+		{"volume delete v", 1, ", did you mean rm?\n"},
+		{"scratch", 1, "unknown command: ddocker scratch\n\nRun"},
+		{"run --gpu 1 a", 125, "unknown flag: --gpu\nAsk for GPUs with --gpus 2"},
+		{"submit --gres=gpu:1 a", 125, "--gpus 2"},
+		{"create --mem=4G a", 125, "--memory 16g"},
+		{"submit --array 1-3 a", 125, "--each seed=1..5"},
+		{"submit -N2 a", 125, "--nodes 2"},
+		{"submit -o out.txt a", 125, `"ddocker logs NAME"`},
+		{"run --each a=1 a", 125, `--each is an option of "ddocker submit".`},
+		{"run -name x a", 125, "Did you mean --name?\n"},
+		{"submit --paralel 2 a", 125, "Did you mean --parallel?\n"},
+		{"submit --dry_run a", 125, "Did you mean --dry-run?\n"},
+		{"logs --folow a", 125, "Did you mean --follow?\n"},
+		{"ps --json", 125, "--format json"},
+		{"nodes -o json", 125, "--format json"},
+		{"jobs lr -ojson", 125, "--format json"},
+		{"ps --gres 1", 125, "unknown flag: --gres\n\nUsage"},
+	} {
+		g.runs(t, "", strings.Fields(c.args)...).wants(t, c.code, "", c.want)
+	}
+	for _, args := range []string{"help sinfo", "sinfo --help"} {
+		g.runs(t, "", strings.Fields(args)...).wants(t, 0, everydayHelp, `"ddocker nodes"`)
+	}
+}
+
+func TestAdviceIsForWhatIsMissingAndNamesWhatExists(t *testing.T) {
+	root := wholeTree()
+	for _, guess := range commandGuesses() {
+		wantRealCommands(t, root, guess.advice)
+		for typed := range strings.SplitSeq(guess.typed, ",") {
+			if _, rest, _ := root.Find(strings.Fields(typed)); len(rest) == 0 {
+				t.Errorf("%q is a command", typed)
+			}
+		}
+	}
+	for _, guess := range flagGuesses() {
+		wantRealCommands(t, root, guess.advice)
+		applies := false
+		visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.beside) != nil })
+		if !applies {
+			t.Errorf("no command has --%s", guess.beside)
+		}
+	}
+}
