@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"syscall"
 	"time"
@@ -67,7 +68,7 @@ func post(ctx context.Context, transport http.RoundTripper, address string, body
 	}
 	defer answer.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // the status counts
-	o, status := outcome{wait: readWait(answer.Header, text, time.Now())}, answer.StatusCode
+	o, status := outcome{wait: readWait(answer.Header, text, retryUnit(address), time.Now())}, answer.StatusCode
 	if status/100 != 2 {
 		o.failure = fmt.Sprintf("it answers %d %s", status, http.StatusText(status))
 		o.final = status < 500 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
@@ -99,17 +100,29 @@ func describeError(err error) string {
 	return prefix + "the connection breaks off, or does not speak the protocol"
 }
 
+// oldDiscordPath matches the addresses that get a version of Discord's API below 8. The address that Discord hands out
+// is one of them: it names no version.
+var oldDiscordPath = regexp.MustCompile(`^[^?]*/api(/v[67])?/webhooks/\d+/`)
+
+// retryUnit returns the seconds that the receiver at an address means by 1 in Retry-After and retry_after.
+func retryUnit(address string) float64 {
+	if oldDiscordPath.MatchString(address) {
+		return 0.001
+	}
+	return 1
+}
+
 // readWait returns how long a receiver wants no message, or 0.
-func readWait(h http.Header, body []byte, now time.Time) time.Duration {
+func readWait(h http.Header, body []byte, unit float64, now time.Time) time.Duration {
 	var wait time.Duration
 	var discord struct {
 		RetryAfter float64 `json:"retry_after"`
 	}
 	if after := h.Get("Retry-After"); after == "" {
 		json.Unmarshal(body, &discord) // other bodies ask for nothing
-		wait = toDuration(discord.RetryAfter)
+		wait = toDuration(discord.RetryAfter * unit)
 	} else if at, err := http.ParseTime(after); err != nil {
-		wait = toDuration(parseNumber(after))
+		wait = toDuration(parseNumber(after) * unit)
 	} else if theirs, err := http.ParseTime(h.Get("Date")); err == nil {
 		wait = at.Sub(theirs)
 	} else {

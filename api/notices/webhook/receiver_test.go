@@ -140,6 +140,22 @@ func TestAMessageIsTriedAgainWhenTheReceiverAllowsIt(t *testing.T) {
 	}
 }
 
+func TestDiscordsOldAPIAsksForMilliseconds(t *testing.T) {
+	server := httptest.NewServer(answer(429, "", "Retry-After", "1500"))
+	defer server.Close()
+	for path, want := range map[string]time.Duration{
+		"/api/webhooks/1/token":       1500 * time.Millisecond,
+		"/api/webhooks/1/token/slack": 1500 * time.Millisecond,
+		"/api/v6/webhooks/1/token":    1500 * time.Millisecond,
+		"/api/v10/webhooks/1/token":   1500 * time.Second,
+		"/hooks/secret":               1500 * time.Second,
+	} {
+		if got := post(t.Context(), server.Client().Transport, server.URL+path, nil).wait; got != want {
+			t.Errorf("%s: waits %v, want %v", path, got, want)
+		}
+	}
+}
+
 func TestWhatIsOldOrUntrueIsNotSent(t *testing.T) {
 	usedUp := answer(200, "", "X-RateLimit-Remaining", "0", "X-RateLimit-Reset-After", "60")
 	inChat(t, []http.HandlerFunc{usedUp}, func(t *testing.T, c *chat) {
