@@ -95,7 +95,7 @@ func (a *app) writeHelp(c *cobra.Command, args []string, all bool) {
 
 // commandHelp returns the help of one command, in docker's layout.
 func commandHelp(c *cobra.Command, all bool) string {
-	blocks := []string{hang("Usage:  ", useLine(c))}
+	blocks := []string{fill("Usage:  " + useLine(c))}
 	for text := range strings.SplitSeq(strings.TrimSpace(firstOf(c.Long, c.Short)), "\n\n") {
 		blocks = append(blocks, fill(text))
 	}
@@ -222,7 +222,8 @@ func flagText(f *pflag.Flag) string {
 
 // needsCommand reports whether the first argument of c can only be the name of a subcommand.
 func needsCommand(c *cobra.Command) bool {
-	return c.HasSubCommands() && strings.TrimSuffix(c.Use, " COMMAND") == c.Name()
+	bare := c.HasSubCommands() && strings.TrimSuffix(c.Use, " COMMAND") == c.Name()
+	return bare && c.ValidateArgs([]string{"word"}) == nil // one that refuses arguments does something by itself
 }
 
 // useLine returns the whole usage line, such as "ddocker ps [OPTIONS]".

@@ -1,0 +1,34 @@
+//go:build linux && cgo
+
+package main
+
+import (
+	"flag"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+
+	"ddocker/cli"
+)
+
+var update = flag.Bool("update", false, "rewrite the command reference")
+
+func TestCommandReferenceIsUpToDate(t *testing.T) {
+	const page, mostWords = "docs/reference/commands.md", 3000
+	env := cli.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: url.Values{}.Get}
+	completeEnv(&env)
+	want := cli.Reference(env)
+	if words := len(strings.Fields(want)); words > mostWords {
+		t.Errorf("%s has %d words, and may have %d", page, words, mostWords)
+	}
+	if *update {
+		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(page); string(got) != want {
+		t.Errorf("%s is out of date (%v): run go test . -run TestCommandReference -update", page, err)
+	}
+}
