@@ -13,7 +13,7 @@ func addHostOnly(root *cobra.Command) {
 		words := strings.Fields(path)
 		parent, _, _ := root.Find(words[:len(words)-1])
 		parent.AddCommand(&cobra.Command{
-			Use: words[len(words)-1], Short: "Runs only on Linux, with the ddocker of a host", Hidden: true, DisableFlagParsing: true,
+			Use: words[len(words)-1], Short: "Available only on the cluster's hosts", Hidden: true, DisableFlagParsing: true,
 			RunE: func(c *cobra.Command, _ []string) error {
 				return fmt.Errorf("this ddocker is only the client: %q runs on Linux, with the ddocker that the cluster's hosts have", c.CommandPath())
 			},

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"io"
 	"net/url"
 	"slices"
 	"time"
@@ -15,6 +16,16 @@ import (
 // completionTimeout bounds how long a press of the Tab key waits for the cluster.
 const completionTimeout = 2 * time.Second
 
+// plainBash follows cobra's script for bash. It splits the command line where the package bash-completion is missing.
+const plainBash = `
+declare -F _get_comp_words_by_ref >/dev/null || __ddocker_init_completion() {
+    read -ra words <<<"${COMP_LINE:0:COMP_POINT}x" # the x keeps an empty last word
+    cword=$((${#words[@]} - 1))
+    cur=${words[cword]%x}
+    words[cword]=$cur
+}
+`
+
 func newCompletion() *cobra.Command {
 	shell := func(name string, generate func(c *cobra.Command) error) *cobra.Command {
 		return &cobra.Command{
@@ -26,7 +37,10 @@ func newCompletion() *cobra.Command {
 		}
 	}
 	group := newGroup("completion", "Print a shell's completion script",
-		shell("bash", func(c *cobra.Command) error { return c.Root().GenBashCompletionV2(c.OutOrStdout(), true) }),
+		shell("bash", func(c *cobra.Command) error {
+			defer io.WriteString(c.OutOrStdout(), plainBash)
+			return c.Root().GenBashCompletionV2(c.OutOrStdout(), true)
+		}),
 		shell("zsh", func(c *cobra.Command) error { return c.Root().GenZshCompletion(c.OutOrStdout()) }),
 		shell("fish", func(c *cobra.Command) error { return c.Root().GenFishCompletion(c.OutOrStdout(), true) }),
 	)

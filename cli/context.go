@@ -41,12 +41,12 @@ func newContext(a *app) *cobra.Command {
 	}
 	uninstall := &cobra.Command{
 		Use:               "uninstall",
-		Short:             "Make plain docker use this machine's own engine again, and log out of the cluster",
+		Short:             "Switch plain docker back to this machine's Docker Engine, and log out",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(*cobra.Command, []string) error { return a.uninstallContext(true) },
 	}
-	return newGroup("context", "Switch plain docker between the cluster and this machine's own engine", install, uninstall)
+	return newGroup("context", "Switch plain docker between the cluster and this machine's Docker Engine", install, uninstall)
 }
 
 // dockerContexts opens docker's configuration file and its store of contexts.

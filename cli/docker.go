@@ -88,6 +88,7 @@ func (a *app) addDocker(root *cobra.Command) {
 	all["pull"].Args = cobra.MatchAll(all["pull"].Args, checkRegistryName)
 	all["push"].Args = cobra.MatchAll(all["push"].Args, checkRegistryName)
 	all["pull"].Short = "Download an image from another host or a registry"
+	all["system"].Short = "Show disk usage, events and information, or remove unused data"
 }
 
 // extend adds to docker's commands what only a cluster can do.

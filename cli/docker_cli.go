@@ -93,7 +93,7 @@ func isCreate(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/con
 func supported(c *cobra.Command, spoken func() string) (err error) {
 	require := func(what, version string) {
 		if err == nil && version != "" && apiversions.LessThan(spoken(), version) {
-			err = fmt.Errorf("%s requires API version %s, but the cluster's engines speak %s", what, version, spoken())
+			err = fmt.Errorf("%s requires API version %s, but the cluster's Docker Engines support only %s", what, version, spoken())
 		}
 	}
 	for at := c; at != nil; at = at.Parent() {

@@ -39,13 +39,12 @@ func loginFiles() []string {
 func (a *app) extendLogin(login *cobra.Command) {
 	prepare, registry := login.PreRunE, login.RunE
 	login.Use = "login [OPTIONS] [ssh://HOST|FILE|SERVER]"
-	login.Short = "Log in to the cluster through ssh or with a user's file, or to a registry"
-	login.Long = "Log in to the cluster. From then on ddocker uses the cluster as that user, and so does\n" +
+	login.Short = "Log in to the cluster (over ssh or with a login file), or to a registry"
+	login.Long = "Log in to the cluster. From then on, ddocker on this machine uses the cluster as you. So does " +
 		"docker, through its context \"ddocker\". Log out with \"ddocker logout --cluster\".\n\n" +
-		"With ssh://[USER@]HOST[:PORT], your account on that host gets a key for this machine,\n" +
-		"for 30 days. The account must be in the group ddocker. This also does what\n" +
-		"\"ddocker ssh --install\" does.\n\n" +
-		"A file is one that \"ddocker user add\" wrote; \"-\" reads it from standard input.\n\n" +
+		"With ssh://[USER@]HOST[:PORT], you log in with your account on that host, which must be in the group ddocker. " +
+		"The login lasts 30 days. It also sets up ssh to your containers, like \"ddocker ssh --install\".\n\n" +
+		"FILE is a login file that an administrator created with \"ddocker user add\"; \"-\" reads the file from standard input.\n\n" +
 		"Any other argument is the registry to log in to. Without an argument, that is Docker Hub."
 	login.Example = "  ddocker login ssh://gpu1\n  ddocker login alice.ddocker.tar\n  ssh root@gpu1 ddocker user add alice -o - | ddocker login -"
 	login.ValidArgsFunction = nil // files

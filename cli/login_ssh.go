@@ -124,7 +124,7 @@ func (a *app) loginThroughSSH(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Stdout, "ddocker now uses the cluster as %s, until %s; the same command renews that\n", granted.User, granted.Expires.Local().Format(time.DateOnly))
+	fmt.Fprintf(a.Stdout, "ddocker now uses the cluster as %s, until %s; run the same command to renew the login\n", granted.User, granted.Expires.Local().Format(time.DateOnly))
 	a.host, a.tried = a.loggedIn(), own
 	if err := a.installContext(ctx); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (a *app) askForLogin(ctx context.Context, e endpoint, query url.Values) (gr
 	cluster := &connection{http: &http.Client{Transport: transport}, name: userAgent(a.Version)}
 	err = cluster.decode(ctx, http.MethodPost, protocol.PathLogin, query, &granted)
 	if refusalKind(err) == protocol.KindNoRoute {
-		err = fmt.Errorf("the ddocker at %v is too old for this: ask an administrator to upgrade it, or for a file of \"ddocker user add\"", e)
+		err = fmt.Errorf("the ddocker at %v is too old for this: ask an administrator to upgrade it, or for a login file (\"ddocker user add\")", e)
 	}
 	return granted, err
 }

@@ -18,7 +18,7 @@ import (
 func (a *app) extendLogout(logout *cobra.Command) {
 	prepare, registry := logout.PreRunE, logout.RunE
 	logout.Short = "Log out from a registry, or with --cluster from the cluster"
-	logout.Long = "Log out from a registry. Without an argument, that is Docker Hub. A login to the cluster stays.\n\n" +
+	logout.Long = "Log out from a registry. Without an argument, that is Docker Hub. You stay logged in to the cluster.\n\n" +
 		"With --cluster, end the login to the cluster instead: revoke its key, and remove the key and\n" +
 		"docker's context \"ddocker\" from this machine. If the login was made with a file, that file\n" +
 		"stops working on all machines. To keep the file valid, use \"ddocker context uninstall\"."
@@ -26,7 +26,7 @@ func (a *app) extendLogout(logout *cobra.Command) {
 	cluster := logout.Flags().Bool("cluster", false, "End the login to the cluster, and revoke its key")
 	logout.PreRunE = func(c *cobra.Command, args []string) error {
 		if *cluster && len(args) > 0 {
-			return usageError{c, 1, "--cluster takes no registry: log out from each with a command of its own"}
+			return usageError{c, 1, "--cluster takes no registry: log out from the registry with a separate command"}
 		} else if *cluster {
 			return nil
 		}

@@ -22,21 +22,21 @@ func newSetup(a *app) *cobra.Command {
 	var yes, piped bool
 	c := &cobra.Command{
 		Use:   "setup [OPTIONS] FILE",
-		Short: "Make a cluster, over ssh",
-		Long: "Make a cluster of the machines in info.json: install this program on them, let the \"master\" found the cluster " +
-			"and the \"workers\" join. It looks at all hosts first, shows what it will do, and asks once.\n\n" +
-			"Run it again after an interruption, or with new hosts in the file. Members stay as they are, and so do the " +
-			"cluster's settings: see \"ddocker config apply\".\n\n" +
-			"It uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of a host is root or may use sudo.",
+		Short: "Create, extend or upgrade a cluster over ssh",
+		Long: "Create a cluster from the machines in info.json: install ddocker on them, start the cluster on the \"master\", " +
+			"and join the \"workers\" to it. Setup checks all hosts first, shows its plan, and asks for confirmation once.\n\n" +
+			"Run setup again after an interruption, or after adding hosts to the file. That changes neither the existing hosts nor the " +
+			"cluster's settings: to change those, use \"ddocker config apply\".\n\n" +
+			"Setup uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of each host must be root or able to use sudo.",
 		Example: "  ddocker config template > info.json\n  ddocker setup info.json\n" +
 			"  ddocker setup --upgrade info.json\n  ddocker setup --remove HOST info.json",
 		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("remove") && (o.Remove == "" || o.Upgrade):
-				return usageError{c, 125, "--remove needs a host, and does not go with --upgrade"}
+				return usageError{c, 125, "--remove needs a host, and cannot be combined with --upgrade"}
 			case o.Force && o.Remove == "":
-				return usageError{c, 125, "--force goes with --remove"}
+				return usageError{c, 125, "--force needs --remove"}
 			case piped && !yes && !o.DryRun:
 				return usageError{c, 125, "--password-stdin needs --yes"}
 			case a.host != "":
@@ -47,12 +47,12 @@ func newSetup(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.BoolVar(&o.Upgrade, "upgrade", false, "Bring this program's version to the members, one after the other")
-	f.StringVar(&o.Remove, "remove", "", "Take this `host` out of the cluster")
-	f.BoolVarP(&o.Force, "force", "f", false, "Remove it even if it holds containers: they keep running outside the cluster")
+	f.BoolVar(&o.Upgrade, "upgrade", false, "Upgrade the hosts to this program's version, one at a time")
+	f.StringVar(&o.Remove, "remove", "", "Remove this `host` from the cluster")
+	f.BoolVarP(&o.Force, "force", "f", false, "With --remove: remove the host even if it has containers. They keep running outside the cluster")
 	f.StringVar(&o.Packages, "packages", "", "Install the packages in this `directory`, from \"make packages\"")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only show what would be done")
-	f.BoolVarP(&yes, "yes", "y", false, "Do not ask whether to go on")
+	f.BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	f.BoolVar(&piped, "password-stdin", false, "Read the password for sudo from standard input")
 	return c
 }
@@ -60,7 +60,7 @@ func newSetup(a *app) *cobra.Command {
 func (a *app) setup(ctx context.Context, o setup.Options, yes, piped bool) error {
 	file, err := os.Open(o.File)
 	if err != nil {
-		return fmt.Errorf("%w: \"ddocker config template\" prints a file to begin with", err)
+		return fmt.Errorf("%w: \"ddocker config template\" prints an example to start from", err)
 	}
 	defer file.Close()
 	if o.Text, err = io.ReadAll(io.LimitReader(file, 4<<20)); err != nil { // ReadHosts refuses less
@@ -94,7 +94,7 @@ func (a *app) setup(ctx context.Context, o setup.Options, yes, piped bool) error
 		case typed:
 			return p.secret(ctx, fd, "Password for sudo of "+login+": ")
 		case !piped:
-			return "", errors.New("sudo wants a password, and there is no terminal: give it with --password-stdin")
+			return "", errors.New("sudo needs a password, and there is no terminal: pass the password with --password-stdin")
 		case again:
 			return "", errors.New("sudo does not accept the password")
 		}

@@ -7,12 +7,16 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ddocker/cli/platform"
 )
 
 // TestMain lets this binary imitate ssh when it is called by that name: it runs the remote command
@@ -96,5 +100,48 @@ func TestSSHMayAskForAPassphrase(t *testing.T) {
 				t.Errorf("typed for %v: %q, want %q", typing, got, want)
 			}
 		})
+	}
+}
+
+func TestNoChildInheritsTheStateOfWindowsSSH(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/ssh", []byte("#!/bin/sh\nenv >"+dir+"/env\nexit 255\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for _, args := range []string{"login ssh://gpu1", "-H ssh://gpu1 ps"} {
+		t.Setenv("c28fc6f98a2c44abbbd89d6a3037d0d9_POSIX_FD_STATE", "AAAAAAICAwA=")
+		os.Remove(dir + "/env")
+		execute(t, unread{t}, map[string]string{"HOME": dir}, strings.Fields(args)...)
+		if env, err := os.ReadFile(dir + "/env"); err != nil || strings.Contains(string(env), "POSIX_FD_STATE") {
+			t.Errorf("%s: ssh has inherited it, or has not run (%v)", args, err)
+		}
+	}
+}
+
+func TestWindowsSSHFindsTheContainersWhereverHOMEIs(t *testing.T) {
+	profile := filepath.Join(t.TempDir(), "Ann Lee")
+	if err := os.Mkdir(profile, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for home, warns := range map[string]bool{profile + "/.": false, t.TempDir(): true} {
+		var said strings.Builder
+		run := func(flag string) {
+			getenv := url.Values{"USERPROFILE": {profile}, "HOME": {home}}.Get
+			if Execute(t.Context(), Env{Args: []string{"ssh", flag}, Stdout: &said, Stderr: &said, Getenv: getenv, System: platform.Windows}) != 0 {
+				t.Fatal(&said)
+			}
+		}
+		run("--install")
+		run("--install")
+		ssh := exec.Command("ssh", "-GTF", profile+"/.ssh/config", "nb.ddocker") // like Windows' ssh, it takes ~ from HOME
+		ssh.Env = []string{"HOME=" + home}
+		if out, err := ssh.Output(); !strings.Contains(string(out), "\nproxycommand ") || strings.Contains(said.String(), "WARNING: HOME") != warns {
+			t.Errorf("HOME=%s: %s%s (%v)", home, &said, out, err)
+		}
+		run("--uninstall")
+		if left, _ := os.ReadFile(profile + "/.ssh/config"); len(left) > 0 {
+			t.Errorf("HOME=%s: left is %q", home, left)
+		}
 	}
 }

@@ -21,11 +21,11 @@ import (
 func newForward(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "forward CONTAINER [[LOCAL:]PORT...]",
-		Short: "Use a container's ports here",
-		Long: "Make TCP ports of a container answer on this machine's localhost, until Ctrl-C. They need not be published, " +
+		Short: "Forward a container's ports to this machine",
+		Long: "Forward TCP ports of a container to localhost on this machine, until you press Ctrl-C. The ports need not be published, " +
 			"and the container needs no network. The local ports stay open while the container or an agent restarts.\n\n" +
-			"Without ports, forward all on which the container listens, and print Jupyter's address with its token. " +
-			"A LOCAL of 0 is any free port. On Linux, the local ports answer only you and root.",
+			"If you name no port, forward every port on which the container listens, and print Jupyter's address with its token. " +
+			"If LOCAL is 0, any free port is used. On Linux, only you and root can connect to the local ports.",
 		Example:           "  ddocker forward nb\n  ddocker forward db 15432:5432",
 		Args:              named(1, -1, 1),
 		ValidArgsFunction: a.completeNames(1, runningNames),
@@ -52,9 +52,9 @@ func newSSH(a *app) *cobra.Command {
 	var host string
 	c := &cobra.Command{
 		Use:   "ssh --install | --uninstall",
-		Short: "Set up ssh NAME.ddocker",
+		Short: "Set up ssh, scp and editors to reach containers as NAME.ddocker",
 		Long: "Let ssh, scp, sftp, rsync, git and VS Code reach each of your running containers as the host NAME.ddocker. " +
-			"The container needs no sshd, no key and no port. USER@NAME.ddocker is another user of the container.\n\n" +
+			"The container needs no sshd, no key and no port. To log in as another user of the container, use USER@NAME.ddocker.\n\n" +
 			"--install adds one line to ~/.ssh/config. If -H is given, ssh always uses that agent.",
 		Example: "  ddocker ssh --install\n  ssh nb.ddocker\n  scp data.csv nb.ddocker:/data\n" +
 			"  code --remote ssh-remote+nb.ddocker /workspace",
@@ -93,10 +93,10 @@ func newSSH(a *app) *cobra.Command {
 			return wayin.ServeSSH(c.Context(), cluster, name, home, a.Stdin, raw(a.Stdout), raw(a.Stderr))
 		},
 	}
-	c.Flags().BoolVar(&install, "install", false, "Add the hosts NAME.ddocker to your settings of ssh")
-	c.Flags().BoolVar(&uninstall, "uninstall", false, "Remove them")
+	c.Flags().BoolVar(&install, "install", false, "Add the hosts NAME.ddocker to your ssh configuration")
+	c.Flags().BoolVar(&uninstall, "uninstall", false, "Remove the hosts NAME.ddocker from your ssh configuration")
 	c.Flags().StringVar(&host, "stdio", "", "Serve this `container` on standard input and output; ssh runs this")
-	c.Flags().BoolVar(&anyCase, "any-case", false, "With --stdio: the container's name may have capitals")
+	c.Flags().BoolVar(&anyCase, "any-case", false, "With --stdio: ignore the case of the container's name")
 	return c
 }
 
@@ -122,8 +122,17 @@ func (a *app) installSSH(ctx context.Context, home string) error {
 	if err != nil {
 		return err
 	}
+	aliasInclude := wayin.AliasInclude
+	if other := a.System.OtherHome(a.Getenv); other != "" {
+		if err := wayin.IncludeByPath(home); err != nil {
+			return err
+		}
+		aliasInclude = wayin.FormatInclude(home, "alias")
+		a.warn(fmt.Sprintf("HOME (%s) is not your Windows profile (%s). Windows' ssh is set up, but Git's ssh reads its configuration from HOME: "+
+			"use Windows' ssh for NAME.ddocker", other, home))
+	}
 	if !aliases {
-		fmt.Fprintf(a.Stderr, "To give a container an alias in ~/.ssh/config, write %q below its HostName.\n", wayin.AliasInclude)
+		fmt.Fprintf(a.Stderr, "To give a container an alias in ~/.ssh/config, write this line below its HostName: %s\n", aliasInclude)
 	}
 	fmt.Fprintln(a.Stdout, `ssh now reaches your containers: try "ssh NAME.ddocker"`)
 	return nil

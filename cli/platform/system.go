@@ -32,6 +32,16 @@ func (s System) HomeVariable() string {
 	return "HOME"
 }
 
+// OtherHome returns HOME if that is not the user's home directory, which happens only on Windows. Otherwise it returns "".
+func (s System) OtherHome(getenv func(string) string) string {
+	other, _ := os.Stat(getenv("HOME")) // a directory that does not exist is the same as no other
+	own, _ := os.Stat(getenv(s.HomeVariable()))
+	if s != Windows || os.SameFile(other, own) {
+		return ""
+	}
+	return getenv("HOME")
+}
+
 // UserVariable returns the name of the variable with the user's name.
 func (s System) UserVariable() string {
 	if s == Windows {

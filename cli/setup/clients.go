@@ -60,7 +60,7 @@ func (r *release) clientsFor(f facts) (kind, obstacle string) {
 	case r.clients.archives[format] != nil:
 		return format, ""
 	case has.packaged != "":
-		return "", `they are a package there: run "make packages", and add --packages bin/packages`
+		return "", `the clients are installed as a package there: run "make packages", and add --packages bin/packages`
 	case r.clients.archives[clientFiles] != nil:
 		return clientFiles, ""
 	}
@@ -85,7 +85,7 @@ func (r *run) planClients() (warnings []string) {
 		}
 	}
 	for _, obstacle := range slices.Compact(slices.Sorted(slices.Values(obstacles))) {
-		warnings = append(warnings, fmt.Sprintf("No clients for laptops of version %s are at hand for %s. The cluster works without them. To put them into %s: %s.",
+		warnings = append(warnings, fmt.Sprintf("No clients for laptops of version %s are available for %s. The cluster works without them. To put them into %s: %s.",
 			r.release.version, names(without[obstacle]), protocol.ClientsDir, obstacle))
 	}
 	return warnings

@@ -21,7 +21,7 @@ func (s *site) wantClients(want string) {
 
 func TestClientsComeWithTheProgramOrLater(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		s.succeeds(Options{Version: "v1"}, "No clients for laptops of version v1 are at hand for a, b, c", "make clients")
+		s.succeeds(Options{Version: "v1"}, "No clients for laptops of version v1 are available for a, b, c", "make clients")
 		s.clients = []string{clientFiles}
 		s.succeeds(Options{Version: "v1", DryRun: true}, "stay a member, and get the clients for laptops")
 		s.wantClients("= = =")
@@ -41,7 +41,7 @@ func TestFilesNeverReplaceAPackageOfClients(t *testing.T) {
 		s.succeeds(Options{Version: "v1"}, "joined, got the clients for laptops")
 		s.wantClients("clients=v1 deb=v1 clients=v1")
 		s.clients = []string{clientFiles}
-		s.succeeds(Options{Version: "v2", Upgrade: true}, "at hand for b.", "--packages")
+		s.succeeds(Options{Version: "v2", Upgrade: true}, "available for b.", "--packages")
 		s.wantClients("clients=v2 deb=v1 clients=v2")
 	})
 }

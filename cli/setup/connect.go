@@ -101,7 +101,7 @@ func (s *session) greeting(ctx context.Context, h Host) (string, error) {
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("no answer in two minutes: try \"ssh %s sudo true\"", h.login())
 	case said != "":
-		return "", fmt.Errorf("cannot run bash as root (%s): name root, or a user who may use sudo", lastLines(said))
+		return "", fmt.Errorf("cannot run bash as root (%s): set \"user\" to root, or to a user who may use sudo", lastLines(said))
 	}
 	return "", fmt.Errorf("no login (%s): try \"ssh %s\"", lastLines(string(s.complaints)), h.login())
 }

@@ -70,7 +70,7 @@ func (r *run) installWhenUnlocked(ctx context.Context, t *target, kind string) (
 		case !locked:
 			return said, err
 		case time.Now().After(end):
-			return "", fmt.Errorf("its package manager is still in use after %.0f minutes (%s): let that program end; \"sudo lslocks\" shows it", lockPatience.Minutes(), lastLines(why))
+			return "", fmt.Errorf("its package manager is still in use after %.0f minutes (%s): wait for that program to finish; \"sudo lslocks\" shows it", lockPatience.Minutes(), lastLines(why))
 		case try == 0:
 			r.say(t, "waiting up to %.0f minutes for its package manager, which is in use (%s)", lockPatience.Minutes(), lastLines(why))
 		}

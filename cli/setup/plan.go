@@ -83,7 +83,7 @@ func findSponsor(all []*target) (*target, error) {
 		return nil, fmt.Errorf("%s is in a cluster, and the file's first host, %s, is not known to be in it. If you mean that cluster, make %[1]s the \"master\" of the file; if not, take %[1]s out of the file", t, master)
 	}
 	if t := first(all, func(t *target) bool { return t.unseen != nil || t.listening }); t != nil {
-		return nil, fmt.Errorf("no cluster is founded while %s may have one already: mend what the table says, or take it out of the file", t)
+		return nil, fmt.Errorf("no cluster was created, because %s may already be in one: fix the problem that the table shows, or remove that host from the file", t)
 	}
 	return nil, nil
 }
@@ -101,7 +101,7 @@ func decide(all []*target, r *release, upgrading bool) (*target, error) {
 		case same != nil:
 			t.plan(keep, "be left out: it is the same machine as %s", same)
 		case twin != nil:
-			t.plan(refuse, "stay out: it calls itself %s, as %s does: %s", t.name, twin, renameCommand)
+			t.plan(refuse, "stay out: it calls itself %s, as %s does. To rename it: %s", t.name, twin, renameCommand)
 		case t.cluster == "" && upgrading:
 			t.plan(keep, "stay out: it joins when setup runs without --upgrade")
 		case t.cluster == "":
@@ -109,7 +109,7 @@ func decide(all []*target, r *release, upgrading bool) (*target, error) {
 		case sponsor == nil:
 			t.plan(keep, "stay in its cluster")
 		case t.cluster != sponsor.cluster:
-			t.plan(refuse, "stay out: it is in another cluster than %s. To take it out of that: %s", all[0], t.leaveCommand())
+			t.plan(refuse, "stay out: it is in another cluster than %s. To remove it from that cluster: %s", all[0], t.leaveCommand())
 		default:
 			t.planMember(r, upgrading)
 		}
@@ -143,11 +143,11 @@ func (t *target) planFounding(upgrading bool) error {
 	case upgrading:
 		return fmt.Errorf("%s is in no cluster: run setup without --upgrade", t)
 	case t.action != join:
-		return fmt.Errorf("%s cannot found the cluster: mend what the table says, or make another host the \"master\" of the file", t)
+		return fmt.Errorf("%s cannot found the cluster: fix the problem that the table shows, or make another host the \"master\" of the file", t)
 	case t.parted:
-		return fmt.Errorf("%s was in a cluster: make a host of that the \"master\" of the file. To found a new one, run there: %s", t, t.setAsideCommand())
+		return fmt.Errorf("%s was in a cluster: make a host of that cluster the \"master\" of the file. To create a new cluster instead, run there: %s", t, t.setAsideCommand())
 	case t.joins != "":
-		return fmt.Errorf("%s is set to join %s: make that the \"master\" of the file. To found a new cluster, delete DDOCKER_JOIN in its /etc/default/ddocker", t, t.joins)
+		return fmt.Errorf("%s is set to join %s: make that host the \"master\" of the file. To create a new cluster instead, delete DDOCKER_JOIN in its /etc/default/ddocker", t, t.joins)
 	}
 	t.plan(found, "found the cluster")
 	return nil
@@ -161,7 +161,7 @@ func (t *target) planEntry(r *release, sponsor *target) {
 	case obstacle != "":
 		t.plan(refuse, "stay out: %s", obstacle)
 	case sponsor != nil && slices.ContainsFunc(sponsor.nodes, func(n node) bool { return n.Name == t.name }):
-		t.plan(refuse, "stay out: the cluster has a host %s. If that was this machine, run setup with --remove %[1]s first; if not: %s", t.name, renameCommand)
+		t.plan(refuse, "stay out: the cluster has a host %s. If that was this machine, run setup with --remove %[1]s first; if not, rename it: %s", t.name, renameCommand)
 	case t.parted:
 		t.plan(join, "join again")
 	default:
@@ -179,7 +179,7 @@ func (t *target) planMember(r *release, upgrading bool) {
 	case install && obstacle != "":
 		t.plan(refuse, "stay as it is: %s", obstacle)
 	case install && byHand:
-		t.plan(refuse, "stay as it is: its agent was not started by ddocker.service. End it, and run setup again")
+		t.plan(refuse, "stay as it is: its agent was not started by ddocker.service. Stop the agent, and run setup again")
 	case install && stopped:
 		t.kind = kind
 		t.plan(start, "start its agent, with %s", r.version)
@@ -191,7 +191,7 @@ func (t *target) planMember(r *release, upgrading bool) {
 	case !t.enabled && !byHand:
 		t.plan(start, "start its agent at every boot")
 	case !current:
-		t.plan(keep, "stay a member, with %s; --upgrade brings %s", t.runs(), r.version)
+		t.plan(keep, "stay a member, with %s; --upgrade installs %s", t.runs(), r.version)
 	default:
 		t.plan(keep, "stay a member")
 	}

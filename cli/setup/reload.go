@@ -59,7 +59,7 @@ func (t *target) reloadWarning(r *release) string {
 		return ""
 	}
 	return fmt.Sprintf("WARNING: setup has to reload systemd there, which takes the GPUs from these running containers: %s. "+
-		"Programs that have a GPU open go on; new ones fail until their container is restarted. Let them end first, or afterwards run there: sudo docker restart %s",
+		"Programs that already use a GPU keep running, but new programs fail until their container is restarted. Wait for these containers to finish, or afterwards run there: sudo docker restart %s",
 		strings.Join(t.exposed, ", "), strings.Join(t.exposed, " "))
 }
 

@@ -46,7 +46,7 @@ func (r *run) remove(ctx context.Context) error {
 	}
 	if t.action == forget && t.unseen == nil && t.installed != "" {
 		if _, err := t.do(ctx, "dismantle"); err != nil {
-			r.say(t, `devices of networks that spread may be left until its next boot, or "sudo ddocker dismantle" there: %v`, err)
+			r.say(t, `devices of multi-host networks may remain until the next boot; "sudo ddocker dismantle" on that host removes them: %v`, err)
 		}
 	}
 	if said != "" {
@@ -75,9 +75,9 @@ func (t *target) planRemoval(sponsor *target, force bool) (string, error) {
 	case len(t.nodes) > 0:
 		t.plan(leave, "leave the cluster")
 	case isUp(sponsor.nodes[i]) && t.unseen != nil && !force:
-		return "", fmt.Errorf("%s is up, and should leave by itself, but: %w; --force removes it all the same", t, t.unseen)
+		return "", fmt.Errorf("%s is up, and should leave by itself, but: %w; --force removes it anyway", t, t.unseen)
 	default:
-		t.plan(forget, "be removed in its absence; its containers count as lost")
+		t.plan(forget, "be removed while it is down; its containers count as lost")
 	}
 	return sponsor.nodes[i].ID, nil
 }

@@ -103,7 +103,7 @@ func (r *run) perform(ctx context.Context) (err error) {
 		r.adviseOnNetworks(ctx)
 	}
 	if ctx.Err() != nil {
-		fmt.Fprintln(r.Progress, "Interrupted. The same command goes on from here.")
+		fmt.Fprintln(r.Progress, "Interrupted. Run the same command again to continue.")
 		return ctx.Err()
 	}
 	r.report()
@@ -216,7 +216,7 @@ func (r *run) outcome() error {
 	if left == nil {
 		return nil
 	}
-	return fmt.Errorf("not done on %s: mend what is said above, and run the same command again", names(left))
+	return fmt.Errorf("not done on %s: fix the problems shown above, and run the same command again", names(left))
 }
 
 func (r *run) say(t *target, format string, args ...any) {

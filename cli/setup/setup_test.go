@@ -126,7 +126,7 @@ func TestNothingChangesWithoutConsent(t *testing.T) {
 func TestNoClusterIsFoundedWhileAHostIsOff(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.host("c").off = true
-		s.refuses(Options{Version: "v1"}, "no login (No route to host)", "c may have one already")
+		s.refuses(Options{Version: "v1"}, "no login (No route to host)", "c may already be in one")
 		s.wantNoSteps()
 	})
 }
@@ -179,7 +179,7 @@ func TestSudoIsAnsweredOnceForAllHosts(t *testing.T) {
 
 func TestAnUpgradeRestartsOneAgentAtATimeWhileAllPause(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
-		s.succeeds(Options{Version: "v2"}, "--upgrade brings v2")
+		s.succeeds(Options{Version: "v2"}, "--upgrade installs v2")
 		s.wantNoSteps()
 		s.succeeds(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b upgraded to v2 c upgraded to v2")
 		s.wantMembers("a=v2 b=v2 c=v2")
@@ -228,7 +228,7 @@ func TestAHostLeavesAndJoinsAgain(t *testing.T) {
 func TestAHostThatIsOffIsRemovedByAnother(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
 		s.host("a").off = true
-		s.succeeds(Options{Version: "v1", Remove: "a"}, "be removed in its absence")
+		s.succeeds(Options{Version: "v1", Remove: "a"}, "be removed while it is down")
 		s.wantMembers("b=v1 c=v1")
 		s.wantSteps("b", "forget")
 	})
@@ -292,7 +292,7 @@ finding={"Check":"network-host","Host":"c","Problem":"it takes no part","Advice"
 func TestAHostWhoseAgentIsStoppedLosesItsDevicesWhenItIsRemoved(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
 		s.host("c").running = ""
-		s.succeeds(Options{Version: "v1", Remove: "c"}, "be removed in its absence")
+		s.succeeds(Options{Version: "v1", Remove: "c"}, "be removed while it is down")
 		s.wantSteps("c", "dismantle")
 	})
 }

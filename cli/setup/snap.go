@@ -19,10 +19,10 @@ func (f facts) snapLacks() string {
 func (f facts) snapGPUsLack() string {
 	switch {
 	case f.toolkit && !versions.LessThan(f.docker, "29.2"):
-		return "its Docker is a snap, which has its own NVIDIA toolkit, and from 29.2 on gives no GPUs beside that of the host: " +
+		return "its Docker is a snap, which has its own NVIDIA toolkit, and from 29.2 on gives containers no GPUs while the host has a toolkit too: " +
 			"remove the packages nvidia-container-toolkit and nvidia-container-toolkit-base unless other programs need them, and reboot"
 	case f.snapNames != "uuid":
-		return "its Docker is a snap, which has its own NVIDIA toolkit: install no other. That must name GPUs by UUID (the restart ends its containers): " +
+		return "its Docker is a snap, which has its own NVIDIA toolkit: do not install another. The toolkit must name GPUs by UUID (the restart stops the host's containers): " +
 			"sudo snap set docker nvidia-support.cdi.device-name-strategy=uuid && sudo snap restart docker"
 	}
 	return ""

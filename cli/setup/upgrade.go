@@ -79,7 +79,7 @@ func (r *run) maySpare(ctx context.Context, hosts ...*target) ([]node, error) {
 	down := slices.DeleteFunc(slices.Clone(voters), isUp)
 	needed := first(hosts, func(t *target) bool { return slices.ContainsFunc(voters, t.is) })
 	if needed != nil && len(down) > 0 && 2*(len(down)+1) >= len(voters) {
-		err = fmt.Errorf("the cluster needs the vote of %s while %s is down: bring that back, or run setup with --remove %[2]s", needed, plain(down[0].Name))
+		err = fmt.Errorf("the cluster needs the vote of %s while %s is down: bring %[2]s back, or run setup with --remove %[2]s", needed, plain(down[0].Name))
 	}
 	return nodes, err
 }
@@ -92,7 +92,7 @@ func (r *run) restart(ctx context.Context, t *target, members []*target) error {
 		return err
 	}
 	worked := slices.ContainsFunc(before, func(n node) bool { return t.is(n) && works(n) })
-	r.say(t, "waiting for the commands under way")
+	r.say(t, "waiting for running commands to finish")
 	defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
 	for _, step := range []string{"streams", "pause"} {
 		if err := onAll(ctx, members, step); err != nil {

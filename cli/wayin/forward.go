@@ -133,7 +133,7 @@ func (f *forwarder) follow(ctx context.Context, stream Stream) {
 			f.found(ctx, p)
 		}
 		if len(f.open) == 0 {
-			f.say("Nothing listens in %s yet. Ports are forwarded as they appear; Ctrl-C ends.", f.name)
+			f.say("Nothing listens in %s yet. Ports are forwarded as they appear; press Ctrl-C to stop.", f.name)
 		}
 		for _, m := range f.open {
 			p, seen := f.known[m.Port]
@@ -241,14 +241,14 @@ func (f *forwarder) reopen(ctx context.Context) (Stream, error) {
 func (f *forwarder) listen(ctx context.Context, m Mapping) error {
 	listeners, err := listenLocal(m.Local)
 	if err != nil && !m.Fixed {
-		f.say("Port %d is not available on this machine, so it gets another number here.", m.Local)
+		f.say("Port %d is not available on this machine, so another local port is used.", m.Local)
 		listeners, err = listenLocal(0)
 	}
 	if err != nil {
 		if errno, ok := errors.AsType[syscall.Errno](err); ok {
 			err = errno
 		}
-		return fmt.Errorf("cannot use port %d of this machine (%w): \"ddocker forward %s 0:%d\" takes a free one", m.Local, err, f.name, m.Port)
+		return fmt.Errorf("cannot use port %d of this machine (%w): \"ddocker forward %s 0:%d\" uses a free port", m.Local, err, f.name, m.Port)
 	}
 	m.Local = listeners[0].Addr().(*net.TCPAddr).Port
 	closeAll := func() {

@@ -20,12 +20,12 @@ import (
 // ownDir has all files of this package, below the user's home.
 const ownDir = ".ssh/ddocker"
 
-// include is the only line that is added to the user's own file. It must be the first: below a Host
+// include is the line that is added to the user's own file. It must be the first: below a Host
 // line it would count for that host only, and the first value of a setting wins.
 const include = "Include ~/" + ownDir + "/config\n"
 
-// included matches that line wherever the user has moved it.
-var included = regexp.MustCompile(`(?mi)^[ \t]*Include[ \t=]+"?~/\.ssh/ddocker/config"?[ \t\r]*(\n|\z)`)
+// included matches that line and that of [IncludeByPath], wherever the user has moved them.
+var included = regexp.MustCompile(`(?mi)^[ \t]*Include[ \t=]+("?~|"[^"\n]+)/\.ssh/ddocker/config"?[ \t\r]*(\n|\z)`)
 
 // AliasInclude is the line that gives one alias its settings, below its HostName.
 const AliasInclude = "Include ~/" + ownDir + "/alias"
@@ -75,7 +75,24 @@ func install(home string, s settings) error {
 	return nil
 }
 
-// Uninstall undoes Install.
+// IncludeByPath adds to [Install] a line with the whole path. Windows' ssh finds its settings in the user's profile, but
+// takes the ~ of an Include from HOME, and silently skips a file that is not there.
+func IncludeByPath(home string) error {
+	line := FormatInclude(home, "config")
+	return editConfig(home, func(text string) string {
+		if strings.Contains(text, line) {
+			return text
+		}
+		return line + "\n" + text
+	})
+}
+
+// FormatInclude returns the line that includes a file of this package by its whole path.
+func FormatInclude(home, file string) string {
+	return `Include "` + filepath.ToSlash(filepath.Join(home, ownDir, file)) + `"`
+}
+
+// Uninstall undoes Install and IncludeByPath.
 func Uninstall(home string) error {
 	if err := os.RemoveAll(filepath.Join(home, ownDir)); err != nil {
 		return err

@@ -99,7 +99,7 @@ func (w wayIn) forward(t *testing.T) {
 	defer taken.Close()
 	w.alice.Want(t, fmt.Sprintf(`docker exec -d -e JUPYTER_RUNTIME_DIR=/dev/shm locked sh -c \
 		'echo "{\"port\":%d,\"base_url\":\"/nb/\",\"token\":\"a b\"}" >/dev/shm/jpserver-$$.json; exec httpd -f -p %[1]d'`, taken.Addr().(*net.TCPAddr).Port), "")
-	found.Expect(t, `so it gets another number here.\nhttp://127.0.0.1:\d+/nb/\?token=a\+b\n`)
+	found.Expect(t, `so another local port is used.\nhttp://127.0.0.1:\d+/nb/\?token=a\+b\n`)
 
 	named := w.alice.Start(t, "ddocker forward Box 0:81 0:82")
 	ports := named.Expect(t, localPort+"No program of Box listens on 82 yet.\n"+localPort)

@@ -129,7 +129,7 @@ func TestSetupSaysWhatIsInTheWay(t *testing.T) {
 	h1, h2, h3 := s.hosts[0], s.hosts[1], s.hosts[2]
 	mend := func(h *machine, out string) { h.sh(regexp.MustCompile(`: (sudo .*)`).FindStringSubmatch(out)[1]) }
 
-	s.shows(s.sh("setsid -w ddocker setup /info.json || true"), "no terminal: give it with --password-stdin")
+	s.shows(s.sh("setsid -w ddocker setup /info.json || true"), "no terminal: pass the password with --password-stdin")
 	s.setup("</etc/hostname", 1, "sudo does not accept the password")
 	s.setup("--dry-run", 0, "found the cluster")
 	s.setup("--upgrade", 1, "h1 is in no cluster")
@@ -145,7 +145,7 @@ func TestSetupSaysWhatIsInTheWay(t *testing.T) {
 	t.Log("the founder is away")
 	h1.sh("systemctl stop ssh")
 	s.list("h2", "h1")
-	s.setup("", 1, "no cluster is founded while h1 may have one")
+	s.setup("", 1, "no cluster was created, because h1 may already be in one")
 	s.list("h1", "h2", "h3")
 	s.setup("", 1, "h1 .*Connection refused", "h2 .* wait$")
 	h2.sh("test ! -e /usr/local/bin/ddocker")
@@ -188,7 +188,7 @@ func TestSetupRemovesHosts(t *testing.T) {
 	t.Log("h3 is installed anew")
 	h3.wipe()
 	s.setup("", 1, "--remove h3 first")
-	s.setup("--remove h3", 0, "in its absence")
+	s.setup("--remove h3", 0, "removed while it is down")
 	s.setup("", 0, "h3 +joined")
 	s.isOneCluster()
 

@@ -26,7 +26,7 @@ func TestUpgradeFailsNoRequestAndEndsNoContainer(t *testing.T) {
 		return all
 	}
 	before := processes()
-	s.setup("", 0, "stay a member, with dev; --upgrade brings")
+	s.setup("", 0, "stay a member, with dev; --upgrade installs")
 	const upgraded = `h1 +upgraded to .*\nh2 +upgraded to .*\nh3 +upgraded to `
 
 	stop := s.load(everyday("ddocker"), []string{plainDocker + " ps && sleep 0.6"})
