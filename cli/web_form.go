@@ -27,9 +27,8 @@ func formOptions(f web.Form) (*createOptions, error) {
 	o.serviceType, o.patience = f.Type, patience{wait: f.Wait, detach: true, time: f.Time}
 	h := &container.HostConfig{}
 	o.request.Config, o.request.HostConfig = &container.Config{Tty: true, OpenStdin: true}, h
-	o.request.Config.Labels = map[string]string{}
 	if f.Host != "" {
-		o.request.Config.Labels[protocol.LabelNode] = f.Host
+		o.hosts = []string{f.Host}
 	}
 	if err := errors.Join(addVolumes(&o.request, f.Volumes), addVariables(o.request.Config, f.Variables, f.Secrets)); err != nil {
 		return nil, err
@@ -111,7 +110,7 @@ func addVariables(config *container.Config, variables, secrets []web.Variable) e
 		config.Env = append(config.Env, name+"="+values[name])
 	}
 	if slices.Sort(names); len(names) > 0 {
-		config.Labels[protocol.LabelSecrets] = strings.Join(slices.Compact(names), ",")
+		config.Labels = map[string]string{protocol.LabelSecrets: strings.Join(slices.Compact(names), ",")}
 	}
 	return nil
 }

@@ -100,9 +100,9 @@ const plays = {
     for (const [name, text] of Object.entries({ CPUs: '0.5', Memory: '64m', Count: '2', Image: 'busybox', Name: 'day', Command: command, Ports: '1' })) {
       await alice.fill(`[name=${name}]`, text);
     }
-    await add('volume', 1, { 'Name or host path': '/etc', 'Path in the container': '/host' });
-    await add('volume', 2, { 'Name or host path': 'work', 'Path in the container': '/work' });
-    await add('volume', 3, { 'Name or host path': 'sets', 'Path in the container': '/data' });
+    await add('volume', 1, { 'Name or host path': '/etc', 'Container path': '/host' });
+    await add('volume', 2, { 'Name or host path': 'work', 'Container path': '/work' });
+    await add('volume', 3, { 'Name or host path': 'sets', 'Container path': '/data' });
     await alice.getByLabel('Read-only of volume 3').check();
     await add('variable', 1, { Name: 'SEED', Value: '7' });
     await add('variable', 2, { Name: 'BROWSER' }); // the server of the page has this one

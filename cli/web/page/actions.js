@@ -88,7 +88,8 @@ export function containerRow(c, { ports = true } = {}) {
   const href = addressOf(c);
   const own = c.Owner === state.now.User;
   const link = (text, to) => h('a.button', { href: to, 'aria-label': text === 'Move' ? 'Move ' + c.Name : `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
-  const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'));
+  const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus?\b/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'))
+    .replace(/([\d.]+)([kmgt]) mem\b/, (_, n, unit) => `${n} ${unit.toUpperCase()}iB`);
   const waits = c.State === 'waiting';
   return h('li', { key: href, 'data-name': c.Name },
     h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.State), ' ',

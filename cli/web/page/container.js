@@ -66,7 +66,8 @@ export function showContainer(name, tab, find) {
     const c = find();
     if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), c.ID && tab !== 'terminal' && details(c), c.ID && body(c)];
+    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c),
+      c.ID && (tab === 'terminal' ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), h('div.side', details(c))))];
   }
 
   return { title: name, view, leave: () => screen?.close() };

@@ -11,11 +11,11 @@ import { explanation } from './why.js';
 export function createPage() {
   const form = { Ports: '0', Wait: true, Host: '', Model: '', Count: '1' };
   const { oninput, field, select, gpuFields, chosenGPUs } = fieldsOf(form);
-  const volumes = rowsOf('volume', [{ key: 'Source', title: 'Name or host path', placeholder: 'work or /datasets' },
-    { key: 'Target', title: 'Path in the container', placeholder: '/workspace' }, { key: 'ReadOnly', title: 'Read-only', type: 'checkbox' }]);
-  const variables = rowsOf('variable', [{ key: 'Name', title: 'Name', placeholder: 'SEED' }, { key: 'Value', title: 'Value', placeholder: 'value', verbatim: true }]);
+  const volumes = rowsOf('volume', [{ key: 'Source', title: 'Name or host path' },
+    { key: 'Target', title: 'Container path' }, { key: 'ReadOnly', title: 'Read-only', type: 'checkbox' }]);
+  const variables = rowsOf('variable', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true }]);
   // The style hides the value. Browsers would offer to save that of a password field.
-  const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name', placeholder: 'HF_TOKEN' }, { key: 'Value', title: 'Value', placeholder: 'value', verbatim: true, class: 'secret' }]);
+  const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true, class: 'secret' }]);
   let finished = {}; // the volumes and variables, without one that is half typed
   let why = {}, asked = '', typing, progress = '', failure = '', left = false;
 
@@ -99,9 +99,9 @@ export function createPage() {
         h('div.fields', select('Host', 'Host', [['', 'Any host'], ...state.now.Hosts.map(host => [host.Name, host.Name + (host.State === 'alive' ? '' : ` (${host.State})`)])]),
           field('Time needed (optional)', 'Time', { placeholder: 'such as 8h or 3d' })),
         h('div.stack', { onchange: finish, onclick: finish },
-          volumes.view('Volumes', 'Files in a volume outlast the container. Name a volume, which is created if needed, or a directory of the hosts.'),
+          volumes.view('Volumes', 'Files in a volume outlast the container. Give a name such as work, which is created if needed, or a path on the hosts such as /datasets.'),
           variables.view('Variables', 'Environment variables of the container.')),
-        secrets.view('Secrets', 'Variables whose values are kept out of images. This page does not store them or show them again.'),
+        secrets.view('Secrets', 'Variables such as HF_TOKEN, whose values are kept out of images. This page does not store the values or show them again.'),
         h('div', field('Number of ports', 'Ports', { type: 'number', min: 0, max: 1000, required: true, 'aria-describedby': 'ports' }),
           h('p.soft.help', { id: 'ports' }, 'The cluster picks this many ports of the host, such as 25000, and publishes each under the same number in the container. ' +
             'Anyone on the network can reach them. Jupyter, TensorBoard and ssh need no published port.')),

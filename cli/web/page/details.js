@@ -55,5 +55,5 @@ function connect(c, is) {
 export function details(c) {
   const { value: is, error } = recent('/details/' + c.ID, 30, c.State);
   if (!is) return problem(error);
-  return c.State === 'running' && c.Owner === state.now.User ? h('div.pair.even', setup(c, is), connect(c, is)) : setup(c, is);
+  return [setup(c, is), c.State === 'running' && c.Owner === state.now.User && connect(c, is)];
 }

@@ -55,7 +55,7 @@ export function rowsOf(thing, columns) {
   function input(row, place, { key, title, verbatim, ...props }) {
     const ticks = props.type === 'checkbox';
     const oninput = ({ target }) => { row[key] = ticks ? target.checked : verbatim ? target.value : target.value.trim(); };
-    const element = h('input', { 'aria-label': `${title} of ${thing} ${place}`, oninput, ...plainText, ...props });
+    const element = h('input', { 'aria-label': `${title} of ${thing} ${place}`, placeholder: !ticks && title, oninput, ...plainText, ...props });
     return ticks ? h('label', element, ' ', title) : element;
   }
 
