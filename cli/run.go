@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
+
+	"ddocker/protocol"
 )
 
 // extendRun adds this program's flags to docker's own run and create.
