@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
@@ -119,9 +118,9 @@ func (a *app) writeTrial(file string, answer []byte) error {
 	for _, c := range trial.Touched {
 		one, stop := row{Name: c.Name, User: dash(c.User), Host: c.Host, Now: "runs on"}, c.Standing.Stop
 		if c.Standing.Stop = nil; stop != nil {
-			one.Now, asked = turns.DescribeStop(stop, now), asked+1
+			one.Now, asked = listing{}.words(a.Stdout).DescribeStop(stop, now), asked+1
 		}
-		one.Reason = dash(turns.Note(&c.Standing, now))
+		one.Reason = dash(listing{}.words(a.Stdout).Note(&c.Standing, now))
 		rows = append(rows, one)
 	}
 	says := fmt.Sprintf("With its limits, %s would have a reason to make way, and %d would be asked to now.", count(len(rows), "container"), asked)

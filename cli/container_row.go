@@ -42,6 +42,18 @@ type containerRow struct {
 	User         string
 	Util         string
 
+	// The fields below are for scripts, and are never truncated.
+	FullID, FullImage, FullCommand, Job                 string
+	CreatedTime                                         time.Time
+	IsRunning, IsQueued, IsSpare, IsUnreachable, IsLost bool
+	QueuePosition, ExitCode                             *int
+	IsOutOfMemory                                       bool
+	UntilTime                                           *time.Time
+	sizeFields
+	preemptionFields
+	GPUList             []protocol.GrantedCard
+	PortList, MountList []string
+
 	labels map[string]string
 }
 
@@ -55,6 +67,19 @@ func containerTable() table {
 	return table{
 		columns: "{{.Names}}\t{{.Ports}}\t{{.Image}}\t{{.Created}}\t{{.Host}}\t{{.Type}}\t{{.Running}}",
 		quiet:   "{{.ID}}",
+		screen: []column{
+			{title: "NAME", cell: "{{.Names}}"},
+			{title: "USER", cell: "{{.User}}", optional: true, drop: 1},
+			{title: "HOST", cell: "{{.Host}}"},
+			{title: "STATUS", cell: "{{.Status}}"},
+			{title: "GPU", cell: "{{.GPU}}", optional: true, cut: 7, drop: 2},
+			{title: "UTIL", cell: "{{.Util}}", optional: true, drop: 5},
+			{title: "TYPE", cell: "{{.Type}}", optional: true, drop: 6},
+			{title: "IMAGE", cell: "{{.Image}}", cut: 15, drop: 4},
+			{title: "PORT", cell: "{{.Ports}}", optional: true, cut: 12, drop: 3},
+			{title: "CREATED", cell: "{{.RunningFor}}", drop: 7},
+			{title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
+		},
 		titles: titles{
 			"Command": "COMMAND", "Created": "CREATED", "CreatedAt": "CREATED AT", "GPU": "GPU", "GPUs": "GPUS", "Host": "HOST",
 			"ID": "CONTAINER ID", "Image": "IMAGE", "Labels": "LABELS", "LocalVolumes": "LOCAL VOLUMES",
@@ -65,7 +90,8 @@ func containerTable() table {
 	}
 }
 
-func newContainerRow(c containerSummary, trunc bool) containerRow {
+func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow {
+	x := &c.Ddocker
 	created := time.Unix(c.Created, 0)
 	row := containerRow{
 		Command:      c.Command,
@@ -78,9 +104,9 @@ func newContainerRow(c containerSummary, trunc bool) containerRow {
 		Image:        c.Image,
 		Labels:       joinLabels(c.Labels),
 		Names:        joinNames(c.Names),
-		Note:         c.note(time.Now()),
+		Note:         c.note(w, time.Now()),
 		Owner:        c.Ddocker.Owner,
-		Ports:        joinPorts(c),
+		Ports:        strings.Join(listPorts(c), ", "),
 		Running:      running(c),
 		RunningFor:   units.HumanDuration(time.Since(created)) + " ago",
 		Size:         units.HumanSizeWithPrecision(float64(c.SizeRw), 3),
@@ -91,6 +117,15 @@ func newContainerRow(c containerSummary, trunc bool) containerRow {
 		Util:         c.gpus(cardLoad),
 		LocalVolumes: "0",
 		labels:       c.Labels,
+
+		FullID: c.ID, FullImage: c.Image, FullCommand: c.Command, Job: c.Labels[protocol.LabelJob], CreatedTime: created,
+		IsRunning: running(c) == "True", IsQueued: x.Waits > 0, IsSpare: x.Spare, IsUnreachable: x.Unreachable, IsLost: x.Lost,
+		ExitCode: c.exitCode(), IsOutOfMemory: x.Failure == protocol.FailureMemory, UntilTime: x.Until,
+		sizeFields: newSizeFields(x.Size), preemptionFields: newPreemptionFields(x.Standing, x.Prospect),
+		GPUList: append([]protocol.GrantedCard{}, x.GPUs...), PortList: listPorts(c), MountList: []string{},
+	}
+	if row.IsQueued {
+		row.QueuePosition = &x.Waits
 	}
 	if trunc {
 		row.ID, row.Command = shortID(c.ID), ellipsis(c.Command, 20)
@@ -106,11 +141,54 @@ func newContainerRow(c containerSummary, trunc bool) containerRow {
 	return row
 }
 
+// shorten rewrites the cells that a terminal shows.
+func (r *containerRow) shorten(c *containerSummary) {
+	switch {
+	case r.IsUnreachable, r.IsLost:
+		r.Status = r.Running
+	case r.IsQueued:
+		r.Status = "Queued, " + ordinal(c.Ddocker.Waits)
+		if c.Labels[protocol.LabelJob] != "" {
+			r.Host = "-" // it may run on any
+		}
+	default:
+		r.Status = briefAges(r.Status)
+	}
+	if strings.HasPrefix(r.Image, protocol.CodePrefix) {
+		r.Image = "(uploaded code)"
+	}
+	r.Image = strings.TrimSuffix(r.Image, ":latest")
+	r.Ports = dash(strings.NewReplacer("0.0.0.0:", "", "/tcp", "").Replace(r.Ports))
+	r.RunningFor = briefAges(r.RunningFor)
+	var loads []int
+	for _, g := range r.GPUList {
+		if g.Utilization != nil {
+			loads = append(loads, *g.Utilization)
+		}
+	}
+	if r.Util = "-"; len(loads) > 0 {
+		least, most := slices.Min(loads), slices.Max(loads)
+		if r.Util = fmt.Sprintf("%d%%", most); least < most {
+			r.Util = fmt.Sprintf("%d-%d%%", least, most)
+		}
+	}
+}
+
+// exitCode returns that of a container that has exited, or nil. Lists have it only in the status.
+func (c *containerSummary) exitCode() *int {
+	var code int
+	if n, _ := fmt.Sscanf(c.Status, "Exited (%d)", &code); n == 0 {
+		return nil
+	}
+	return &code
+}
+
 func (r *containerRow) addMounts(mounts []container.MountPoint, trunc bool) {
 	var names []string
 	local := 0
 	for _, m := range mounts {
 		name := firstOf(m.Name, m.Source)
+		r.MountList = append(r.MountList, name)
 		if trunc {
 			name = ellipsis(name, 15)
 		}
@@ -149,28 +227,28 @@ func running(c containerSummary) string {
 	return "False"
 }
 
-// note says what is special about a container, or "-".
-func (c *containerSummary) note(now time.Time) string {
+// note says what is special about a container, or "-". On a terminal, STATUS has its position and its exit code.
+func (c *containerSummary) note(w turns.Words, now time.Time) string {
 	var words []string
 	if to := c.Ddocker.MovesTo; to != "" {
 		words = append(words, "moving to "+to)
 	}
-	if c.Ddocker.Waits > 0 {
+	if c.Ddocker.Waits > 0 && w == turns.Stable {
 		words = append(words, "waits, "+ordinal(c.Ddocker.Waits))
 	}
-	words = append(words, turns.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
+	words = append(words, w.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
-		words = append(words, turns.DescribeProspect(is, now))
+		words = append(words, w.DescribeProspect(is, now))
 	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != protocol.ReasonShare) {
-		words = append(words, turns.DescribeReason(protocol.ReasonShare))
+		words = append(words, w.DescribeReason(protocol.ReasonShare))
 	}
 	words = append(words, noteBackup(&c.Ddocker, now)...)
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}
 	code := 0
-	if s := c.Ddocker.Standing; s == nil || s.Stop == nil || s.Stop.Stage == protocol.StopNoticed { // who makes way has not failed
-		fmt.Sscanf(c.Status, "Exited (%d)", &code) // lists have it nowhere else
+	if c.exitCode() != nil && w == turns.Stable && !newPreemptionFields(c.Ddocker.Standing, nil).IsPreempted { // that is no failure
+		code = *c.exitCode()
 	}
 	if stopped := code == 128+9 || code == 128+15; code != 0 && (!stopped || c.Ddocker.Failure != "") {
 		words = append(words, fmt.Sprint("exit code ", code))
@@ -181,13 +259,13 @@ func (c *containerSummary) note(now time.Time) string {
 	return dash(strings.Join(words, ", "))
 }
 
-// joinPorts returns the value of the PORT column. The cluster also knows the ports of stopped
+// listPorts returns the values of the PORT column. The cluster also knows the ports of stopped
 // containers; the engine's own list is the fallback.
-func joinPorts(c containerSummary) string {
+func listPorts(c containerSummary) []string {
 	if len(c.Ddocker.Ports) > 0 {
-		return strings.Join(c.Ddocker.Ports, ", ")
+		return c.Ddocker.Ports
 	}
-	var texts []string
+	texts := []string{}
 	for _, p := range c.Ports {
 		text := fmt.Sprintf("%d/%s", p.PrivatePort, p.Type)
 		if p.IP != "" {
@@ -196,7 +274,7 @@ func joinPorts(c containerSummary) string {
 		texts = append(texts, text)
 	}
 	slices.Sort(texts)
-	return strings.Join(texts, ", ")
+	return texts
 }
 
 // joinNames joins a container's names without their leading slash. It leaves out the names that

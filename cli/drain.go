@@ -129,7 +129,7 @@ func (c *connection) checkRepeated(ctx context.Context, hosts []string, typed st
 
 func announceOrder(host string, o *protocol.DrainOrder, now time.Time) string {
 	if !o.Due.After(now) {
-		return host + " is drained, and " + turns.DescribeOrder(o, now) + "."
+		return host + " is drained, and " + turns.Plain.DescribeOrder(o, now) + "."
 	}
 	return fmt.Sprintf("%s is drained, and its containers move. Those that run are stopped and moved on %s, in %s.",
 		host, o.Due.In(now.Location()).Format("Mon 2 Jan at 15:04 MST"), strings.ToLower(units.HumanDuration(o.Due.Sub(now))))

@@ -46,7 +46,7 @@ func TestTheFlagsOfADrain(t *testing.T) {
 	if changes := g.changes(); len(changes) > 0 {
 		t.Fatalf("refused commands have sent %q", changes)
 	}
-	const drained = "h1 is drained, and its containers move, also those that run.\n"
+	const drained = "h1 is drained, and its containers move, including the running ones.\n"
 	g.runs(t, "", "node", "drain", "h1", "--move", "--by", "2020-01-01 18:00").wants(t, 0, drained+"h1 has no containers left.\n")
 	g.runs(t, "", "node", "drain", "h1", "--move", "--by", "never", "-d").wants(t, 0, drained)
 	g.runs(t, "", "node", "drain", "h1", "--cancel").wants(t, 0, "h1\n")

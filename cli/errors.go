@@ -164,7 +164,8 @@ func (a *app) complain(err error) {
 	if errors.Is(err, io.ErrUnexpectedEOF) && !a.dialed.Load() {
 		err = errors.New(err.Error()) // what has ended early is no answer of an agent
 	}
-	fmt.Fprintln(a.Stderr, "Error: "+describe(err))
+	text := describe(err)
+	fmt.Fprintln(a.Stderr, "Error: "+text+a.hintAtJob(text))
 }
 
 // warn prints a warning.

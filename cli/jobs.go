@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
@@ -23,6 +25,11 @@ type jobRow struct {
 	Waits, Runs, Done, Failed, Stopped int
 	Created, CreatedAt, Note           string
 	Hosts                              string `json:",omitempty"`
+
+	MemberCount, Nodes     int
+	HasEnded, HasSucceeded bool
+	CreatedTime, EndedTime *time.Time
+	HostList               []string
 }
 
 // memberRow is one member of a job as templates and --format json see it.
@@ -30,56 +37,114 @@ type memberRow struct {
 	Name, ID, Host string
 	Index          int
 	Values         string
-	State          protocol.JobState
+	State          string
 	ExitCode       *int
 	Retried        int
 	Time, Note     string
+
+	Job, User, FullID                             string
+	SweptValues                                   map[string]string
+	IsQueued, IsRunning, HasFailed, IsOutOfMemory bool
+	StartedTime, EndedTime                        *time.Time
+	RunSeconds                                    *float64
+	preemptionFields
+}
+
+type jobsOptions struct {
+	listing
+	owner ownerFlags
 }
 
 func newJobs(a *app) *cobra.Command {
-	o := &listing{}
+	o := &jobsOptions{}
 	c := &cobra.Command{
 		Use:   "jobs [OPTIONS] [NAME]",
 		Short: "List jobs, or the members of one",
-		Long: "List the jobs of \"ddocker submit\": how many of their members wait, run, are done and have failed, and why. " +
-			"\"ddocker jobs NAME\" lists the members with their values. Members are containers: logs, exec and why work on them.\n\n" +
-			"Templates for --format can use .Name .User .Waits .Runs .Done .Failed .Stopped .Created .CreatedAt .Hosts .Note, and for " +
-			"members .Name .ID .Host .Index .Values .State .ExitCode .Retried .Time .Note.",
-		Example:           "  ddocker jobs\n  ddocker jobs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
-		Args:              named(0, 1, 1),
+		Long: "List the jobs of \"ddocker submit\": how many of their members are queued, running, done\n" +
+			"and failed, and why. \"ddocker jobs NAME\" lists the members of a job with their values.\n\n" +
+			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
+			"also take the name of a whole job.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"Templates for --format can use the fields that --format json shows, such as .Name .Failed\n" +
+			".HasEnded, and for members .State .ExitCode .Host .SweptValues.",
+		Example:           "  ddocker jobs --mine\n  ddocker jobs lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
+		Args:              named(0, -1, -1),
 		ValidArgsFunction: a.completeNames(1, jobNames),
-		RunE: func(c *cobra.Command, args []string) error {
-			cluster, err := a.connect()
-			if err != nil {
-				return err
-			}
-			if len(args) > 0 {
-				return a.listMembers(c.Context(), cluster, args[0], *o)
-			}
-			return a.listJobs(c.Context(), cluster, *o)
-		},
+		RunE:              func(c *cobra.Command, args []string) error { return a.jobs(c, o, args) },
 	}
 	o.flags(c, "Only display names")
+	o.truncFlag(c)
+	o.owner.addWithFilter(c, "jobs")
+	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
+		if failed == c && c.Flags().Arg(0) == "logs" {
+			return usageError{c, 125, `"ddocker jobs logs" takes no options: use "ddocker logs [OPTIONS] NAME"`}
+		}
+		return c.Root().FlagErrorFunc()(failed, err)
+	})
 	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsFetch(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 
-func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) error {
+// jobs also understands ls, list, logs and cancel. They are no subcommands, because those would hide jobs of these names.
+func (a *app) jobs(c *cobra.Command, o *jobsOptions, args []string) error {
+	ctx := c.Context()
+	cluster, err := a.connect()
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(args) == 0:
+		return a.listJobs(ctx, cluster, o)
+	case len(args) == 1:
+		err := a.listMembers(ctx, cluster, args[0], o)
+		if errdefs.IsNotFound(err) && isListWord(args[0]) {
+			return a.listJobs(ctx, cluster, o)
+		}
+		return err
+	case len(args) == 2 && isListWord(args[0]):
+		return a.listMembers(ctx, cluster, args[1], o)
+	case len(args) == 2 && args[0] == "logs":
+		job, err := cluster.jobOrMember(ctx, args[1])
+		if err != nil {
+			return err
+		}
+		return a.showJobLogs(ctx, cluster, &job, container.LogsOptions{})
+	case args[0] == "cancel":
+		return a.changeJobs(ctx, args[1:], func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+			return cluster.stopJob(ctx, job, nil)
+		})
+	}
+	return usageError{c, 1, fmt.Sprintf("unknown command: ddocker jobs %s\nUse fetch, prune, retry, rm, stop or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+}
+
+func newJobRow(j *protocol.Job, w turns.Words) jobRow {
+	return jobRow{
+		Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
+		Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339),
+		Note: joinNotes(j.Note, w.DescribeJob(j, time.Now())), Hosts: strings.Join(j.Hosts, ","),
+		MemberCount: j.Size(), Nodes: j.Nodes, HasEnded: j.HasEnded(), HasSucceeded: j.Done == j.Size() && j.FailedFirst == "",
+		CreatedTime: knownTime(j.Created), EndedTime: knownTime(j.Ended), HostList: append([]string{}, j.Hosts...),
+	}
+}
+
+func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions) error {
+	user, err := o.owner.choose(ctx, cluster)
+	if err != nil {
+		return err
+	}
 	all, err := cluster.jobs(ctx)
 	if err != nil {
 		return err
 	}
-	rows := make([]jobRow, len(all))
+	all = slices.DeleteFunc(all, func(j protocol.Job) bool { return user != "" && j.User != user })
+	rows, words := make([]jobRow, len(all)), o.words(a.Stdout)
 	severalOwners := slices.ContainsFunc(all, func(j protocol.Job) bool { return j.User != all[0].User })
 	for i, j := range all {
-		var owner string
-		if !severalOwners && j.IsForeign() && l.format == "" { // no column says so
-			owner = "belongs to " + j.User
-		}
-		rows[i] = jobRow{
-			Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
-			Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339), Note: joinNotes(j.Note, turns.DescribeJob(&j, time.Now()), owner),
-			Hosts: strings.Join(j.Hosts, ","),
+		rows[i] = newJobRow(&j, words)
+		if words == turns.Plain {
+			rows[i].Created = briefAges(rows[i].Created)
+		} else if !severalOwners && j.IsForeign() && o.format == "" { // no column says so
+			rows[i].Note = joinNotes(j.Note, words.DescribeJob(&j, time.Now()), "belongs to "+j.User)
 		}
 	}
 	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
@@ -92,44 +157,100 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, l listing) erro
 		t.columns += "\t{{or .Hosts \"-\"}}"
 	}
 	t.columns += "\t{{.Note}}"
-	return write(a.Stdout, t, l, rows)
+	t.screen = []column{
+		{title: "NAME", cell: "{{.Name}}"},
+		{title: "USER", cell: "{{.User}}", drop: 2},
+		{title: "WAITS", cell: "{{.Waits}}", drop: 1},
+		{title: "RUNS", cell: "{{.Runs}}"},
+		{title: "DONE", cell: "{{.Done}}"},
+		{title: "FAILED", cell: "{{.Failed}}"},
+		{title: "STOPPED", cell: "{{.Stopped}}", drop: 3},
+		{title: "CREATED", cell: "{{.Created}}", drop: 4},
+		{title: "HOSTS", cell: `{{or .Hosts "-"}}`, optional: true, cut: 11, drop: 5},
+		{title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
+	}
+	return write(a.Stdout, t, o.listing, rows)
 }
 
-func (a *app) listMembers(ctx context.Context, cluster *connection, name string, l listing) error {
-	job, err := cluster.askJob(ctx, name, url.Values{"standing": {"1"}})
-	if err != nil {
-		return err
-	}
-	rows := make([]memberRow, len(job.Members))
+func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
+	rows, now := make([]memberRow, len(job.Members)), time.Now()
 	for i, m := range job.Members {
-		row := memberRow{Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(oneLine(m.Values)),
-			State: m.State, ExitCode: m.ExitCode, Retried: m.Retried, Time: "-"}
-		switch m.State {
-		case protocol.JobWaits:
-			row.Host = "-" // it may run on any
-		case protocol.JobRuns:
-			m.Ended = time.Now()
+		row := memberRow{
+			Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(oneLine(m.Values)),
+			State: w.DescribeState(m.State), ExitCode: m.ExitCode, Retried: m.Retried, Time: "-",
+			Job: job.Name, User: job.User, FullID: m.ID, SweptValues: parseSweptValues(m.Values),
+			IsQueued: m.State == protocol.JobWaits, IsRunning: m.State == protocol.JobRuns, HasFailed: m.State == protocol.JobFailed,
+			IsOutOfMemory: m.Why == protocol.FailureMemory, preemptionFields: newPreemptionFields(m.Standing, nil),
 		}
-		if m.State != protocol.JobWaits && !m.Started.IsZero() && !m.Ended.IsZero() {
-			row.Time = max(m.Ended.Sub(m.Started), 0).Round(time.Second).String()
+		switch {
+		case row.IsQueued:
+			row.Host = "-" // it may run on any
+		case row.IsRunning:
+			row.StartedTime, m.Ended = knownTime(m.Started), now
+		default:
+			row.StartedTime, row.EndedTime = knownTime(m.Started), knownTime(m.Ended)
+		}
+		if row.StartedTime != nil && !m.Ended.IsZero() {
+			took := max(m.Ended.Sub(m.Started), 0)
+			row.Time, row.RunSeconds = took.Round(time.Second).String(), new(took.Round(time.Millisecond).Seconds())
 		}
 		retried := ""
 		if m.Retried > 0 {
 			retried = "retried " + count(m.Retried, "time")
 		}
-		row.Note = joinNotes(m.Why, turns.Note(m.Standing, time.Now()), retried)
+		row.Note = joinNotes(m.Why, w.Note(m.Standing, now), retried)
 		rows[i] = row
+	}
+	return rows
+}
+
+// parseSweptValues reads the values of [protocol.LabelJobValues], which are quoted if they have spaces or quotes.
+func parseSweptValues(text string) map[string]string {
+	values := map[string]string{}
+	for {
+		name, rest, found := strings.Cut(strings.TrimLeft(text, " "), "=")
+		if !found {
+			return values
+		}
+		if quoted, err := strconv.QuotedPrefix(rest); err == nil && rest[0] == '"' {
+			values[name], _ = strconv.Unquote(quoted) // it is valid
+			text = rest[len(quoted):]
+		} else {
+			values[name], text, _ = strings.Cut(rest, " ")
+		}
+	}
+}
+
+func (a *app) listMembers(ctx context.Context, cluster *connection, name string, o *jobsOptions) error {
+	user, err := o.owner.choose(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	job, err := cluster.askJobOrMember(ctx, name, url.Values{"standing": {"1"}})
+	if err != nil {
+		return err
+	}
+	if user != "" && job.User != user {
+		job.Members = nil
 	}
 	t := table{
 		columns: "{{.Name}}\t{{.Values}}\t{{.State}}\t{{.Host}}\t{{.Time}}\t{{.Note}}",
 		quiet:   "{{.Name}}",
 		titles: titles{"Name": "NAME", "ID": "CONTAINER ID", "Host": "HOST", "Index": "INDEX", "Values": "VALUES", "State": "STATE",
 			"ExitCode": "EXIT CODE", "Retried": "RETRIED", "Time": "TIME", "Note": "NOTE"},
+		screen: []column{
+			{title: "NAME", cell: "{{.Name}}"},
+			{title: "VALUES", cell: "{{.Values}}", optional: true, cut: 28},
+			{title: "STATE", cell: "{{.State}}"},
+			{title: "HOST", cell: "{{.Host}}", drop: 1},
+			{title: "TIME", cell: "{{.Time}}", drop: 2},
+			{title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
+		},
 	}
-	if job.IsForeign() && l.format == "" && !l.quiet {
+	if job.IsForeign() && o.format == "" && !o.quiet {
 		fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
 	}
-	return write(a.Stdout, t, l, rows)
+	return write(a.Stdout, t, o.listing, newMemberRows(&job, o.words(a.Stdout)))
 }
 
 // joinNotes returns the notes that are not empty as one cell of a table.
@@ -182,7 +303,7 @@ func (c *connection) containerConfig(ctx context.Context, name string) (*contain
 	defer cancel()
 	found, err := c.docker.ContainerInspect(ctx, name)
 	if err == nil && found.Config == nil {
-		err = fmt.Errorf("the cluster does not say how container %s was made", name)
+		err = fmt.Errorf("the cluster does not say how container %s was created", name)
 	}
 	return found.Config, err
 }

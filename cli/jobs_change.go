@@ -33,7 +33,7 @@ func (a *app) changeJobs(ctx context.Context, names []string, change func(contex
 		return err
 	}
 	return a.each(ctx, names, func(name string) error {
-		job, err := cluster.job(ctx, name)
+		job, err := cluster.jobOrMember(ctx, name)
 		if err == nil {
 			err = change(ctx, cluster, &job)
 		}
@@ -78,15 +78,19 @@ func endMembers(job *protocol.Job, end func(name string) error) error {
 	return errors.Join(changeMembers(job.ListMembers(protocol.JobWaits), end), changeMembers(job.ListMembers(protocol.JobRuns), end))
 }
 
+func (c *connection) stopJob(ctx context.Context, job *protocol.Job, grace *int) error {
+	return endMembers(job, func(name string) error { return c.stop(ctx, name, grace) })
+}
+
 func newJobsStop(a *app) *cobra.Command {
 	var c *cobra.Command
 	seconds := 0
-	c = newJobsChange(a, "stop [OPTIONS]", "Stop the members that run, and take the others out of the line", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+	c = newJobsChange(a, "stop [OPTIONS]", "Stop the running members, and remove the others from the queue", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		var grace *int
 		if c.Flags().Changed("timeout") {
 			grace = &seconds
 		}
-		return endMembers(job, func(name string) error { return cluster.stop(ctx, name, grace) })
+		return cluster.stopJob(ctx, job, grace)
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its own, or 10)")
 	return c
@@ -94,12 +98,12 @@ func newJobsStop(a *app) *cobra.Command {
 
 func newJobsRetry(a *app) *cobra.Command {
 	stopped := false
-	c := newJobsChange(a, "retry [OPTIONS]", "Put the members that have failed in line again", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+	c := newJobsChange(a, "retry [OPTIONS]", "Queue the failed members again", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		names := job.ListMembers(protocol.JobFailed)
 		if stopped || job.FailedFirst != "" {
 			names = job.ListMembers(protocol.JobFailed, protocol.JobStopped)
 		} else if job.Stopped > 0 {
-			defer fmt.Fprintf(a.Stderr, "With --stopped, it also takes the %d that someone has stopped.\n", job.Stopped)
+			defer fmt.Fprintf(a.Stderr, "Add --stopped to also retry the %s that someone stopped.\n", count(job.Stopped, "member"))
 		}
 		again := len(names)
 		if job.Nodes > 0 && again > 0 { // one takes the others along
@@ -112,24 +116,27 @@ func newJobsRetry(a *app) *cobra.Command {
 			return nil
 		})
 		if err == nil {
-			fmt.Fprintf(a.Stderr, "Put %s of job %s in line again.\n", count(again, "member"), job.Name)
+			fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", count(again, "member"), job.Name)
 		}
 		return err
 	})
-	c.Long = c.Short + ". Each runs in its own container again, with the files that it has written."
-	c.Flags().BoolVar(&stopped, "stopped", false, "Also those that were stopped")
+	c.Long = c.Short + ". Each member restarts in its own container, with the files that it has written. NAME is a job, or one of its members."
+	c.Flags().BoolVar(&stopped, "stopped", false, "Also retry the members that were stopped")
 	return c
 }
 
 func newJobsRm(a *app) *cobra.Command {
 	o := &rmOptions{}
 	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+		if cluster.isPart(ctx, job) {
+			return fmt.Errorf(`%s is a member of job %s: remove it with "ddocker rm %[1]s", or the whole job with "ddocker jobs rm %[2]s"`, job.Members[0].Name, job.Name)
+		}
 		if !o.force && !job.HasEnded() {
-			return fmt.Errorf(`job %[1]s has members that wait or run: nothing was removed; "ddocker jobs stop %[1]s" ends them`, job.Name)
+			return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
 		}
 		return cluster.removeJob(ctx, job, o)
 	})
-	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove a job whose members wait or run")
+	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove a job with queued or running members")
 	c.Flags().BoolVarP(&o.volumes, "volumes", "v", false, "Remove the anonymous volumes of the members")
 	return c
 }
@@ -160,7 +167,7 @@ func newJobsPrune(a *app) *cobra.Command {
 			return a.pruneJobs(c.Context(), age, force)
 		},
 	}
-	c.Flags().StringVar(&older, "older", "", "Only those that ended longer ago than this, such as 12h or 14d")
+	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 12h or 14d")
 	c.Flags().BoolVarP(&force, "force", "f", false, "Do not prompt for confirmation")
 	return c
 }
@@ -189,7 +196,7 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 		}
 	}
 	if len(names) == 0 {
-		fmt.Fprintln(a.Stderr, "You have no such job.")
+		fmt.Fprintln(a.Stderr, "You have no ended jobs to remove.")
 		return nil
 	}
 	if !force {
@@ -200,7 +207,7 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 	}
 	return a.changeJobs(ctx, names, func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		if !isOld(job) {
-			return fmt.Errorf("job %s was retried meanwhile: it stays", job.Name)
+			return fmt.Errorf("job %s was not removed, because it has been retried meanwhile", job.Name)
 		}
 		return cluster.removeJob(ctx, job, &rmOptions{})
 	})

@@ -19,7 +19,7 @@ func newJobsFetch(a *app) *cobra.Command {
 		Use:   "fetch NAME PATH [DIRECTORY]",
 		Short: "Copy a file or directory of each member to this machine",
 		Long: "Copy a file, or the content of a directory, from each member that has started to DIRECTORY/MEMBER on this " +
-			"machine. A relative PATH begins at the member's working directory. DIRECTORY is by default the current one. " +
+			"machine. A relative PATH starts at the member's working directory. DIRECTORY defaults to the current directory. " +
 			"Files of the same name are replaced.",
 		Example:           "  ddocker jobs fetch lr out results    # results/lr-1/, results/lr-2/, ...",
 		Args:              named(2, 3, 1),
@@ -35,7 +35,7 @@ func (a *app) fetchJob(ctx context.Context, name, from, to string) error {
 	if err != nil {
 		return err
 	}
-	job, err := cluster.job(ctx, name)
+	job, err := cluster.jobOrMember(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (a *app) fetchJob(ctx context.Context, name, from, to string) error {
 		return fmt.Errorf(`no member of job %[1]s has started: see "ddocker jobs %[1]s"`, name)
 	}
 	if len(names) < job.Size() || job.Runs > 0 {
-		a.warn(fmt.Sprintf("job %s is not complete: %d still run, %d have not run", name, job.Runs, job.Size()-len(names)))
+		a.warn(fmt.Sprintf("job %s is not complete: %d still running, %d not started", name, job.Runs, job.Size()-len(names)))
 	}
 	return a.each(ctx, names, func(member string) error {
 		if err := a.fetchMember(ctx, cluster, member, from, to); err != nil {
@@ -85,7 +85,7 @@ func (a *app) fetchMember(ctx context.Context, cluster *connection, member, from
 		defer dir.Close()
 		skipped, err := jobs.Unpack(watch(archive), dir, a.System)
 		if len(skipped) > 0 {
-			a.warn(fmt.Sprintf("%s: left out %d that are no files, lead elsewhere or cannot be made on this system, such as %q", member, len(skipped), skipped[0]))
+			a.warn(fmt.Sprintf("%s: left out %s, such as %q: devices, links that lead outside the directory, and names that this system does not allow are not fetched", member, count(len(skipped), "path"), skipped[0]))
 		}
 		return err
 	})

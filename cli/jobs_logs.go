@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -31,29 +32,61 @@ func (c *connection) gangNamed(ctx context.Context, name string, err error) *pro
 	return nil
 }
 
-// extendLogs lets docker's logs take the name of a job with --nodes.
+// extendLogs lets docker's logs take the name of a job.
 func (a *app) extendLogs(c *cobra.Command) {
 	run := c.RunE
 	if c.Name() != "logs" || run == nil {
 		return
 	}
+	c.Long = "Fetch the logs of a container. With the name of a job, fetch the logs of all its members."
 	c.RunE = func(c *cobra.Command, args []string) error {
-		failed := run(c, args)
-		if !errdefs.IsNotFound(failed) {
-			return failed
-		}
 		cluster, err := a.connect()
 		if err != nil {
-			return failed
+			return err
 		}
-		job := cluster.gangNamed(c.Context(), args[0], failed)
-		if job == nil {
-			return failed
-		}
-		text := func(flag string) string { return c.Flag(flag).Value.String() }
-		o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
-		return a.mergeLogs(c.Context(), cluster, job, o, text("timestamps") == "true")
+		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, func(job *protocol.Job) error {
+			text := func(flag string) string { return c.Flag(flag).Value.String() }
+			o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+			return a.showJobLogs(c.Context(), cluster, job, o)
+		})
 	}
+}
+
+// showJobLogs shows the logs of a job's members. Those of a sweep have nothing to do with each other, so they come one
+// after the other. With Follow, new lines then come as they are written, also of members that start later.
+func (a *app) showJobLogs(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions) error {
+	stamped, follows := o.Timestamps, o.Follow && o.Until == ""
+	o.ShowStdout, o.ShowStderr, o.Timestamps = true, true, true
+	if job.Nodes > 0 {
+		return a.mergeLogs(ctx, cluster, job, o, stamped)
+	}
+	f := a.newFollower(cluster)
+	f.stamped, o.Follow = stamped, false
+	var failed error
+	for _, m := range job.Members {
+		if m.ID == "" || m.State == protocol.JobWaits && m.Started.IsZero() {
+			continue
+		}
+		log, asked := &memberLog{}, time.Now()
+		f.logs[m.Name] = log
+		if err := f.copyLog(ctx, m.Name, o, log, logPrefix(job, &m)); ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			a.complain(fmt.Errorf("%s: %w", m.Name, err))
+			failed = exitWith(1)
+		}
+		if log.shown.IsZero() && (o.Since != "" || o.Tail == "0") { // the lines that were left out must not come later
+			log.shown = asked
+		}
+	}
+	if len(f.logs) == 0 {
+		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
+	}
+	if !follows || job.HasEnded() {
+		return failed
+	}
+	_, err := f.follow(ctx, job.Name)
+	return cmp.Or(err, failed)
 }
 
 // logEntry is a line of a member's log.

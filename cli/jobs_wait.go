@@ -32,25 +32,40 @@ const (
 	maxFollowed = protocol.MaxNodes
 )
 
+// endedJob is a job that has ended, as templates and --format json of wait see it.
+type endedJob struct {
+	jobRow
+	ExitCode int
+	Members  []memberRow
+}
+
 func newJobsWait(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:               "wait NAME [NAME...]",
-		Short:             "Wait until jobs have ended",
-		Long:              "Wait until no member of the jobs waits or runs. The exit code is 0 if all are done; otherwise it is that of the first one that has failed, or 1.",
+	l := &listing{}
+	c := &cobra.Command{
+		Use:   "wait [OPTIONS] NAME [NAME...]",
+		Short: "Wait until jobs have ended",
+		Long: "Wait until no member of the jobs is queued or running. The exit code is 0 if all members succeeded. " +
+			"Otherwise it is the exit code of the first member that failed, or 1.",
+		Example:           "  ddocker jobs wait lr\n  ddocker jobs wait --format json lr",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, jobNames),
 		RunE: func(c *cobra.Command, names []string) error {
+			if err := write(io.Discard, table{}, *l, []endedJob(nil)); err != nil { // not only after hours
+				return err
+			}
 			cluster, err := a.connect()
 			if err != nil {
 				return err
 			}
-			return a.awaitJobs(c.Context(), cluster, names)
+			return a.awaitJobs(c.Context(), cluster, names, *l)
 		},
 	}
+	c.Flags().StringVar(&l.format, "format", "", "Print each job with its members when it has ended: 'json', or a Go template")
+	return c
 }
 
 // awaitJobs tells the ends of jobs in the order of their names. It watches the next ones meanwhile, which may make way.
-func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string) error {
+func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string, l listing) error {
 	shared := *a
 	shared.Stderr = lockedWriter{a.Stderr, new(sync.Mutex)}
 	ctx, cancel := context.WithCancel(ctx)
@@ -72,7 +87,13 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 			return err
 		}
 		fmt.Fprintln(shared.Stderr, oneLine(jobs.DescribeEnd(job)))
-		code = cmp.Or(code, cluster.findExitCode(ctx, job))
+		ended := endedJob{newJobRow(job, turns.Stable), cluster.findExitCode(ctx, job), newMemberRows(job, turns.Stable)}
+		if code = cmp.Or(code, ended.ExitCode); l.isPlain() {
+			continue
+		}
+		if err := write(a.Stdout, table{}, l, []endedJob{ended}); err != nil {
+			return err
+		}
 	}
 	return exitWith(code)
 }
@@ -117,7 +138,7 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 	var answered time.Time
 	told, toldStops := "", map[string]protocol.Stop{}
 	for pause := firstJobPause; ; pause = min(pause*3/2, lastJobPause) {
-		job, err := cluster.job(ctx, name)
+		job, err := cluster.jobOrMember(ctx, name)
 		refusal, isRefusal := errors.AsType[*apiError](err)
 		switch {
 		case err == nil && enough(&job):
@@ -130,7 +151,7 @@ func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, en
 			for _, one := range listStops(&job) {
 				if stop, before := one.Stop, toldStops[one.StopOf]; stop.Stage != protocol.StopStopping && (stop.Stage != before.Stage || !stop.At.Equal(before.At)) {
 					toldStops[one.StopOf] = *stop
-					fmt.Fprintln(a.Stderr, name+": "+oneLine(turns.DescribeJob(&one, answered)))
+					fmt.Fprintln(a.Stderr, name+": "+oneLine(turns.Plain.DescribeJob(&one, answered)))
 				}
 			}
 		case isRefusal && refusal.status < http.StatusInternalServerError, time.Since(answered) > jobOutage:
@@ -150,13 +171,7 @@ func (a *app) followJob(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	shared, output := *a, new(sync.Mutex)
-	shared.Stdout, shared.Stderr = lockedWriter{a.Stdout, output}, lockedWriter{a.Stderr, output}
-	f := &follower{a: &shared, cluster: cluster, logs: map[string]*memberLog{}, slots: make(chan struct{}, maxFollowed)}
-	reading, cancel := context.WithCancel(ctx)
-	job, err := shared.awaitJob(ctx, cluster, name, func(job *protocol.Job) bool { return f.catchUp(reading, job) })
-	cancel()
-	f.readers.Wait()
+	job, err := a.newFollower(cluster).follow(ctx, name)
 	if err != nil {
 		fmt.Fprintf(a.Stderr, "Job %[1]s goes on: \"ddocker jobs stop %[1]s\" stops it.\n", name)
 		return err
@@ -186,6 +201,32 @@ type follower struct {
 	logs    map[string]*memberLog // by name
 	slots   chan struct{}         // has an element for each reader
 	readers sync.WaitGroup
+	stamped bool // lines are shown with their times
+}
+
+func (a *app) newFollower(cluster *connection) *follower {
+	shared, output := *a, new(sync.Mutex)
+	shared.Stdout, shared.Stderr = lockedWriter{a.Stdout, output}, lockedWriter{a.Stderr, output}
+	return &follower{a: &shared, cluster: cluster, logs: map[string]*memberLog{}, slots: make(chan struct{}, maxFollowed)}
+}
+
+// follow returns the job when it has ended and all its output is shown.
+func (f *follower) follow(ctx context.Context, name string) (*protocol.Job, error) {
+	reading, cancel := context.WithCancel(ctx)
+	defer f.readers.Wait()
+	defer cancel()
+	return f.a.awaitJob(ctx, f.cluster, name, func(job *protocol.Job) bool { return f.catchUp(reading, job) })
+}
+
+// logPrefix returns what stands before each line of a member's log.
+func logPrefix(job *protocol.Job, m *protocol.Member) string {
+	switch {
+	case job.Nodes > 0:
+		return m.Name + " (" + m.Host + ") | "
+	case m.Index > 0:
+		return m.Name + " | "
+	}
+	return ""
 }
 
 // memberLog says how much of a member's log was shown.
@@ -211,12 +252,7 @@ func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete boo
 			log.reading.Unlock()
 			continue
 		}
-		prefix := ""
-		if job.Nodes > 0 {
-			prefix = m.Name + " (" + m.Host + ") | "
-		} else if m.Index > 0 {
-			prefix = m.Name + " | "
-		}
+		prefix := logPrefix(job, &m)
 		f.slots <- struct{}{}
 		f.readers.Go(func() {
 			defer func() { <-f.slots }()
@@ -239,20 +275,28 @@ func (f *follower) showLog(ctx context.Context, m protocol.Member, log *memberLo
 	if !log.shown.IsZero() {
 		o.Since = log.shown.Add(1).Format(time.RFC3339Nano)
 	}
-	return f.cluster.copyLog(ctx, m.Name, o, entryWriter{raw(f.a.Stdout), log, prefix}, entryWriter{raw(f.a.Stderr), log, prefix})
+	return f.copyLog(ctx, m.Name, o, log, prefix)
 }
 
-// entryWriter takes one entry of a log with each Write, and shows it without its time.
+func (f *follower) copyLog(ctx context.Context, name string, o container.LogsOptions, log *memberLog, prefix string) error {
+	return f.cluster.copyLog(ctx, name, o, entryWriter{raw(f.a.Stdout), log, prefix, f.stamped}, entryWriter{raw(f.a.Stderr), log, prefix, f.stamped})
+}
+
+// entryWriter takes one entry of a log with each Write, and shows it.
 type entryWriter struct {
-	out    io.Writer
-	log    *memberLog
-	prefix string // if it is not empty, each entry gets a line of its own that begins with it
+	out     io.Writer
+	log     *memberLog
+	prefix  string // if it is not empty, each entry gets a line of its own that begins with it
+	stamped bool   // the entry keeps its time
 }
 
 func (w entryWriter) Write(entry []byte) (int, error) {
 	at, text := cutTime(entry)
 	if at.After(w.log.shown) {
 		w.log.shown = at
+	}
+	if w.stamped {
+		text = entry
 	}
 	if w.prefix != "" {
 		text = fmt.Appendf(nil, "%s%s\n", w.prefix, bytes.TrimSuffix(text, []byte("\n")))

@@ -22,13 +22,23 @@ var lengthOfTime = regexp.MustCompile(`^(?i)([0-9]+(\.[0-9]+)?[dhms])+$`)
 // bareNumber matches such an argument without its unit.
 var bareNumber = regexp.MustCompile(`^[0-9]{1,3}(\.[0-9]+)?$`)
 
+// keptRow is the outcome of a keep, as templates and --format json see it.
+type keptRow struct {
+	Name, Message string
+	KeptCount     int
+	IsExempt      bool // it is never preempted
+	preemptionFields
+}
+
 func newKeep(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "keep NAME [NAME...] [TIME]",
-		Short: "Say that a container is needed, so that it need not make way",
-		Long: "Say that a running container, or all running members of a job, are needed. Their sleep and their time count anew, " +
-			"and a notice to make way is taken back. With a TIME from 1m to 30d, neither counts for at least that long.\n\n" +
-			"Others see how often a container was kept. Keeping does not help a container that is spare or beyond its owner's share.",
+	l := &listing{}
+	c := &cobra.Command{
+		Use:   "keep [OPTIONS] NAME [NAME...] [TIME]",
+		Short: "Keep an idle or long-running container from being preempted",
+		Long: "Say that you still need a running container, or all running members of a job. This resets the idle time and the " +
+			"time limit, and cancels a pending preemption. With a TIME from 1m to 30d, the container is not preempted for either " +
+			"reason for at least that long.\n\n" +
+			"Other users see how often a container was kept. A container that is spare, or over its owner's GPU quota, can be preempted anyway.",
 		Example:           "  ddocker keep nb\n  ddocker keep nb train 8h",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, keepableNames),
@@ -44,16 +54,18 @@ func newKeep(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.each(c.Context(), names, func(name string) error { return a.keep(c.Context(), cluster, name, query) })
+			return a.each(c.Context(), names, func(name string) error { return a.keep(c.Context(), cluster, name, query, *l) })
 		},
 	}
+	c.Flags().StringVar(&l.format, "format", "", "Format output: 'json', or a Go template")
+	return c
 }
 
-func (a *app) keep(ctx context.Context, cluster *connection, name string, query url.Values) error {
+func (a *app) keep(ctx context.Context, cluster *connection, name string, query url.Values, l listing) error {
 	var s protocol.Standing
 	err := cluster.decode(ctx, http.MethodPost, protocol.FillPath(protocol.PathKeep, name), query, &s)
 	if refusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for keep, and a cluster with such a host stops no container for others: " + adviseUpgrade)
+		return errors.New("the agent is too old for keep, and a cluster with such a host preempts no container: " + adviseUpgrade)
 	} else if err != nil {
 		return err
 	}
@@ -63,9 +75,12 @@ func (a *app) keep(ctx context.Context, cluster *connection, name string, query 
 		says += " until " + turns.FormatClock(s.KeptUntil, now)
 	}
 	if says += ". " + turns.ExplainOutlook(&s, name, now); s.Exempt != "" {
-		says = name + " needs no keeping, and is never stopped for others: " + turns.DescribeExemption(s.Exempt) + "."
+		says = name + " does not need to be kept: it is never preempted, because " + turns.DescribeExemption(s.Exempt) + "."
 	}
-	fmt.Fprintln(a.Stdout, oneLine(strings.TrimSpace(says)))
+	if says = oneLine(strings.TrimSpace(says)); !l.isPlain() {
+		return write(a.Stdout, table{}, l, []keptRow{{name, says, s.Kept, s.Exempt != "", newPreemptionFields(&s, nil)}})
+	}
+	fmt.Fprintln(a.Stdout, says)
 	return nil
 }
 

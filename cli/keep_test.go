@@ -40,8 +40,9 @@ func TestKeepSaysWhatHoldsNow(t *testing.T) {
 	} {
 		g.answers("POST /ddocker/keep/"+name, http.StatusOK, asJSON(s))
 	}
-	wantWords(t, g.runs(t, "", "keep", "nb", "hog", "1d12h").stdout, "Kept nb until 4 Mar 14:20. Its time lasts until", "beyond its owner's share of GPUs. Keeping does not help")
-	wantWords(t, g.runs(t, "", "keep", "8h").stdout, "8h needs no keeping, and is never stopped for others: the cluster has no limits.")
+	wantWords(t, g.runs(t, "", "keep", "nb", "hog", "1d12h").stdout, "Kept nb until 4 Mar 14:20. nb reaches its time limit at", "hog is over its owner's GPU quota", "cannot prevent that")
+	wantWords(t, g.runs(t, "", "keep", "--format", "json", "nb", "hog").stdout, `"KeptUntilTime":"2120-03-04T14:20:00`, `"KeptCount":1,"IsExempt":false,"PreemptReasons":["quota"]`)
+	wantWords(t, g.runs(t, "", "keep", "8h").stdout, "8h does not need to be kept: it is never preempted, because the cluster has no limits.")
 	wantWords(t, g.runs(t, "", "keep", "nb", "8").stderr, "lacks a unit: write 8m, 8h or 8d")
 	if !g.received("POST /ddocker/keep/hog?for=1d12h") || !g.received("POST /ddocker/keep/8h") {
 		t.Errorf("the agent got %q", g.changes())
@@ -78,7 +79,7 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 		},
 		protocol.PathQueue:   []protocol.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &protocol.Prospect{Beyond: true}}},
 		"/ddocker/why/nb":    protocol.Explanation{Name: "nb", Standing: &noticed},
-		"/ddocker/why/train": protocol.Explanation{Prospect: prospect, Hosts: []protocol.HostReason{{InWay: []protocol.InWay{{Name: "db", Standing: &protocol.Standing{Exempt: protocol.ExemptCompose}}}}}},
+		"/ddocker/why/train": protocol.Explanation{Name: "train", Prospect: prospect, Hosts: []protocol.HostReason{{InWay: []protocol.InWay{{Name: "db", Standing: &protocol.Standing{Exempt: protocol.ExemptCompose}}}}}},
 		protocol.PathJobs:    []protocol.Job{{Name: "lr", Stop: stop, StopOf: "lr-3"}},
 		"/ddocker/jobs/lr":   protocol.Job{Members: []protocol.Member{{Name: "lr-1", State: protocol.JobWaits, Retried: 1, Standing: stopped}}},
 		protocol.PathTrial:   protocol.Trial{Limited: true, Touched: []protocol.Touched{{Name: "nb", Standing: noticed}, {Name: "hog", Standing: protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonTime}}}}},
@@ -87,11 +88,14 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 		g.answers(route, http.StatusOK, asJSON(answer))
 	}
 	const stops, leave = "stops at 4 Mar 14:20 for train (alice): asleep", "nb (bob) and a container of somebody make way at 4 Mar 14:20"
+	const preempted = "nb (bob) and a container of somebody will be preempted at 4 Mar 14:20"
+	screen := strings.Join(strings.Fields(g.showsOnTerminal(t, "ps")), " ")
+	wantWords(t, screen, "will be preempted at 4 Mar 14:20 for train (alice): idle since", "was preempted at 4 Mar 12:00 for another user: over quota", "Queued, 1st", preempted)
 	for command, words := range map[string][]string{
 		"ps --format {{.Note}}":    {stops + " since 4 Mar 12:00\nmade way at 4 Mar 12:00 for another user: beyond share\nkept 2 times until 4 Mar 14:20\nwaits, 1st, " + leave + "\n"},
-		"queue":                    {leave, "it is beyond its owner's share, so none makes way for it; no room"},
-		"why nb":                   {"It has been asleep since 4 Mar 12:00. It stops at 4 Mar 14:20 for train (alice)", `"ddocker keep nb"`},
-		"why train":                {"For it, " + leave, "db, never makes way (compose)"},
+		"queue":                    {preempted, "it would put its owner over quota, so nothing is preempted for it; no room"},
+		"why nb":                   {"nb has been idle since 4 Mar 12:00. nb will be preempted at 4 Mar 14:20 for train (alice)", `"ddocker keep nb"`},
+		"why train":                {"To free resources for train, " + preempted, "db, never makes way (compose)"},
 		"jobs":                     {"lr-3 " + stops},
 		"jobs lr":                  {"for another user: beyond share, retried 1 time"},
 		"config apply --dry-run -": {"2 containers would have a reason to make way, and 1 would be asked to now", stops, "over its time", "runs on"},
@@ -148,7 +152,7 @@ func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 		fmt.Fprintf(w, "2020-01-01T00:00:00Z run %d, goes on: %t\n", readings.Add(1), r.URL.Query().Get("since") != "")
 	})
 	got := g.runs(t, "", "logs", "-f", "llm")
-	if want := (result{0, "llm-0 (h1) | run 1, goes on: false\nllm-0 (h1) | run 2, goes on: true\n", "llm: " + turns.DescribeStop(away, time.Now()) + "\n"}); got != want {
+	if want := (result{0, "llm-0 (h1) | run 1, goes on: false\nllm-0 (h1) | run 2, goes on: true\n", "llm: " + turns.Plain.DescribeStop(away, time.Now()) + "\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -168,7 +172,7 @@ func TestAWaitNamesAllThatMakeWay(t *testing.T) {
 		}
 		fmt.Fprint(w, asJSON(job))
 	})
-	if got := g.runs(t, "", "jobs", "wait", "first", "lr"); strings.Count(got.stderr, "lr-1 made way") != 1 || strings.Count(got.stderr, "lr-2 made way") != 1 {
+	if got := g.runs(t, "", "jobs", "wait", "first", "lr"); strings.Count(got.stderr, "lr-1 was preempted") != 1 || strings.Count(got.stderr, "lr-2 was preempted") != 1 {
 		t.Errorf("%+v", got)
 	}
 }

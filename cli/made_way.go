@@ -51,5 +51,5 @@ func (c *connection) explainStop(ctx context.Context, container string) (line, n
 	if stop == nil || stop.Stage == protocol.StopNoticed {
 		return "", ""
 	}
-	return oneLine(x.Name + " " + turns.DescribeStop(stop, time.Now()) + `. Its files stay: see "ddocker why ` + x.Name + `"`), x.Name
+	return oneLine(x.Name + " " + turns.Plain.DescribeStop(stop, time.Now()) + `. Its files stay: see "ddocker why ` + x.Name + `"`), x.Name
 }

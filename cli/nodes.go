@@ -33,6 +33,13 @@ type nodeRow struct {
 	State      string
 	Store      string
 	Version    string
+
+	IsAlive                           bool
+	ContainerCount                    int
+	CoresFree                         float64
+	CoresTotal, GPUsFree, GPUsTotal   int
+	MemoryFreeBytes, MemoryTotalBytes int64
+	Labels                            map[string]string
 }
 
 func newNodes(a *app) *cobra.Command {
@@ -40,21 +47,22 @@ func newNodes(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "nodes [OPTIONS]",
 		Short: "List the hosts of the cluster",
-		Long: "List the hosts of the cluster, with their free and total resources.\n\n" +
-			"REASON says why a host, or one of its GPUs, takes no new containers; without any\n" +
-			"reason the column is missing. STORE, with --verbose, says how ddocker reads images\n" +
-			"from the host's engine; DRIVER and CUDA are the versions of NVIDIA's driver and of the\n" +
-			"newest CUDA that it supports.\n\n" +
-			"Templates for --format can also use .ID .Version .Engine .Containers .Reason .Store,\n" +
-			".Driver .CUDA, and .Cards with .UUID .Index .Model .Profile .Memory .Free .Closed of each GPU.",
+		Long: "List the hosts of the cluster. Cores, memory and GPUs are shown as free/total.\n\n" +
+			"REASON says why a host takes no new containers, or why one of its GPUs is unavailable.\n" +
+			"With --verbose, STORE says how ddocker reads images from the host's Docker Engine, DRIVER\n" +
+			"is the version of NVIDIA's driver, and CUDA the newest CUDA that the driver supports.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"Templates for --format can use the fields that --format json shows, such as .Name .State\n" +
+			".GPUsFree .CoresFree .Version.",
 		Example: "  ddocker nodes\n" +
 			"  ddocker nvidia-smi $(ddocker nodes -q)",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.nodes(c.Context(), *l, verbose) },
 	}
-	c.Flags().BoolVar(&verbose, "verbose", false, "Also show how ddocker reads images from each host's engine, and its GPU driver")
+	c.Flags().BoolVar(&verbose, "verbose", false, "Also show each host's image store and GPU driver")
 	l.flags(c, "Only display names")
+	l.truncFlag(c)
 	return c
 }
 
@@ -74,7 +82,7 @@ func (a *app) nodes(ctx context.Context, l listing, verbose bool) error {
 			n.Reason = "has the same address as " + other + ": start its agent with --advertise and an address of its own"
 		}
 		at[n.Address] = n.Name
-		rows[i] = newNodeRow(n)
+		rows[i] = newNodeRow(n, l.words(a.Stdout))
 		reasons += rows[i].Reason
 	}
 	t := nodeTable()
@@ -82,6 +90,10 @@ func (a *app) nodes(ctx context.Context, l listing, verbose bool) error {
 		t.columns += "\t{{.Reason}}"
 	}
 	if verbose {
+		t.screen = slices.Insert(t.screen, len(t.screen)-1,
+			column{title: "STORE", cell: "{{.Store}}", cut: 20, drop: 1},
+			column{title: "DRIVER", cell: "{{.Driver}}", optional: true, drop: 1},
+			column{title: "CUDA", cell: "{{.CUDA}}", optional: true, drop: 1})
 		t.columns += "\t{{.Store}}"
 		if slices.ContainsFunc(nodes, func(n protocol.Node) bool { return n.Driver != "" }) {
 			t.columns += "\t{{.Driver}}\t{{.CUDA}}"
@@ -100,6 +112,16 @@ func nodeTable() table {
 	return table{
 		columns: "{{.Name}}\t{{.Address}}\t{{.State}}\t{{.Role}}\t{{.Cores}}\t{{.Memory}}\t{{.GPUs}}",
 		quiet:   "{{.Name}}",
+		screen: []column{
+			{title: "NAME", cell: "{{.Name}}"},
+			{title: "ADDRESS", cell: "{{.Address}}", drop: 6},
+			{title: "STATE", cell: "{{.State}}"},
+			{title: "ROLE", cell: "{{.Role}}", drop: 5},
+			{title: "FREE CORES", cell: "{{.Cores}}", drop: 3},
+			{title: "FREE MEMORY", cell: "{{.Memory}}", drop: 4},
+			{title: "FREE GPUS", cell: "{{.GPUs}}", optional: true, drop: 2},
+			{title: "REASON", cell: "{{.Reason}}", optional: true, prose: true},
+		},
 		titles: titles{
 			"Address": "ADDRESS", "Cards": "CARDS", "Containers": "CONTAINERS", "Cores": "CORES", "Engine": "ENGINE",
 			"GPUs": "GPUS", "ID": "ID", "Memory": "MEMORY", "Name": "NAME", "Reason": "REASON",
@@ -109,12 +131,12 @@ func nodeTable() table {
 }
 
 // newNodeRow returns the node's row; resources are written as free/total.
-func newNodeRow(n protocol.Node) nodeRow {
-	return nodeRow{
+func newNodeRow(n protocol.Node, w turns.Words) nodeRow {
+	row := nodeRow{
 		Address:    n.Address,
 		Cards:      n.GPUs,
 		Containers: strconv.Itoa(n.Containers),
-		Cores:      strconv.FormatFloat(float64(n.FreeMilliCPU)/1000, 'f', -1, 64) + "/" + strconv.Itoa(n.Cores),
+		Cores:      strconv.FormatFloat(cores(n.FreeMilliCPU), 'f', -1, 64) + "/" + strconv.Itoa(n.Cores),
 		CUDA:       dash(n.CUDA),
 		Driver:     dash(n.Driver),
 		Engine:     n.Engine,
@@ -122,12 +144,24 @@ func newNodeRow(n protocol.Node) nodeRow {
 		ID:         n.ID,
 		Memory:     units.BytesSize(float64(n.FreeMemory)) + "/" + units.BytesSize(float64(n.Memory)),
 		Name:       n.Name,
-		Reason:     explainClosed(n),
+		Reason:     explainClosed(n, w),
 		Role:       n.Role,
 		State:      n.State,
 		Store:      n.Store,
 		Version:    n.Version,
+
+		IsAlive: n.State == "alive", ContainerCount: n.Containers, CoresFree: cores(n.FreeMilliCPU), CoresTotal: n.Cores,
+		GPUsTotal: len(n.GPUs), MemoryFreeBytes: n.FreeMemory, MemoryTotalBytes: n.Memory, Labels: n.Labels,
 	}
+	for _, card := range n.GPUs {
+		if card.Free {
+			row.GPUsFree++
+		}
+	}
+	if w == turns.Plain {
+		row.Memory, row.GPUs = briefMemory(n.FreeMemory, n.Memory), strings.ReplaceAll(row.GPUs, "GeForce ", "")
+	}
+	return row
 }
 
 // countModels counts the free cards and all cards of each model: "1/2 TITAN Xp, 0/1 A100-SXM4-80GB".
@@ -150,13 +184,13 @@ func countModels(n protocol.Node) string {
 }
 
 // explainClosed explains why the host, or any of its cards, takes no new containers.
-func explainClosed(n protocol.Node) string {
+func explainClosed(n protocol.Node, w turns.Words) string {
 	var reasons []string
 	if n.Reason != "" {
 		reasons = append(reasons, n.Reason)
 	}
 	if n.Order != nil {
-		reasons = append(reasons, turns.DescribeOrder(n.Order, time.Now()))
+		reasons = append(reasons, w.DescribeOrder(n.Order, time.Now()))
 	}
 	for _, card := range n.GPUs {
 		if card.Closed != "" {

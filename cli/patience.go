@@ -95,7 +95,7 @@ func (a *app) tellWaiting(ctx context.Context, cluster *connection, id, name str
 	}
 	words := fmt.Sprintf("%s is %s in the queue", name, ordinal(position))
 	if is := w.Prospect; is != nil && (len(is.Leaving) > 0 || is.Beyond) {
-		words += ": " + turns.DescribeProspect(is, time.Now())
+		words += ": " + turns.Plain.DescribeProspect(is, time.Now())
 	} else if w.Room != nil && w.Room.After(time.Now()) {
 		words += ", and should start at about " + turns.FormatClock(*w.Room, time.Now())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/spf13/cobra"
 
+	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
@@ -29,6 +30,7 @@ func (c *containerSummary) host() string {
 
 type psOptions struct {
 	listing
+	owner       ownerFlags
 	all, latest bool
 	last        int
 }
@@ -38,20 +40,18 @@ func newPs(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ps [OPTIONS]",
 		Short: "List containers",
-		Long: "List the containers of all hosts.\n\n" +
-			"RUNNING is True, False, \"unreachable\" if the container's host does not answer, or\n" +
-			"\"lost\" if that host was removed from the cluster, or its engine runs without its data.\n\n" +
-			"USER is the owner; the column appears if the containers have several owners, or if\n" +
-			"the cluster has GPUs. With GPUs there are also the columns GPU, the numbers of the\n" +
-			"container's cards on its host, and UTIL, how busy each of them is.\n\n" +
-			"NOTE appears if there is something to note: that a container waits in line, until when\n" +
-			"it runs, since when it sleeps, when it makes way and who waits, why it could not start,\n" +
-			"or how it has failed.\n\n" +
-			"Templates for --format can use docker's fields and .Host .Type .Running .Owner\n" +
-			".Created .User .GPU .GPUs .Util .Note; .GPUs are UUIDs.",
-		Example: "  ddocker ps -a\n" +
-			"  ddocker ps --filter name=train --format '{{.Names}} {{.Host}}'\n" +
-			"  ddocker ps --filter label=ddocker.owner=alice",
+		Long: "List the containers of all hosts and users. Queued and stopped containers need --all.\n\n" +
+			"USER is the owner. GPU has the numbers of the container's GPUs on its host, and UTIL how\n" +
+			"busy they are. NOTE says until when a container runs, since when it is idle, when it is\n" +
+			"preempted and for whom, or why it failed.\n\n" +
+			"A container is \"unreachable\" while its host does not answer. It is \"lost\" if that host was\n" +
+			"removed from the cluster, or if Docker there has lost its data.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"Templates for --format can use docker's fields, and all that --format json shows, such as\n" +
+			".Host .User .GPU .Note .IsRunning .ExitCode.",
+		Example: "  ddocker ps -a --mine\n" +
+			"  ddocker ps --user alice\n" +
+			"  ddocker ps --filter name=train --format '{{.Names}} {{.Host}}'",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.ps(c.Context(), o) },
@@ -60,17 +60,26 @@ func newPs(a *app) *cobra.Command {
 	c.Flags().BoolVarP(&o.latest, "latest", "l", false, "Show the latest created container (includes all states)")
 	c.Flags().IntVarP(&o.last, "last", "n", -1, "Show n last created containers (includes all states)")
 	o.flags(c, "Only display container IDs")
+	o.owner.add(c, "containers")
 	o.filterFlag(c)
 	o.truncFlag(c)
 	return c
 }
 
 func (a *app) ps(ctx context.Context, o *psOptions) error {
-	query, err := o.query()
+	cluster, err := a.connect()
 	if err != nil {
 		return err
 	}
-	cluster, err := a.connect()
+	o.filters = slices.DeleteFunc(o.filters, o.owner.takeFilter)
+	user, err := o.owner.choose(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	if user != "" {
+		o.filters = append(o.filters, "label="+protocol.LabelOwner+"="+user)
+	}
+	query, err := o.query()
 	if err != nil {
 		return err
 	}
@@ -78,9 +87,11 @@ func (a *app) ps(ctx context.Context, o *psOptions) error {
 	if err != nil {
 		return err
 	}
-	rows := make([]containerRow, len(list.rows))
+	rows, words := make([]containerRow, len(list.rows)), o.words(a.Stdout)
 	for i, c := range list.rows {
-		rows[i] = newContainerRow(c, !o.noTrunc)
+		if rows[i] = newContainerRow(c, !o.noTrunc, words); words == turns.Plain {
+			rows[i].shorten(&c)
+		}
 	}
 	t := containerTable()
 	if list.gpus > 0 || list.owners() > 1 {

@@ -14,41 +14,78 @@ import (
 	"ddocker/protocol"
 )
 
-// waitingRow is one container in line as templates and --format json see it.
+// waitingRow is one queued container as templates and --format json see it.
 type waitingRow struct {
 	Name, ID, User, Wants, Waited, Room, Why string
 	Position                                 int
+
+	FullID        string
+	QueuedTime    time.Time
+	WaitedSeconds int64
+	StartTime     *time.Time // an estimate
+	// Nodes is the number of members of a multi-node job. The size is that of each.
+	Nodes int
+	sizeFields
+	IsOverQuota, IsSpare bool
+	Preempts             []string // the names of the containers that are preempted for it
 }
 
 func newQueue(a *app) *cobra.Command {
-	o := &listing{}
+	o, owner := &listing{}, &ownerFlags{}
 	c := &cobra.Command{
 		Use:   "queue [OPTIONS]",
-		Short: "List the containers that wait for room, the next one first",
-		Long: "List the containers that wait for room. They start by themselves, one after the other.\n\n" +
-			"The next one is that of the user whose containers have the fewest GPUs, and among equals\n" +
-			"the one that has waited longest. Once a container has waited for a day, only the time\n" +
-			"counts. With limits, what is spare or beyond its owner's share comes last.\n\n" +
-			"ROOM is when there should be room: when others make way for it, or when those that run\n" +
-			"end as their owners said.\n\n" +
-			"Templates for --format can use .Position .Name .ID .User .Wants .Waited .Room .Why.",
-		Example:           "  ddocker queue\n  ddocker queue first sweep",
+		Short: "List the queued containers, the next one first",
+		Long: "List the containers that wait for free resources. Each starts by itself when it can.\n\n" +
+			"The user whose containers have the fewest GPUs goes first, and among equals the container\n" +
+			"that has waited longest. After a day in the queue, only the waiting time counts. In a\n" +
+			"cluster with limits, spare containers and those over their owner's quota come last.\n\n" +
+			"STARTS (ROOM in a pipe) is the estimated start: when other containers are preempted, or\n" +
+			"when they reach their --time. \"ddocker why NAME\" explains more.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"Templates for --format can use the fields that --format json shows, such as .Position\n" +
+			".Name .User .Wants .Waited .Why.",
+		Example:           "  ddocker queue\n  ddocker queue --mine\n  ddocker queue first train",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
+			if len(args) > 1 || len(args) == 1 && !isListWord(args[0]) {
 				return runGroup(c, args)
 			}
-			return a.queue(c.Context(), *o)
+			return a.queue(c.Context(), *o, owner)
 		},
 	}
 	o.flags(c, "Only display names")
+	o.truncFlag(c)
+	owner.addWithFilter(c, "containers")
 	c.AddCommand(newQueueFirst(a))
 	return c
 }
 
-func (a *app) queue(ctx context.Context, o listing) error {
+// isListWord reports whether an argument is a subcommand with which other programs list things.
+func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
+
+func newWaitingRow(w *protocol.Waiting, position int, now time.Time) waitingRow {
+	row := waitingRow{
+		Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: position,
+		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: turns.ExplainWait(w, now),
+		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.Room,
+		Nodes: w.Nodes, sizeFields: newSizeFields(w.Size), Preempts: []string{},
+	}
+	if is := w.Prospect; is != nil {
+		row.IsOverQuota, row.IsSpare = is.Beyond, is.Spare
+		for _, one := range is.Leaving {
+			row.Preempts = append(row.Preempts, dash(one.Name))
+		}
+	}
+	return row
+}
+
+func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 	cluster, err := a.connect()
+	if err != nil {
+		return err
+	}
+	user, err := owner.choose(ctx, cluster)
 	if err != nil {
 		return err
 	}
@@ -56,17 +93,30 @@ func (a *app) queue(ctx context.Context, o listing) error {
 	if err != nil {
 		return err
 	}
-	now := time.Now()
-	rows := make([]waitingRow, len(line))
+	var rows []waitingRow
+	now, isBrief := time.Now(), o.fitsTo(a.Stdout) > 0
 	for i, w := range line {
-		rows[i] = waitingRow{
-			Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: i + 1,
-			Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: turns.ExplainWait(&w, now),
+		if user != "" && w.User != user {
+			continue
 		}
+		row := newWaitingRow(&w, i+1, now)
+		if isBrief {
+			row.Waited = briefAges(row.Waited)
+		}
+		rows = append(rows, row)
 	}
 	t := table{
 		columns: "{{.Name}}\t{{.User}}\t{{.Wants}}\t{{.Waited}}\t{{.Room}}\t{{.Why}}",
 		quiet:   "{{.Name}}",
+		screen: []column{
+			{title: "#", cell: "{{.Position}}"},
+			{title: "NAME", cell: "{{.Name}}"},
+			{title: "USER", cell: "{{.User}}", drop: 1},
+			{title: "WANTS", cell: "{{.Wants}}", cut: 28, drop: 2},
+			{title: "WAITED", cell: "{{.Waited}}", drop: 4},
+			{title: "STARTS", cell: "{{.Room}}", drop: 3, optional: true},
+			{title: "WHY IT WAITS", cell: "{{.Why}}", prose: true},
+		},
 		titles: titles{"Position": "POSITION", "Name": "NAME", "ID": "CONTAINER ID", "User": "USER", "Wants": "WANTS", "Waited": "WAITED",
 			"Room": "ROOM", "Why": "WHY IT WAITS"},
 	}
@@ -93,10 +143,10 @@ func newQueueFirst(a *app) *cobra.Command {
 	all := false
 	c := &cobra.Command{
 		Use:   "first [OPTIONS] NAME",
-		Short: "Put a waiting container before the others of its owner",
-		Long: "Put a waiting container before the others of its owner. Administrators can put it before\n" +
-			"those of all users.",
-		Example:           "  ddocker queue first sweep",
+		Short: "Move a queued container ahead of its owner's other containers",
+		Long: "Move a queued container ahead of its owner's other containers. With --all, an administrator\n" +
+			"can move it to the front of the whole queue.",
+		Example:           "  ddocker queue first train",
 		Args:              named(1, 1, 1),
 		ValidArgsFunction: a.completeNames(1, waitingNames),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -115,7 +165,7 @@ func newQueueFirst(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&all, "all", false, "Before the containers of all users (administrators only)")
+	c.Flags().BoolVar(&all, "all", false, "Move it ahead of all users' containers (administrators only)")
 	return c
 }
 

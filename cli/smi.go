@@ -30,14 +30,15 @@ func newSMI(a *app) *cobra.Command {
 		Short: "Show GPU usage of hosts",
 		Long: "Without arguments, list the GPUs of all hosts, one per line. With hosts, print the\n" +
 			"output of nvidia-smi on each of them.\n\n" +
-			"CONTAINER is the container that holds the GPU; \"pid N COMMAND\" is a process that\n" +
-			"uses the GPU without holding it. OWNER is the user of both. IDLE is how long nothing\n" +
-			"has run on the GPU. REASON says why a GPU cannot be used.\n\n" +
-			"ARGS are passed to nvidia-smi, on all hosts with GPUs if none is named. Only\n" +
-			"arguments that read are allowed.\n\n" +
+			"Memory is shown as used/total. CONTAINER is the container that holds the GPU, and OWNER\n" +
+			"its user; \"pid N COMMAND\" is a process that uses the GPU without holding it. IDLE is how\n" +
+			"long nothing has run on the GPU, counted at most from the container's start. REASON says\n" +
+			"why a GPU is unavailable.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"ARGS are passed to nvidia-smi, on all hosts with GPUs if no host is named. Arguments\n" +
+			"that change a GPU are refused.\n\n" +
 			"With --format, the command always lists GPUs: those of the named hosts, or all.\n" +
-			"Templates can also use .UUID .Profile .Power .Bus .NUMA .Driver .CUDA .State\n" +
-			".Processes.",
+			"Templates can use the fields that --format json shows, such as .UUID .State .IsFree.",
 		Example: "  ddocker nvidia-smi -l 5\n" +
 			"  ddocker nvidia-smi gpu1 gpu2\n" +
 			"  ddocker nvidia-smi gpu1 -- -q -d MEMORY\n" +
@@ -53,6 +54,7 @@ func newSMI(a *app) *cobra.Command {
 	}
 	c.Flags().IntVarP(&o.loop, "loop", "l", 0, "Refresh at this interval in `seconds`, until Ctrl-C")
 	o.formatFlag(c)
+	o.truncFlag(c)
 	return c
 }
 
@@ -122,7 +124,14 @@ func (a *app) writeCards(ctx context.Context, cluster *connection, w io.Writer, 
 		if len(hosts) > 0 && !slices.Contains(hosts, c.Host) {
 			continue
 		}
-		rows = append(rows, newCardRow(&c))
+		row := newCardRow(&c)
+		if l.fitsTo(w) > 0 {
+			row.Model, row.Idle = briefModel(row.Model), briefAges(row.Idle)
+			if c.Used != nil {
+				row.Memory = briefMemory(*c.Used, c.Memory)
+			}
+		}
+		rows = append(rows, row)
 		if c.Reason != "" && !strings.Contains(t.columns, "Reason") {
 			t.columns += "\t{{.Reason}}"
 		}
@@ -184,11 +193,32 @@ type cardRow struct {
 	Temp      string
 	UUID      string
 	Util      string
+
+	// Readings are null if they are unknown.
+	IsFree                   bool
+	MemoryUsedBytes          *int64
+	MemoryTotalBytes         int64
+	UtilPercent, TempCelsius *int
+	PowerWatts               *float64
+	IdleSinceTime            *time.Time
+	IdleSeconds              *int64
 }
 
 func cardTable() table {
 	return table{
 		columns: "{{.Host}}\t{{.GPU}}\t{{.Model}}\t{{.Util}}\t{{.Memory}}\t{{.Temp}}\t{{.Container}}\t{{.Owner}}\t{{.Idle}}",
+		screen: []column{
+			{title: "HOST", cell: "{{.Host}}"},
+			{title: "GPU", cell: "{{.GPU}}"},
+			{title: "MODEL", cell: "{{.Model}}", cut: 12, drop: 4},
+			{title: "UTIL", cell: "{{.Util}}"},
+			{title: "USED MEMORY", cell: "{{.Memory}}", drop: 3},
+			{title: "TEMP", cell: "{{.Temp}}", drop: 5},
+			{title: "CONTAINER", cell: "{{.Container}}"},
+			{title: "OWNER", cell: "{{.Owner}}", drop: 1},
+			{title: "IDLE", cell: "{{.Idle}}", drop: 2},
+			{title: "REASON", cell: "{{.Reason}}", optional: true, prose: true},
+		},
 		titles: titles{
 			"Bus": "BUS", "CUDA": "CUDA", "Container": "CONTAINER", "Driver": "DRIVER", "GPU": "GPU", "Host": "HOST",
 			"Idle": "IDLE", "Memory": "MEMORY", "Model": "MODEL", "NUMA": "NUMA", "Owner": "OWNER", "Power": "POWER",
@@ -203,15 +233,18 @@ func newCardRow(c *protocol.Card) cardRow {
 		Bus: dash(c.Bus), CUDA: dash(c.CUDA), Driver: dash(c.Driver), GPU: c.Index, Host: c.Host, Idle: "-",
 		Memory: "- / " + mebibytes(&c.Memory), Model: c.Model, NUMA: reading(c.NUMA, ""), Power: "-", Processes: c.Processes,
 		Profile: c.Profile, Reason: c.Reason, State: c.State, Temp: reading(c.Temperature, "C"), UUID: c.UUID, Util: reading(c.Utilization, "%"),
+		IsFree: c.State == protocol.CardFree, MemoryUsedBytes: c.Used, MemoryTotalBytes: c.Memory,
+		UtilPercent: c.Utilization, TempCelsius: c.Temperature, IdleSinceTime: c.Idle,
 	}
 	if c.Used != nil {
 		r.Memory = strconv.FormatInt(*c.Used>>20, 10) + " / " + mebibytes(&c.Memory)
 	}
 	if c.Power != nil {
-		r.Power = strconv.Itoa(*c.Power/1000) + "W"
+		r.Power, r.PowerWatts = strconv.Itoa(*c.Power/1000)+"W", new(float64(*c.Power)/1000)
 	}
 	if c.Idle != nil {
-		r.Idle = units.HumanDuration(time.Since(*c.Idle))
+		idle := max(0, time.Since(*c.Idle))
+		r.Idle, r.IdleSeconds = units.HumanDuration(idle), new(int64(idle.Seconds()))
 	}
 	r.Container, r.Owner = cardUsers(c)
 	return r

@@ -31,8 +31,9 @@ func TestNvidiaSMIShowsOneCardOfTheClusterALine(t *testing.T) {
 		"h3     0     H100                                -      - / 81920 MiB      -      far                             carol   -         host h3 does not answer\n")
 	g.runs(t, "", "nvidia-smi", "--format", "{{.UUID}} {{.State}} {{.Power}} {{.NUMA}}").wants(t, 0,
 		"GPU-1 held 181W -\nGPU-2 busy - 0\nMIG-3 free 90W -\nGPU-4 unknown - -\n")
-	g.runs(t, "", "nvidia-smi", "--format", "json", "h2").wants(t, 0, `{"Bus":"-","CUDA":"-","Container":"-","Driver":"-","GPU":"0:1","Host":"h2","Idle":"3 hours",`+
-		`"Memory":"0 / 40960 MiB","Model":"NVIDIA A100-SXM4-80GB MIG 3g.40gb","NUMA":"-","Owner":"-","Power":"90W","Processes":[],"Profile":"3g.40gb","Reason":"","State":"free","Temp":"31C","UUID":"MIG-3","Util":"-"}`+"\n")
+	wantWords(t, g.runs(t, "", "nvidia-smi", "--format", "json", "h2").stdout, `{"Bus":"-","CUDA":"-","Container":"-","Driver":"-","GPU":"0:1","Host":"h2","Idle":"3 hours",`+
+		`"Memory":"0 / 40960 MiB","Model":"NVIDIA A100-SXM4-80GB MIG 3g.40gb","NUMA":"-","Owner":"-","Power":"90W","Processes":[],"Profile":"3g.40gb","Reason":"","State":"free","Temp":"31C","UUID":"MIG-3","Util":"-",`+
+		`"IsFree":true,"MemoryUsedBytes":0,"MemoryTotalBytes":42949672960,"UtilPercent":null,"TempCelsius":31,"PowerWatts":90.5,"IdleSinceTime":"2`, `"IdleSeconds":108`)
 	g.runs(t, "", "nvidia-smi", "--format", "table {{.Host}}", "h1").wants(t, 0, "HOST\nh1\nh1\n")
 }
 

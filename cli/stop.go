@@ -17,6 +17,7 @@ func newStop(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "stop [OPTIONS] CONTAINER [CONTAINER...]",
 		Short:             "Stop one or more running containers",
+		Long:              "Stop one or more running containers. A queued container is removed from the queue.\nWith the name of a job, stop all its members.",
 		Example:           "  ddocker stop NAME\n  ddocker stop -t 60 NAME",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, runningNames),
@@ -38,7 +39,10 @@ func (a *app) stop(ctx context.Context, grace *int, names []string) error {
 		return err
 	}
 	return a.each(ctx, names, func(name string) error {
-		if err := cluster.stop(ctx, name, grace); err != nil {
+		err := cluster.onContainerOrJob(ctx, name,
+			func() error { return cluster.stop(ctx, name, grace) },
+			func(job *protocol.Job) error { return cluster.stopJob(ctx, job, grace) })
+		if err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Stdout, name)
@@ -61,8 +65,9 @@ func newRm(a *app) *cobra.Command {
 		Use:   "rm [OPTIONS] CONTAINER [CONTAINER...]",
 		Short: "Remove one or more containers",
 		Long: "Remove one or more containers.\n\n" +
-			"A running container is stopped first; with --force it is killed. Its backup goes with it,\n" +
-			"unless the container is lost: then the copy stays, and \"ddocker backup\" lists it.",
+			"A running container is stopped first; with --force it is killed. Its backup is removed\n" +
+			"too, unless the container is lost: then \"ddocker backup\" still lists the backup.\n\n" +
+			"To remove a sweep with all its members, use \"ddocker jobs rm\".",
 		Example:           "  ddocker rm NAME\n  ddocker rm -f NAME",
 		Args:              named(1, -1, -1),
 		ValidArgsFunction: a.completeNames(0, containerNames),

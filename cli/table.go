@@ -5,12 +5,16 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"maps"
+	"reflect"
 	"strings"
 	"text/tabwriter"
 	"text/template"
 
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
+
+	"ddocker/cli/turns"
 )
 
 // listing holds the flags that control the output of a list.
@@ -50,6 +54,14 @@ func (l listing) fitsTo(w io.Writer) int {
 	return terminalWidth(w)
 }
 
+// words returns the vocabulary of the phrases that are printed on w.
+func (l listing) words(w io.Writer) turns.Words {
+	if l.fitsTo(w) > 0 {
+		return turns.Plain
+	}
+	return turns.Stable
+}
+
 // table describes how the rows of one kind are printed.
 type table struct {
 	columns  string // the row's template for "table", the default
@@ -67,6 +79,18 @@ type titles map[string]string
 // Label returns the title of a column {{.Label "name"}}.
 func (titles) Label(name string) string {
 	return strings.NewReplacer("-", " ", "_", " ").Replace(name[strings.LastIndex(name, ".")+1:])
+}
+
+// complete returns the titles with one for each field of the row. Those that are not listed are the fields' names.
+func (t titles) complete(row reflect.Type) titles {
+	all := titles{}
+	if row.Kind() == reflect.Struct {
+		for _, field := range reflect.VisibleFields(row) {
+			all[field.Name] = strings.ToUpper(field.Name)
+		}
+	}
+	maps.Copy(all, t)
+	return all
 }
 
 // template returns the template for one row, and whether the rows are aligned in columns under
@@ -131,7 +155,7 @@ func write[Row any](w io.Writer, t table, l listing, rows []Row) error {
 	}
 	lines.Reset()
 	row.Funcs(templates.HeaderFunctions)
-	if err := add(t.titles); err != nil {
+	if err := add(t.titles.complete(reflect.TypeFor[Row]())); err != nil {
 		return err
 	}
 	var laidOut bytes.Buffer

@@ -27,6 +27,8 @@ type column struct {
 const (
 	// ditto stands for sentences that the row before has below it. The members of a sweep often share theirs.
 	ditto = "as above"
+	// shortProse is the length up to which a phrase is worth shortening other columns for.
+	shortProse = 20
 	// belowIndent begins the lines below a row.
 	belowIndent = "    "
 )
@@ -79,6 +81,7 @@ func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap 
 			return columns, 3
 		}
 		excess := narrow(columns, sum+2*(len(columns)-1)-width, func(c *filledColumn) bool { return c.cut > 0 && c.width > c.cut })
+		excess = narrow(columns, excess, func(c *filledColumn) bool { return c.prose && c.width > len(ditto) })
 		least := slices.MaxFunc(columns, func(a, b filledColumn) int { return a.drop - b.drop }).drop
 		if excess <= 0 || least == 0 {
 			narrow(columns, excess, func(c *filledColumn) bool { return !c.prose })
@@ -92,11 +95,12 @@ func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap 
 // all other rows their columns.
 func (c *filledColumn) measure(terminal int) int {
 	width := len(c.title)
+	longest := terminal / 2
 	if c.prose {
-		return max(width, len(ditto))
+		width, longest = max(width, len(ditto)), shortProse
 	}
 	for _, text := range c.texts {
-		if w := runewidth.StringWidth(text); c.cut > 0 || w <= terminal/2 {
+		if w := runewidth.StringWidth(text); c.cut > 0 || w <= longest {
 			width = max(width, min(w, terminal))
 		}
 	}
@@ -135,7 +139,7 @@ func layOutRow(columns []filledColumn, row, gap, width int) string {
 		last, size := len(lines)-1, runewidth.StringWidth(text)
 		switch {
 		case text == "":
-		case at+size > width && c.prose:
+		case at+size > width && c.prose, size > width && at > 0:
 			lines = append(lines, foldWords(text, belowIndent, width))
 		case at+size > width && at > 0:
 			lines = append(lines, strings.Repeat(" ", max(0, width-size))+text)

@@ -97,7 +97,7 @@ func TestTopOnATerminal(t *testing.T) {
 	next.Store("")
 	step("x1", "NOT UPDATED", lines{"9": "gpu10 0 T4 held"})
 	next.Store(`{"Stamp":"2","User":"alice","Partial":true,"Hosts":[{"Name":"gpu10","State":"alive","Cards":[{"Index":"0","Model":"T4","State":"free"}]}]}`)
-	step("", "1-3 of 3", lines{"1": "Free now 1 T4", "2": "In line 1 container", "8": "gpu2 0", "9": "gpu10 0 T4 free"})
+	step("", "1-3 of 3", lines{"1": "Free now 1 T4", "2": "Queued 1 container", "8": "gpu2 0", "9": "gpu10 0 T4 free"})
 
 	u.resizes(6, 30)
 	syscall.Kill(os.Getpid(), syscall.SIGWINCH)
@@ -163,7 +163,7 @@ func TestTopOpensASweep(t *testing.T) {
 		u.wantsLines(want)
 	}
 	step("", "Enter open job", lines{"8": "> book", "9": "lr (500)", "10": "old (2)", "11": "$"})
-	step("\rj\r", "1-2 of 2", lines{"6": "[Job lr] 492 waiting", "8": "lr-4 failed h - lr=?[2J out of memory, retried 2 times$", "9": "lr-8 runs h 1m30s lr=8"})
+	step("\rj\r", "1-2 of 2", lines{"6": "[Job lr] 492 queued", "8": "lr-4 failed h - lr=?[2J out of memory, retried 2 times$", "9": "lr-8 running h 1m30s lr=8"})
 	step("/fail\r", "Esc back", lines{"8": "lr-4", "9": "$"})
 
 	members.Store(`{"Name":"lr-4","State":"failed"},{"Name":"lr-8","State":"failed"}`)

@@ -167,7 +167,7 @@ func (me *userSummary) describe() string {
 	case me.GPUQuota == nil:
 		line("GPU quota", "unlimited")
 	case me.IsOverQuota:
-		line("GPU quota", "%d of %d used: over quota, so your newest can be preempted", me.GPUQuotaUsed, *me.GPUQuota)
+		line("GPU quota", "%d of %d used: over quota, so your newest container can be preempted", me.GPUQuotaUsed, *me.GPUQuota)
 	case me.GPUQuotaUsed < me.GPUsUsed:
 		line("GPU quota", "%d of %d used (spare containers do not count)", me.GPUQuotaUsed, *me.GPUQuota)
 	default:

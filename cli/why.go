@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -21,22 +22,44 @@ import (
 // anyImage stands in a question for an image that does not matter.
 const anyImage = "scratch"
 
-// whyRow is one host as templates and --format json see it.
-type whyRow struct{ Host, Free, Lacks, InTheWay, Room string }
+// whyRow is one host as templates and --format json see it. Scripts rely on a line for each host, so every line has the
+// whole answer, too. If the answer has no hosts, there is one line whose Host is empty.
+type whyRow struct {
+	Host, Free, Lacks, InTheWay, Room string
+
+	HostVerdict protocol.Verdict `json:",omitempty"`
+	StartTime   *time.Time       // an estimate for this host
+	HeldBy      []string         // names
+	whyAnswer
+}
+
+// whyAnswer is the part of the answer that is not about one host.
+type whyAnswer struct {
+	Name, Wants string
+	// Verdict is "unknown" if an older agent's answer does not tell.
+	Verdict protocol.Verdict
+	// RunsOn is the host on which it runs, or would run now.
+	RunsOn, Explanation, Suggestion string
+	// Job is set if the name was a job's. The rest is then about one of its members.
+	Job string `json:",omitempty"`
+	sizeFields
+	preemptionFields
+}
 
 func newWhy(a *app) *cobra.Command {
 	o := &createOptions{}
 	list := &listing{}
 	c := &cobra.Command{
 		Use:   "why [OPTIONS] [NAME]",
-		Short: "Say why a container waits, or where one with these options could run",
-		Long: "Say why a container waits or runs where it does. Without a name, say where a container with\n" +
-			"any options of \"ddocker create\" could run, before it is made.\n\n" +
-			"There is a line for each host: what it has free, what it lacks, which containers are in the\n" +
-			"way, and when there should be room. The last line is the smallest change with which the\n" +
-			"container would run now.\n\n" +
-			"In a cluster with limits it also says when a container that runs would make way, and for\n" +
-			"one that waits who makes way, or why none does.",
+		Short: "Explain why a container is queued, or where a new one could run",
+		Long: "Explain why a container is queued, why it failed, or where it runs. For a job, explain its\n" +
+			"first queued member, or else a failed one. Without a name, say where a new container with\n" +
+			"the given options of \"ddocker create\" could run. Nothing is created.\n\n" +
+			"A row for each host shows what is free, what is lacking, which containers hold it, and the\n" +
+			"estimated start. The last line is the smallest change with which the container would run now.\n" +
+			"In a cluster with limits, the answer also says which containers can be preempted, and when.\n\n" +
+			"--format json prints a line for each host, and at least one. Every line has the whole\n" +
+			"answer, with a Verdict of now, later or never.",
 		Example:           "  ddocker why sweep\n  ddocker why --type 1\n  ddocker why --gpus 2:A100 --cpus 8\n  ddocker why --gpus 1 --image IMAGE",
 		Args:              named(0, 1, 1),
 		ValidArgsFunction: a.completeNames(1, containerNames),
@@ -45,11 +68,12 @@ func newWhy(a *app) *cobra.Command {
 		},
 	}
 	a.addCreateFlags(c, o)
-	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Changes no answer")
+	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Has no effect")
 	shown := []string{"cpus", "env", "gpus", "image", "label", "memory", "network", "node", "ports", "publish", "spare", "time", "type", "volume"}
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(shown, f.Name) })
 	c.Flag("image").Usage = "Rule out the hosts whose GPUs or driver cannot run this `IMAGE`"
 	list.formatFlag(c)
+	list.truncFlag(c)
 	return c
 }
 
@@ -63,23 +87,38 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 		o.docker.create.Flags().VisitAll(func(f *pflag.Flag) { asks = asks || f.Changed })
 	}
 	if asks == (len(names) > 0) {
-		return exitError{125, errors.New(`name either a container or what a new one needs: "ddocker why NAME" or "ddocker why --type 0"; an image follows --image`)}
+		return exitError{125, errors.New(`name either a container, as in "ddocker why NAME", or the resources of a new one, as in "ddocker why --gpus 1"; to name an image, use --image`)}
 	}
 	cluster, err := a.connect()
 	if err != nil {
 		return err
 	}
 	var x protocol.Explanation
-	if !asks {
-		err = cluster.get(ctx, protocol.FillPath(protocol.PathWhy, names[0]), nil, &x)
-	} else {
+	var job *protocol.Job
+	explain := func(name string) error { return cluster.get(ctx, protocol.FillPath(protocol.PathWhy, name), nil, &x) }
+	if asks {
 		o.image, o.command, o.name, o.ports = firstOf(o.image, anyImage), []string{"true"}, "", firstOf(o.ports, "0")
 		err = a.whyNew(ctx, cluster, o, &x)
+	} else {
+		err = cluster.onContainerOrJob(ctx, names[0], func() error { return explain(names[0]) }, func(j *protocol.Job) error {
+			job = j
+			return explain(chooseTellingMember(j))
+		})
 	}
 	if err != nil {
 		return err
 	}
-	return a.writeWhy(&x, l)
+	return a.writeWhy(&x, job, l)
+}
+
+// chooseTellingMember returns the member that someone most likely means who asks why about a job.
+func chooseTellingMember(job *protocol.Job) string {
+	for _, state := range []protocol.JobState{protocol.JobWaits, protocol.JobFailed, protocol.JobRuns} {
+		if names := job.ListMembers(state); len(names) > 0 {
+			return names[0]
+		}
+	}
+	return job.Members[0].Name
 }
 
 func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions, x *protocol.Explanation) error {
@@ -104,11 +143,27 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 	return understand(protocol.PathWhyNew, text, x)
 }
 
-func (a *app) writeWhy(x *protocol.Explanation, l listing) error {
-	now := time.Now()
+// writeWhy prints an explanation. Job is nil unless the user has named a job.
+func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) error {
+	now, name := time.Now(), firstOf(x.Name, "the new container")
+	var says []string
+	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change,
+		sizeFields: newSizeFields(x.Size), preemptionFields: newPreemptionFields(x.Standing, x.Prospect)}
+	if job != nil {
+		answer.Job, says = job.Name, []string{oneLine(describeMembers(job))}
+	}
+	says = append(says, fmt.Sprintf("%s wants %s. %s", firstOf(x.Name, "A new container"), oneLine(x.Wants), strings.ReplaceAll(x.Says, "\n", " ")))
+	if more := firstOf(turns.Explain(x.Standing, name, now), turns.ExplainProspect(x.Prospect, name, now)); more != "" {
+		says = append(says, more)
+	}
+	answer.Explanation = strings.Join(says, " ")
 	rows := make([]whyRow, len(x.Hosts))
 	for i, h := range x.Hosts {
-		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, now), Room: roomWords(h.Room, now)}
+		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.words(a.Stdout), now), Room: roomWords(h.Room, now),
+			HostVerdict: findHostVerdict(&h), StartTime: h.Room, HeldBy: []string{}, whyAnswer: answer}
+		for _, holder := range h.InWay {
+			rows[i].HeldBy = append(rows[i].HeldBy, dash(holder.Name))
+		}
 		if h.Never {
 			rows[i].Room = "never"
 		}
@@ -116,27 +171,80 @@ func (a *app) writeWhy(x *protocol.Explanation, l listing) error {
 	t := table{
 		columns: "{{.Host}}\t{{.Free}}\t{{.Lacks}}\t{{.InTheWay}}\t{{.Room}}",
 		titles:  titles{"Host": "HOST", "Free": "FREE", "Lacks": "LACKS", "InTheWay": "IN THE WAY", "Room": "ROOM"},
+		screen: []column{
+			{title: "HOST", cell: "{{.Host}}"},
+			{title: "FREE", cell: "{{.Free}}", drop: 2},
+			{title: "LACKS", cell: "{{.Lacks}}"},
+			{title: "STARTS", cell: "{{.Room}}", drop: 1},
+			{title: "BLOCKED BY", cell: "{{.InTheWay}}", optional: true, prose: true},
+		},
 	}
-	if l.format != "" {
+	switch {
+	case strings.TrimSpace(l.format) == "json" && len(rows) == 0:
+		return write(a.Stdout, t, l, []whyRow{{HeldBy: []string{}, whyAnswer: answer}})
+	case needsOnlyAnswer(l, answer):
+		return write(a.Stdout, t, l, []whyAnswer{answer})
+	case l.format != "":
 		return write(a.Stdout, t, l, rows)
 	}
-	fmt.Fprintf(a.Stdout, "%s wants %s. %s\n", firstOf(x.Name, "A new container"), oneLine(x.Wants), strings.ReplaceAll(x.Says, "\n", " "))
-	if more := firstOf(turns.Explain(x.Standing, x.Name, now), turns.ExplainProspect(x.Prospect, now)); more != "" {
-		fmt.Fprintln(a.Stdout, more)
+	width := l.fitsTo(a.Stdout)
+	for _, text := range says {
+		fmt.Fprintln(a.Stdout, foldWords(text, "", width))
 	}
 	if len(rows) > 0 {
 		if err := write(a.Stdout, t, l, rows); err != nil {
 			return err
 		}
 	}
-	if x.Change != "" {
-		fmt.Fprintln(a.Stdout, x.Change)
+	if words, command, found := strings.Cut(x.Change, ": "); found && width > 0 && len(x.Change) > width {
+		fmt.Fprintln(a.Stdout, foldWords(words+":", "", width)+"\n"+belowIndent+command) // whole, to be copied
+	} else if x.Change != "" {
+		fmt.Fprintln(a.Stdout, foldWords(x.Change, "", width))
 	}
 	return nil
 }
 
+// needsOnlyAnswer reports whether a template uses fields, but none of a host. It is then printed once.
+func needsOnlyAnswer(l listing, answer whyAnswer) bool {
+	return write(io.Discard, table{}, l, []struct{}{{}}) != nil && write(io.Discard, table{}, l, []whyAnswer{answer}) == nil
+}
+
+// describeMembers returns a sentence such as "Job lr has 6 members: 4 queued, 2 running."
+func describeMembers(job *protocol.Job) string {
+	var counts []string
+	for _, state := range []protocol.JobState{protocol.JobWaits, protocol.JobRuns, protocol.JobDone, protocol.JobFailed, protocol.JobStopped} {
+		if n := len(job.ListMembers(state)); n > 0 {
+			counts = append(counts, fmt.Sprint(n, " ", turns.Plain.DescribeState(state)))
+		}
+	}
+	return fmt.Sprintf(`Job %s has %s: %s. "ddocker jobs %[1]s" lists them.`, job.Name, count(job.Size(), "member"), strings.Join(counts, ", "))
+}
+
+// findVerdict returns the agent's verdict. For an older agent it is that of the best host.
+func findVerdict(x *protocol.Explanation) protocol.Verdict {
+	if x.Verdict != "" {
+		return x.Verdict
+	}
+	for _, verdict := range []protocol.Verdict{protocol.VerdictNow, protocol.VerdictLater, protocol.VerdictNever} {
+		if slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return findHostVerdict(&h) == verdict }) {
+			return verdict
+		}
+	}
+	return "unknown"
+}
+
+func findHostVerdict(h *protocol.HostReason) protocol.Verdict {
+	switch {
+	case h.Never:
+		return protocol.VerdictNever
+	case h.Reason == "" && dash(h.Lacks) == "-":
+		return protocol.VerdictNow
+	}
+	return protocol.VerdictLater
+}
+
 // describeObstacles says what is in the way on the host.
-func describeObstacles(h *protocol.HostReason, now time.Time) string {
+func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.Time) string {
 	if h.Reason != "" {
 		return h.Reason
 	}
@@ -149,9 +257,9 @@ func describeObstacles(h *protocol.HostReason, now time.Time) string {
 		if w.Stopped {
 			word, w.Until = word+", stopped", nil
 		}
-		notes := turns.ListTerms(w.Until, w.Spare, w.Standing, now)
+		notes := vocabulary.ListTerms(w.Until, w.Spare, w.Standing, now)
 		if s := w.Standing; s != nil && s.Exempt != "" && s.Exempt != protocol.ExemptSmall {
-			notes = append(notes, "never makes way ("+string(s.Exempt)+")")
+			notes = append(notes, vocabulary.Choose("never preempted (", "never makes way (")+string(s.Exempt)+")")
 		}
 		words = append(words, strings.Join(append([]string{word}, notes...), ", "))
 	}

@@ -379,7 +379,7 @@ func (h *Holdings) ownerOf(container string) string {
 func DescribeEnd(end *ledger.End) string {
 	switch end.Cause {
 	case ledger.CauseMemory:
-		return "out of memory"
+		return protocol.FailureMemory
 	case ledger.CauseGPU:
 		return "lost its GPU"
 	case ledger.CausePreempted:

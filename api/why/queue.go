@@ -9,6 +9,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -59,6 +60,7 @@ func (a *Explainer) Line() []Waiter {
 		view, gate := standing.NewView(l, nil, now), l.Gate()
 		for _, p := range l.Line(now) {
 			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
+			row.Size = new(wish.CountRequested(&p.Request))
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}

@@ -44,7 +44,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusConflict, "container %s was created with plain docker on host %s, so the cluster has not scheduled it", t.Name, a.Hosts.Name(t.Node))
 		return
 	}
-	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Hosts: []protocol.HostReason{}}
+	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Size: new(wish.CountRequested(&p.Request)), Hosts: []protocol.HostReason{}}
+	if x.Verdict = protocol.VerdictLater; !p.Rests() {
+		x.Verdict, x.Host = protocol.VerdictNow, a.Hosts.Name(p.Node)
+	}
 	if p.IsMigrating() {
 		x.Says = a.explainMove(p)
 		wire.Reply(w, http.StatusOK, x)
@@ -82,7 +85,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			}
 		}
 		if over := l.Gate().CheckHardLimit(p); over != nil {
-			x.Says = explainHardLimit(over)
+			x.Says, x.Verdict = explainHardLimit(over), judgeHardLimit(over)
 			return
 		}
 		if bar := l.Gate().Bar(p); p.Waits() && bar != ledger.BarNone {
@@ -95,7 +98,9 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		for _, mate := range l.Mates(p) {
 			may[mate.Node] = may[mate.Node] || p.Waits()
 		}
-		x.Hosts = a.reasons(sees, l, r, p, may, now)
+		if x.Hosts = a.reasons(sees, l, r, p, may, now); never(x.Hosts) {
+			x.Verdict = protocol.VerdictNever
+		}
 		if p.Waits() && never(x.Hosts) {
 			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
@@ -106,6 +111,9 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		}
 		explainNetworks(&x, l, p, sees)
 		if p.Gang() == nil {
+			if on := l.RoomAgain(p, r, now, a.answering(may)); on != "" {
+				x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
+			}
 			x.Change = a.change(l, r, p, may, now)
 		}
 	})
@@ -131,6 +139,13 @@ func explainHardLimit(over *ledger.Refusal) string {
 		return "It cannot start now: " + over.Message + "."
 	}
 	return "It cannot start: " + over.Message + "."
+}
+
+func judgeHardLimit(over *ledger.Refusal) protocol.Verdict {
+	if over.Prospect == ledger.Later {
+		return protocol.VerdictLater
+	}
+	return protocol.VerdictNever
 }
 
 // explainEnd returns a sentence that says why the container's last run has failed, or "".
@@ -250,6 +265,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	}
 	sees := a.Sight(c)
 	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
+	x.Size, x.Verdict = new(wish.CountRequested(&r.Request)), protocol.VerdictLater
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
 		for _, h := range l.Hosts() {
@@ -262,14 +278,15 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 			return forwards || l.WhyUnjoinable(r, id) != ""
 		})
 		if on := l.RoomFor(r, now, a.answering(may)); on != "" {
-			x.Says = fmt.Sprintf("It would run now, on host %s.", l.Node(on).Name)
+			x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
+			x.Says = fmt.Sprintf("It would run now, on host %s.", x.Host)
 			return
 		}
 		switch over := l.CheckHardLimitOf(r, now, a.answering(may)); {
 		case never(x.Hosts):
-			x.Says = "No host could run it, even if the host were empty."
+			x.Says, x.Verdict = "No host could run it, even if the host were empty.", protocol.VerdictNever
 		case over != nil:
-			x.Says, x.Hosts = explainHardLimit(over), []protocol.HostReason{}
+			x.Says, x.Verdict, x.Hosts = explainHardLimit(over), judgeHardLimit(over), []protocol.HostReason{}
 		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyRoom }):
 			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", ledger.Ordinal(l.WouldStand(r, now))), true
 		default:

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
@@ -38,13 +37,13 @@ func jobCell(name string, members int) cell {
 }
 
 // jobRow stands for all members of a job in the list of containers.
-func jobRow(j *protocol.Job, note string) []cell {
+func (p *Picture) jobRow(j *protocol.Job, note string) []cell {
 	state := "done"
 	switch {
 	case j.Runs > 0:
 		state = "running"
 	case j.Waits > 0:
-		state = "waiting"
+		state = p.words.Choose("queued", "waiting")
 	case j.Failed > 0:
 		state = "failed"
 	case j.Stopped > 0:
@@ -54,15 +53,15 @@ func jobRow(j *protocol.Job, note string) []cell {
 	if !j.HasEnded() {
 		state += fmt.Sprintf(" %d%%", 100*ended/j.Size())
 	}
-	return []cell{jobCell(j.Name, j.Size()), word(j.User), blank, word(state), blank, blank, blank, word(joinNotes(note, describeProgress(j)))}
+	return []cell{jobCell(j.Name, j.Size()), word(j.User), blank, word(state), blank, blank, blank, word(joinNotes(note, p.describeProgress(j)))}
 }
 
-// describeProgress returns a text such as "2 waiting, 5 done, 1 failed (lr-4: out of memory)".
-func describeProgress(j *protocol.Job) string {
+// describeProgress returns a text such as "2 queued, 5 done, 1 failed (lr-4: out of memory)".
+func (p *Picture) describeProgress(j *protocol.Job) string {
 	var parts []string
 	for i, n := range []int{j.Waits, j.Runs, j.Done, j.Failed, j.Stopped} {
 		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", []string{"waiting", "running", "done", "failed", "stopped"}[i]))
+			parts = append(parts, fmt.Sprint(n, " ", []string{p.words.Choose("queued", "waiting"), "running", "done", "failed", "stopped"}[i]))
 		}
 	}
 	text := strings.Join(parts, ", ")
@@ -94,7 +93,7 @@ func (o *openJob) table() table {
 			if m.Retried > 0 {
 				note = strings.TrimPrefix(note+", retried "+count(m.Retried, "time"), ", ")
 			}
-			rows = append(rows, []cell{word(m.Name), word(string(m.State)), word(m.Host), took, word(m.Values), word(joinNotes(turns.Note(m.Standing, p.Time), note))})
+			rows = append(rows, []cell{word(m.Name), word(p.words.DescribeState(m.State)), word(m.Host), took, word(m.Values), word(joinNotes(p.words.Note(m.Standing, p.Time), note))})
 		}
 		return rows
 	}}

@@ -30,7 +30,7 @@ const (
 	sideStep = 16
 )
 
-const help = `1 2 3 4, Tab     GPUs, the line, containers, hosts
+const help = `1 2 3 4, Tab     GPUs, queue, containers, hosts
 s S or > <       sort by the next or the previous column
 r                reverse the order
 /                show only rows that have all the words you type

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
 // Picture is the state of the cluster that is shown.
 type Picture struct {
 	protocol.Now
-	jobs map[string]protocol.Job // all of them, by name; set by after
+	jobs  map[string]protocol.Job // all of them, by name; set by after
+	words turns.Words
 }
 
 // after returns the whole picture, given the one before: a partial answer has only what changed.
@@ -52,7 +54,7 @@ func shortModel(c *protocol.NowCard) string {
 
 // summary answers what people ask first.
 func (p *Picture) summary() []string {
-	lines := []string{"Free now  " + p.free(), "In line   " + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
+	lines := []string{"Free now  " + p.free(), p.words.Choose("Queued    ", "In line   ") + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
 	if warning := p.warnOfStops(); warning != "" {
 		lines = append(lines, "NOTICE    "+warning)
 	}
@@ -84,7 +86,7 @@ func (p *Picture) free() string {
 
 func (p *Picture) turn() string {
 	if len(p.Line) == 0 {
-		return "nobody"
+		return p.words.Choose("nothing", "nobody")
 	}
 	all := 0
 	for _, w := range p.Line {
@@ -94,7 +96,7 @@ func (p *Picture) turn() string {
 	if at := slices.IndexFunc(p.Line, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
 		text += fmt.Sprintf("; your %s is number %d", p.Line[at].Name, cmp.Or(p.Line[at].Place, at+1))
 		if room := p.Line[at].Room; room != nil {
-			text += ", room " + p.room(room).text
+			text += p.words.Choose(", starts ", ", room ") + p.room(room).text
 		}
 	}
 	return text

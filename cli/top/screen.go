@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ddocker/cli/platform"
+	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
@@ -27,6 +28,8 @@ type Screen struct {
 	In      io.Reader
 	Out     io.Writer
 	Unicode bool // it shows more than ASCII
+	// Words is for Print. The live screen is always plain.
+	Words turns.Words
 	// Size returns the present size in characters.
 	Size func() (height, width int)
 	// Fetch returns what has changed since the picture with that stamp, or everything for "".
@@ -38,11 +41,12 @@ type Screen struct {
 // Print writes one picture with all its tables, as plain text and uncut.
 func (s *Screen) Print(p Picture) error {
 	p = p.after(Picture{})
+	p.words = s.Words
 	v, lines := &view{picture: p, unicode: s.Unicode}, p.summary()
 	for i := range lines {
 		lines[i] = v.plain(lines[i])
 	}
-	for i, t := range tables() {
+	for i, t := range tables(p.words) {
 		v.shown = i
 		if rows := v.rows(); len(rows) > 0 {
 			lines = append(append(lines, ""), v.grid(t.titles, rows, math.MaxInt)...)

@@ -52,7 +52,7 @@ func (p *Picture) noteJobs() map[string]string {
 		if s := (&protocol.Standing{Stop: j.Stop}); rankUrgency(s) > rankUrgency(c.Standing) { // the picture lacks members that wait
 			c = protocol.NowContainer{Name: j.StopOf, Standing: s}
 		}
-		if notes[name] = turns.Note(c.Standing, p.Time); notes[name] != "" && j.Nodes == 0 && j.Size() > 1 {
+		if notes[name] = p.words.Note(c.Standing, p.Time); notes[name] != "" && j.Nodes == 0 && j.Size() > 1 {
 			notes[name] = c.Name + " " + notes[name]
 		}
 	}
@@ -80,12 +80,12 @@ func (p *Picture) warnOfStops() string {
 		return cmp.Or(stops[a].At.Compare(stops[b].At), cmp.Compare(a, b))
 	})
 	next := stops[name]
-	text := name + " " + turns.DescribeStop(next, p.Time)
+	text := name + " " + p.words.DescribeStop(next, p.Time)
 	if next.Stage == protocol.StopNoticed && turns.NeedsNotice(next.Reason) {
 		text += fmt.Sprintf(`; "ddocker keep %s" keeps it`, name)
 	}
 	if len(stops) > 1 {
-		text += fmt.Sprintf("; %d more of yours must make way", len(stops)-1)
+		text += fmt.Sprint("; ", len(stops)-1, " more of yours ", p.words.Choose("will be preempted", "must make way"))
 	}
 	return text
 }

@@ -28,11 +28,11 @@ type cell struct {
 	job  string // the job that its row opens
 }
 
-func tables() [4]table {
+func tables(w turns.Words) [4]table {
 	titles := func(text string) []string { return strings.Split(text, ",") }
 	return [...]table{
 		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), cardRows},
-		{"Line", titles("#,NAME,USER,WANTS,WAITED,ROOM,WHY IT WAITS"), lineRows},
+		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), lineRows},
 		{"Containers", titles("NAME,USER,HOST,STATE,TYPE,IMAGE,PORTS,STATUS"), containerRows},
 		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY,VERSION,NOTE"), hostRows},
 	}
@@ -52,7 +52,7 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 			rows = append(rows, []cell{
 				word(h.Name), word(c.Index), word(shortModel(&c)), word(stateOn(&c, &h)), word(c.Owner), word(c.Container),
 				reading(c.Utilization, 1, "%"), memory, lastHour(c.Hour, levels), reading(c.Temperature, 1, "C"), reading(c.Power, 1000, "W"),
-				p.clock(c.Until), word(joinNotes(turns.Note(standing, p.Time), cmp.Or(c.Reason, h.Note))),
+				p.clock(c.Until), word(joinNotes(p.words.Note(standing, p.Time), cmp.Or(c.Reason, h.Note))),
 			})
 		}
 	}
@@ -66,7 +66,7 @@ func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 			if j.Note == w.Why {
 				j.Note = ""
 			}
-			name, why = jobCell(w.Job, w.Count), describeProgress(&j)+"; "+why
+			name, why = jobCell(w.Job, w.Count), p.describeProgress(&j)+"; "+why
 		} else if w.Count > 1 {
 			name = word(count(w.Count, "container"))
 		}
@@ -81,16 +81,23 @@ func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 	notes := p.noteJobs()
 	for _, name := range slices.Sorted(maps.Keys(p.jobs)) {
-		rows = append(rows, jobRow(new(p.jobs[name]), notes[name]))
+		rows = append(rows, p.jobRow(new(p.jobs[name]), notes[name]))
 	}
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
 			if c.Job != "" {
 				continue
 			}
+			switch {
+			case p.words == turns.Stable:
+			case c.State == "waiting":
+				c.State, c.Status = "queued", ""
+			case c.Status == "Its turn has come": // the state says so
+				c.Status = ""
+			}
 			rows = append(rows, []cell{
 				word(c.Name), word(c.Owner), word(h.Name), word(c.State), word(c.Type), word(c.Image),
-				word(strings.Join(c.Ports, ", ")), word(joinNotes(turns.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status))),
+				word(strings.Join(c.Ports, ", ")), word(joinNotes(p.words.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status))),
 			})
 		}
 	}

@@ -46,7 +46,7 @@ func (v *view) table() (table, *place) {
 	if v.open != nil {
 		return v.open.table(), &v.open.place
 	}
-	return tables()[v.shown], &v.places[v.shown]
+	return tables(v.picture.words)[v.shown], &v.places[v.shown]
 }
 
 // rows returns the rows of the shown table that the user wants, in order.
@@ -140,11 +140,11 @@ func (v *view) frame(height, width int) []string {
 func (v *view) tabs() (line string) {
 	if v.open != nil {
 		if j, exists := v.picture.jobs[v.open.name]; exists {
-			return "[Job " + j.Name + "] " + describeProgress(&j)
+			return "[Job " + j.Name + "] " + v.picture.describeProgress(&j)
 		}
 		return "[Job " + v.open.name + "] removed"
 	}
-	for i, t := range tables() {
+	for i, t := range tables(v.picture.words) {
 		format := " %d %s  "
 		if i == v.shown {
 			format = "[%d %s] "

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"ddocker/protocol"
+)
+
+// People give the name of a job to commands for containers, and that of a member to commands for jobs.
+
+// hintTime bounds the question whether a name that no container has is a job's.
+const hintTime = time.Second
+
+var (
+	// shortHex matches a name that an agent would also take for the start of some container's ID.
+	shortHex = regexp.MustCompile(`^[0-9a-f]{1,11}$`)
+	// missingContainer matches Docker's sentence, which all commands for containers pass on.
+	missingContainer = regexp.MustCompile(`(?i)no such (?:container|object): ([\w.-]*\w)`)
+)
+
+// onContainerOrJob calls onContainer, or onJob if a job has the name and no container does.
+func (c *connection) onContainerOrJob(ctx context.Context, name string, onContainer func() error, onJob func(*protocol.Job) error) error {
+	if shortHex.MatchString(name) {
+		if job, err := c.job(ctx, name); err == nil {
+			var found struct{ Name string }
+			if c.get(ctx, "/containers/"+name+"/json", nil, &found) == nil && found.Name != "/"+name {
+				return onJob(&job)
+			}
+		}
+	}
+	failed := onContainer()
+	if !errdefs.IsNotFound(failed) {
+		return failed
+	}
+	job, err := c.job(ctx, name)
+	if err != nil {
+		return failed
+	}
+	return onJob(&job)
+}
+
+func (c *connection) jobOrMember(ctx context.Context, name string) (protocol.Job, error) {
+	return c.askJobOrMember(ctx, name, nil)
+}
+
+// askJobOrMember returns the job with this name. For the name of a member it returns its job, as if that had no others.
+func (c *connection) askJobOrMember(ctx context.Context, name string, query url.Values) (protocol.Job, error) {
+	job, failed := c.askJob(ctx, name, query)
+	if !errdefs.IsNotFound(failed) {
+		return job, failed
+	}
+	config, err := c.containerConfig(ctx, name)
+	if err != nil {
+		return job, failed
+	}
+	whole, err := c.askJob(ctx, config.Labels[protocol.LabelJob], query)
+	at := slices.IndexFunc(whole.Members, func(m protocol.Member) bool { return m.Name == name })
+	if err != nil || at < 0 {
+		return job, failed
+	}
+	job = protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Members: whole.Members[at : at+1]}
+	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
+	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)
+	job.Note, job.Ended = job.Members[0].Why, job.Members[0].Ended
+	return job, nil
+}
+
+// isPart reports whether a job of askJobOrMember stands for one of several members.
+func (c *connection) isPart(ctx context.Context, job *protocol.Job) bool {
+	if len(job.Members) != 1 || job.Members[0].Name == job.Name {
+		return false
+	}
+	whole, err := c.job(ctx, job.Name)
+	return err != nil || whole.Size() > 1
+}
+
+// hintAtJob returns a further line for an error's text if that misses a container whose name a job has, or "".
+func (a *app) hintAtJob(text string) string {
+	missing := missingContainer.FindStringSubmatch(text)
+	if missing == nil {
+		return ""
+	}
+	cluster, ok := a.connectAgain()
+	if !ok {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), hintTime)
+	defer cancel()
+	job, err := cluster.job(ctx, missing[1])
+	if err != nil || len(job.Members) == 0 {
+		return ""
+	}
+	next := fmt.Sprintf(`"ddocker jobs %s" lists them`, job.Name)
+	verbs := map[string]string{"rm": "rm", "kill": "stop", "wait": "wait", "start": "retry --stopped"}
+	if at := slices.IndexFunc(a.Args, func(arg string) bool { return verbs[arg] != "" }); at >= 0 {
+		next = fmt.Sprintf(`For the whole job, run "ddocker jobs %s %s"`, verbs[a.Args[at]], job.Name)
+	}
+	return fmt.Sprintf("\n%s is a job. Name one of its members, such as %s. %s.", job.Name, job.Members[0].Name, next)
+}

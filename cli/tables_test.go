@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mattn/go-runewidth"
+
+	"ddocker/protocol"
+)
+
+// showsOnTerminal returns what a command shows on a terminal of 80 columns.
+func (g *agent) showsOnTerminal(t *testing.T, args ...string) string {
+	t.Helper()
+	u := g.sitsDown(t, args...)
+	go func() {
+		code := <-u.exit
+		io.WriteString(u.tty, "\x00")
+		u.exit <- code
+	}()
+	u.waitsFor("\x00")
+	u.leavesWith(0)
+	return strings.TrimSuffix(u.screen(), "\x00")
+}
+
+const (
+	longName = "resnet-finetune-imagenet-12"
+	longWhy  = "no host has enough free resources: gpu-server-01 lacks 2× A100-SXM4-80GB; gpu-server-02 is reserved for the first in the queue"
+)
+
+// wordyCluster has long texts in all its lists. The caller is ann.
+func wordyCluster(t *testing.T) *agent {
+	g, began := newAgent(t), time.Now().Add(-3*time.Hour)
+	size := &protocol.Resources{MilliCPU: 500, Memory: 1 << 30, GPUs: 2}
+	job := protocol.Job{Name: "resnet-finetune-imagenet", User: "christopher", Created: began, Failed: 1, Note: longWhy, Hosts: []string{"gpu-server-01", "gpu-server-02"},
+		Members: []protocol.Member{{Name: longName, Host: "gpu-server-01", Values: strings.Repeat("学習率=1 ", 20), State: protocol.JobRuns, Why: longWhy}}}
+	for route, answer := range map[string]any{
+		protocol.PathAccount: protocol.Account{User: "ann"},
+		protocol.PathQueue: []protocol.Waiting{
+			{Name: longName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &farAhead, Why: longWhy},
+			{Name: "nb", User: "ann", Since: began, Size: size},
+		},
+		protocol.PathNodes: []protocol.Node{{Name: "gpu-server-01", Address: "192.168.100.101:7722", State: "drained", Role: "nonvoter", Cores: 128, FreeMilliCPU: 1500,
+			Memory: 1 << 40, Reason: longWhy, GPUs: []protocol.NodeCard{{Model: "NVIDIA A100-SXM4-80GB", Free: true}, {Model: "NVIDIA GeForce RTX 3090"}}}},
+		protocol.PathJobs:           []protocol.Job{job, {Name: "mine", User: "ann", Done: 1}},
+		"/ddocker/jobs/" + job.Name: job,
+		"/ddocker/why/nb": protocol.Explanation{Name: "nb", Verdict: protocol.VerdictLater, Says: longWhy, Change: "It would run now on host gpu-server-02 with fewer GPUs: ddocker move --start --gpus 1 nb gpu-server-02",
+			Hosts: []protocol.HostReason{{Host: "gpu-server-01", Free: "12 cores, 64 GiB, 0× GPU", Lacks: "2× A100-SXM4-80GB", Reason: longWhy}, {Host: "cpu", Never: true}}},
+		"/ddocker/why/up": protocol.Explanation{Name: "up", Verdict: protocol.VerdictNow, Host: "h1", Says: "It is on host h1."},
+		"/containers/json": []any{map[string]any{"Id": strings.Repeat("ab", 32), "Names": []string{longName}, "Image": "code.ddocker/christopher:7b535478aa84a916", "Status": "Exited (137) 5 minutes ago",
+			"Ddocker": protocol.ContainerExtra{Node: "gpu-server-01", Owner: "christopher", Type: "12 cpus,64g mem,2 A100", Size: size, Ports: []string{"0.0.0.0:25000->8888/tcp"}, Why: longWhy, Failure: protocol.FailureMemory}}},
+	} {
+		g.answers("GET "+route, http.StatusOK, asJSON(answer))
+	}
+	g.answers("GET "+protocol.PathGPUs, http.StatusOK, fourCards())
+	return g
+}
+
+func TestEverydayTablesFitEightyColumns(t *testing.T) {
+	g := wordyCluster(t)
+	for command, words := range map[string][]string{
+		"ps -a":                         {longName, "Exited (137) 5m ago", longWhy},
+		"queue":                         {"1 " + longName, longWhy},
+		"queue ls --mine":               {"WAITS 2 nb ann"},
+		"nodes --verbose":               {"gpu-server-01", longWhy},
+		"nodes":                         {"FREE GPUS", "1/1 A100-SXM4-80GB, 0/1 RTX 3090"},
+		"jobs":                          {"resnet-finetune-imagenet", longWhy},
+		"jobs resnet-finetune-imagenet": {longName, "running", longWhy},
+		"nvidia-smi":                    {"pid 312 python (1024 MiB), db", "host h3 does not answer"},
+		"why nb":                        {longWhy, "never", "ddocker move --start --gpus 1 nb gpu-server-02"},
+	} {
+		screen := g.showsOnTerminal(t, strings.Fields(command)...)
+		wantWords(t, strings.Join(strings.Fields(screen), " "), words...)
+		for line := range strings.SplitSeq(screen, "\n") {
+			if runewidth.StringWidth(line) > 80 {
+				t.Errorf("%s is too wide:\n%s", command, screen)
+			}
+		}
+		args := strings.Fields(command + " --no-trunc")
+		if screen, piped := g.showsOnTerminal(t, args...), g.runs(t, "", args...).stdout; screen != piped {
+			t.Errorf("%q on a terminal:\n%s\npiped:\n%s", args, screen, piped)
+		}
+	}
+}
+
+func TestScriptsGetNumbersAndWholeAnswers(t *testing.T) {
+	g := wordyCluster(t)
+	for command, words := range map[string][]string{
+		"ps":     {`"ID":"abababababab"`, `"FullID":"` + strings.Repeat("ab", 32), `"ExitCode":137,"IsOutOfMemory":true`, `"Cores":0.5,"MemoryBytes":1073741824,"GPUCount":2`},
+		"queue":  {`"WaitedSeconds":108`, `"StartTime":"2120-03-04T14:20:00`, `"Cores":null`, `"GPUCount":2`},
+		"nodes":  {`"Cores":"1.5/128"`, `"CoresFree":1.5,"CoresTotal":128,"GPUsFree":1,"GPUsTotal":2`},
+		"why nb": {`{"Host":"cpu"`, `"HostVerdict":"never"`, `"Verdict":"later"`, longWhy, "with fewer GPUs"},
+		"why up": {`{"Host":""`, `"Verdict":"now","RunsOn":"h1"`},
+		"top":    {`"GPUs":[{"Bus"`, `"Queue":[{"Name"`, `"Containers":[{`, `"Jobs":[{`, `"Hosts":[{`},
+	} {
+		wantWords(t, g.runs(t, "", strings.Fields(command+" --format json")...).stdout, words...)
+	}
+	g.runs(t, "", "why", "nb", "--format", "{{.Verdict}}").wants(t, 0, "later\n")
+	g.runs(t, "", "why", "nb", "--format", "{{.Host}}").wants(t, 0, "gpu-server-01\ncpu\n")
+	g.runs(t, "", "why", "up", "--format", "{{.Host}}").wants(t, 0, "")
+	g.runs(t, "", "nodes", "--format", "table {{.CoresFree}}").wants(t, 0, "CORESFREE\n1.5\n")
+	if screen, piped := g.showsOnTerminal(t, "ps", "--format", "json"), g.runs(t, "", "ps", "--format", "json").stdout; screen != piped {
+		t.Errorf("JSON on a terminal:\n%s\npiped:\n%s", screen, piped)
+	}
+	if got := asJSON(parseSweptValues(`a=1 b="x \"y\" z=2" c= d=e=f`)); got != `{"a":"1","b":"x \"y\" z=2","c":"","d":"e=f"}` {
+		t.Errorf("swept values: %s", got)
+	}
+}
+
+func TestListsShowOneUsersRows(t *testing.T) {
+	g := wordyCluster(t)
+	for _, flag := range []string{"--mine", "--me", "-u ann", "--filter user=ann", "--filter owner=ann", "--filter label=ddocker.owner=ann"} {
+		g.runs(t, "", strings.Fields("queue --format {{.Position}}{{.Name}} "+flag)...).wants(t, 0, "2nb\n")
+		g.runs(t, "", strings.Fields("jobs -q "+flag)...).wants(t, 0, "mine\n")
+		ps := wordyCluster(t)
+		query, _ := filterQuery([]string{"label=ddocker.owner=ann"})
+		if ps.runs(t, "", strings.Fields("ps "+flag)...); !ps.received("GET /containers/json?" + query.Encode()) {
+			t.Errorf("ps %s asked %q", flag, ps.asked)
+		}
+	}
+	g.runs(t, "", "ps", "-q", "--user", "").wants(t, 125, "", "name is empty")
+	g.runs(t, "", "jobs", "--mine", "--user", "bob").wants(t, 125, "", "either --mine or")
+	g.runs(t, "", "queue", "--filter", "name=x").wants(t, 125, "", "use --mine or --user NAME")
+}
+
+func TestWhoamiShowsQuotaAndUse(t *testing.T) {
+	now := protocol.Now{User: "ann", Line: []protocol.Waiting{{User: "ann", Nodes: 2}, {User: "bob"}}, Hosts: []protocol.NowHost{{
+		Cards: []protocol.NowCard{{Container: "nb", Owner: "ann"}, {Container: "extra", Owner: "ann"}, {Container: "his", Owner: "bob"}},
+		Containers: []protocol.NowContainer{{Name: "nb", Owner: "ann", State: "running"}, {Name: "his", Owner: "bob", State: "running"}, {Name: "old", Owner: "ann", State: "exited"},
+			{Name: "extra", Owner: "ann", State: "running", Standing: &protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonSpare}}}},
+	}}}
+	g := newAgent(t)
+	g.answers(protocol.PathNow, http.StatusOK, asJSON(now))
+	g.answers(protocol.PathAccount, http.StatusOK, asJSON(protocol.Account{User: "ann", Role: "user", Held: protocol.Resources{MilliCPU: 2500, Memory: 3 << 30, GPUs: 2},
+		Limits: &protocol.UserLimits{GPUs: new(1), GPUsUsed: 2, HardGPUs: new(4), Idle: 90 * time.Minute}}))
+	g.runs(t, "", "whoami").wants(t, 0, `User:       ann
+Role:       user
+Containers: 2 running, 2 queued
+In use:     2 GPUs, 2.5 cores, 3GiB of memory
+GPU quota:  2 of 1 used: over quota, so your newest container can be preempted
+Hard limit: 0 of 4 GPUs used by --rm and compose containers
+Idle limit: a container can be preempted after being idle for 1h30m
+`)
+	old := newAgent(t)
+	old.answers(protocol.PathNow, http.StatusOK, asJSON(now))
+	old.answers(protocol.PathSettings, http.StatusOK, `{"Limits":{"*":{"GPUs":1,"HardGPUs":2,"Time":60000000000},"ann":{"GPUs":3,"HardGPUs":-1}}}`)
+	old.answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
+	old.answers("/", http.StatusNotFound, `{"message":"page not found"}`)
+	old.runs(t, "", "whoami", "--format", "json").wants(t, 0, `{"User":"ann","Role":"user","IsAdmin":false,"ContainersRunning":2,"ContainersQueued":2,"GPUsUsed":2,"CoresUsed":null,`+
+		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null}`+"\n")
+	old.runs(t, "", "queue", "-q", "--mine").wants(t, 0, "hers\n")
+}
