@@ -163,7 +163,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		keeper.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil), "no other host has a copy") // the record of its stage is lost
+		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil), "no other host has a backup") // the record of its stage is lost
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
 			t.Errorf("the keeper has %q", copies)
 		}
