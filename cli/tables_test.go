@@ -153,3 +153,12 @@ Idle limit: a container can be preempted after being idle for 1h30m
 		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null}`+"\n")
 	old.runs(t, "", "queue", "-q", "--mine").wants(t, 0, "hers\n")
 }
+
+func TestWhyRewordsItsFixedPhrasesOnlyOnATerminal(t *testing.T) {
+	g := newAgent(t)
+	g.answers("POST /ddocker/why", http.StatusOK, `{"Hosts":[{"Host":"h1","Free":"room","Lacks":"a core to share"}]}`)
+	g.runs(t, "", "why", "--cpus", "1", "--format", "{{.Host}} {{.Free}}, {{.Lacks}}").wants(t, 0, "h1 room, a core to share\n")
+	if screen := g.showsOnTerminal(t, "why", "--cpus", "1"); !strings.Contains(screen, "one must stay shared") || strings.Contains(screen, "room") {
+		t.Errorf("a terminal shows:\n%s", screen)
+	}
+}

@@ -161,6 +161,9 @@ func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) er
 	for i, h := range x.Hosts {
 		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.words(a.Stdout), now), Room: roomWords(h.Room, now),
 			HostVerdict: findHostVerdict(&h), StartTime: h.Room, HeldBy: []string{}, whyAnswer: answer}
+		if l.words(a.Stdout) == turns.Plain {
+			rows[i].Free, rows[i].Lacks = plainCells.Replace(h.Free), plainCells.Replace(h.Lacks)
+		}
 		for _, holder := range h.InWay {
 			rows[i].HeldBy = append(rows[i].HeldBy, dash(holder.Name))
 		}
@@ -242,6 +245,9 @@ func findHostVerdict(h *protocol.HostReason) protocol.Verdict {
 	}
 	return protocol.VerdictLater
 }
+
+// plainCells rewords the fixed phrases of the columns FREE and LACKS for a terminal.
+var plainCells = strings.NewReplacer("room", "-", "a core to share", "1 core (one must stay shared)")
 
 // describeObstacles says what is in the way on the host.
 func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.Time) string {

@@ -47,7 +47,7 @@ func passCardOn(s site, g guest) {
 	s.useCluster()
 	alice, bob := s.laptop("alice"), s.laptop("bob")
 	s.start("alice", g, "train", "--gpus 2", idle)
-	bob.must("ddocker create --wait --detach --gpus 1 --ports 0 -e constraint:node=="+g.String()+" --name next "+idle, "1st in line")
+	bob.must("ddocker create --wait --detach --gpus 1 --ports 0 -e constraint:node=="+g.String()+" --name next "+idle, "1st in the queue")
 	alice.must("ddocker stop -t 0 train")
 	bob.until("ddocker ps", "^next .* True")
 	bob.must(tryCards("next"), oneCard...)

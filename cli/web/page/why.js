@@ -10,8 +10,8 @@ export function explanation(x) {
     h('div.verdict', { role: 'status' }, h('strong', x.Says), x.Prospect && h('p', describeProspect(x.Prospect)),
       h('p.soft', `Request: ${x.Wants}.`), x.Change && h('p', x.Change)),
     h('ul.rows', x.Hosts.toSorted((a, b) => !!a.Never - !!b.Never).map(host => h('li', { key: host.Host },
-      h('div.grow', h('b', host.Host), ' ', h('span.soft', facts(host.Free) && `free: ${host.Free}`),
-        h('p', facts(facts(host.Lacks) && 'lacks ' + host.Lacks, host.Reason)),
+      h('div.grow', h('b', host.Host), ' ', h('span.soft', host.Free !== 'room' && facts(host.Free) && `free: ${host.Free}`),
+        h('p', facts(facts(host.Lacks) && 'lacks ' + host.Lacks.replace('a core to share', '1 core (one must stay shared)'), host.Reason)),
         host.InWay?.map(w => h('p.soft', 'held by ' + inWay(w)))),
       h('span.when', host.Never ? 'never' : facts(host.Lacks, host.Reason) ? room(host.Room) : 'available')))),
   ];
