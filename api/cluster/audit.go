@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,11 +22,14 @@ import (
 	"ddocker/api/streams"
 	"ddocker/api/wire"
 	"ddocker/protocol"
+	"ddocker/trust/audit"
 )
 
 const (
 	// tailAudit is how many entries are shown by default.
 	tailAudit = 100
+	// wholeLog stands for the number of entries if the client asks for all.
+	wholeLog = -1
 	// auditEvery is how often to look for new entries while a client follows the log.
 	auditEvery = time.Second
 )
@@ -36,6 +41,13 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 	tail, err := auditTail(query.Get("tail"))
 	ask := url.Values{"tail": {strconv.Itoa(tail)}, "user": {query.Get("user")}}
 	if who := a.Who(c); !who.Admin() {
+		switch user := query.Get("user"); user {
+		case "", who.Name:
+		case protocol.ClusterUser:
+			ask.Set("sender", user)
+		default:
+			err = wire.Forbidden("only administrators can read the audit log of other users: \"ddocker audit\" shows your own entries")
+		}
 		ask.Set("user", who.Name)
 	}
 	for _, key := range []string{"since", "until"} {
@@ -53,33 +65,44 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	f := &auditFollower{api: a, ask: ask, sees: a.Sight(c), ends: map[string]string{}}
+	if tail == wholeLog {
+		f.start = audit.Position{}.String()
+	}
 	lines, silent := f.round(c.Context())
 	if len(silent) > 0 {
 		w.Header().Set(protocol.HeaderSilent, strings.Join(silent, ","))
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	if lines = lines[max(0, len(lines)-tail):]; f.write(w, lines) != nil || query.Get("follow") == "" || query.Get("until") != "" {
-		return
+	if tail == wholeLog {
+		err = f.writeAll(c.Context(), w, lines, silent)
+	} else {
+		err = f.write(w, lines[max(0, len(lines)-tail):])
 	}
-	f.follow(c, w)
+	if err == nil && query.Get("follow") != "" && query.Get("until") == "" {
+		f.follow(c, w)
+	}
 }
 
 // auditTail returns how many entries the client asks for.
 func auditTail(text string) (n int, err error) {
-	if text == "" {
+	switch text {
+	case "":
 		return tailAudit, nil
+	case "all":
+		return wholeLog, nil
 	}
 	if n, err = strconv.Atoi(text); err != nil || n < 0 || n > local.MaxTail {
-		return 0, wire.Invalid("invalid number of entries %q: it must be from 0 to %d", text, local.MaxTail)
+		return 0, wire.Invalid("invalid number of entries %q: use a number from 0 to %d, or all", text, local.MaxTail)
 	}
 	return n, nil
 }
 
 // auditFollower reads the audit logs of all hosts for one client.
 type auditFollower struct {
-	api  *Cluster
-	ask  url.Values
-	sees func(owner string) bool
+	api   *Cluster
+	ask   url.Values
+	sees  func(owner string) bool
+	start string // the position from which each log is read; empty: its newest entries
 
 	mu   sync.Mutex        // guards what follows
 	ends map[string]string // how far each host's log was read, by node ID
@@ -129,8 +152,8 @@ func (f *auditFollower) readFrom(ctx context.Context, id string) (lines []auditL
 		query[key] = f.ask[key]
 	}
 	f.mu.Lock()
-	if f.ends[id] != "" {
-		query.Set(local.QueryAfter, f.ends[id])
+	if after := cmp.Or(f.ends[id], f.start); after != "" {
+		query.Set(local.QueryAfter, after)
 	}
 	f.mu.Unlock()
 	header, body, err := f.api.Hosts.Exchange(ctx, http.MethodGet, id, local.PathAudit, query)
@@ -169,6 +192,25 @@ func (f *auditFollower) write(w http.ResponseWriter, lines []auditLine) error {
 		return err
 	}
 	return out.SetWriteDeadline(time.Time{})
+}
+
+// writeAll sends the lines of the first round, and further rounds until no host has more. It holds one round at a time, so
+// the entries of large logs are sorted only within each round. Missing are the hosts that the client knows to be silent.
+func (f *auditFollower) writeAll(ctx context.Context, w http.ResponseWriter, lines []auditLine, missing []string) error {
+	for {
+		if err := f.write(w, lines); err != nil {
+			return err
+		}
+		before := maps.Clone(f.ends)
+		var silent []string
+		lines, silent = f.round(ctx)
+		if slices.ContainsFunc(silent, func(host string) bool { return !slices.Contains(missing, host) }) {
+			panic(http.ErrAbortHandler) // so that the client does not take a part for the whole
+		}
+		if maps.Equal(before, f.ends) {
+			return nil
+		}
+	}
 }
 
 // follow sends new entries until the client disconnects or this agent ends.

@@ -17,6 +17,7 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -110,6 +111,22 @@ func TestEveryHostTellsWhatWasAskedOfAny(t *testing.T) {
 		wantDeeds(t, w.Hosts[1].AuditEntries("since=1h&tail=1&user=alice"), "n1 alice POST /ddocker/tokens  201")
 		for _, bad := range []string{"tail=-1", "tail=x", "tail=10001", "since=soon", "until=x"} {
 			w.Hosts[1].Want(http.StatusBadRequest, "", wire.Get, "/ddocker/audit?"+bad, "")
+		}
+	})
+}
+
+func TestTheWholeAuditLogHasNoLimit(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		const each = local.MaxTail + 1 // several steps of reading, too
+		for _, h := range w.Hosts {
+			for i := range each {
+				if err := h.Audit.Append(protocol.AuditEntry{Time: time.Now(), User: "bob", Object: fmt.Sprint(i)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if got := len(w.Hosts[0].AuditEntries("tail=all&user=bob")); got != 2*each {
+			t.Errorf("got %d entries of %d", got, 2*each)
 		}
 	})
 }

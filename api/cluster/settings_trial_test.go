@@ -61,10 +61,16 @@ func TestOwnersFindTheStopsOfTheirContainersInTheAuditLog(t *testing.T) {
 			return all
 		}
 		apitest.WantList(t, "for its owner", found("bob", ledger.Member, ""), args)
-		apitest.WantList(t, "for others", found("carol", ledger.Member, "user=bob"))
-		apitest.WantList(t, "by owner", found("alice", ledger.Admin, "user=bob"), args)
+		apitest.WantList(t, "for others", found("carol", ledger.Member, ""))
+		apitest.WantList(t, "by the cluster, for others", found("carol", ledger.Member, "user=(cluster)"))
+		h.Want(http.StatusForbidden, "only administrators", wire.Get, "/ddocker/audit?user=bob", "")
+		if err := h.Audit.Append(protocol.AuditEntry{Time: time.Now(), User: "bob", Args: "own=1"}); err != nil {
+			t.Fatal(err)
+		}
+		apitest.WantList(t, "by the cluster, for its owner", found("bob", ledger.Member, "user=(cluster)&tail=1"), args)
+		apitest.WantList(t, "by owner", found("alice", ledger.Admin, "user=bob"), args, "own=1")
 		apitest.WantList(t, "by the cluster", found("alice", ledger.Admin, "user=(cluster)"), args)
 		w.SetVisibility("own")
-		apitest.WantList(t, "without names", found("bob", ledger.Member, ""), "reason=asleep")
+		apitest.WantList(t, "without names", found("bob", ledger.Member, ""), "reason=asleep", "own=1")
 	})
 }

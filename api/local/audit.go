@@ -24,7 +24,7 @@ const (
 // auditLog sends lines of this node's audit log to another node.
 func (l *Local) auditLog(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	f := audit.Filter{User: query.Get("user"), Since: wire.ParseTime(query.Get("since")), Until: wire.ParseTime(query.Get("until"))}
+	f := audit.Filter{User: query.Get("user"), Sender: query.Get("sender"), Since: wire.ParseTime(query.Get("since")), Until: wire.ParseTime(query.Get("until"))}
 	var lines []json.RawMessage
 	var end audit.Position
 	tail, err := strconv.Atoi(cmp.Or(query.Get("tail"), "0"))

@@ -9,6 +9,7 @@ import (
 // Filter selects entries. The zero value selects all.
 type Filter struct {
 	User         string // who sent the request, or whose container the cluster has stopped; empty: all users
+	Sender       string // who sent the request; empty: anybody
 	Since, Until time.Time
 }
 
@@ -21,8 +22,10 @@ func (f Filter) match(line []byte) (at time.Time, selected bool) {
 	if json.Unmarshal(line, &e) != nil {
 		return at, false // incomplete: the disk was full, or the agent was killed
 	}
-	selected = (f.User == "" || e.User == f.User || e.Owner == f.User) && !e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until))
-	return e.Time, selected
+	isOfUser := f.User == "" || e.User == f.User || e.Owner == f.User
+	isOfSender := f.Sender == "" || e.User == f.Sender
+	isInPeriod := !e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until))
+	return e.Time, isOfUser && isOfSender && isInPeriod
 }
 
 // selectFrom returns the selected lines, oldest first, and whether any line is from Since or later.
