@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,9 +27,13 @@ func OfflineCommands() map[string][]*cobra.Command {
 }
 
 func inspectCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "inspect FILE", Short: "Show a summary of a saved snapshot", Args: cobra.ExactArgs(1), SilenceUsage: true,
+	var format string
+	c := &cobra.Command{
+		Use: "inspect [OPTIONS] FILE", Short: "Show a summary of a saved snapshot", Args: cobra.ExactArgs(1), SilenceUsage: true,
 		RunE: func(c *cobra.Command, args []string) error {
+			if format != "" && format != "json" {
+				return fmt.Errorf("invalid --format %q: use json", format)
+			}
 			f, err := os.Open(args[0])
 			if err != nil {
 				return err
@@ -47,11 +52,37 @@ func inspectCommand() *cobra.Command {
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
+			if format == "json" {
+				return json.NewEncoder(c.OutOrStdout()).Encode(summarizeSnapshot(book, days))
+			}
 			membership.Summarize(c.OutOrStdout(), book)
 			fmt.Fprintf(c.OutOrStdout(), "Usage:       %d days, from %d hosts\n", len(days), usage.CountMeters(days))
 			return nil
 		},
 	}
+	c.Flags().StringVar(&format, "format", "", "Format output: 'json'")
+	return c
+}
+
+// snapshotSummary is what "raft snapshot inspect" prints as JSON.
+type snapshotSummary struct {
+	Index                     uint64
+	Version                   int
+	Hosts                     []string
+	Containers, Images, Users int
+	UsageDays, UsageHosts     int
+}
+
+func summarizeSnapshot(book *ledger.Ledger, days []usage.Record) snapshotSummary {
+	s := snapshotSummary{
+		Index: book.Index(), Version: book.Level(), Images: len(book.Images()), Users: len(book.Users()),
+		UsageDays: len(days), UsageHosts: usage.CountMeters(days),
+	}
+	for _, n := range book.Nodes() {
+		s.Hosts = append(s.Hosts, n.Name)
+		s.Containers += len(book.Placed(n.Node))
+	}
+	return s
 }
 
 const recoverHelp = `Make this machine the only voter of its cluster.

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,46 +19,125 @@ import (
 	"ddocker/protocol"
 )
 
+const (
+	// auditTail is how many entries a person is shown by default.
+	auditTail = 100
+	// oldAuditTail is the most entries that an agent without --tail all gives.
+	oldAuditTail = 10_000
+)
+
 type auditOptions struct {
-	follow, json       bool
-	user, since, until string
-	tail               int
+	follow, json             bool
+	user, since, until, tail string
+	format                   answerFormat
+}
+
+// auditRow is one entry, as --format sees it.
+type auditRow struct {
+	protocol.AuditEntry
+	Request      string   `json:"request"`
+	MissingHosts []string `json:"missingHosts,omitempty"`
 }
 
 func newAudit(a *app) *cobra.Command {
 	o := &auditOptions{}
 	c := &cobra.Command{
 		Use:   "audit [OPTIONS]",
-		Short: "Show who did what in the cluster, from where, and with what result",
+		Short: "Show who did what in the cluster",
 		Long: "Show who did what in the cluster, from where, and with what result.\n\n" +
-			"The audit log records every change, every request that showed the contents of a\n" +
-			"container or image, and every request that was denied. It does not record lists.\n" +
-			"A container that is stopped to make way has an entry of the user \"(cluster)\".\n" +
-			"Admins see all entries, users those of their own requests and containers.\n\n" +
-			"A request that takes longer than a second has two entries: one with the result\n" +
-			"\"open\" while it runs, and one when it has ended. Each host keeps the newest 64 MiB\n" +
-			"of entries about the requests it received.",
+			"The audit log records every change, every denied request, and every request that read the contents of a container or image. " +
+			"A preemption is recorded under the user \"(cluster)\". Administrators see all entries. Users see their own requests, and the preemptions of their containers.\n\n" +
+			"A request that takes longer than a second has two entries: the first with the result \"open\", the second when it ends. " +
+			"Each host keeps its newest 64 MiB of entries.",
 		Example: "  ddocker audit --since 1h --user alice\n" +
-			"  ddocker audit -f --json | jq .",
+			"  ddocker audit --user '(cluster)' --format json",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.audit(c.Context(), o) },
 	}
-	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "Follow the log: print new entries as they come")
-	c.Flags().BoolVar(&o.json, "json", false, "Print one JSON object per line, with all recorded fields")
-	c.Flags().StringVarP(&o.user, "user", "u", "", "Show only this user's requests, and the stops of this user's containers")
-	c.Flags().StringVar(&o.since, "since", "", "Show only requests made since then: 10m (ago), or a time such as 2006-01-02T15:04:05")
-	c.Flags().StringVar(&o.until, "until", "", "Show only requests made before then, written like --since")
-	c.Flags().IntVarP(&o.tail, "tail", "n", 100, "Number of newest entries to show, at most 10000")
+	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "Keep printing new entries")
+	c.Flags().BoolVar(&o.json, "json", false, "Print the entries as stored, one JSON object per line")
+	c.Flags().StringVarP(&o.user, "user", "u", "", "Show only this user's requests and preemptions")
+	c.Flags().StringVar(&o.since, "since", "", "Show entries since this time: 10m (ago) or 2006-01-02T15:04:05")
+	c.Flags().StringVar(&o.until, "until", "", "Show entries before this time, written like --since")
+	c.Flags().StringVarP(&o.tail, "tail", "n", "", "`Number` of newest entries, up to 10000, or all (default 100; all with --format)")
+	o.format.flag(c)
 	return c
 }
 
 func (a *app) audit(ctx context.Context, o *auditOptions) error {
-	cluster, err := a.connect()
+	if o.format == "table" {
+		o.format = ""
+	}
+	print, err := o.format.printer(a.Stdout)
 	if err != nil {
 		return err
 	}
-	query := url.Values{"tail": {strconv.Itoa(o.tail)}}
+	if o.tail == "" && o.format != "" {
+		o.tail = "all"
+	}
+	if !o.follow && o.tail != "all" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+	}
+	answer, limit, err := a.askAudit(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	missing := strings.FieldsFunc(answer.Header.Get(protocol.HeaderSilent), func(r rune) bool { return r == ',' })
+	if len(missing) > 0 {
+		fmt.Fprintf(a.Stderr, "The entries of these hosts are missing because they do not answer: %s\n", strings.Join(missing, ", "))
+	}
+	if !o.json && o.format == "" {
+		fmt.Fprintf(a.Stdout, auditColumns, "TIME", "HOST", "USER", "FROM", "RESULT", "TOOK", "REQUEST")
+	}
+	words := listing{}.words(a.Stdout)
+	lines, received := bufio.NewScanner(answer.Body), 0
+	lines.Buffer(nil, 1<<20)
+	for ; lines.Scan(); received++ {
+		var entry protocol.AuditEntry
+		if err := understand(protocol.PathAudit, lines.Bytes(), &entry); err != nil {
+			return cmp.Or(lines.Err(), err)
+		}
+		switch {
+		case o.user != "" && o.user != entry.User && o.user != entry.Owner: // older agents ignore the filter of an ordinary user
+		case o.format != "":
+			err = print(auditRow{entry, auditRequest(&entry, turns.Stable), missing})
+		case o.json:
+			_, err = fmt.Fprintf(a.Stdout, "%s\n", lines.Bytes())
+		default:
+			err = writeDeed(a.Stdout, &entry, words)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := lines.Err(); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		return fmt.Errorf("the audit log was cut short (%v): run the command again", err)
+	}
+	switch {
+	case received < limit, o.follow:
+	case limit == auditTail:
+		fmt.Fprintf(a.Stderr, "These are the newest %d entries. Add --tail all to see older ones.\n", limit)
+	case limit == oldAuditTail:
+		return fmt.Errorf("older entries are missing, because the agent is too old to send more than %d: %s", limit, adviseUpgrade)
+	}
+	return nil
+}
+
+// askAudit requests the entries. Limit is a bound on their number that the user has not asked for, or 0.
+func (a *app) askAudit(ctx context.Context, o *auditOptions) (answer *http.Response, limit int, err error) {
+	cluster, err := a.connect()
+	if err != nil {
+		return nil, 0, err
+	}
+	query := url.Values{"tail": {o.tail}}
+	if o.tail == "" {
+		limit = auditTail
+		query.Set("tail", strconv.Itoa(limit))
+	}
 	for key, value := range map[string]string{"user": o.user, "since": o.since, "until": o.until} {
 		if value != "" {
 			query.Set(key, value)
@@ -64,51 +145,26 @@ func (a *app) audit(ctx context.Context, o *auditOptions) error {
 	}
 	if o.follow {
 		query.Set("follow", "1")
-	} else {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, readTimeout)
-		defer cancel()
 	}
-	answer, err := cluster.send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
-	if err != nil {
-		return err
+	answer, err = cluster.send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
+	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusBadRequest && o.tail == "all" {
+		limit = oldAuditTail
+		query.Set("tail", strconv.Itoa(limit))
+		answer, err = cluster.send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
 	}
-	defer answer.Body.Close()
-	if silent := answer.Header.Get(protocol.HeaderSilent); silent != "" {
-		fmt.Fprintf(a.Stderr, "The entries of these hosts are missing because they do not answer: %s\n", strings.ReplaceAll(silent, ",", ", "))
-	}
-	lines := bufio.NewScanner(answer.Body)
-	lines.Buffer(nil, 1<<20)
-	if !o.json {
-		fmt.Fprintf(a.Stdout, auditColumns, "TIME", "HOST", "USER", "FROM", "RESULT", "TOOK", "REQUEST")
-	}
-	for lines.Scan() {
-		if o.json {
-			fmt.Fprintf(a.Stdout, "%s\n", lines.Bytes())
-		} else if err := writeDeed(a.Stdout, lines.Bytes()); err != nil {
-			return err
-		}
-	}
-	if err := lines.Err(); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("follow the audit log: %w", err)
-	}
-	return nil
+	return answer, limit, err
 }
 
 // auditColumns formats one line for people. The widths are fixed because later lines are not known
 // yet.
 const auditColumns = "%-19s  %-12s  %-12s  %-21s  %-6s  %-7s  %s\n"
 
-func writeDeed(w io.Writer, line []byte) error {
-	var d protocol.AuditEntry
-	if err := understand(protocol.PathAudit, line, &d); err != nil {
-		return err
-	}
+func writeDeed(w io.Writer, d *protocol.AuditEntry, words turns.Words) error {
 	if d.Lost > 0 {
 		fmt.Fprintf(w, "(host %s lost %s before this one)\n", d.Node, count(d.Lost, "record"))
 	}
 	_, err := fmt.Fprintf(w, auditColumns, d.Time.Local().Format(time.DateTime), d.Node, firstOf(d.User, "-"), d.From,
-		auditResult(&d), (time.Duration(d.Millis) * time.Millisecond).String(), oneLine(auditRequest(&d)))
+		auditResult(d), (time.Duration(d.Millis) * time.Millisecond).String(), oneLine(auditRequest(d, words)))
 	return err
 }
 
@@ -123,9 +179,9 @@ func auditResult(d *protocol.AuditEntry) string {
 }
 
 // auditRequest describes the request and its outcome.
-func auditRequest(d *protocol.AuditEntry) string {
+func auditRequest(d *protocol.AuditEntry, words turns.Words) string {
 	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && args.Has("reason") {
-		return turns.DescribeRecord(d.Object, d.Owner, &protocol.Stop{Reason: protocol.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
+		return words.DescribeRecord(d.Object, d.Owner, &protocol.Stop{Reason: protocol.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
 	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path

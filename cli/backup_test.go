@@ -15,7 +15,7 @@ func TestBackupShowsChangesAndEnds(t *testing.T) {
 	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Bytes: 12e8}, Lacks: []string{"/sets"}}))
 	g.answers("/ddocker/containers/full/backup", http.StatusOK, asJSON(protocol.Backup{Every: "24h", Failing: longAgo, Why: "no room"}))
 	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
-		wantWords(t, g.runs(t, "", args...).stdout, "nb is copied every 24h. gpu3 has the copy of 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
+		wantWords(t, g.runs(t, "", args...).stdout, "nb is backed up every 24h. gpu3 has the backup from 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
 	}
 	g.runs(t, "", "backup", "nb", "off").wants(t, 0, "nb has no backup now.\n")
 	for _, request := range []string{"POST /ddocker/containers/nb/backup?every=24h", "POST /ddocker/containers/nb/backup?now=1", "DELETE /ddocker/containers/nb/backup"} {
@@ -23,8 +23,8 @@ func TestBackupShowsChangesAndEnds(t *testing.T) {
 			t.Errorf("%s is not among %q", request, g.changes())
 		}
 	}
-	g.runs(t, "", "backup", "full").wants(t, 0, "full is copied every 24h. There is no copy yet.\nIt fails since 4 Mar 12:00: no room\n")
-	g.runs(t, "", "backup", "full", "now").wants(t, 1, "", "no new copy of full: no room")
+	g.runs(t, "", "backup", "full").wants(t, 0, "full is backed up every 24h. There is no backup yet.\nBackups have been failing since 4 Mar 12:00: no room\n")
+	g.runs(t, "", "backup", "full", "now").wants(t, 1, "", "the backup of full failed: no room")
 
 	g.features = ""
 	if got := g.runs(t, "", "run", "-d", "--backup", "24h", "busybox"); got.code == 0 {
@@ -55,8 +55,8 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 	for answer, code := range map[string]int{"\n": 1, "y\n": 0} {
 		g, revived := withDeadHost(t)
 		u := g.sitsDown(t, "start", "nb")
-		u.waitsFor("Volume sets is shared with others and not in the copy")
-		u.waitsFor("gpu2 does not answer since 4 Mar 12:00. Start the copy of 4 Mar 12:00 (")
+		u.waitsFor("Volume sets is shared with other containers and is not in the backup")
+		u.waitsFor("gpu2 does not answer (since 4 Mar 12:00). Restore the backup from 4 Mar 12:00 (")
 		u.waitsFor(" old) on gpu3? (default: no): ")
 		u.types(answer)
 		if u.leavesWith(code); revived.Load() != (code == 0) {
@@ -64,7 +64,7 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 		}
 	}
 	g, revived := withDeadHost(t)
-	if g.runs(t, "y\n", "start", "nb").wants(t, 1, "", `"ddocker start --from-backup nb" starts the copy of 4 Mar 12:00`); revived.Load() {
+	if g.runs(t, "y\n", "start", "nb").wants(t, 1, "", `"ddocker start --from-backup nb" restores the backup from 4 Mar 12:00`); revived.Load() {
 		t.Error("the copy was taken without a terminal")
 	}
 	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
@@ -86,7 +86,7 @@ func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(
 	})
 	g.runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}:{{.Note}}").
 		wants(t, 0, "111111111111 present - -:\n222222222222 removed gpu3 1.2GB:a volume is not in the copy\n")
-	wantWords(t, g.runs(t, "", "backup", "nb").stderr, "The removed container nb (222222222222) has the copy of", `"ddocker start --from-backup 222222222222"`)
+	wantWords(t, g.runs(t, "", "backup", "nb").stderr, "The removed container nb (222222222222) has the backup from", `"ddocker start --from-backup 222222222222"`)
 
 	if g.runs(t, "y\n", "backup", "nb", "off").wants(t, 1, "", "it may be the last copy"); g.received("DELETE /ddocker/containers/nb/backup?force=1") {
 		t.Error("the last copy was removed without a terminal")
@@ -106,7 +106,7 @@ func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
 		g.answers(path, http.StatusNoContent, "")
 	}
-	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "it is stopped, and kept as nb-replaced-abcdef", "it is kept as data-replaced")
+	g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "will be stopped and renamed to nb-replaced-abcdef", "will be kept as data-replaced")
 	want := []string{
 		"POST /containers/abcdef0123/stop", "POST /containers/abcdef0123/rename?name=nb-replaced-abcdef",
 		"POST /ddocker/containers/nb/revive?copy=7&earlier=true", "POST /containers/nb/start",
@@ -134,14 +134,14 @@ func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
 	for answer, want := range map[string]string{"\n": "8", "y\n": "7"} {
 		g, taken := serve()
 		u := g.sitsDown(t, "start", "--from-backup", "nb")
-		u.waitsFor("Use the older copy? (default: no): ")
+		u.waitsFor("Use the older backup? (default: no): ")
 		u.types(answer)
 		if u.leavesWith(0); taken.Load() != want {
 			t.Errorf("after %q the copy %v was started", answer, taken.Load())
 		}
 	}
 	g, taken := serve()
-	if g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "--consistent starts it", "This copy is inconsistent"); taken.Load() != "8" {
+	if g.runs(t, "", "start", "--from-backup", "nb").wants(t, 0, "nb\n", "--consistent restores it", "This backup is inconsistent"); taken.Load() != "8" {
 		t.Errorf("a script got the copy %v", taken.Load())
 	}
 	if g.runs(t, "", "start", "--from-backup", "--consistent", "nb").wants(t, 0, "nb\n", "nb is on gpu3 now"); taken.Load() != "7" {
@@ -155,6 +155,6 @@ func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
 		Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Consistency: protocol.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
 		Sound: &protocol.Copy{Host: "gpu2", At: longAgo, Consistency: protocol.Consistent, AtHome: true}, Omitted: []protocol.Omission{{Path: "/hf", Why: protocol.OmitCache}},
 	}))
-	wantWords(t, g.runs(t, "", "backup", "db").stdout, "The copy is damaged", "The copy is inconsistent: bank.db in /data changed", "gpu2 also keeps the copy",
-		"db is on that host, too", "Not in the copy: /hf (a cache")
+	wantWords(t, g.runs(t, "", "backup", "db").stdout, "The backup is damaged", "The backup is inconsistent: bank.db in /data changed", "gpu2 also keeps the backup",
+		"db is on the same host", "Not in the backup: /hf (a cache")
 }

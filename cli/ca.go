@@ -21,13 +21,25 @@ type keyRow struct {
 	Expires   string
 	Signs     string
 	Waits     string
+
+	Fingerprint string
+	ExpiresTime time.Time `json:",omitzero"`
+	CanSign     bool
+	Rotations   []rotationRow `json:",omitempty"` // those in progress, the same in each row
+}
+
+// rotationRow is the replacement of a key.
+type rotationRow struct {
+	Kind, By, Stage string
+	StartedTime     time.Time
+	WaitsFor        []string
 }
 
 func newCA(a *app) *cobra.Command {
 	list := &listing{}
 	ls := &cobra.Command{
 		Use:               "ls [OPTIONS]",
-		Short:             "List the hosts' certificates, and show any key rotation in progress",
+		Short:             "List the hosts' certificates and any key rotation in progress",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.keys(c.Context(), *list) },
@@ -36,13 +48,13 @@ func newCA(a *app) *cobra.Command {
 	gossip := false
 	rotate := &cobra.Command{
 		Use:               "rotate [OPTIONS]",
-		Short:             "Replace the key that signs certificates, while the cluster keeps working",
-		Long:              "Replace the key that signs certificates on all hosts, while the cluster keeps working.\n\nUsers' certificates and join tokens from before the rotation stay valid: clients that know only the old authority get a proof that the new one succeeds it.",
+		Short:             "Replace the key that signs certificates, without downtime",
+		Long:              "Replace the key that signs certificates on all hosts, without downtime.\n\nExisting user certificates and join tokens stay valid. Users do not need to log in again.",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.rotateKey(c.Context(), gossip) },
 	}
-	rotate.Flags().BoolVar(&gossip, "gossip", false, "Replace the key that encrypts the gossip between hosts instead")
+	rotate.Flags().BoolVar(&gossip, "gossip", false, "Replace the key that encrypts gossip instead")
 	return newGroup("ca", "Manage the hosts' certificates and the cluster's keys", ls, rotate)
 }
 
@@ -59,9 +71,18 @@ func (a *app) keys(ctx context.Context, l listing) error {
 	if err != nil {
 		return err
 	}
+	var rotations []rotationRow
+	for _, r := range s.Rotations {
+		if r.Stage != "done" {
+			rotations = append(rotations, rotationRow{r.Kind, r.By, r.Stage, r.Began, r.Waits})
+		}
+	}
 	rows := make([]keyRow, len(s.Nodes))
 	for i, n := range s.Nodes {
-		rows[i] = keyRow{n.Node, "one of before", "in " + units.HumanDuration(time.Until(n.Expires)), "no", firstOf(strings.Join(n.Waits, ", "), "-")}
+		rows[i] = keyRow{
+			Name: n.Node, Authority: "one of before", Expires: "in " + units.HumanDuration(time.Until(n.Expires)), Signs: "no", Waits: dash(strings.Join(n.Waits, ", ")),
+			Fingerprint: n.Authority, ExpiresTime: n.Expires, CanSign: n.Signs, Rotations: rotations,
+		}
 		if n.Signs {
 			rows[i].Signs = "yes"
 		}
@@ -76,10 +97,8 @@ func (a *app) keys(ctx context.Context, l listing) error {
 			"Authority": "AUTHORITY", "Expires": "CERTIFICATE EXPIRES", "Name": "NAME", "Signs": "CAN SIGN", "Waits": "AWAITED FOR",
 		},
 	}, l, rows)
-	for _, r := range s.Rotations {
-		if r.Stage != "done" {
-			fmt.Fprintf(a.Stderr, "Rotation of the %s key, started at %s by %s: %s%s\n", r.Kind, r.Began.Format(time.RFC3339), firstOf(r.By, "-"), r.Stage, waits(r.Waits))
-		}
+	for _, r := range rotations {
+		fmt.Fprintf(a.Stderr, "Rotation of the %s key, started at %s by %s: %s%s\n", r.Kind, r.StartedTime.Format(time.RFC3339), dash(r.By), r.Stage, waits(r.WaitsFor))
 	}
 	return err
 }

@@ -17,18 +17,18 @@ import (
 // ownedKinds returns the kinds of things that have an owner.
 func ownedKinds() []string { return []string{"container", "volume", "network", "image"} }
 
-const renameUsage = "If the new owner has a volume of the same name, let the given one be called NAME--OLD"
+const renameUsage = "Rename a volume to NAME--OLD if the new owner already has that name"
 
 func newChown(a *app) *cobra.Command {
 	from, rename := "", false
 	c := &cobra.Command{
 		Use:   "chown [OPTIONS] USER [container|volume|network|image [NAME...]]",
 		Short: "Give containers, volumes, networks or images to a user",
-		Long: "Give things to a user: all that are named, or none if one is refused. They may have no\n" +
-			"owner so far, and their hosts may be down. Running containers keep running. For admins.\n\n" +
-			"With --from, all things of that user are given, or all of one kind, or the named ones.\n\n" +
-			"The new owner calls a volume as the old one did. A container takes its anonymous volumes\n" +
-			"along, but not its other volumes and its networks: it starts only if they have its owner.",
+		Long: "Change the owner of containers, volumes, networks or images. Only administrators can do this. If any object is refused, nothing changes. " +
+			"It also works for objects without an owner, and on hosts that are down. Running containers keep running.\n\n" +
+			"With --from, give away everything that this user owns, or only one kind, or only the named objects.\n\n" +
+			"Volumes keep their names. A container's anonymous volumes go with it, but its named volumes and networks do not. " +
+			"Give those to the new owner too, or the container cannot start.",
 		Example: "  ddocker chown USER --from OTHER\n  ddocker chown USER container NAME\n  ddocker chown USER volume NAME --from OTHER",
 		Args:    arguments(1, -1),
 		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -54,7 +54,7 @@ func newChown(a *app) *cobra.Command {
 				query["kind"], query["names"] = []string{kind}, args[2:]
 			}
 			if from == "" && len(args) < 3 {
-				return usageError{c, 1, "name a kind and the things to give, or their owner with --from"}
+				return usageError{c, 1, "name what to give, such as \"container NAME\", or its current owner with --from"}
 			}
 			cluster, err := a.connect()
 			if err != nil {
@@ -70,7 +70,7 @@ func newChown(a *app) *cobra.Command {
 			return err
 		},
 	}
-	c.Flags().StringVar(&from, "from", "", "Give the things of this user")
+	c.Flags().StringVar(&from, "from", "", "Current owner of the objects")
 	c.Flags().BoolVar(&rename, "rename", false, renameUsage)
 	c.RegisterFlagCompletionFunc("from", a.completeNames(0, userNames))
 	return c

@@ -22,7 +22,7 @@ func clusterWithLee(t *testing.T) *agent {
 
 func TestUserRmSaysWhatIsLeftBehind(t *testing.T) {
 	clusterWithLee(t).runs(t, "", "user", "rm", `LAB\lee`).wants(t, 0, "LAB\\lee\n",
-		"Taken out of the line: next on gpu2\n", "2 containers: job on gpu1, next on gpu2\n", "1 image: lab/app:1\n",
+		"Removed from the queue: next on gpu2\n", "2 containers: job on gpu1, next on gpu2\n", "1 image: lab/app:1\n",
 		`ddocker chown USER --from 'LAB\lee'`, `gpasswd -d 'LAB\lee' ddocker`)
 
 	older := newAgent(t)

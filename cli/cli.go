@@ -121,7 +121,7 @@ func newRoot(a *app) *cobra.Command {
 	addGroup(root, containerTitle, newCreate(a), newPs(a), newInspect(a), newExec(a), newStart(a), newStop(a), newRm(a),
 		newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
 	addGroup(root, jobTitle, newSubmit(a), newJobs(a), newQueue(a), newWhy(a), newKeep(a))
-	addGroup(root, clusterTitle, newSMI(a), newNodes(a), newWhoami(a), newUsage(a), newWeb(a), newVersion(a))
+	addGroup(root, clusterTitle, newSMI(a), newNodes(a), newWhoami(a), newUsage(a), newNotices(a), newWeb(a), newVersion(a))
 	addGroup(root, imageTitle, newImages(a), newRmi(a), newCommit(a), newTag(a))
 	addGroup(root, storageTitle)
 	addGroup(root, clientTitle, newContext(a), newCompletion(), newMan(a), newTunnel(a))

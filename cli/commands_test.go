@@ -206,13 +206,13 @@ func TestConfigShowsAppliesAndExplains(t *testing.T) {
 			http.Error(w, "-:1:2: /x: unknown field\n-:1:5: /y: unknown field", http.StatusBadRequest)
 		}
 	})
-	g.runs(t, "", "config", "apply", file).wants(t, 0, "")
+	g.runs(t, "", "config", "apply", file).wants(t, 0, "", "Applied the settings")
 	var sent map[string]int
 	if g.body(t, "POST /ddocker/settings", &sent); sent["start_port_num"] != 1 {
 		t.Errorf("sent %v", sent)
 	}
 	g.runs(t, "{x,y}", "config", "apply", "-").wants(t, 1, "",
-		"Error: nothing was changed, - has mistakes:\n-:1:2: /x: unknown field\n-:1:5: /y: unknown field\n")
+		"Error: nothing was changed, because - has mistakes:\n-:1:2: /x: unknown field\n-:1:5: /y: unknown field\n")
 	g.runs(t, "", "config", "apply", "/nosuch").wants(t, 1, "", "Error: read the settings: open /nosuch")
 	g.runs(t, strings.Repeat(" ", configLimit+1), "config", "apply", "-").wants(t, 1, "", "more than 1048576 bytes")
 }
@@ -233,14 +233,14 @@ func TestRaftShowsAndSteers(t *testing.T) {
 }
 
 func TestVotesAreChangedByWhoIsSure(t *testing.T) {
-	const demote = "Host h2 will never vote on the log: another host takes over its vote first, if there is one.\n"
+	const demote = "Host h2 will never vote on the log: another host becomes a voter first, if one is available.\n"
 	for _, c := range []struct {
 		name, stdin, outlook string
 		args                 []string
 		says, changes        string
 	}{
 		{"promote", "y\n", `{"Voters":3,"Then":3}`, []string{"promote", "h2"},
-			"Host h2 will always vote on the log: once it has caught up, it takes over the vote of a host that does not need one.\nAre you sure you want to continue? [y/N] ", "POST /ddocker/raft/promote/h2"},
+			"Host h2 will always vote on the log: when its log is up to date, it replaces a voter that the cluster chose.\nAre you sure you want to continue? [y/N] ", "POST /ddocker/raft/promote/h2"},
 		{"demote to three", "", `{"Voters":5,"Then":3}`, []string{"demote", "-y", "h2"}, demote + "Then 3 hosts will vote, instead of 5.\n", "POST /ddocker/raft/demote/h2"},
 		{"demote to one", "", `{"Voters":3,"Then":1}`, []string{"demote", "-y", "h2"},
 			demote + "Only one host will vote then, instead of 3: while it is down, the cluster cannot start anything new.\n", "POST /ddocker/raft/demote/h2"},
@@ -271,7 +271,7 @@ func TestALedgerIsSavedToAFileAndRestoredFromIt(t *testing.T) {
 	g.answers("GET /ddocker/raft/snapshot", http.StatusOK, "the ledger")
 	g.answers("PUT /ddocker/raft/snapshot", http.StatusNoContent, "")
 	file := filepath.Join(t.TempDir(), "saved")
-	g.runs(t, "", "raft", "snapshot", "save", file).wants(t, 0, file+` has the ledger, 10 bytes: look at it with "ddocker raft snapshot inspect `+file+"\"\n")
+	g.runs(t, "", "raft", "snapshot", "save", file).wants(t, 0, "Saved the cluster's state to "+file+` (10 bytes). To see a summary, run "ddocker raft snapshot inspect `+file+"\"\n")
 	if text, err := os.ReadFile(file); err != nil || string(text) != "the ledger" {
 		t.Errorf("it has %q, %v", text, err)
 	}

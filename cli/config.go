@@ -20,25 +20,31 @@ import (
 const configLimit = 1 << 20
 
 func newConfig(a *app) *cobra.Command {
+	var format answerFormat
 	show := &cobra.Command{
-		Use:               "show",
+		Use:               "show [OPTIONS]",
 		Short:             "Print the cluster's settings in the format of info.json",
 		Example:           "  ddocker config show > info.json",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.printText(c.Context(), protocol.PathSettings, url.Values{"format": {"file"}})
-		},
+		RunE:              func(c *cobra.Command, _ []string) error { return a.showConfig(c.Context(), format) },
 	}
+	format.flag(show)
 	dryRun := false
 	apply := &cobra.Command{
 		Use:     "apply [OPTIONS] FILE",
 		Short:   "Apply the settings in a file, or from standard input (-)",
 		Example: "  ddocker config apply --dry-run info.json\n  ddocker config apply info.json",
 		Args:    arguments(1, 1),
-		RunE:    func(c *cobra.Command, args []string) error { return a.applyConfig(c.Context(), args[0], dryRun) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if format != "" && !dryRun {
+				return usageError{c, 125, "--format needs --dry-run"}
+			}
+			return a.applyConfig(c.Context(), args[0], dryRun, format)
+		},
 	}
-	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Change nothing: check the file, and say which containers its limits would touch now")
+	format.flag(apply)
+	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Only check the file, and list the containers that its limits could preempt")
 	template := &cobra.Command{
 		Use:               "template",
 		Short:             "Print an example info.json with explanations",
@@ -50,24 +56,33 @@ func newConfig(a *app) *cobra.Command {
 			return err
 		},
 	}
-	return newGroup("config", "Show or change the cluster's service types and other settings", show, apply, template)
+	return newGroup("config", "Show or change the cluster's settings", show, apply, template)
 }
 
-// printText prints the response of a route unchanged.
-func (a *app) printText(ctx context.Context, path string, query url.Values) error {
+func (a *app) showConfig(ctx context.Context, format answerFormat) error {
 	cluster, err := a.connect()
 	if err != nil {
 		return err
 	}
-	text, err := cluster.read(ctx, http.MethodGet, path, query, nil)
+	text, err := cluster.read(ctx, http.MethodGet, protocol.PathSettings, url.Values{"format": {"file"}}, nil)
 	if err != nil {
 		return err
 	}
-	_, err = a.Stdout.Write(text)
-	return err
+	switch format {
+	case "":
+		_, err = a.Stdout.Write(text)
+		return err
+	case "json":
+		return format.print(a.Stdout, json.RawMessage(text)) // it keeps the order of the types, which is that of their menu
+	}
+	var settings any
+	if err := understand(protocol.PathSettings, text, &settings); err != nil {
+		return err
+	}
+	return format.print(a.Stdout, settings)
 }
 
-func (a *app) applyConfig(ctx context.Context, file string, dryRun bool) error {
+func (a *app) applyConfig(ctx context.Context, file string, dryRun bool, format answerFormat) error {
 	text, err := a.readConfig(file)
 	if err != nil {
 		return err
@@ -83,25 +98,44 @@ func (a *app) applyConfig(ctx context.Context, file string, dryRun bool) error {
 	answer, err := cluster.read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
 	var refusal *apiError
 	if errors.As(err, &refusal) && refusal.status == http.StatusBadRequest {
-		return fmt.Errorf("nothing was changed, %s has mistakes:\n%w", file, err)
+		return fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", file, err)
 	}
 	if dryRun && refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("nothing was changed: the agent is too old for --dry-run, and for limits: " + adviseUpgrade)
 	}
 	if dryRun && err == nil {
-		return a.writeTrial(file, answer)
+		return a.writeTrial(file, answer, format)
+	}
+	if err != nil {
+		return err
 	}
 	var applied protocol.Settings
-	if err == nil && json.Unmarshal(answer, &applied) == nil {
+	if json.Unmarshal(answer, &applied) == nil {
 		for _, warning := range applied.Warnings {
 			fmt.Fprintln(a.Stderr, "WARNING: "+warning)
 		}
 	}
-	return err
+	fmt.Fprintln(a.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
+	return nil
+}
+
+// trialAnswer is what settings would do, as --format sees it.
+type trialAnswer struct {
+	HasLimits              bool
+	Containers             []trialRow
+	MissingHosts, Warnings []string `json:",omitempty"`
+}
+
+// trialRow is a container that could be preempted.
+type trialRow struct {
+	Name, User, Host, Reason, Now string
+	Reasons                       []protocol.Reason
+	IsPreempted                   bool      // with the queue as it is
+	StopTime                      time.Time `json:",omitzero"`
 }
 
 // writeTrial says what the settings of a file would do.
-func (a *app) writeTrial(file string, answer []byte) error {
+func (a *app) writeTrial(file string, answer []byte, format answerFormat) error {
 	var trial protocol.Trial
 	if err := understand(protocol.PathTrial, answer, &trial); err != nil {
 		return err
@@ -110,24 +144,27 @@ func (a *app) writeTrial(file string, answer []byte) error {
 		a.warn(warning)
 	}
 	if len(trial.Silent) > 0 {
-		a.warn("the containers of these hosts are left out, which do not answer or are too old: " + strings.Join(trial.Silent, ", "))
+		a.warn("containers on these hosts were not checked, because the hosts do not answer or run an older ddocker: " + strings.Join(trial.Silent, ", "))
 	}
-	type row struct{ Name, User, Host, Reason, Now string }
-	var rows []row
-	now, asked := time.Now(), 0
+	words := listing{format: string(format)}.words(a.Stdout)
+	rows, now, preempted := []trialRow{}, time.Now(), 0
 	for _, c := range trial.Touched {
-		one, stop := row{Name: c.Name, User: dash(c.User), Host: c.Host, Now: "runs on"}, c.Standing.Stop
+		one, stop := trialRow{Name: c.Name, User: dash(c.User), Host: c.Host, Now: words.Choose("keeps running", "runs on"), Reasons: c.Standing.Reasons}, c.Standing.Stop
 		if c.Standing.Stop = nil; stop != nil {
-			one.Now, asked = listing{}.words(a.Stdout).DescribeStop(stop, now), asked+1
+			one.Now, one.IsPreempted, one.StopTime = words.DescribeStop(stop, now), true, stop.At
+			preempted++
 		}
-		one.Reason = dash(listing{}.words(a.Stdout).Note(&c.Standing, now))
+		one.Reason = dash(words.Note(&c.Standing, now))
 		rows = append(rows, one)
 	}
-	says := fmt.Sprintf("With its limits, %s would have a reason to make way, and %d would be asked to now.", count(len(rows), "container"), asked)
+	if format != "" {
+		return format.print(a.Stdout, trialAnswer{trial.Limited, rows, trial.Silent, trial.Warnings})
+	}
+	says := fmt.Sprintf("With these limits, %s could be preempted, and %d would be with the current queue.", count(len(rows), "container"), preempted)
 	if !trial.Limited {
-		says = "It has no limits, so no container would make way."
+		says = "The file sets no limits, so no container would be preempted."
 	} else if len(rows) == 0 {
-		says = "With its limits, no container would have a reason to make way now."
+		says = "With these limits, no container could be preempted now."
 	}
 	if fmt.Fprintf(a.Stdout, "Nothing was changed; %s has no mistakes. %s\n", file, says); len(rows) == 0 {
 		return nil
@@ -135,6 +172,10 @@ func (a *app) writeTrial(file string, answer []byte) error {
 	return write(a.Stdout, table{
 		columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}\t{{.Now}}",
 		titles:  titles{"Name": "NAME", "User": "USER", "Host": "HOST", "Reason": "REASON", "Now": "WITH THE PRESENT LINE"},
+		screen: []column{
+			{title: "NAME", cell: "{{.Name}}"}, {title: "USER", cell: "{{.User}}"}, {title: "HOST", cell: "{{.Host}}"},
+			{title: "REASON", cell: "{{.Reason}}"}, {title: "WITH THE CURRENT QUEUE", cell: "{{.Now}}", prose: true},
+		},
 	}, listing{}, rows)
 }
 

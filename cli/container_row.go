@@ -242,7 +242,7 @@ func (c *containerSummary) note(w turns.Words, now time.Time) string {
 	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != protocol.ReasonShare) {
 		words = append(words, w.DescribeReason(protocol.ReasonShare))
 	}
-	words = append(words, noteBackup(&c.Ddocker, now)...)
+	words = append(words, noteBackup(&c.Ddocker, w, now)...)
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}

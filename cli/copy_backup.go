@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-const consistentUsage = "With --from-backup: use the last consistent copy if the newest is inconsistent"
+const consistentUsage = "With --from-backup: use the last consistent backup"
 
 // backupSource has the flags with which cp reads a backup in place of its container.
 type backupSource struct {
@@ -26,7 +26,7 @@ type backupSource struct {
 type backupKey struct{}
 
 func (b *backupSource) addFlags(c *cobra.Command) {
-	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Read the backup of the source container, also if its host and image are gone")
+	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the source container's backup")
 	c.Flags().BoolVar(&b.consistent, "consistent", false, consistentUsage)
 }
 

@@ -20,15 +20,8 @@ func parseDeadline(text string, now time.Time) (time.Time, error) {
 	case "now":
 		return now, nil
 	}
-	if lengthOfTime.MatchString(word) {
-		days, rest, found := strings.Cut(strings.ToLower(word), "d")
-		if !found {
-			days, rest = "0", days
-		}
-		n, badDays := strconv.ParseFloat(days, 64)
-		if d, err := time.ParseDuration(firstOf(rest, "0")); badDays == nil && err == nil {
-			return now.Add(d).Add(time.Duration(math.Round(min(n, 1e4) * float64(24*time.Hour)))), nil
-		}
+	if length, ok := parseLength(word); ok {
+		return now.Add(length), nil
 	}
 	for _, layout := range []string{"15:04", "3PM", "3:04PM"} {
 		if t, err := time.Parse(layout, strings.ReplaceAll(word, " ", "")); err == nil {
@@ -45,4 +38,19 @@ func parseDeadline(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, fmt.Errorf(`invalid --by %q: write it like 18:00, 6pm, 2h, 1d, "2026-03-01 18:00", now or never`, text)
+}
+
+// parseLength reads a length of time that may begin with days, such as 1d12h.
+func parseLength(text string) (time.Duration, bool) {
+	if !lengthOfTime.MatchString(text) {
+		return 0, false
+	}
+	days, rest, found := strings.Cut(strings.ToLower(text), "d")
+	if !found {
+		days, rest = "0", days
+	}
+	n, badDays := strconv.ParseFloat(days, 64)
+	d, err := time.ParseDuration(firstOf(rest, "0"))
+	const longest = 1e4 * 24 * time.Hour // the sum must not overflow
+	return min(d, longest) + time.Duration(math.Round(min(n*float64(24*time.Hour), float64(longest)))), badDays == nil && err == nil
 }

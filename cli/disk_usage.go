@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"ddocker/cli/hours"
 	"ddocker/protocol"
 )
 
@@ -24,18 +25,19 @@ type diskRow struct {
 	Host, Owner                                                                                      string
 	Containers, Logs, Volumes, Images, BuildCache, Backups, Total                                    string
 	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, BackupsBytes, TotalBytes int64
+	MissingHosts                                                                                     []string `json:",omitempty"` // whose bytes are not counted, the same in each row
 }
 
 // extendDiskUsage adds the bytes of each owner and host to docker's "system df".
 func (a *app) extendDiskUsage(c *cobra.Command) {
 	var by []string
 	c.Short = "Show disk usage, also by owner and host"
-	c.Long = "Show docker's sums of the whole cluster, and then who keeps how much on which host, logs included.\n" +
-		"With --format there are only docker's sums, with --by only the others.\n\n" +
-		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total,\n" +
+	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs. " +
+		"With --by, show only the second table. With --format but no --by, show only docker's totals.\n\n" +
+		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total, " +
 		"and each size as a number, such as .LogsBytes."
 	c.Example = "  ddocker system df\n  ddocker system df --by owner --format '{{.Owner}} {{.TotalBytes}}'"
-	c.Flags().StringSliceVar(&by, "by", nil, "Show only one row for each owner, each host, or both with a comma")
+	c.Flags().StringSliceVar(&by, "by", nil, "Group by owner, host or owner,host")
 	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"owner", "host"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		verbose, _ := c.Flags().GetBool("verbose") // docker has defined both
@@ -54,7 +56,7 @@ func (a *app) diskUsage(ctx context.Context, verbose bool, format string, by []s
 	if err != nil {
 		return err
 	}
-	const older = "the agent is an older ddocker or a plain Docker Engine, which counts nothing by owner: upgrade it, or ask another host with -H"
+	const older = "the agent is an older ddocker or a plain Docker Engine, which does not report disk usage by owner: upgrade it, or ask another host with -H"
 	switch {
 	case owned != nil:
 		for _, m := range owned.Missing {
@@ -66,7 +68,7 @@ func (a *app) diskUsage(ctx context.Context, verbose bool, format string, by []s
 		fmt.Fprintln(a.Stderr, "WARNING: "+older)
 	}
 	if len(by) > 0 {
-		return a.writeDisks(owned.Rows, by, format)
+		return a.writeDisks(owned, by, format)
 	}
 	sums := formatter.DiskUsageContext{
 		Context: formatter.Context{Output: a.Stdout, Format: formatter.NewDiskUsageFormat(cmp.Or(format, formatter.TableFormatKey), verbose)},
@@ -82,7 +84,7 @@ func (a *app) diskUsage(ctx context.Context, verbose bool, format string, by []s
 		}
 	}
 	fmt.Fprintln(a.Stdout)
-	return a.writeDisks(owned.Rows, []string{"host", "owner"}, "")
+	return a.writeDisks(owned, []string{"host", "owner"}, "")
 }
 
 // askDiskUsage gets both answers with one request, because engines read all their directories for each.
@@ -155,13 +157,13 @@ func sumDisks(rows []protocol.DiskRow, by []string) (sums []protocol.DiskRow) {
 // diskSize writes bytes as docker's "system df" does.
 func diskSize(bytes int64) string { return units.HumanSize(float64(bytes)) }
 
-func (a *app) writeDisks(all []protocol.DiskRow, by []string, format string) error {
+func (a *app) writeDisks(owned *protocol.Disks, by []string, format string) error {
 	var rows []diskRow
-	for _, s := range sumDisks(all, by) {
+	for _, s := range sumDisks(owned.Rows, by) {
 		rows = append(rows, diskRow{
 			oneLine(s.Host), oneLine(s.Owner),
 			diskSize(s.Containers), diskSize(s.Logs), diskSize(s.Volumes), diskSize(s.Images), diskSize(s.BuildCache), diskSize(s.Backups), diskSize(s.Total()),
-			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(),
+			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(), hours.ListHosts(owned.Missing),
 		})
 	}
 	t := table{
@@ -171,7 +173,7 @@ func (a *app) writeDisks(all []protocol.DiskRow, by []string, format string) err
 	for field, title := range (titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Total": "TOTAL"}) {
 		t.titles[field], t.titles[field+"Bytes"] = title, title
 	}
-	if slices.ContainsFunc(all, func(r protocol.DiskRow) bool { return r.Backups > 0 }) {
+	if slices.ContainsFunc(owned.Rows, func(r protocol.DiskRow) bool { return r.Backups > 0 }) {
 		t.columns = strings.Replace(t.columns, "{{.Total}}", "{{.Backups}}\t{{.Total}}", 1)
 	}
 	if slices.Contains(by, "owner") {

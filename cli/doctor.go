@@ -18,20 +18,16 @@ import (
 	"ddocker/protocol"
 )
 
-const doctorHelp = `Check all hosts, and say what is wrong and what to do about it.
-
-The checks cover GPUs and their driver, the Docker Engines, disks, memory, clocks,
-the network, network directories, users, and the cluster itself. Doctor repairs
-nothing: run a line that begins with $ as root on the host of its row.
-
-With complaints the exit code is 1. Notes do not change it: they say what does no
-harm yet, or what a choice costs, and are shown on a terminal or with --notes.
-If there is nothing to show, it prints nothing.`
+const doctorHelp = "Check all hosts, and show what is wrong and how to fix it.\n\n" +
+	"The checks cover GPUs and drivers, Docker, disks, memory, clocks, the network, network directories, users, and the cluster itself. " +
+	"Doctor changes nothing. Run a line that begins with $ as root on the host in that row.\n\n" +
+	"If there are problems, the exit code is 1. Notes are advice, and do not change the exit code. " +
+	"In a pipe and with --format, notes are shown only with --notes, so a healthy cluster prints nothing."
 
 func newDoctor(a *app) *cobra.Command {
 	l, notes := &listing{}, false
 	c := &cobra.Command{
-		Use: "doctor [OPTIONS]", Short: "Check all hosts, and say what is wrong and what to do", Long: doctorHelp,
+		Use: "doctor [OPTIONS]", Short: "Find problems on all hosts, and show how to fix them", Long: doctorHelp,
 		Example:           "  ddocker doctor\n  ddocker doctor --format '{{.Host}} {{.Check}}: {{.Command}}'",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -42,7 +38,7 @@ func newDoctor(a *app) *cobra.Command {
 			return a.doctor(c.Context(), *l, notes)
 		},
 	}
-	c.Flags().BoolVar(&notes, "notes", false, "Also show notes, as on a terminal")
+	c.Flags().BoolVar(&notes, "notes", false, "Also show advice (the default on a terminal)")
 	l.formatFlag(c)
 	return c
 }
@@ -101,7 +97,7 @@ func (a *app) askChecks(ctx context.Context) (text []byte, alone bool, err error
 	}
 	text, err = cluster.read(ctx, http.MethodGet, protocol.PathChecks, url.Values{"now": {"1"}}, nil)
 	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusNotFound {
-		err = errors.New("what answers is an older ddocker without doctor, or a plain Docker Engine: upgrade it, or name another agent with -H HOST")
+		err = errors.New("the agent is an older ddocker without doctor, or is a plain Docker Engine: upgrade it, or name another agent with -H HOST")
 	}
 	return text, false, err
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,20 +31,20 @@ const (
 type drainOptions struct {
 	move, detach, cancel, timed bool
 	by                          string
+	format                      answerFormat
 }
 
 func newNodeDrain(a *app) *cobra.Command {
 	var o drainOptions
 	c := &cobra.Command{
 		Use:   "drain [OPTIONS] NAME [NAME...]",
-		Short: "Place no new containers on hosts; with --move, move those that they have",
-		Long: "Place no new containers on hosts. Those that they have keep running.\n\n" +
-			"With --move, containers that are stopped or wait move to other hosts with their files. The\n" +
-			"owners of those that run are told. These move when they have stopped, or are stopped, moved\n" +
-			"and started again at the time of --by. The command waits until the hosts are empty, and\n" +
-			"fails with a list of what cannot go, or has not started again.\n\n" +
-			"The cluster goes on without the command, until \"ddocker node activate\" or --cancel. Typed\n" +
-			"again, the command keeps the time, and what has failed or was cancelled is tried anew.",
+		Short: "Stop placing containers on hosts, and optionally move theirs away",
+		Long: "Stop placing new containers on hosts. Running containers keep running.\n\n" +
+			"With --move, stopped and queued containers move to other hosts with their files. The owners of running containers get a notice. " +
+			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
+			"The command waits until the hosts are empty. It fails, with a list, if a container cannot move or does not restart.\n\n" +
+			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
+			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
 		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
@@ -53,6 +54,8 @@ func newNodeDrain(a *app) *cobra.Command {
 				return exitError{125, errors.New("give either --move or --cancel")}
 			case !o.move && (o.timed || o.detach):
 				return exitError{125, errors.New("--by and --detach need --move")}
+			case !o.move && o.format != "":
+				return exitError{125, errors.New("--format needs --move")}
 			case o.cancel:
 				return a.eachDone(c.Context(), hosts, http.MethodDelete, protocol.PathEvacuation)
 			case o.move:
@@ -62,9 +65,10 @@ func newNodeDrain(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&o.move, "move", false, "Move the containers to other hosts, with their files")
-	c.Flags().StringVar(&o.by, "by", "", "When running containers are stopped and moved: 18:00, 2h, a date, now or never")
+	c.Flags().StringVar(&o.by, "by", "", "When to stop and move running containers: 18:00, 2h, a date, now or never")
 	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Do not wait for the moves")
-	c.Flags().BoolVar(&o.cancel, "cancel", false, "Move no more containers; the hosts stay drained")
+	c.Flags().BoolVar(&o.cancel, "cancel", false, "Stop moving containers; the hosts stay drained")
+	o.format.flag(c)
 	return c
 }
 
@@ -73,6 +77,14 @@ func evacuationPath(host string) string {
 }
 
 func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) error {
+	print, err := o.format.printer(a.Stdout)
+	if err != nil {
+		return err
+	}
+	if o.format != "" { // the sentences are progress then
+		aside := *a
+		aside.Stdout, a = a.Stderr, &aside
+	}
 	now, query, hasPassed := time.Now(), url.Values{}, false
 	if o.timed {
 		due, err := parseDeadline(o.by, now)
@@ -107,10 +119,33 @@ func (a *app) evacuate(ctx context.Context, hosts []string, o drainOptions) erro
 			fmt.Fprintln(a.Stdout, announceOrder(host, all[i].Order, time.Now()))
 		}
 	}
-	if o.detach {
-		return nil
+	if !o.detach {
+		err = a.followDrains(ctx, cluster, all)
 	}
-	return a.followDrains(ctx, cluster, all)
+	if o.format != "" {
+		for i := range all {
+			err = cmp.Or(print(newDrainRow(&all[i])), err)
+		}
+	}
+	return err
+}
+
+// drainRow is the state of one host's drain, as --format sees it.
+type drainRow struct {
+	Host                string
+	IsDone, IsReachable bool
+	DueTime             time.Time `json:",omitzero"`
+	Containers          []protocol.Evacuee
+	Volumes, Backups    []protocol.Belonging `json:",omitempty"`
+}
+
+func newDrainRow(e *protocol.Evacuation) drainRow {
+	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), Volumes: e.Volumes, Backups: e.Backups}
+	if e.Order != nil {
+		row.DueTime = e.Order.Due
+		row.IsDone = !slices.ContainsFunc(e.Containers, func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+	}
+	return row
 }
 
 // checkRepeated returns an error unless the hosts have this deadline already. A slip in a date must stop nothing.
@@ -121,7 +156,7 @@ func (c *connection) checkRepeated(ctx context.Context, hosts []string, typed st
 			return err
 		}
 		if e.Order == nil || e.Order.Typed != typed {
-			return exitError{125, fmt.Errorf("--by %q has passed: name a later time, or now", typed)}
+			return exitError{125, fmt.Errorf("--by %q is in the past: give a later time, or now", typed)}
 		}
 	}
 	return nil
@@ -131,7 +166,7 @@ func announceOrder(host string, o *protocol.DrainOrder, now time.Time) string {
 	if !o.Due.After(now) {
 		return host + " is drained, and " + turns.Plain.DescribeOrder(o, now) + "."
 	}
-	return fmt.Sprintf("%s is drained, and its containers move. Those that run are stopped and moved on %s, in %s.",
+	return fmt.Sprintf("%s is drained, and its containers will move. Running containers will be stopped and moved on %s, in %s.",
 		host, o.Due.In(now.Location()).Format("Mon 2 Jan at 15:04 MST"), strings.ToLower(units.HumanDuration(o.Due.Sub(now))))
 }
 
@@ -144,10 +179,10 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []proto
 		for i := range all {
 			switch e := &all[i]; {
 			case e.Order == nil:
-				return fmt.Errorf("the drain of host %s was called off", e.Host)
+				return fmt.Errorf("the drain of host %s was cancelled", e.Host)
 			case slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay):
 				if waits = true; e.Silent {
-					trouble = fmt.Errorf("host %s does not answer: its containers move when it is back", e.Host)
+					trouble = fmt.Errorf("host %s does not answer: its containers will move when the host is back", e.Host)
 				}
 			}
 		}
@@ -160,7 +195,7 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []proto
 		select {
 		case <-time.After(drainPoll):
 		case <-ctx.Done():
-			fmt.Fprintf(a.Stderr, "The drain goes on. Type the command again to follow it, or end it with \"ddocker node drain --cancel %s\".\n", all[0].Host)
+			fmt.Fprintf(a.Stderr, "The drain continues. Run the command again to follow it, or end it with \"ddocker node drain --cancel %s\".\n", all[0].Host)
 			return ctx.Err()
 		}
 		for i := range all {
@@ -188,7 +223,7 @@ func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, wait
 		var news string
 		switch c.State {
 		case protocol.EvacueeRuns:
-			news = "runs, and " + turns.DescribeEviction(&protocol.Eviction{Due: e.Order.Due}, time.Now())
+			news = "is running, and " + turns.DescribeEviction(&protocol.Eviction{Due: e.Order.Due}, time.Now())
 		case protocol.EvacueeMoves:
 			news = "is moving to " + c.To
 		case protocol.EvacueeMoved:
@@ -196,10 +231,10 @@ func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, wait
 				news += ", but did not start again: " + c.Why
 			}
 		case protocol.EvacueeRetried:
-			news = "is tried again: " + c.Why
+			news = "will be retried: " + c.Why
 		case protocol.EvacueeStays:
 			if waits { // otherwise the list follows at once
-				news = "cannot go: " + c.Why
+				news = "cannot move: " + c.Why
 			}
 		}
 		key := e.Host + "/" + c.Name
@@ -231,11 +266,11 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
 		}
 		a.printBelongings(e.Volumes, "Unused volumes stay on "+e.Host, "They keep their files.")
-		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `Other hosts take them over if they can: see "ddocker backup NAME".`)
+		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup NAME".`)
 	}
 	var failure error
 	if len(unstarted) > 0 {
-		failure = fmt.Errorf(`moved, but not started again: %s. "ddocker start %s" tries again`, joinFew(unstarted), unstarted[0])
+		failure = fmt.Errorf(`these containers moved but did not restart: %s. To retry, run "ddocker start %s"`, joinFew(unstarted), unstarted[0])
 	}
 	if len(rows) == 0 {
 		return failure
@@ -244,11 +279,12 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 		a.complain(failure)
 	}
 	t := table{columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}", titles: titles{"Name": "CANNOT GO", "User": "USER", "Host": "HOST", "Reason": "REASON"}}
+	t.screen = []column{{title: "CANNOT MOVE", cell: "{{.Name}}"}, {title: "USER", cell: "{{.User}}"}, {title: "HOST", cell: "{{.Host}}"}, {title: "REASON", cell: "{{.Reason}}", prose: true}}
 	if err := write(a.Stdout, t, listing{}, rows); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s cannot go. What stays keeps its files: stop it before an update of the machine, and start it afterwards. "+
-		"The drain goes on: what has no room or is tied moves when that changes, and the same command tries all again", count(len(rows), "container"))
+	return fmt.Errorf("%s cannot move. The files are safe on the host: stop what is left before you update the machine, and start it afterwards. "+
+		"The drain continues, and moves a container as soon as that is possible. To retry now, run the command again", count(len(rows), "container"))
 }
 
 // printBelongings prints a line about a list that is not empty.

@@ -13,12 +13,12 @@ func TestADrainIsFollowedUntilAllHaveMovedOrCannot(t *testing.T) {
 	g.answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[
 		{"Name":"nb","User":"bob","State":"moved","To":"h3"},{"Name":"old","User":"bob","State":"moved","To":"h2"},{"Name":"db","User":"eve","State":"stays","Why":"it is \u001btied"}]}`)
 	g.runs(t, "", "node", "drain", "h1", "--move").wants(t, 1, `h1 is drained, and its containers move when they have stopped.
-nb (bob) runs, and moves when stopped
+nb (bob) is running, and moves when stopped
 old (bob) has moved to h2
 nb (bob) has moved to h3
 CANNOT GO   USER   HOST   REASON
 db          eve    h1     it is ?tied
-`, "1 container cannot go. What stays keeps its files")
+`, "1 container cannot move. The files are safe on the host")
 }
 
 func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
@@ -29,8 +29,8 @@ func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
 h1 has no containers left.
 Unused volumes stay on h1: sets (bob), plain. They keep their files.
-Backups are still on h1: db (eve). Other hosts take them over if they can: see "ddocker backup NAME".
-`, `moved, but not started again: nb. "ddocker start nb" tries again`)
+Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup NAME".
+`, `moved but did not restart: nb. To retry, run "ddocker start nb"`)
 }
 
 func TestTheFlagsOfADrain(t *testing.T) {
@@ -39,7 +39,7 @@ func TestTheFlagsOfADrain(t *testing.T) {
 	g.answers("/ddocker/nodes/h1/evacuation", http.StatusOK, empty)
 	for words, flags := range map[string][]string{
 		"need --move": {"--by", "2h"}, "either": {"--move", "--cancel"}, "write it like 18:00": {"--move", "--by", "18"},
-		"has passed": {"--move", "--by", "2020-01-02 18:00"}, "invalid --by": {"--move", "--by", ""},
+		"is in the past": {"--move", "--by", "2020-01-02 18:00"}, "invalid --by": {"--move", "--by", ""},
 	} {
 		g.runs(t, "", append([]string{"node", "drain", "h1"}, flags...)...).wants(t, 125, "", words)
 	}

@@ -25,7 +25,7 @@ func newRmi(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rmi [OPTIONS] IMAGE [IMAGE...]",
 		Short: "Remove one or more images",
-		Long: "Remove names of images, and images without a name, on all hosts.\n\n" +
+		Long: "Remove images, or their names, on all hosts.\n\n" +
 			"A host that is down removes them when it is back. An image that a container on any\n" +
 			"host uses is kept; with --force it only loses its name.",
 		Example: "  ddocker rmi IMAGE\n" +

@@ -31,8 +31,8 @@ func newReplicate(a *app) *cobra.Command {
 		Use:   "replicate [OPTIONS] IMAGE",
 		Short: "Copy an image to more hosts",
 		Long: "Copy an image to more hosts, so that containers can start there without a pull.\n\n" +
-			"Without an option, the image is copied until image_replicas hosts have it. That is\n" +
-			"the number of copies that the cluster keeps by itself: see \"ddocker config show\".",
+			"Without an option, the image is copied to as many hosts as the setting\n" +
+			"image_replicas says: see \"ddocker config show\".",
 		Example: "  ddocker image replicate --all python3_cuda:latest\n" +
 			"  ddocker image replicate --hosts gpu1,gpu2 python:3\n" +
 			"  ddocker image replicate -n 3 python:3",

@@ -33,6 +33,13 @@ type imageRow struct {
 	Repository   string
 	Size         string
 	Tag          string
+
+	FullID      string
+	CreatedTime time.Time `json:",omitzero"`
+	SizeBytes   int64
+	// HostNames have the image, and AwayHosts had it and do not answer. WantedCopies is 0 if the cluster does not copy it.
+	HostNames, AwayHosts []string `json:",omitempty"`
+	WantedCopies         int
 }
 
 func newImages(a *app) *cobra.Command {
@@ -42,8 +49,8 @@ func newImages(a *app) *cobra.Command {
 		Short: "List images",
 		Long: "List the images of all hosts, one line for each name.\n\n" +
 			"HOSTS is the number of hosts that have the image; 1/2 means that one host has it and\n" +
-			"the cluster will copy it to a second one. A tag with @HOST is a name that means a\n" +
-			"different image on that host only.\n\n" +
+			"the cluster will copy it to a second one. A tag with @HOST marks a host where\n" +
+			"that name refers to a different image.\n\n" +
 			"Templates for --format can use docker's fields and .Copies .Hosts .Owner.",
 		Example: "  ddocker images --hosts\n" +
 			"  ddocker images --format 'table {{.Repository}}:{{.Tag}}\\t{{.Hosts}}'",
@@ -57,7 +64,7 @@ func newImages(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "Show all images (default hides intermediate images)")
-	c.Flags().BoolVar(&hosts, "hosts", false, "Show the names of the hosts that have an image, instead of their number")
+	c.Flags().BoolVar(&hosts, "hosts", false, "Show host names instead of a count")
 	l.flags(c, "Only show image IDs")
 	l.filterFlag(c)
 	l.truncFlag(c)
@@ -94,17 +101,22 @@ func (c *connection) images(ctx context.Context, query url.Values) ([]imageSumma
 }
 
 func imageTable(hosts bool) table {
-	last := "\t{{.Copies}}"
+	last := "{{.Copies}}"
 	if hosts {
-		last = "\t{{.Hosts}}"
+		last = "{{.Hosts}}"
 	}
 	return table{
-		columns:  "{{.Repository}}\t{{.Tag}}\t{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.Owner}}" + last,
+		columns:  "{{.Repository}}\t{{.Tag}}\t{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.Owner}}\t" + last,
 		quiet:    "{{.ID}}",
 		minWidth: 10,
 		titles: titles{
 			"Copies": "HOSTS", "CreatedAt": "CREATED AT", "CreatedSince": "CREATED", "Digest": "DIGEST",
 			"Hosts": "HOSTS", "ID": "IMAGE ID", "Owner": "OWNER", "Repository": "REPOSITORY", "Size": "SIZE", "Tag": "TAG",
+		},
+		screen: []column{
+			{title: "REPOSITORY", cell: "{{.Repository}}"}, {title: "TAG", cell: "{{.Tag}}"}, {title: "IMAGE ID", cell: "{{.ID}}", drop: 2},
+			{title: "CREATED", cell: "{{.CreatedSince}}", drop: 3}, {title: "SIZE", cell: "{{.Size}}"},
+			{title: "OWNER", cell: "{{.Owner}}", optional: true, drop: 1}, {title: "HOSTS", cell: last, prose: hosts},
 		},
 	}
 }
@@ -120,6 +132,11 @@ func imageRows(i imageSummary, trunc bool) []imageRow {
 		Repository:   "<none>",
 		Size:         units.HumanSizeWithPrecision(float64(i.Size), 3),
 		Tag:          "<none>",
+		FullID:       i.ID,
+		SizeBytes:    i.Size,
+	}
+	if i.Created > 0 {
+		row.CreatedTime = created
 	}
 	if trunc {
 		row.ID = shortID(i.ID)
@@ -134,29 +151,33 @@ func imageRows(i imageSummary, trunc bool) []imageRow {
 	for _, name := range i.RepoTags {
 		row.Repository, row.Tag = splitTag(name)
 		row.Digest, row.Owner = firstOf(digests[row.Repository], "<none>"), i.Ddocker.Owners[name]
-		row.Copies, row.Hosts = copies(i, localTo(name))
+		row.fillHosts(&i.Ddocker, localTo(name))
 		rows = append(rows, row)
 	}
 	if len(rows) == 0 {
-		row.Copies, row.Hosts = copies(i, "")
+		row.fillHosts(&i.Ddocker, "")
 		rows = append(rows, row)
 	}
 	return rows
 }
 
-// copies returns the number of hosts that have an image, as "1/2" while there are too few of them,
-// and the list of these hosts. If local is not empty, the name exists on that host only.
-func copies(i imageSummary, local string) (number, list string) {
+// fillHosts sets which hosts have the image. Copies reads "1/2" while there are too few of them. If local is not empty,
+// the name exists on that host only.
+func (r *imageRow) fillHosts(x *protocol.ImageExtra, local string) {
 	elsewhere := func(host string) bool { return local != "" && host != local }
-	hosts := slices.DeleteFunc(slices.Clone(i.Ddocker.Hosts), elsewhere)
-	number = strconv.Itoa(len(hosts))
-	if local == "" && len(hosts) < i.Ddocker.Replicas {
-		number += "/" + strconv.Itoa(i.Ddocker.Replicas)
+	r.HostNames, r.AwayHosts = slices.DeleteFunc(slices.Clone(x.Hosts), elsewhere), slices.DeleteFunc(slices.Clone(x.Away), elsewhere)
+	r.Copies, r.WantedCopies = strconv.Itoa(len(r.HostNames)), 0
+	if local == "" {
+		r.WantedCopies = x.Replicas
 	}
-	for _, away := range slices.DeleteFunc(slices.Clone(i.Ddocker.Away), elsewhere) {
+	if len(r.HostNames) < r.WantedCopies {
+		r.Copies += "/" + strconv.Itoa(r.WantedCopies)
+	}
+	hosts := slices.Clone(r.HostNames)
+	for _, away := range r.AwayHosts {
 		hosts = append(hosts, away+" (away)")
 	}
-	return number, strings.Join(hosts, ", ")
+	r.Hosts = strings.Join(hosts, ", ")
 }
 
 // localTo returns the HOST of NAME@HOST, or "" for other names.

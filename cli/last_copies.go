@@ -8,11 +8,67 @@ import (
 
 	"github.com/docker/go-units"
 
+	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
 
-// backupRow is a row of "ddocker backup".
-type backupRow struct{ Name, ID, Owner, State, Every, Host, Age, Size, Note string }
+// backupRow is the backup of one container, as templates and --format json see it.
+type backupRow struct {
+	Name, ID, Owner, State, Every, Host, Age, Size, Note string
+
+	FullID                               string
+	EverySeconds, SizeBytes              int64
+	CreatedTime, FailingSinceTime        time.Time `json:",omitzero"`
+	IsConsistent, IsDamaged, LacksVolume bool
+	// The agent tells the rest only about a single backup.
+	Error, Changed string              `json:",omitempty"`
+	Omitted        []protocol.Omission `json:",omitempty"`
+	LastConsistent *olderBackup        `json:",omitempty"`
+}
+
+// olderBackup is kept beside an inconsistent backup.
+type olderBackup struct {
+	Host        string
+	CreatedTime time.Time
+	SizeBytes   int64
+	IsDamaged   bool
+}
+
+func newBackupRow(b *protocol.ListedBackup, words turns.Words) backupRow {
+	row := backupRow{
+		Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-",
+		FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing,
+		IsConsistent: b.Consistency == protocol.Consistent, IsDamaged: b.Damaged, LacksVolume: b.LacksVolume,
+		Error: b.Why, Changed: b.Changed, Omitted: b.Omitted,
+	}
+	if every, ok := parseLength(b.Every); ok {
+		row.EverySeconds = int64(every.Seconds())
+	}
+	if b.Host != "" {
+		row.Host, row.Age, row.Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), diskSize(b.Bytes)
+	}
+	if c := b.Sound; c != nil {
+		row.LastConsistent = &olderBackup{c.Host, c.At, c.Bytes, c.Damaged}
+	}
+	notes := noteBackup(&protocol.ContainerExtra{Backup: &b.Backup}, words, time.Now())
+	if b.LacksVolume {
+		notes = append(notes, words.Choose("a volume is not in the backup", "a volume is not in the copy"))
+	}
+	row.Note = strings.Join(notes, ", ")
+	return row
+}
+
+func backupTable() table {
+	return table{
+		columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",
+		titles:  titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": "CONTAINER", "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
+		screen: []column{
+			{title: "NAME", cell: "{{.Name}}"}, {title: "ID", cell: "{{.ID}}", drop: 1}, {title: "USER", cell: "{{.Owner}}", drop: 2},
+			{title: "CONTAINER", cell: "{{.State}}"}, {title: "EVERY", cell: "{{.Every}}", drop: 3}, {title: "STORED ON", cell: "{{.Host}}"},
+			{title: "AGE", cell: "{{.Age}}"}, {title: "SIZE", cell: "{{.Size}}", drop: 4}, {title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
+		},
+	}
+}
 
 func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) error {
 	var list []protocol.ListedBackup
@@ -20,21 +76,10 @@ func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) e
 		return err
 	}
 	rows := make([]backupRow, len(list))
-	for i, b := range list {
-		rows[i] = backupRow{Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-"}
-		if b.Host != "" {
-			rows[i].Host, rows[i].Age, rows[i].Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), diskSize(b.Bytes)
-		}
-		notes := noteBackup(&protocol.ContainerExtra{Backup: &b.Backup}, time.Now())
-		if b.LacksVolume {
-			notes = append(notes, "a volume is not in the copy")
-		}
-		rows[i].Note = strings.Join(notes, ", ")
+	for i := range list {
+		rows[i] = newBackupRow(&list[i], l.words(a.Stdout))
 	}
-	return write(a.Stdout, table{
-		columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",
-		titles:  titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": "CONTAINER", "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
-	}, l, rows)
+	return write(a.Stdout, backupTable(), l, rows)
 }
 
 // tellLastCopies names the copies of the lost and removed containers that have a name or ID. A newer container of that name
@@ -46,17 +91,17 @@ func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref strin
 		isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
 		if isGone && isNamed && b.Host != "" {
-			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" starts it`, b.ID)
+			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" restores the container`, b.ID)
 			if b.Done {
-				advice = fmt.Sprintf(`"ddocker cp --from-backup %.12s:PATH ." reads it`, b.ID)
+				advice = fmt.Sprintf(`"ddocker cp --from-backup %.12s:PATH ." reads its files`, b.ID)
 			}
-			fmt.Fprintf(a.Stderr, "The %s container %s (%.12s) has %s on %s, which is not renewed: %s.\n", b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, advice)
+			fmt.Fprintf(a.Stderr, "The %s container %s (%.12s) has %s on %s, which is no longer updated: %s.\n", b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, advice)
 		}
 	}
 }
 
 // endBackup ends a backup. On a terminal it asks before it removes what may be the last copy.
-func (a *app) endBackup(ctx context.Context, cluster *connection, name string, force bool) error {
+func (a *app) endBackup(ctx context.Context, cluster *connection, name string, force bool, l listing) error {
 	path := protocol.FillPath(protocol.PathBackup, name)
 	err := cluster.delete(ctx, path, forced(force))
 	if refusalKind(err) == protocol.KindLastCopy && isTerminal(a.Stdin) {
@@ -65,7 +110,7 @@ func (a *app) endBackup(ctx context.Context, cluster *connection, name string, f
 			err = cluster.delete(ctx, path, forced(true))
 		}
 	}
-	if err == nil {
+	if err == nil && l.isPlain() {
 		fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
 	}
 	return err

@@ -17,20 +17,17 @@ func newLeave(a *app) *cobra.Command {
 	force := false
 	c := &cobra.Command{
 		Use:   "leave [OPTIONS]",
-		Short: "Take this host out of the cluster for good",
-		Long: "Take this host, or the one that -H names, out of the cluster for good.\n\n" +
-			"The host hands over its vote and everything else that other hosts need from it. Then\n" +
-			"its agent ends, and its identity, keys and log are removed. Its Docker Engine is not\n" +
-			"touched.\n\n" +
-			"The command fails while the host holds containers: \"ddocker node drain HOST --move\"\n" +
-			"takes them to other hosts. With --force they keep running outside the cluster, which\n" +
-			"lists them as lost. If the host joins again, its containers, volumes, networks and\n" +
-			"images return to their owners.",
+		Short: "Permanently remove this host from the cluster",
+		Long: "Permanently remove this host, or the host named with -H, from the cluster.\n\n" +
+			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. Docker is not touched.\n\n" +
+			"The command fails while the host has containers: move them first with \"ddocker node drain HOST --move\". " +
+			"With --force they keep running outside the cluster, and are listed as lost. " +
+			"If the host joins again, its containers, volumes, networks and images return to their owners.",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.leave(c.Context(), force) },
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "Leave even if the host holds containers: they keep running outside the cluster")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Leave even with containers; they keep running outside the cluster")
 	return c
 }
 
@@ -59,13 +56,11 @@ func newNodeRm(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm [OPTIONS] NAME [NAME...]",
 		Short: "Remove lost hosts from the cluster",
-		Long: "Remove lost hosts, which will not come back, from the cluster.\n\n" +
-			"Their containers are listed as lost. \"ddocker start --from-backup\" restores those with\n" +
-			"a backup. \"ddocker rm\" removes one from the list, and keeps its backup.\n" +
-			"The names, ports and GPUs of these containers are free at once. Their volumes keep\n" +
-			"their names until \"ddocker volume rm\" gives them up.\n\n" +
-			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use\n" +
-			"--force.",
+		Long: "Remove hosts that will not come back from the cluster.\n\n" +
+			"Their containers are listed as lost, and the names, ports and GPUs of those containers are released. " +
+			"\"ddocker start --from-backup\" restores a container that has a backup. \"ddocker rm\" removes a container from the list, and keeps its backup. " +
+			"The names of lost volumes stay taken until you run \"ddocker volume rm\".\n\n" +
+			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force.",
 		Example:           "  ddocker node rm HOST",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),

@@ -34,18 +34,19 @@ type moveOptions struct {
 	memory opts.MemBytes
 	gpus   []string
 	cancel bool
+	format answerFormat
 }
 
 func newMove(a *app) *cobra.Command {
 	o := &moveOptions{}
 	c := &cobra.Command{
 		Use:   "move [OPTIONS] CONTAINER [HOST]",
-		Short: "Move a container with its files to another host, or give it another size",
-		Long: "Move a container with its files, the volumes that only it uses, its name and its ports. Without a HOST it goes to the best one; " +
-			"with another size it stays on its host if it fits there.\n\n" +
-			"A running container goes on while most files are copied. Then it is stopped, and started again on the new host: " +
-			"its programs begin anew, because memory does not travel.\n\n" +
-			"Ctrl-C cancels the move, and leaves the container where it was. A lost connection does not: type the command again to follow it.",
+		Short: "Move a container to another host, or resize it",
+		Long: "Move a container with its files, unshared volumes, name and ports. Without a HOST, ddocker picks the best host. " +
+			"A resized container stays on its host if it fits there.\n\n" +
+			"A running container keeps running while most files are copied. Then it is stopped, and started on the new host. " +
+			"Its programs restart, and whatever was only in memory is lost.\n\n" +
+			"Ctrl-C cancels the move and leaves the container where it was. If you lose the connection, the move continues: run the command again to follow it.",
 		Example: "  ddocker move NAME HOST\n  ddocker move --gpus 1:A100 NAME\n  ddocker move --gpus 0 NAME\n  ddocker move --dry-run NAME",
 		Args:    named(1, 2, 1),
 		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -66,17 +67,21 @@ func newMove(a *app) *cobra.Command {
 			if o.cancel {
 				return m.cancel(c.Context())
 			}
+			if o.format != "" {
+				return m.printPlan(c.Context(), o.MoveRequest, o.format)
+			}
 			return m.moveOrFollow(c.Context(), o.MoveRequest)
 		},
 	}
 	f := c.Flags()
-	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' gives them back")
+	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' releases the GPUs")
 	f.Var(amountFlag{&o.cpus}, "cpus", "Number of CPUs; 0 for no limit")
 	f.VarP(amountFlag{&o.memory}, "memory", "m", "Memory limit; 0 for no limit")
-	f.StringVar(&o.Type, "type", "", "Service type, which sets cores, memory and GPUs: its name, or its number in the menu")
-	f.BoolVar(&o.Start, "start", false, "Start the container there if it does not run")
-	f.BoolVar(&o.DryRun, "dry-run", false, "Only say where it would go, and how much would travel")
-	f.BoolVar(&o.cancel, "cancel", false, "End the container's move, and leave it where it was")
+	f.StringVar(&o.Type, "type", "", "Service type (name or number), which sets cores, memory and GPUs")
+	f.BoolVar(&o.Start, "start", false, "Start a stopped container after the move")
+	f.BoolVar(&o.DryRun, "dry-run", false, "Only show the target host and how much would be copied")
+	f.BoolVar(&o.cancel, "cancel", false, "Cancel a move in progress")
+	o.format.flag(c)
 	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
 	return c
 }
@@ -103,6 +108,9 @@ func (o *moveOptions) read(c *cobra.Command, args []string) error {
 	}
 	if o.cancel && (o.Host != "" || o.Resizes() || o.Start || o.DryRun) {
 		return usageError{c, 125, "--cancel takes only the name of the container"}
+	}
+	if o.format != "" && !o.DryRun {
+		return usageError{c, 125, "--format needs --dry-run"}
 	}
 	return nil
 }
@@ -159,6 +167,25 @@ func (m *mover) ask(ctx context.Context, r protocol.MoveRequest, terms url.Value
 	return plan, explainOldMover(err)
 }
 
+// planRow is what a move would do, as --format sees it.
+type planRow struct {
+	Name, From, To, Size, Summary string
+	IsNeeded, IsRunning           bool
+	SizeBytes, ImageBytes, Files  int64
+	Volumes, Warnings             []string `json:",omitempty"`
+}
+
+func (m *mover) printPlan(ctx context.Context, r protocol.MoveRequest, format answerFormat) error {
+	p, err := m.ask(ctx, r, nil)
+	if err != nil {
+		return err
+	}
+	return format.print(m.out, planRow{
+		Name: p.Name, From: p.From, To: p.To, Size: p.Size, Summary: moves.DescribePlan(&p, true)[0], IsNeeded: !p.Stays, IsRunning: p.Running,
+		SizeBytes: p.Bytes, ImageBytes: p.ImageBytes, Files: p.Files, Volumes: p.Volumes, Warnings: p.Warnings,
+	})
+}
+
 // moveOrFollow follows the move that is under way if it may be the one that is asked for. Otherwise it asks for one.
 func (m *mover) moveOrFollow(ctx context.Context, r protocol.MoveRequest) error {
 	now, err := m.look(ctx, "")
@@ -175,7 +202,7 @@ func (m *mover) moveOrFollow(ctx context.Context, r protocol.MoveRequest) error 
 	}
 	if r.DryRun = true; r.Resizes() {
 		if plan, err := m.ask(ctx, r, nil); err != nil || !plan.Stays {
-			return fmt.Errorf("that move has not given %s the size that you ask for: type the command again", m.name)
+			return fmt.Errorf("the earlier move did not give %s the size that you asked for: run the command again", m.name)
 		}
 	}
 	if r.Start {
@@ -249,10 +276,10 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 			return err
 		case err != nil && time.Since(answered) > moveOutage:
 			bar.End()
-			return fmt.Errorf(`%s. The move goes on without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
+			return fmt.Errorf(`%s. The move continues without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
 		case err == nil && next.ID > id && next.From != to:
 			bar.End()
-			return fmt.Errorf(`%s was not moved to %s, and another move has followed: see "ddocker why %[1]s"`, m.name, to)
+			return fmt.Errorf(`%s was not moved to %s, and another move has started since: see "ddocker why %[1]s"`, m.name, to)
 		case err == nil && next.ID >= id: // otherwise another agent has answered, and is behind
 			if answered = time.Now(); stopped.IsZero() && next.Stage != protocol.MoveCopying {
 				stopped = answered
@@ -261,7 +288,7 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 			now, id, to = next, next.ID, cmp.Or(next.To, to) // another move may take it on from there
 			if bar.Show(&now, answered); bar.IsStalled(answered) {
 				bar.End()
-				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move goes on without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, oneLine(moves.DescribeSilence(&now)), oneLine(to))
+				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move continues without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, oneLine(moves.DescribeSilence(&now)), oneLine(to))
 			} else if changed {
 				continue
 			}
@@ -308,7 +335,7 @@ func (m *mover) interrupt(ctx context.Context, begun bool) error {
 	now, cancelled, err := m.abort(ctx)
 	switch {
 	case err != nil:
-		m.a.complain(fmt.Errorf(`the move may go on (%s): "ddocker move --cancel %s" ends it`, describe(err), m.name))
+		m.a.complain(fmt.Errorf(`the move may still be in progress (%s): "ddocker move --cancel %s" cancels it`, describe(err), m.name))
 	case !cancelled && !begun:
 		m.say(moves.DescribePlace(m.name, &now) + ": nothing was moved")
 	default:

@@ -54,8 +54,8 @@ func TestMoveSaysWhatTravelsAndWhereItRuns(t *testing.T) {
 	g.plansMoves()
 	g.showsMoves(protocol.Move{}, nbCopying, protocol.Move{ID: 7, Stage: protocol.MoveSwitching}, nbArrived)
 	got := g.runs(t, "", "move", "--gpus", "1:A100", "--cpus", "1.5", "-m", "0", "nb", "gpu3")
-	wantWords(t, got.stdout, "nb goes from gpu2 to gpu3: 1.2GB of its own (with volume work)\n", "memory does not travel", "nb runs on gpu3 with GPU 1 (A100), after a pause of ")
-	if got.code != 0 || !strings.HasSuffix(got.stderr, "nb: stopping for the last bytes\n") {
+	wantWords(t, got.stdout, "nb moves from gpu2 to gpu3: 1.2GB of files (with volume work)\n", "only in memory is lost", "nb runs on gpu3 with GPU 1 (A100), after a pause of ")
+	if got.code != 0 || !strings.HasSuffix(got.stderr, "nb: stopping to copy the last changes\n") {
 		t.Errorf("%+v", got)
 	}
 	for line, want := range map[string]string{
@@ -63,7 +63,7 @@ func TestMoveSaysWhatTravelsAndWhereItRuns(t *testing.T) {
 		"--gpus none nb":                        `{"gpus":[{}],"dryRun":true}`,
 		"--type 2 nb":                           `{"type":"2","dryRun":true}`,
 	} {
-		wantWords(t, g.runs(t, "", strings.Fields("move --dry-run "+line)...).stdout, "nb would go from")
+		wantWords(t, g.runs(t, "", strings.Fields("move --dry-run "+line)...).stdout, "nb would move from")
 		var body json.RawMessage
 		if g.body(t, "POST "+nbMove, &body); string(body) != want {
 			t.Errorf("%s: %s", line, body)
@@ -80,7 +80,7 @@ func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
 	} {
 		g := newAgent(t)
 		g.showsMoves(nbCopying, end)
-		g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", want)
+		g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels the move.\n", want)
 		if len(g.changes()) > 0 {
 			t.Errorf("typed again, it asks for %q", g.changes())
 		}
@@ -90,7 +90,7 @@ func TestMoveFailsIfTheContainerDoesNotRunOnItsTarget(t *testing.T) {
 func TestMoveFailsIfAnotherOneFollowsItsFailure(t *testing.T) {
 	g := newAgent(t)
 	g.showsMoves(nbCopying, protocol.Move{ID: 9, Stage: protocol.MoveCopying, From: "gpu2", To: "gpu4", Host: "gpu2"})
-	g.runs(t, "", "move", "nb", "gpu3").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", "nb was not moved to gpu3")
+	g.runs(t, "", "move", "nb", "gpu3").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels the move.\n", "nb was not moved to gpu3")
 }
 
 func TestMoveStartsAfterTheMoveThatItFollows(t *testing.T) {
@@ -100,7 +100,7 @@ func TestMoveStartsAfterTheMoveThatItFollows(t *testing.T) {
 	g.showsMoves(early, protocol.Move{ID: 7, Stage: protocol.MoveDone, Host: "gpu3"}, nbArrived)
 	g.answers("POST /containers/nb/start", http.StatusNoContent, "")
 	got := g.runs(t, "", "move", "--start", "nb")
-	if wantWords(t, got.stdout, "runs on until the time of the drain", "nb runs on gpu3"); got.code != 0 || !g.received("POST /containers/nb/start") {
+	if wantWords(t, got.stdout, "keeps running until the drain's deadline", "nb runs on gpu3"); got.code != 0 || !g.received("POST /containers/nb/start") {
 		t.Errorf("%+v, %q", got, g.changes())
 	}
 }
@@ -123,7 +123,7 @@ func TestAMoveNamesTheHostsThatItWaitsFor(t *testing.T) {
 }
 
 func TestAnInterruptCancelsAMove(t *testing.T) {
-	for want, end := range map[string]protocol.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, it has arrived: nb runs on gpu3": nbArrived} {
+	for want, end := range map[string]protocol.Move{"The move is cancelled: nb runs on gpu2\n": nbBack, "Too late to cancel, the move is complete: nb runs on gpu3": nbArrived} {
 		g := newAgent(t)
 		ctx, interrupt := context.WithCancel(t.Context())
 		g.HandleFunc("GET "+nbMove, func(w http.ResponseWriter, r *http.Request) {
@@ -180,7 +180,7 @@ func TestStartOffersAHostWithRoom(t *testing.T) {
 	g.plansMoves()
 	g.showsMoves(nbArrived)
 	g.runs(t, "", "start", "nb").wants(t, 1, "", full+`. gpu3 has enough free resources: "ddocker start --move nb" moves the container there (1.2GB). Add --wait to join the queue`)
-	g.runs(t, "", "start", "--move", "nb").wants(t, 0, "nb\n", "nb goes from gpu2 to gpu3", "nb runs on gpu3")
+	g.runs(t, "", "start", "--move", "nb").wants(t, 0, "nb\n", "nb moves from gpu2 to gpu3", "nb runs on gpu3")
 	u := g.sitsDown(t, "start", "nb")
 	u.waitsFor("gpu3 has enough free resources. Move the container there (1.2GB)? (default: yes): ")
 	u.types("\n")
@@ -217,5 +217,5 @@ func TestMoveFailsIfTheContainerExitsWhileItIsWatched(t *testing.T) {
 	dead.Runs, dead.Unstarted = false, "it exited with code 3"
 	g := newAgent(t)
 	g.showsMoves(nbCopying, watched, dead)
-	g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels that.\n", "it exited with code 3")
+	g.runs(t, "", "move", "nb").wants(t, 1, "nb is moving from gpu2 to gpu3. Ctrl-C cancels the move.\n", "it exited with code 3")
 }

@@ -23,7 +23,7 @@ func newNode(a *app) *cobra.Command {
 func newNodeActivate(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "activate NAME [NAME...]",
-		Short:             "Place containers on drained hosts again, and move no more of theirs",
+		Short:             "End the drain of hosts, so that they take containers again",
 		Example:           "  ddocker node activate gpu2",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),
@@ -54,7 +54,7 @@ func newNodeLabel(a *app) *cobra.Command {
 		Use:   "label NAME KEY=VALUE [KEY=VALUE...]",
 		Short: "Add labels to a host, or remove them (KEY=)",
 		Long: "Add labels to a host, or remove them with an empty value.\n\n" +
-			"A container can ask for hosts with a label: docker run -e constraint:zone==a ...",
+			"A container can require a label: ddocker run -e constraint:zone==a ...",
 		Example:           "  ddocker node label gpu2 zone=a rack=3\n  ddocker node label gpu2 rack=",
 		Args:              arguments(2, -1),
 		ValidArgsFunction: a.completeNames(1, nodeNames),
@@ -92,7 +92,7 @@ func newNodeInspect(a *app) *cobra.Command {
 	format := ""
 	c := &cobra.Command{
 		Use:               "inspect [OPTIONS] NAME [NAME...]",
-		Short:             "Show all details of hosts, and the containers that each holds",
+		Short:             "Show all details of hosts and their containers",
 		Example:           "  ddocker node inspect gpu1\n  ddocker node inspect --format '{{range .Placements}}{{.Name}} {{end}}' gpu1",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),

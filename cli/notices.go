@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -24,6 +25,54 @@ const (
 	// freshTime is the age from which a notice is shown with it.
 	freshTime = 10 * time.Minute
 )
+
+// noticeRow is one notice, as templates and --format json see it.
+type noticeRow struct {
+	ID, Event, Age, Text string
+	Container, Job, Host string `json:",omitempty"`
+	CreatedTime          time.Time
+	DueTime              time.Time `json:",omitzero"`
+	CanKeep              bool
+}
+
+func newNotices(a *app) *cobra.Command {
+	var l listing
+	c := &cobra.Command{
+		Use:               "notices [OPTIONS]",
+		Short:             "List your notices: preemptions, finished jobs, failures",
+		Example:           "  ddocker notices --format json",
+		Args:              arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, _ []string) error { return a.listNotices(c.Context(), l) },
+	}
+	l.formatFlag(c)
+	return c
+}
+
+func (a *app) listNotices(ctx context.Context, l listing) error {
+	cluster, err := a.connect()
+	if err != nil {
+		return err
+	}
+	var list []protocol.Notice
+	if err := cluster.get(ctx, protocol.PathNotices, nil, &list); refusalKind(err) == protocol.KindNoRoute {
+		return errors.New("the agent is too old for notices: " + adviseUpgrade)
+	} else if err != nil {
+		return err
+	}
+	rows := make([]noticeRow, len(list))
+	for i, n := range list {
+		rows[i] = noticeRow{
+			ID: n.ID, Event: string(n.Event), Age: strings.ToLower(units.HumanDuration(time.Since(n.At))), Text: n.Text,
+			Container: n.Container, Job: n.Job, Host: n.Host, CreatedTime: n.At, DueTime: n.Due, CanKeep: n.Keep,
+		}
+	}
+	return write(a.Stdout, table{
+		columns: "{{.Age}}\t{{.Text}}",
+		titles:  titles{"Text": "NOTICE"},
+		screen:  []column{{title: "AGE", cell: "{{.Age}}"}, {title: "NOTICE", cell: "{{.Text}}", prose: true}},
+	}, l, rows)
+}
 
 // takesNotices reports whether a person has typed the command, and reads what stands below its output.
 func (a *app) takesNotices(c *cobra.Command) bool {
@@ -66,7 +115,9 @@ func (a *app) showNotices(ctx context.Context, c *cobra.Command, stopped string)
 	}
 	_, told := formatNotices(list, time.Now())
 	lines, _ := formatNotices(slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticeMadeWay && n.Container == stopped }), time.Now())
-	fmt.Fprint(a.Stderr, lines)
+	if c.Name() != "notices" { // it has listed them
+		fmt.Fprint(a.Stderr, lines)
+	}
 	body, _ := json.Marshal(told) // strings always encode
 	telling, cancel := context.WithTimeout(ctx, cmp.Or(a.noticeTime, noticeTime))
 	defer cancel()
@@ -87,7 +138,7 @@ func formatNotices(list []protocol.Notice, now time.Time) (lines string, told []
 	list = append(others, warnings...)
 	var b strings.Builder
 	if more := len(list) - maxNoticeLines; more > 0 {
-		fmt.Fprintf(&b, "! %s: see \"ddocker web\", or \"ddocker ps -a\" and \"ddocker jobs\"\n", count(more, "more notice"))
+		fmt.Fprintf(&b, "! %s: see \"ddocker notices\"\n", count(more, "more notice"))
 		list = list[more:]
 	}
 	for _, n := range list {

@@ -108,7 +108,7 @@ func TestManyNoticesAreCounted(t *testing.T) {
 		list = append(list, protocol.Notice{ID: fmt.Sprint(i), User: "bob", At: now.Add(time.Duration(i-6) * 24 * time.Hour), Text: fmt.Sprint("n", i)})
 	}
 	lines, told := formatNotices(list, now)
-	want := "! 3 more notices: see \"ddocker web\", or \"ddocker ps -a\" and \"ddocker jobs\"\n! 3 days ago: n3\n! 2 days ago: n4\n! 24 hours ago: n5\n! n6\n! warning\n"
+	want := "! 3 more notices: see \"ddocker notices\"\n! 3 days ago: n3\n! 2 days ago: n4\n! 24 hours ago: n5\n! n6\n! warning\n"
 	if lines != want || len(told) != len(list) {
 		t.Errorf("%s%q", lines, told)
 	}

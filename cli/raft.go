@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,24 +25,27 @@ func newRaft(a *app) *cobra.Command {
 	peers := &listing{}
 	peersCommand := &cobra.Command{
 		Use:               "peers [OPTIONS]",
-		Short:             "List the hosts that keep a copy of the log, and who votes",
+		Short:             "List the hosts that replicate the log, and their roles",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.raftPeers(c.Context(), *peers) },
 	}
 	peers.flags(peersCommand, "Only display names")
-	return newGroup("raft", "Manage the replicated log, on which the cluster's hosts agree",
-		&cobra.Command{
-			Use:               "status",
-			Short:             "Show the state of the log, and its leader",
-			Args:              arguments(0, 0),
-			ValidArgsFunction: cobra.NoFileCompletions,
-			RunE:              func(c *cobra.Command, _ []string) error { return a.raftStatus(c.Context()) },
-		},
+	var format answerFormat
+	status := &cobra.Command{
+		Use:               "status [OPTIONS]",
+		Short:             "Show the state of the log, and its leader",
+		Args:              arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, _ []string) error { return a.raftStatus(c.Context(), format) },
+	}
+	format.flag(status)
+	return newGroup("raft", "Manage the replicated log that holds the cluster's state",
+		status,
 		peersCommand,
 		&cobra.Command{
 			Use:               "transfer-leader [NAME]",
-			Short:             "Transfer leadership to the named voter, or to any",
+			Short:             "Make another voter the leader",
 			Example:           "  ddocker raft transfer-leader gpu2",
 			Args:              arguments(0, 1),
 			ValidArgsFunction: a.completeNames(1, nodeNames),
@@ -53,8 +57,8 @@ func newRaft(a *app) *cobra.Command {
 				return a.raftDo(c.Context(), protocol.PathTransferLeader, query)
 			},
 		},
-		newVote(a, "promote", protocol.PathPromote, "always", "Make a host always vote on the log", "once it has caught up, it takes over the vote of a host that does not need one"),
-		newVote(a, "demote", protocol.PathDemote, "never", "Make a host never vote on the log", "another host takes over its vote first, if there is one"),
+		newVote(a, "promote", protocol.PathPromote, "always", "Make a host always a voter", "when its log is up to date, it replaces a voter that the cluster chose"),
+		newVote(a, "demote", protocol.PathDemote, "never", "Make a host never a voter", "another host becomes a voter first, if one is available"),
 		newSnapshot(a),
 	)
 }
@@ -68,10 +72,20 @@ func (a *app) raftState(ctx context.Context) (protocol.Raft, error) {
 	return state, err
 }
 
-func (a *app) raftStatus(ctx context.Context) error {
+func (a *app) raftStatus(ctx context.Context, format answerFormat) error {
 	s, err := a.raftState(ctx)
 	if err != nil {
 		return err
+	}
+	if format != "" {
+		status := struct {
+			protocol.Raft
+			LastContactSeconds *float64 `json:",omitempty"`
+		}{Raft: s}
+		if ago, err := time.ParseDuration(s.LastContact); err == nil {
+			status.LastContactSeconds = new(ago.Seconds())
+		}
+		return format.print(a.Stdout, status)
 	}
 	fmt.Fprintf(a.Stdout, "Leader:        %s\nState:         %s\nTerm:          %d\nIndex:         %d\n"+
 		"Commit:        %d\nApplied:       %d\nLast contact:  %s\nVoters:        %d\nServers:       %d\n",

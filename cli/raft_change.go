@@ -24,7 +24,7 @@ func newVote(a *app, verb, route, word, short, effect string) *cobra.Command {
 	c := &cobra.Command{
 		Use:               verb + " [OPTIONS] NAME",
 		Short:             short,
-		Long:              short + ".\n\nVoters change one at a time. A replacement gets its vote before another host loses one,\nand a leader transfers leadership before it loses its vote: the quorum is never at risk.\nWith --auto, the cluster decides again whether the host votes, as for all other hosts.",
+		Long:              short + ".\n\nThe change does not put the quorum at risk: voters change one at a time, a new voter is added before an old voter is removed, and a leader hands over first. With --auto, the cluster chooses again whether the host votes.",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: a.completeNames(1, nodeNames),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -20,6 +20,7 @@ import (
 func newSetup(a *app) *cobra.Command {
 	o := setup.Options{Version: a.Version, Packaging: a.Packaging, Tables: a.Stdout, Progress: a.Stderr}
 	var yes, piped bool
+	var format answerFormat
 	c := &cobra.Command{
 		Use:   "setup [OPTIONS] FILE",
 		Short: "Create, extend or upgrade a cluster over ssh",
@@ -39,10 +40,14 @@ func newSetup(a *app) *cobra.Command {
 				return usageError{c, 125, "--force needs --remove"}
 			case piped && !yes && !o.DryRun:
 				return usageError{c, 125, "--password-stdin needs --yes"}
+			case format != "" && !o.DryRun:
+				return usageError{c, 125, "--format needs --dry-run"}
 			case a.host != "":
 				return usageError{c, 125, "setup takes its hosts from the file, not from -H"}
 			}
-			o.File = args[0]
+			if o.File = args[0]; format != "" {
+				o.PrintPlan = func(row setup.PlanRow) error { return format.print(a.Stdout, row) }
+			}
 			return a.setup(c.Context(), o, yes, piped)
 		},
 	}
@@ -52,6 +57,7 @@ func newSetup(a *app) *cobra.Command {
 	f.BoolVarP(&o.Force, "force", "f", false, "With --remove: remove the host even if it has containers. They keep running outside the cluster")
 	f.StringVar(&o.Packages, "packages", "", "Install the packages in this `directory`, from \"make packages\"")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only show what would be done")
+	format.flag(c)
 	f.BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	f.BoolVar(&piped, "password-stdin", false, "Read the password for sudo from standard input")
 	return c

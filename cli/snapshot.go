@@ -26,7 +26,7 @@ func newSnapshot(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:               "snapshot",
-		Short:             "Write a snapshot of the ledger and truncate the log; save or restore a backup",
+		Short:             "Compact the log, or save and restore the cluster's state",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.raftDo(c.Context(), protocol.PathSnapshot, nil) },
@@ -39,13 +39,11 @@ func newSnapshot(a *app) *cobra.Command {
 	}
 	restore := &cobra.Command{
 		Use:   "restore [OPTIONS] FILE|-",
-		Short: "Bring back settings, users, owners and GPU-hours from a file",
-		Long: `Bring back settings, users, owners and GPU-hours from a saved snapshot.
-
-The snapshot may be of this cluster, or of one that was lost: hosts are matched by name.
-The cluster keeps its hosts, tokens and keys, and everything that was made since, with
-its owner. Containers keep running. Rights that were taken since stay taken; the command
-names them.`,
+		Short: "Restore settings, users, owners and GPU-hours from a file",
+		Long: "Restore settings, users, owners and GPU-hours from a saved snapshot.\n\n" +
+			"The snapshot can be from this cluster or from a lost cluster; hosts are matched by name. " +
+			"The cluster keeps its hosts, tokens and keys, and everything that was created after the snapshot. Containers keep running. " +
+			"Rights that were revoked after the snapshot stay revoked, and the command lists them.",
 		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error { return a.restoreSnapshot(c.Context(), args[0], yes) },
 	}
@@ -80,9 +78,9 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 		a.warn("the file has no GPU-hours, because the agent is too old to save them: " + adviseUpgrade)
 	}
 	for _, missing := range answer.Header.Values(protocol.HeaderMissing) {
-		a.warn("hours may be missing: host " + oneLine(missing))
+		a.warn("GPU-hours may be missing: host " + oneLine(missing))
 	}
-	fmt.Fprintf(a.Stdout, "%s has the ledger, %d bytes: look at it with \"ddocker raft snapshot inspect %s\"\n", path, len(text), path)
+	fmt.Fprintf(a.Stdout, "Saved the cluster's state to %s (%d bytes). To see a summary, run \"ddocker raft snapshot inspect %s\"\n", path, len(text), path)
 	return nil
 }
 
@@ -120,7 +118,7 @@ func (a *app) restoreSnapshot(ctx context.Context, path string, yes bool) error 
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("The settings, users and host labels of the whole cluster will be set to those in %s. Rights that were taken stay taken. Containers keep running.", path)
+	what := fmt.Sprintf("The settings, users and host labels of the whole cluster will be set to those in %s. Revoked rights stay revoked. Containers keep running.", path)
 	if sure, err := a.confirm(ctx, yes, what); !sure {
 		return err
 	}

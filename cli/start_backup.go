@@ -17,7 +17,7 @@ import (
 	"ddocker/protocol"
 )
 
-const fromBackupUsage = "If it is lost or its host is dead, start the copy that its backup has made"
+const fromBackupUsage = "Restore a container from its backup, if it is lost or its host is dead"
 
 // orFromBackup returns a function that starts a container with start, and offers its copy if that fails because its host is dead.
 func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name string) error) func(name string) error {
@@ -61,13 +61,13 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		if offer.Newer != "" {
 			if err := cluster.setAside(ctx, offer.Newer, nameNewer(&offer)); err != nil {
-				return fmt.Errorf("the copy was not started, because the newer container %s is in the way: %w", offer.Name, err)
+				return fmt.Errorf("the backup was not restored, because the newer container %s could not be stopped and renamed: %w", offer.Name, err)
 			}
 		}
 		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
 		if err := cluster.awaitAnswer(ctx, path, query, nil, &offer); err != nil {
 			if offer.Newer != "" {
-				a.warn("the newer container stays stopped, as " + nameNewer(&offer))
+				a.warn("the newer container is still stopped, and is now named " + nameNewer(&offer))
 			}
 			return err
 		}
@@ -102,13 +102,13 @@ func (a *app) prefersConsistent(ctx context.Context, p *prompt, offer *protocol.
 		return false, nil
 	}
 	now := time.Now()
-	fmt.Fprintf(a.Stderr, "The backup of %s has two copies:\n", offer.Name)
+	fmt.Fprintf(a.Stderr, "The backup of %s has two versions:\n", offer.Name)
 	fmt.Fprintf(a.Stderr, "  %s on %s is inconsistent\n", describeCopy(offer.At, now), offer.To)
-	fmt.Fprintf(a.Stderr, "  %s on %s is %s, %s; --consistent starts it\n", describeCopy(older.At, now), older.Host, rateCopy(older.Consistency, older.Damaged), diskSize(older.Bytes))
+	fmt.Fprintf(a.Stderr, "  %s on %s is %s, %s; --consistent restores it\n", describeCopy(older.At, now), older.Host, rateCopy(older.Consistency, older.Damaged), diskSize(older.Bytes))
 	if !isTerminal(a.Stdin) {
 		return false, nil
 	}
-	return ask(ctx, p, question{"Use the older copy? (default: no): ", "--consistent"}, yesOr(false))
+	return ask(ctx, p, question{"Use the older backup? (default: no): ", "--consistent"}, yesOr(false))
 }
 
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
@@ -119,17 +119,17 @@ func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer
 		if offer.Done {
 			return fmt.Errorf(`%[1]s: "ddocker cp --from-backup %[2]s:PATH ." reads %[3]s, and "ddocker start --from-backup %[2]s" runs the job again`, fate, offer.Name, what)
 		}
-		return fmt.Errorf(`%s: "ddocker start --from-backup %s" starts %s`, fate, offer.Name, what)
+		return fmt.Errorf(`%s: "ddocker start --from-backup %s" restores %s`, fate, offer.Name, what)
 	}
 	for _, gap := range listGaps(offer) {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	isHarmless := offer.Newer == "" && !offer.Done
 	if o.fromBackup && (isHarmless || !isTerminal(a.Stdin)) {
-		fmt.Fprintf(a.Stderr, "%s. Starting %s.\n", fate, what)
+		fmt.Fprintf(a.Stderr, "%s. Restoring %s.\n", fate, what)
 		return nil
 	}
-	yes, err := ask(ctx, p, question{fate + ". Start " + what + "? (default: no): ", "--from-backup"}, yesOr(false))
+	yes, err := ask(ctx, p, question{fate + ". Restore " + what + "? (default: no): ", "--from-backup"}, yesOr(false))
 	if err == nil && !yes {
 		err = errors.New("nothing was started")
 	}
@@ -139,10 +139,10 @@ func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer
 func describeFate(offer *protocol.Revival, now time.Time) string {
 	fate := offer.From + " does not answer"
 	if offer.Lost {
-		fate = offer.Name + " is lost with " + offer.From
+		fate = offer.Name + " was lost with host " + offer.From
 	}
 	if !offer.Since.IsZero() {
-		fate += " since " + turns.FormatClock(offer.Since, now)
+		fate += " (since " + turns.FormatClock(offer.Since, now) + ")"
 	}
 	return fate
 }
@@ -150,37 +150,37 @@ func describeFate(offer *protocol.Revival, now time.Time) string {
 // listGaps says in which ways the new container differs from the old one, apart from its age.
 func listGaps(offer *protocol.Revival) (gaps []string) {
 	if offer.Consistency == protocol.Inconsistent {
-		gaps = append(gaps, "This copy is inconsistent: files changed while they were copied. Check the data before you rely on it.")
+		gaps = append(gaps, "This backup is inconsistent: files changed while they were copied. Check the data before you rely on it.")
 	}
 	if offer.Done {
-		gaps = append(gaps, fmt.Sprintf(`Job %[1]s is done. Its start runs it again, which may overwrite its results: "ddocker cp --from-backup %[1]s:PATH ." only reads them.`, offer.Name))
+		gaps = append(gaps, fmt.Sprintf(`Job %[1]s has finished. Restoring it runs the job again, which may overwrite its results: "ddocker cp --from-backup %[1]s:PATH ." only reads them.`, offer.Name))
 	}
 	if offer.Damaged {
-		gaps = append(gaps, "This copy is damaged: "+offer.To+" has lost some of its files.")
+		gaps = append(gaps, "This backup is damaged: "+offer.To+" has lost some of its files.")
 	}
 	for _, o := range offer.Omitted {
-		gaps = append(gaps, "Not in the copy: "+o.String())
+		gaps = append(gaps, "Not in the backup: "+o.String())
 	}
 	if offer.Newer != "" {
-		gaps = append(gaps, "A newer container has taken the place of "+offer.Name+": it is stopped, and kept as "+nameNewer(offer)+".")
+		gaps = append(gaps, "A newer container has replaced "+offer.Name+". The newer container will be stopped and renamed to "+nameNewer(offer)+".")
 	}
 	if offer.Formerly != "" {
-		gaps = append(gaps, "Another container has the name "+offer.Formerly+": the restored one is called "+offer.Name+".")
+		gaps = append(gaps, "Another container has the name "+offer.Formerly+", so the restored container will be named "+offer.Name+".")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Replaced)) {
-		gaps = append(gaps, "A newer volume has the name "+name+": it is kept as "+offer.Replaced[name]+", and "+name+" gets the files of the copy.")
+		gaps = append(gaps, "A newer volume has the name "+name+". That volume will be kept as "+offer.Replaced[name]+", and "+name+" gets the files of the backup.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Beside)) {
-		gaps = append(gaps, "Volume "+name+" still exists, and stays as it is: "+offer.Name+" gets its files in the new volume "+offer.Beside[name]+".")
+		gaps = append(gaps, "Volume "+name+" still exists and is left unchanged. The files of "+offer.Name+" are restored to the new volume "+offer.Beside[name]+".")
 	}
 	for _, name := range offer.Empty {
-		gaps = append(gaps, "Volume "+name+" is shared with others and not in the copy: "+offer.Name+" gets a new one without a name in its place.")
+		gaps = append(gaps, "Volume "+name+" is shared with other containers and is not in the backup. "+offer.Name+" gets a new anonymous volume instead.")
 	}
 	for _, name := range offer.Unnamed {
-		gaps = append(gaps, "Volume "+name+" is shared with others by now: "+offer.Name+" gets its files in a volume without a name.")
+		gaps = append(gaps, "Volume "+name+" is now shared with other containers. The files of "+offer.Name+" are restored to an anonymous volume.")
 	}
 	for _, path := range offer.Binds {
-		gaps = append(gaps, path+" is a directory of the host and not in the copy: "+offer.Name+" gets that of "+offer.To+".")
+		gaps = append(gaps, path+" is a host directory and is not in the backup. "+offer.Name+" gets the same path on "+offer.To+".")
 	}
 	return gaps
 }

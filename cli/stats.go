@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -76,14 +75,17 @@ func (a *app) stats(ctx context.Context, o *statsOptions) error {
 		if err != nil {
 			return err
 		}
-		if o.noStream {
-			return write(a.Stdout, statsTable(), o.listing, rows)
+		if o.noStream || o.format == "json" { // data is never redrawn
+			if err := write(a.Stdout, statsTable(), o.listing, rows); err != nil || o.noStream {
+				return err
+			}
+			continue
 		}
-		var frame bytes.Buffer
-		if err := write(&frame, statsTable(), o.listing, rows); err != nil {
+		next := frame{width: terminalWidth(a.Stdout)}
+		if err := write(&next, statsTable(), o.listing, rows); err != nil {
 			return err
 		}
-		a.redraw(frame.Bytes())
+		a.redraw(next.Bytes())
 	}
 }
 
@@ -125,7 +127,7 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 		}
 		r := statsRow{
 			BlockIO: "--", CPUPerc: "--", Container: c.ID, GPU: c.gpus(cardIndex), GPUMem: "--", GPUUtil: "--", Host: c.host(), ID: c.ID,
-			MemPerc: "--", MemUsage: "-- / --", Name: joinNames(c.Names), NetIO: "--", PIDs: "--",
+			MemPerc: "--", MemUsage: "-- / --", Name: joinNames(c.Names), NetIO: "--", PIDs: "--", FullID: c.ID,
 		}
 		if !u.o.noTrunc {
 			r.ID, r.Container = shortID(c.ID), shortID(c.ID)
@@ -133,6 +135,10 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 		if s.known {
 			r.fill(u.last[c.ID], &s.StatsResponse)
 			r.GPUUtil, r.GPUMem = c.gpus(cardLoad), memory.of(c)
+			r.GPUMemoryBytes = memory.bytesOf(c)
+			for _, card := range c.Ddocker.GPUs {
+				r.GPUs = append(r.GPUs, gpuLoad{card.Index, card.UUID, card.Utilization})
+			}
 			seen[c.ID] = s.CPUStats
 		}
 		rows = append(rows, r)

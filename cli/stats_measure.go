@@ -132,13 +132,20 @@ func (m gpuMemory) add(c *protocol.Card) {
 	}
 }
 
-func (m gpuMemory) of(c *containerSummary) string {
-	mine := m[c.ID]
-	switch {
-	case mine == nil:
-		return "-"
-	case !mine.read || mine.missing:
-		return "--"
+// bytesOf returns nil if the container has no GPU, or the amount is unknown.
+func (m gpuMemory) bytesOf(c *containerSummary) *int64 {
+	if mine := m[c.ID]; mine != nil && mine.read && !mine.missing {
+		return &mine.bytes
 	}
-	return units.BytesSize(float64(mine.bytes))
+	return nil
+}
+
+func (m gpuMemory) of(c *containerSummary) string {
+	if m[c.ID] == nil {
+		return "-"
+	}
+	if bytes := m.bytesOf(c); bytes != nil {
+		return units.BytesSize(float64(*bytes))
+	}
+	return "--"
 }

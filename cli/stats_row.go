@@ -8,7 +8,7 @@ import (
 )
 
 // statsRow is the usage of one container, as templates and --format json see it. The fields are
-// docker's, plus four of the cluster's.
+// docker's, the cluster's, and the same as numbers.
 type statsRow struct {
 	BlockIO   string
 	CPUPerc   string
@@ -23,6 +23,23 @@ type statsRow struct {
 	Name      string
 	NetIO     string
 	PIDs      string
+
+	FullID string
+	// IsMeasured is false if the container's host does not answer. The numbers are zero then.
+	IsMeasured                        bool
+	CPUPercent, MemoryPercent         float64
+	MemoryBytes, MemoryLimitBytes     int64
+	NetReceivedBytes, NetSentBytes    int64
+	BlockReadBytes, BlockWrittenBytes int64
+	Processes                         uint64
+	GPUMemoryBytes                    *int64    `json:",omitempty"`
+	GPUs                              []gpuLoad `json:",omitempty"`
+}
+
+// gpuLoad is one GPU of a container.
+type gpuLoad struct {
+	Index, UUID        string
+	UtilizationPercent *int `json:",omitempty"`
 }
 
 func statsTable() table {
@@ -33,6 +50,13 @@ func statsTable() table {
 			"BlockIO": "BLOCK I/O", "CPUPerc": "CPU %", "Container": "CONTAINER", "GPU": "GPU", "GPUMem": "GPU MEM",
 			"GPUUtil": "GPU UTIL", "Host": "HOST", "ID": "CONTAINER ID", "MemPerc": "MEM %", "MemUsage": "MEM USAGE / LIMIT",
 			"Name": "NAME", "NetIO": "NET I/O", "PIDs": "PIDS",
+		},
+		screen: []column{
+			{title: "CONTAINER ID", cell: "{{.ID}}", drop: 8}, {title: "NAME", cell: "{{.Name}}"}, {title: "CPU %", cell: "{{.CPUPerc}}"},
+			{title: "MEM USAGE / LIMIT", cell: "{{.MemUsage}}"}, {title: "MEM %", cell: "{{.MemPerc}}", drop: 7},
+			{title: "NET I/O", cell: "{{.NetIO}}", drop: 4}, {title: "BLOCK I/O", cell: "{{.BlockIO}}", drop: 5}, {title: "PIDS", cell: "{{.PIDs}}", drop: 6},
+			{title: "HOST", cell: "{{.Host}}", drop: 1}, {title: "GPU", cell: "{{.GPU}}", optional: true, drop: 3},
+			{title: "GPU UTIL", cell: "{{.GPUUtil}}", optional: true, cut: 15}, {title: "GPU MEM", cell: "{{.GPUMem}}", optional: true, drop: 2},
 		},
 	}
 }
@@ -59,7 +83,11 @@ func (r *statsRow) fill(before container.CPUStats, s *container.StatsResponse) {
 			written += float64(e.Value)
 		}
 	}
-	r.CPUPerc, r.MemPerc = percent(cpuPercent(before, s)), percent(share)
+	r.IsMeasured, r.CPUPercent, r.MemoryPercent, r.Processes = true, cpuPercent(before, s), share, s.PidsStats.Current
+	r.MemoryBytes, r.MemoryLimitBytes = int64(used), int64(limit)
+	r.NetReceivedBytes, r.NetSentBytes = int64(in), int64(out)
+	r.BlockReadBytes, r.BlockWrittenBytes = int64(read), int64(written)
+	r.CPUPerc, r.MemPerc = percent(r.CPUPercent), percent(share)
 	r.MemUsage = units.BytesSize(used) + " / " + units.BytesSize(limit)
 	r.NetIO, r.BlockIO = sizes(in, out), sizes(read, written)
 	r.PIDs = strconv.FormatUint(s.PidsStats.Current, 10)

@@ -67,11 +67,12 @@ func TestStatsShowsWhatEveryContainerUses(t *testing.T) {
 func TestStatsOfSomeContainers(t *testing.T) {
 	t.Parallel()
 	g := busyCluster(t)
-	g.runs(t, "", "stats", "--no-stream", "--format", "{{.Name}} {{.Host}} {{.GPU}} {{.GPUUtil}} {{.GPUMem}} {{.Container}}", "far", "h1/web").wants(t, 0,
-		"far h3 0 -- -- 2123456789ab\nweb h1 0,1 87%,- 1.5GiB 0123456789ab\n")
+	g.runs(t, "", "stats", "--no-stream", "--format", "{{.Name}} {{.Host}} {{.GPU}} {{.GPUUtil}} {{.GPUMem}} {{.Container}} {{.IsMeasured}} {{.CPUPercent}} {{.MemoryBytes}} {{json .GPUMemoryBytes}}", "far", "h1/web").wants(t, 0,
+		"far h3 0 -- -- 2123456789ab false 0 0 null\nweb h1 0,1 87%,- 1.5GiB 0123456789ab true 50 104857600 1610612736\n")
 	g.runs(t, "", "container", "stats", "--no-stream", "--no-trunc", "--format", "json", "412").wants(t, 0,
 		`{"BlockIO":"0B / 0B","CPUPerc":"0.00%","Container":"4123456789abcdef","GPU":"-","GPUMem":"-","GPUUtil":"-","Host":"h1","ID":"4123456789abcdef",`+
-			`"MemPerc":"0.00%","MemUsage":"0B / 0B","Name":"old","NetIO":"0B / 0B","PIDs":"0"}`+"\n")
+			`"MemPerc":"0.00%","MemUsage":"0B / 0B","Name":"old","NetIO":"0B / 0B","PIDs":"0","FullID":"4123456789abcdef","IsMeasured":true,`+
+			`"CPUPercent":0,"MemoryPercent":0,"MemoryBytes":0,"MemoryLimitBytes":0,"NetReceivedBytes":0,"NetSentBytes":0,"BlockReadBytes":0,"BlockWrittenBytes":0,"Processes":0}`+"\n")
 }
 
 func TestStatsRefusesWhatIsNotThere(t *testing.T) {

@@ -15,13 +15,15 @@ import (
 )
 
 type tokenOptions struct {
-	life time.Duration
-	uses int
+	life   time.Duration
+	uses   int
+	format answerFormat
 }
 
 func (o *tokenOptions) flags(c *cobra.Command) {
 	c.Flags().DurationVar(&o.life, "life", time.Hour, "How long the token is valid, such as 30m or 72h")
 	c.Flags().IntVar(&o.uses, "uses", 64, "Number of hosts that can join with the token")
+	o.format.flag(c)
 }
 
 // newToken returns the group "token", which creates a token if no subcommand follows.
@@ -56,13 +58,17 @@ func newToken(a *app) *cobra.Command {
 			return a.eachDone(c.Context(), args, http.MethodDelete, protocol.PathToken)
 		},
 	}
-	group := create("token", "Create, list and revoke the tokens with which hosts join")
+	group := create("token", "Manage the tokens that let hosts join")
 	group.Example = "  ddocker token\n  ddocker token create --uses 1 --life 10m"
-	group.AddCommand(create("create [OPTIONS]", "Create a token with which hosts can join, and print it"), ls, revoke)
+	group.AddCommand(create("create [OPTIONS]", "Create and print a join token"), ls, revoke)
 	return group
 }
 
 func (a *app) token(ctx context.Context, o *tokenOptions) error {
+	print, err := o.format.printer(a.Stdout)
+	if err != nil {
+		return err
+	}
 	cluster, err := a.connect()
 	if err != nil {
 		return err
@@ -71,6 +77,13 @@ func (a *app) token(ctx context.Context, o *tokenOptions) error {
 	var token protocol.NewToken
 	if err := cluster.decode(ctx, http.MethodPost, protocol.PathTokens, query, &token); err != nil {
 		return err
+	}
+	if o.format != "" {
+		return print(struct {
+			Token, ID   string
+			UsesLeft    int
+			ExpiresTime time.Time
+		}{token.Token, token.ID, token.Uses, token.Expires})
 	}
 	fmt.Fprintln(a.Stdout, token.Token)
 	fmt.Fprintf(a.Stderr, "Valid for %s until %s. On the new host, run: sudo ddocker agent --join HOST --token TOKEN\n",
@@ -84,6 +97,9 @@ type tokenRow struct {
 	Expires string
 	ID      string
 	Uses    string
+
+	UsesLeft    int
+	ExpiresTime time.Time
 }
 
 func (a *app) tokens(ctx context.Context, l listing) error {
@@ -97,7 +113,7 @@ func (a *app) tokens(ctx context.Context, l listing) error {
 	}
 	rows := make([]tokenRow, len(tokens))
 	for i, t := range tokens {
-		rows[i] = tokenRow{firstOf(t.By, "-"), "in " + units.HumanDuration(time.Until(t.Expires)), t.ID, strconv.Itoa(t.Uses)}
+		rows[i] = tokenRow{firstOf(t.By, "-"), "in " + units.HumanDuration(time.Until(t.Expires)), t.ID, strconv.Itoa(t.Uses), t.Uses, t.Expires}
 	}
 	return write(a.Stdout, table{
 		columns: "{{.ID}}\t{{.Uses}}\t{{.Expires}}\t{{.By}}",

@@ -34,8 +34,6 @@ func (a *app) extendTop(c *cobra.Command) {
 			return a.top(c.Context())
 		case len(args) == 0:
 			return a.writeCluster(c.Context(), *l)
-		case !l.isPlain():
-			return a.writeProcesses(c.Context(), args[0], args[1:], *l)
 		}
 		if err := prepare(c, args); err != nil {
 			return err
@@ -87,28 +85,6 @@ func (a *app) writeCluster(ctx context.Context, l listing) error {
 		all.Hosts = append(all.Hosts, newNodeRow(n, turns.Stable))
 	}
 	return write(a.Stdout, table{}, l, []clusterRows{all})
-}
-
-// writeProcesses prints a row for each process of a container. Its fields are the columns that ps prints with these options.
-func (a *app) writeProcesses(ctx context.Context, name string, options []string, l listing) error {
-	cluster, err := a.connect()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	list, err := cluster.docker.ContainerTop(ctx, name, options)
-	if err != nil {
-		return err
-	}
-	rows := make([]map[string]string, len(list.Processes))
-	for i, cells := range list.Processes {
-		rows[i] = map[string]string{}
-		for at, cell := range cells[:min(len(cells), len(list.Titles))] {
-			rows[i][list.Titles[at]] = cell
-		}
-	}
-	return write(a.Stdout, table{}, l, rows)
 }
 
 func (a *app) top(ctx context.Context) error {

@@ -38,5 +38,5 @@ func TestUsageSaysWhatIsWrong(t *testing.T) {
 	g.runs(t, "", "usage", "--format", "xlsx").wants(t, 1, "", `invalid --format "xlsx"`)
 	g = newAgent(t)
 	g.answers("GET /ddocker/usage", http.StatusOK, `{"Rows":[]}`)
-	g.runs(t, "", "usage", "-u", "alcie", "--format", "json").wants(t, 0, "", "Nothing was counted for alcie")
+	g.runs(t, "", "usage", "-u", "alcie", "--format", "json").wants(t, 0, "", "No usage was recorded for alcie")
 }

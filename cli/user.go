@@ -53,17 +53,16 @@ func newUser(a *app) *cobra.Command {
 	role, out, life := "user", "", 365*24*time.Hour
 	add := &cobra.Command{
 		Use:   "add [OPTIONS] NAME",
-		Short: "Add a user, or create another certificate for one",
-		Long: "Add a user to the cluster, and write a file with which to use the cluster as that\n" +
-			"user from any machine. The file is a docker context with a client certificate.\n" +
-			"Everyone who has the file can act as the user, until \"ddocker user rm\" or\n\"ddocker user keys revoke\".\n\n" +
+		Short: "Add a user, or create another login file for a user",
+		Long: "Add a user, and write a login file that works from any machine. The file is a docker context with a client certificate. " +
+			"Anyone who has the file can act as the user, until you run \"ddocker user rm\" or \"ddocker user keys revoke\".\n\n" +
 			"If the user exists already, the command only creates another certificate.",
 		Example:           "  ddocker user add alice -o alice.tar\n  ddocker login alice.tar\n  docker context import ddocker alice.tar",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, args []string) error { return a.addUser(c, args[0], role, out, life) },
 	}
-	add.Flags().StringVar(&role, "role", role, "Role: \"user\" may only change its own objects, \"admin\" all of them")
+	add.Flags().StringVar(&role, "role", role, "\"user\", or \"admin\", who can change everyone's objects")
 	add.Flags().StringVarP(&out, "output", "o", "", "File to write, \"-\" for standard output (default NAME.ddocker.tar on a terminal, else \"-\")")
 	add.Flags().DurationVar(&life, "life", life, "How long the certificate is valid")
 	list := &listing{}
@@ -75,7 +74,7 @@ func newUser(a *app) *cobra.Command {
 	list.flags(ls, "Only display names")
 	change := &cobra.Command{
 		Use: "role NAME user|admin", Short: "Change the role of a user",
-		Long: "Change the role of a user. An account of this host need not be added first.",
+		Long: "Change the role of a user. A user with an account on this host does not have to be added first.",
 		Args: arguments(2, 2), ValidArgsFunction: a.completeNames(1, userNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.connect()
@@ -119,7 +118,7 @@ func (a *app) addUser(c *cobra.Command, name, role, out string, life time.Durati
 	if err := file.keep(archive); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Stdout, "With %s you can use the cluster as %s for %s. On the machine to use it from, run:\n  ddocker login %s    or, with plain docker: docker context import %s %s\n",
+	fmt.Fprintf(a.Stdout, "Wrote %s, which logs in as %s for %s. On the user's machine, run:\n  ddocker login %s    or, with plain docker: docker context import %s %s\n",
 		out, name, units.HumanDuration(life), shellWord(out), contextName, shellWord(out))
 	return nil
 }
@@ -263,7 +262,13 @@ func contextArchive(hosts []string, ca, cert, key []byte) ([]byte, error) {
 }
 
 // userRow is one user, as templates and --format json see it.
-type userRow struct{ By, Certificates, Name, Role string }
+type userRow struct {
+	By, Certificates, Name, Role string
+
+	CertificateCount int
+	IsAdmin          bool
+	CreatedTime      time.Time `json:",omitzero"`
+}
 
 func (a *app) users(ctx context.Context, l listing) error {
 	cluster, err := a.connect()
@@ -276,7 +281,7 @@ func (a *app) users(ctx context.Context, l listing) error {
 	}
 	rows := make([]userRow, len(known))
 	for i, u := range known {
-		rows[i] = userRow{firstOf(u.By, "-"), strconv.Itoa(u.Keys), u.Name, u.Role}
+		rows[i] = userRow{firstOf(u.By, "-"), strconv.Itoa(u.Keys), u.Name, u.Role, u.Keys, u.Role == "admin", u.Created}
 	}
 	return write(a.Stdout, table{
 		columns: "{{.Name}}\t{{.Role}}\t{{.Certificates}}\t{{.By}}",

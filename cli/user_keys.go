@@ -16,8 +16,8 @@ import (
 func newUserKeys(a *app) *cobra.Command {
 	list := &listing{}
 	keys := &cobra.Command{
-		Use: "keys [OPTIONS] [NAME]", Short: "List and revoke the keys of logins and of users' files",
-		Long:    "List the keys that are still valid. You see your own; an administrator sees all, or those of one user.",
+		Use: "keys [OPTIONS] [NAME]", Short: "List and revoke login keys",
+		Long:    "List the keys that are still valid. Users see their own keys. Administrators see everyone's, or those of the user NAME.",
 		Example: "  ddocker user keys\n  ddocker user keys revoke ID",
 		Args:    arguments(0, 1), ValidArgsFunction: a.completeNames(1, userNames),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -37,7 +37,12 @@ func newUserKeys(a *app) *cobra.Command {
 }
 
 // userKeyRow is one key, as templates and --format json see it.
-type userKeyRow struct{ Expires, Host, ID, Machine, User string }
+type userKeyRow struct {
+	Expires, Host, ID, Machine, User string
+
+	ExpiresTime           time.Time
+	IsFile, IsThisMachine bool
+}
 
 func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) error {
 	cluster, err := a.connect()
@@ -53,11 +58,15 @@ func (a *app) listUserKeys(ctx context.Context, query url.Values, l listing) err
 	own := readSSHLogin(a.ownDir())
 	rows := make([]userKeyRow, len(keys))
 	for i, k := range keys {
-		rows[i] = userKeyRow{"in " + units.HumanDuration(time.Until(k.Expires)), firstOf(k.Host, "-"), oneLine(k.ID), firstOf(oneLine(k.Machine), "-"), oneLine(k.User)}
+		rows[i] = userKeyRow{
+			Expires: "in " + units.HumanDuration(time.Until(k.Expires)), Host: dash(k.Host), ID: oneLine(k.ID), Machine: dash(oneLine(k.Machine)), User: oneLine(k.User),
+			ExpiresTime: k.Expires, IsFile: k.Host == "",
+		}
 		if k.Host == "" {
 			rows[i].Machine = "(a file)"
 		} else if own != nil && strings.HasPrefix(own.Key, k.ID) {
 			rows[i].Machine += " (this one)"
+			rows[i].IsThisMachine = true
 		}
 	}
 	return write(a.Stdout, table{

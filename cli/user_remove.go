@@ -27,16 +27,16 @@ func newUserRemove(a *app) *cobra.Command {
 	var o userRemoval
 	c := &cobra.Command{
 		Use: "rm [OPTIONS] NAME [NAME...]", Short: "Remove users; their certificates stop working at once",
-		Long: "Remove users. Their certificates stop working at once, and their containers leave the line.\n" +
-			"Running containers keep running. What the users own stays theirs and is listed, unless\n" +
-			"--to or --purge is given. That also works later, and for users who were never added.\n\n" +
-			"An account on a host can use the cluster as long as it is in the group ddocker there.",
+		Long: "Remove users. Their certificates stop working at once, and their containers are removed from the queue. Running containers keep running.\n\n" +
+			"The command lists what the users still own. --to gives those things to another user, and --purge deletes them. " +
+			"Both also work later, and for users who were never added.\n\n" +
+			"A user with an account on a host can still use the cluster while that account is in the group ddocker.",
 		Example: "  ddocker user rm NAME\n  ddocker user rm NAME --to OTHER",
 		Args:    arguments(1, -1), ValidArgsFunction: a.completeNames(0, userNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("to") && (o.purge || o.to == "" || slices.Contains(args, o.to)):
-				return usageError{c, 1, "--to needs a user who stays, and cannot be combined with --purge"}
+				return usageError{c, 1, "--to needs a user who is not being removed, and cannot be combined with --purge"}
 			case o.rename && o.to == "":
 				return usageError{c, 1, "--rename needs --to"}
 			}
@@ -49,7 +49,7 @@ func newUserRemove(a *app) *cobra.Command {
 	}
 	c.Flags().StringVar(&o.to, "to", "", "Give everything that they own to this user")
 	c.Flags().BoolVar(&o.rename, "rename", false, renameUsage)
-	c.Flags().BoolVar(&o.purge, "purge", false, "Delete everything that they own for good: containers, also running ones, their backups, volumes with their data, networks and images")
+	c.Flags().BoolVar(&o.purge, "purge", false, "Permanently delete their containers (even running), backups, volumes, networks and images")
 	c.RegisterFlagCompletionFunc("to", a.completeNames(0, userNames))
 	return c
 }
@@ -74,7 +74,7 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 	}
 	left := has.Things
 	if waited := slices.DeleteFunc(slices.Clone(left), func(t protocol.Thing) bool { return !t.Waits }); len(waited) > 0 {
-		fmt.Fprintf(a.Stderr, "Taken out of the line: %s\n", listThings(waited))
+		fmt.Fprintf(a.Stderr, "Removed from the queue: %s\n", listThings(waited))
 	}
 	var failed error
 	switch {
@@ -90,7 +90,7 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 	if a.printThings(name+" leaves behind:", left); len(left) > 0 {
 		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\nTo delete them instead, see --purge in \"ddocker user rm --help\".\n", shellWord(name))
 	}
-	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still admits it. Run there: sudo gpasswd -d %s ddocker\n", name, shellWord(name))
+	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still gives access. To end that, run on the host: sudo gpasswd -d %s ddocker\n", name, shellWord(name))
 	return failed
 }
 
@@ -99,7 +99,7 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, all []protoc
 	var gone, givenUp []protocol.Thing
 	for _, t := range all { // containers come first
 		if t.Shared {
-			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" give it to the containers of all users", t.Kind, t.Name))
+			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" uses it for the containers of all users", t.Kind, t.Name))
 			left = append(left, t)
 			continue
 		}

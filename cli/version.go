@@ -1,13 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"path"
 	"runtime"
 
-	"github.com/docker/cli/templates"
 	dockertypes "github.com/docker/docker/api/types"
 	"github.com/spf13/cobra"
 
@@ -21,7 +21,7 @@ type versions struct {
 }
 
 func newVersion(a *app) *cobra.Command {
-	format := ""
+	var format answerFormat
 	c := &cobra.Command{
 		Use:   "version [OPTIONS]",
 		Short: "Show the version of this program and of the cluster",
@@ -31,19 +31,16 @@ func newVersion(a *app) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.version(c.Context(), format) },
 	}
-	c.Flags().StringVarP(&format, "format", "f", "", "Format output: 'json', or a Go template")
+	c.Flags().StringVarP((*string)(&format), "format", "f", "", "Format output: 'json', or a Go template")
 	return c
 }
 
 // version prints this program's version even if no agent answers. In that case it also returns the
 // error.
-func (a *app) version(ctx context.Context, format string) error {
-	if format == "json" {
-		format = "{{json .}}"
-	}
-	view, err := templates.Parse(format)
+func (a *app) version(ctx context.Context, format answerFormat) error {
+	print, err := format.printer(a.Stdout)
 	if err != nil {
-		return exitError{64, fmt.Errorf("understand --format: %w", err)}
+		return err
 	}
 	var v versions
 	v.Client.Version, v.Client.GoVersion = a.Version, runtime.Version()
@@ -54,11 +51,7 @@ func (a *app) version(ctx context.Context, format string) error {
 		v.printDifference(a.Stderr)
 		return failed
 	}
-	if err := view.Execute(a.Stdout, v); err != nil {
-		return fmt.Errorf("apply --format: %w", err)
-	}
-	fmt.Fprintln(a.Stdout)
-	return failed
+	return cmp.Or(print(v), failed)
 }
 
 func (a *app) askVersion(ctx context.Context, v *versions) error {
@@ -107,7 +100,7 @@ func (v versions) printDifference(w io.Writer) {
 	}
 	for _, part := range v.Server.Components {
 		if part.Name == "ddocker" && part.Version != v.Client.Version {
-			fmt.Fprintf(w, "\nThis program is ddocker %s, and the agent on %s is %s. They work together, with what both can do.\n"+
+			fmt.Fprintf(w, "\nThis program is ddocker %s, and the agent on %s is %s. They work together, but only with the features that both have.\n"+
 				"If this program is the older one, copy %s from a host.\n", v.Client.Version, part.Details["Node"], part.Version, program)
 		}
 	}

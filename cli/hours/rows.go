@@ -20,16 +20,18 @@ type Row struct {
 	HeldHours, MeasuredHours, WorkedHours, WaitedHours, FreeHours float64
 	Asleep                                                        string
 	AsleepHours                                                   float64
+	MissingHosts                                                  []string `json:",omitempty"` // whose hours are not counted, the same in each row
 }
 
 // Table returns the rows.
 func Table(a *protocol.Usage, groups []string) (rows []Row) {
+	missing := ListHosts(a.Missing)
 	for _, r := range a.Rows {
 		row := Row{
 			r.User, r.Model, r.Host, r.Day,
 			hourWords(r.Held), "-", waitWords(r.Waited), hourWords(r.Free),
 			hours(r.Held), hours(r.Measured), hours(r.Worked), hours(r.Waited), hours(r.Free),
-			hourWords(r.Asleep), hours(r.Asleep),
+			hourWords(r.Asleep), hours(r.Asleep), missing,
 		}
 		if row.MeasuredHours > 0 {
 			row.AtWork = fmt.Sprintf("%.0f%%", 100*r.Worked/r.Measured)
@@ -43,6 +45,14 @@ func Table(a *protocol.Usage, groups []string) (rows []Row) {
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// ListHosts returns the names of the hosts that a sum lacks.
+func ListHosts(missing []protocol.MissingUsage) (names []string) {
+	for _, m := range missing {
+		names = append(names, m.Host)
+	}
+	return names
 }
 
 func hours(seconds float64) float64 { return math.Round(max(0, seconds)/3600*1e4) / 1e4 }

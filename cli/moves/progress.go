@@ -52,15 +52,15 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 	case len(m.Silent) > 0:
 		words, done = DescribeSilence(m), 0
 	case m.Stage == protocol.MoveCopying && m.Received == 0:
-		words, done = "waiting for "+m.To+", which first gets what it lacks of the image", 0
+		words, done = "waiting for "+m.To+" to get the image", 0
 	case m.Stage == protocol.MoveCopying && m.Received > p.bytes:
-		words = FormatSize(m.Received) + ", with what has changed meanwhile"
+		words = FormatSize(m.Received) + ", including files that changed"
 	case m.Stage == protocol.MoveCopying:
 		words, done = FormatSize(m.Received)+"/"+FormatSize(p.bytes), m.Received
 	case m.Stage == protocol.MoveSwitching && p.runs:
-		words = "stopping for the last bytes"
+		words = "stopping to copy the last changes"
 	case m.Stage == protocol.MoveSwitching:
-		words = "making it on " + m.To
+		words = "recreating it on " + m.To
 	case m.Stage == protocol.MoveStarting:
 		words = "starting on " + m.Host
 	default:

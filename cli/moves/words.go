@@ -17,11 +17,11 @@ func FormatSize(bytes int64) string { return units.HumanSizeWithPrecision(float6
 // DescribePlan returns the lines that say what travels, and what happens to the container's programs.
 func DescribePlan(p *protocol.MovePlan, dry bool) []string {
 	if p.Stays {
-		return []string{fmt.Sprintf("%s is on %s already, as you ask: nothing to move", p.Name, p.From)}
+		return []string{fmt.Sprintf("%s is already on %s, as requested: nothing to move", p.Name, p.From)}
 	}
-	goes, stays, is := "goes", "stays", "is"
+	goes, stays, is := "moves", "stays", "will be"
 	if dry {
-		goes, stays, is = "would go", "would stay", "would be"
+		goes, stays, is = "would move", "would stay", "would be"
 	}
 	size := ""
 	if p.Size != "" {
@@ -29,12 +29,12 @@ func DescribePlan(p *protocol.MovePlan, dry bool) []string {
 	}
 	line := fmt.Sprintf("%s %s from %s to %s%s: %s", p.Name, goes, p.From, p.To, size, describeLoad(p))
 	if p.From == p.To {
-		line = fmt.Sprintf("%s %s on %s%s: it is made anew, with a copy of its %s", p.Name, stays, p.From, size, FormatSize(p.Bytes))
+		line = fmt.Sprintf("%s %s on %s%s: it %s recreated with its %s of files", p.Name, stays, p.From, size, is, FormatSize(p.Bytes))
 	}
 	if !p.Running {
 		return []string{line}
 	}
-	return []string{line, "It " + is + " stopped for the last bytes and started again: its programs begin anew, memory does not travel."}
+	return []string{line, "It " + is + " stopped near the end and restarted. Whatever is only in memory is lost."}
 }
 
 // unnamed matches the names that engines give to anonymous volumes.
@@ -49,7 +49,7 @@ func ShortenVolume(name string) string {
 }
 
 func describeLoad(p *protocol.MovePlan) string {
-	words := FormatSize(p.Bytes) + " of its own"
+	words := FormatSize(p.Bytes) + " of files"
 	var names []string
 	for _, name := range p.Volumes {
 		names = append(names, ShortenVolume(name))
@@ -74,16 +74,16 @@ func pluralize(noun string, n int) string {
 func DescribeUnderWay(name string, m *protocol.Move) string {
 	by := ""
 	if m.By != "" {
-		by = ", as " + m.By + " has asked"
+		by = ", as requested by " + m.By
 	}
 	if m.Early {
-		return fmt.Sprintf(`%s is being copied from %s to %s%s, and runs on until the time of the drain. To move it now, cancel that with Ctrl-C and type the command again.`,
+		return fmt.Sprintf(`%s is being copied from %s to %s%s, and keeps running until the drain's deadline. To move it now, press Ctrl-C and run the command again.`,
 			name, m.From, m.To, by)
 	}
 	if m.From == m.To {
-		return fmt.Sprintf("%s is getting another size on %s%s. Ctrl-C cancels that.", name, m.To, by)
+		return fmt.Sprintf("%s is being resized on %s%s. Ctrl-C cancels the resize.", name, m.To, by)
 	}
-	return fmt.Sprintf("%s is moving from %s to %s%s. Ctrl-C cancels that.", name, m.From, m.To, by)
+	return fmt.Sprintf("%s is moving from %s to %s%s. Ctrl-C cancels the move.", name, m.From, m.To, by)
 }
 
 // DescribeSilence names the hosts that a move waits for. There must be one.
@@ -98,7 +98,7 @@ func DescribeSilence(m *protocol.Move) string {
 func DescribePlace(name string, m *protocol.Move) string {
 	switch {
 	case m.Waits:
-		return name + " waits for room on " + m.Host
+		return name + " is queued on " + m.Host
 	case !m.Runs:
 		return name + " is on " + m.Host
 	case len(m.GPUs) == 0:
@@ -143,7 +143,7 @@ func describeUnstarted(name string, m *protocol.Move) string {
 	case m.Waits:
 		return ", but has not started yet: " + m.Unstarted
 	case m.Stage == protocol.MoveDone && m.From != m.To:
-		return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again, "ddocker move --start %[2]s %s" takes it back`, m.Unstarted, name, m.From)
+		return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again, "ddocker move --start %[2]s %s" moves it back`, m.Unstarted, name, m.From)
 	}
 	return fmt.Sprintf(`, but did not start: %s. "ddocker start %s" tries again`, m.Unstarted, name)
 }
@@ -154,7 +154,7 @@ func DescribeCancelled(name string, m *protocol.Move) string {
 		return "The move is cancelled: " + DescribePlace(name, m) + describeUnstarted(name, m)
 	}
 	if len(m.Silent) > 0 {
-		return "Too late to cancel, it has arrived: " + name + " is " + DescribeSilence(m)
+		return "Too late to cancel, the move is complete: " + name + " is " + DescribeSilence(m)
 	}
-	return "Too late to cancel, it has arrived: " + DescribePlace(name, m) + describeUnstarted(name, m)
+	return "Too late to cancel, the move is complete: " + DescribePlace(name, m) + describeUnstarted(name, m)
 }

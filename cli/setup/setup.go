@@ -21,14 +21,16 @@ const atOnce = 8
 
 // Options say what Run does.
 type Options struct {
-	File     string // name of info.json
-	Text     []byte // its content
-	Hosts    []Host // its hosts, the master first
-	Upgrade  bool
-	Remove   string // a host
-	Force    bool   // remove it even if it has containers
-	DryRun   bool
-	Packages string // a directory of "make packages", or empty
+	File    string // name of info.json
+	Text    []byte // its content
+	Hosts   []Host // its hosts, the master first
+	Upgrade bool
+	Remove  string // a host
+	Force   bool   // remove it even if it has containers
+	DryRun  bool
+	// PrintPlan, unless it is nil, prints each host of the plan in place of the table.
+	PrintPlan func(PlanRow) error
+	Packages  string // a directory of "make packages", or empty
 
 	Version   string
 	Packaging fs.FS // install.sh and the files that it needs
@@ -157,9 +159,9 @@ func (r *run) propose(ctx context.Context, hosts []*target, obstacle error) (boo
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	r.table(hosts, "HOST\tSYSTEM\tDOCKER\tGPUS\tWILL", func(t *target) []string {
-		return []string{t.String(), t.system, t.docker, t.models(), t.will}
-	})
+	if err := r.showPlan(hosts); err != nil {
+		return false, err
+	}
 	for _, t := range hosts {
 		if lack := t.gpusLack(); lack != "" && r.Remove == "" {
 			r.say(t, "%s", lack)
@@ -186,6 +188,28 @@ func (r *run) propose(ctx context.Context, hosts []*target, obstacle error) (boo
 		err = errors.New("nothing was changed")
 	}
 	return err == nil, err
+}
+
+// PlanRow is what setup has found on a host, and will do there.
+type PlanRow struct {
+	Host, System, Docker, GPUs, Will string
+	IsRefused, WillChange            bool
+}
+
+func (r *run) showPlan(hosts []*target) error {
+	if r.PrintPlan == nil {
+		r.table(hosts, "HOST\tSYSTEM\tDOCKER\tGPUS\tWILL", func(t *target) []string {
+			return []string{t.String(), t.system, t.docker, t.models(), t.will}
+		})
+		return nil
+	}
+	for _, t := range hosts {
+		changes := t.action != keep && t.action != refuse || getsClients(t)
+		if err := r.PrintPlan(PlanRow{t.String(), t.system, t.docker, t.models(), t.will, t.action == refuse, changes}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *run) report() {

@@ -117,6 +117,11 @@ func TestANewHostJoinsAndAStoppedAgentStarts(t *testing.T) {
 func TestNothingChangesWithoutConsent(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.succeeds(Options{Version: "v1", DryRun: true}, "found the cluster")
+		var plan []PlanRow
+		s.succeeds(Options{Version: "v1", DryRun: true, PrintPlan: func(row PlanRow) error { plan = append(plan, row); return nil }})
+		if len(plan) != 3 || plan[0].Will != "found the cluster" || !plan[0].WillChange || plan[0].IsRefused {
+			t.Errorf("the plan as data: %+v", plan)
+		}
 		s.wantNoSteps()
 		s.refuses(Options{Version: "v1", Confirm: func(context.Context, bool) (bool, error) { return false, nil }}, "nothing was changed")
 		s.wantNoSteps()

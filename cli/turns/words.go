@@ -86,8 +86,8 @@ func (w Words) DescribeStop(s *protocol.Stop, now time.Time) string {
 }
 
 // DescribeRecord returns the words of the audit log for the stop of a user's container.
-func DescribeRecord(name, user string, s *protocol.Stop) string {
-	return fmt.Sprintf("stop %s for %s: %s", NameContainer(name, user), nameWaiter(s), Stable.DescribeReason(s.Reason))
+func (w Words) DescribeRecord(name, user string, s *protocol.Stop) string {
+	return fmt.Sprintf("%s %s for %s: %s", w.Choose("preempt", "stop"), NameContainer(name, user), nameWaiter(s), w.DescribeReason(s.Reason))
 }
 
 // DescribeJob returns words such as "lr-3 was preempted at 14:20 for train (alice): idle", or "" if no member is preempted.

@@ -406,7 +406,7 @@ const plays = {
     await see(alice, '.solved', 'notes moved from h2 to ' + to);
     await see(alice, '[data-name=notes]', 'running');
     member('backup', 'notes', '24h');
-    const [, keeper] = member('backup', 'notes', 'now').toString().match(/(h\d) has the copy/);
+    const [, keeper] = member('backup', 'notes', 'now').toString().match(/(h\d) has the backup/);
     await click(alice, 'Logs of notes');
     await see(alice, 'main p', new RegExp(`backed up every 24h. The backup on ${keeper} is (under a minute|\\d min) old`));
     await click(alice, 'Overview');
