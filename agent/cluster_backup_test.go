@@ -213,7 +213,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		s.wantStages(s.keeper())
 
 		kim := s.entry.dockerOf("kim")
-		s.wantError(kim.ContainerStart(s.soon(), s.old, container.StartOptions{}), `use "ddocker start nb"`)
+		s.wantError(kim.ContainerStart(s.soon(), s.old, container.StartOptions{}), `start the new container with "ddocker start nb"`)
 		s.wantError(kim.ContainerRestart(s.soon(), ledger.Short(s.old), container.StopOptions{}), `"ddocker start nb-on-n4"`)
 		s.wantError(kim.ContainerStart(s.soon(), "nb-on-n4", container.StartOptions{}), "network front not found") // the engine's answer
 		s.must(kim.ContainerRemove(s.soon(), "nb-on-n4", container.RemoveOptions{RemoveVolumes: true}))

@@ -104,7 +104,7 @@ func TestMIGDevicesAreCardsAndTheirGPUIsNone(t *testing.T) {
 	cut(empty, nil)
 	proc := files(t, map[string]string{"9/status": "Name:\tpython\nUid:\t0\t0\t0\t0\n", "9/cgroup": "0::/user.slice\n"})
 	r := look(t, host(titan("GPU-a", 1, nvml.SUCCESS), whole, empty), proc, "")
-	if len(r.Cards) != 3 || r.Error != "card 2: it is in MIG mode but has no MIG device" {
+	if len(r.Cards) != 3 || r.Error != "GPU 2: it is in MIG mode but has no MIG device" {
 		t.Fatalf("found %+v", r)
 	}
 	want := []Card{
@@ -130,7 +130,7 @@ func TestAGPUWhoseMIGModeCannotBeReadIsLeftOut(t *testing.T) {
 		cut(whole, map[int]nvml.Device{0: part("MIG-1", "TITAN MIG 1g.5gb", 0)})
 		whole.GetMigModeFunc = func() (int, int, nvml.Return) { return 0, 0, fails }
 		r := look(t, host(titan("GPU-a", 1, nvml.SUCCESS), whole), "", "")
-		if len(r.Cards) != 1 || r.Cards[0].UUID != "GPU-a" || !strings.HasPrefix(r.Error, "card 1: read MIG mode: ") {
+		if len(r.Cards) != 1 || r.Cards[0].UUID != "GPU-a" || !strings.HasPrefix(r.Error, "GPU 1: read MIG mode: ") {
 			t.Errorf("%v: found %+v", fails, r)
 		}
 	}
@@ -189,15 +189,15 @@ func TestALostCardIsLeftOutAndTheOthersStay(t *testing.T) {
 	}
 	expect("all there", "GPU-a GPU-b GPU-c", "", Self, Bridge, NVLink)
 	b.GetUtilizationRatesFunc = func() (nvml.Utilization, nvml.Return) { return nvml.Utilization{}, nvml.ERROR_GPU_IS_LOST }
-	expect("lost while it is read", "GPU-a GPU-c", "card 1: ERROR_GPU_IS_LOST", Self, NVLink)
+	expect("lost while it is read", "GPU-a GPU-c", "GPU 1: ERROR_GPU_IS_LOST", Self, NVLink)
 	cards[1] = nil
-	expect("lost before", "GPU-a GPU-c", "card 1: open: ERROR_GPU_IS_LOST", Self, NVLink)
+	expect("lost before", "GPU-a GPU-c", "GPU 1: open: ERROR_GPU_IS_LOST", Self, NVLink)
 	cards[0], cards[1] = b, nil
 	b.GetUtilizationRatesFunc = c.GetUtilizationRatesFunc
 	b.GetNameFunc = func() (string, nvml.Return) { return "", nvml.ERROR_UNKNOWN }
-	expect("two of three", "GPU-c", "card 1: open: ERROR_GPU_IS_LOST; GPU 0: its model cannot be read")
+	expect("two of three", "GPU-c", "GPU 1: open: ERROR_GPU_IS_LOST; GPU 0: its model cannot be read")
 	b.GetNameFunc = c.GetNameFunc
-	expect("named at last", "GPU-b GPU-c", "card 1: open: ERROR_GPU_IS_LOST", Self, Bridge)
+	expect("named at last", "GPU-b GPU-c", "GPU 1: open: ERROR_GPU_IS_LOST", Self, Bridge)
 }
 
 func TestWhatDoesNotChangeIsReadOnce(t *testing.T) {
