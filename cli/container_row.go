@@ -53,12 +53,11 @@ type containerRow struct {
 	preemptionFields
 	GPUList             []protocol.GrantedCard
 	PortList, MountList []string
-
-	labels map[string]string
+	LabelMap            map[string]string
 }
 
 // Label returns the value of one label, or "" if the container does not have it.
-func (r containerRow) Label(name string) string { return r.labels[name] }
+func (r containerRow) Label(name string) string { return r.LabelMap[name] }
 
 // Name returns Names; other lists use the singular for this field.
 func (r containerRow) Name() string { return r.Names }
@@ -116,7 +115,7 @@ func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow
 		User:         dash(c.Ddocker.Owner),
 		Util:         c.gpus(cardLoad),
 		LocalVolumes: "0",
-		labels:       c.Labels,
+		LabelMap:     c.Labels,
 
 		FullID: c.ID, FullImage: c.Image, FullCommand: c.Command, Job: c.Labels[protocol.LabelJob], CreatedTime: created,
 		IsRunning: running(c) == "True", IsQueued: x.Waits > 0, IsSpare: x.Spare, IsUnreachable: x.Unreachable, IsLost: x.Lost,
@@ -147,10 +146,7 @@ func (r *containerRow) shorten(c *containerSummary) {
 	case r.IsUnreachable, r.IsLost:
 		r.Status = r.Running
 	case r.IsQueued:
-		r.Status = "Queued, " + ordinal(c.Ddocker.Waits)
-		if c.Labels[protocol.LabelJob] != "" {
-			r.Host = "-" // it may run on any
-		}
+		r.Status, r.Host = "Queued, "+ordinal(c.Ddocker.Waits), "-" // it may run on another
 	default:
 		r.Status = briefAges(r.Status)
 	}

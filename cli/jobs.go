@@ -97,8 +97,12 @@ func (a *app) jobs(c *cobra.Command, o *jobsOptions, args []string) error {
 		return a.listJobs(ctx, cluster, o)
 	case len(args) == 1:
 		err := a.listMembers(ctx, cluster, args[0], o)
-		if errdefs.IsNotFound(err) && isListWord(args[0]) {
+		switch {
+		case !errdefs.IsNotFound(err):
+		case isListWord(args[0]):
 			return a.listJobs(ctx, cluster, o)
+		case args[0] == "logs", args[0] == "cancel":
+			return usageError{c, 1, "name a job: ddocker jobs " + args[0] + " NAME"}
 		}
 		return err
 	case len(args) == 2 && isListWord(args[0]):

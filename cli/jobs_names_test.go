@@ -77,6 +77,8 @@ func TestTheNamesOfSweepsAndMembersLeadSomewhere(t *testing.T) {
 		{"jobs rm lr-1", 1, `remove it with "ddocker rm lr-1", or the whole job with "ddocker jobs rm lr"`, nil},
 		{"jobs ls -q", 0, "lr\n", nil},
 		{"jobs list -q", 0, "lr-1\nlr-2\nlr-3\n", nil},
+		{"jobs list lr -q", 0, "lr-1\nlr-2\nlr-3\n", nil},
+		{"jobs cancel", 1, "name a job: ddocker jobs cancel NAME", nil},
 		{"jobs describe lr", 1, `"ddocker jobs lr"`, nil},
 	} {
 		g := namesCluster(t)

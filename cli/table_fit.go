@@ -27,6 +27,8 @@ type column struct {
 const (
 	// ditto stands for sentences that the row before has below it. The members of a sweep often share theirs.
 	ditto = "as above"
+	// longName is the length from which a name may get a line of its own on a terminal of the usual width.
+	longName = 40
 	// shortProse is the length up to which a phrase is worth shortening other columns for.
 	shortProse = 20
 	// belowIndent begins the lines below a row.
@@ -95,7 +97,7 @@ func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap 
 // all other rows their columns.
 func (c *filledColumn) measure(terminal int) int {
 	width := len(c.title)
-	longest := terminal / 2
+	longest := max(terminal/3, min(terminal/2, longName))
 	if c.prose {
 		width, longest = max(width, len(ditto)), shortProse
 	}

@@ -27,8 +27,8 @@ func (g *agent) showsOnTerminal(t *testing.T, args ...string) string {
 }
 
 const (
-	longName = "resnet-finetune-imagenet-12"
-	longWhy  = "no host has enough free resources: gpu-server-01 lacks 2× A100-SXM4-80GB; gpu-server-02 is reserved for the first in the queue"
+	memberName = "resnet-finetune-imagenet-12"
+	longWhy    = "no host has enough free resources: gpu-server-01 lacks 2× A100-SXM4-80GB; gpu-server-02 is reserved for the first in the queue"
 )
 
 // wordyCluster has long texts in all its lists. The caller is ann.
@@ -36,11 +36,11 @@ func wordyCluster(t *testing.T) *agent {
 	g, began := newAgent(t), time.Now().Add(-3*time.Hour)
 	size := &protocol.Resources{MilliCPU: 500, Memory: 1 << 30, GPUs: 2}
 	job := protocol.Job{Name: "resnet-finetune-imagenet", User: "christopher", Created: began, Failed: 1, Note: longWhy, Hosts: []string{"gpu-server-01", "gpu-server-02"},
-		Members: []protocol.Member{{Name: longName, Host: "gpu-server-01", Values: strings.Repeat("学習率=1 ", 20), State: protocol.JobRuns, Why: longWhy}}}
+		Members: []protocol.Member{{Name: memberName, Host: "gpu-server-01", Values: strings.Repeat("学習率=1 ", 20), State: protocol.JobRuns, Why: longWhy}}}
 	for route, answer := range map[string]any{
 		protocol.PathAccount: protocol.Account{User: "ann"},
 		protocol.PathQueue: []protocol.Waiting{
-			{Name: longName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &farAhead, Why: longWhy},
+			{Name: memberName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &farAhead, Why: longWhy},
 			{Name: "nb", User: "ann", Since: began, Size: size},
 		},
 		protocol.PathNodes: []protocol.Node{{Name: "gpu-server-01", Address: "192.168.100.101:7722", State: "drained", Role: "nonvoter", Cores: 128, FreeMilliCPU: 1500,
@@ -50,7 +50,7 @@ func wordyCluster(t *testing.T) *agent {
 		"/ddocker/why/nb": protocol.Explanation{Name: "nb", Verdict: protocol.VerdictLater, Says: longWhy, Change: "It would run now on host gpu-server-02 with fewer GPUs: ddocker move --start --gpus 1 nb gpu-server-02",
 			Hosts: []protocol.HostReason{{Host: "gpu-server-01", Free: "12 cores, 64 GiB, 0× GPU", Lacks: "2× A100-SXM4-80GB", Reason: longWhy}, {Host: "cpu", Never: true}}},
 		"/ddocker/why/up": protocol.Explanation{Name: "up", Verdict: protocol.VerdictNow, Host: "h1", Says: "It is on host h1."},
-		"/containers/json": []any{map[string]any{"Id": strings.Repeat("ab", 32), "Names": []string{longName}, "Image": "code.ddocker/christopher:7b535478aa84a916", "Status": "Exited (137) 5 minutes ago",
+		"/containers/json": []any{map[string]any{"Id": strings.Repeat("ab", 32), "Names": []string{memberName}, "Image": "code.ddocker/christopher:7b535478aa84a916", "Status": "Exited (137) 5 minutes ago",
 			"Ddocker": protocol.ContainerExtra{Node: "gpu-server-01", Owner: "christopher", Type: "12 cpus,64g mem,2 A100", Size: size, Ports: []string{"0.0.0.0:25000->8888/tcp"}, Why: longWhy, Failure: protocol.FailureMemory}}},
 	} {
 		g.answers("GET "+route, http.StatusOK, asJSON(answer))
@@ -62,13 +62,13 @@ func wordyCluster(t *testing.T) *agent {
 func TestEverydayTablesFitEightyColumns(t *testing.T) {
 	g := wordyCluster(t)
 	for command, words := range map[string][]string{
-		"ps -a":                         {longName, "Exited (137) 5m ago", longWhy},
-		"queue":                         {"1 " + longName, longWhy},
+		"ps -a":                         {memberName, "Exited (137) 5m ago", longWhy},
+		"queue":                         {"1 " + memberName, longWhy},
 		"queue ls --mine":               {"WAITS 2 nb ann"},
 		"nodes --verbose":               {"gpu-server-01", longWhy},
 		"nodes":                         {"FREE GPUS", "1/1 A100-SXM4-80GB, 0/1 RTX 3090"},
 		"jobs":                          {"resnet-finetune-imagenet", longWhy},
-		"jobs resnet-finetune-imagenet": {longName, "running", longWhy},
+		"jobs resnet-finetune-imagenet": {memberName, "running", longWhy},
 		"nvidia-smi":                    {"pid 312 python (1024 MiB), db", "host h3 does not answer"},
 		"why nb":                        {longWhy, "never", "ddocker move --start --gpus 1 nb gpu-server-02"},
 	} {
@@ -99,6 +99,9 @@ func TestScriptsGetNumbersAndWholeAnswers(t *testing.T) {
 		wantWords(t, g.runs(t, "", strings.Fields(command+" --format json")...).stdout, words...)
 	}
 	g.runs(t, "", "why", "nb", "--format", "{{.Verdict}}").wants(t, 0, "later\n")
+	g.answers("GET /ddocker/why/old", http.StatusOK, `{"Name":"old"}`)
+	g.answers("GET /containers/old/json", http.StatusOK, `{"State":{"Running":true}}`)
+	g.runs(t, "", "why", "old", "--format", "{{.Verdict}}").wants(t, 0, "now\n")
 	g.runs(t, "", "why", "nb", "--format", "{{.Host}}").wants(t, 0, "gpu-server-01\ncpu\n")
 	g.runs(t, "", "why", "up", "--format", "{{.Host}}").wants(t, 0, "")
 	g.runs(t, "", "nodes", "--format", "table {{.CoresFree}}").wants(t, 0, "CORESFREE\n1.5\n")

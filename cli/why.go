@@ -108,6 +108,12 @@ func (a *app) why(ctx context.Context, o *createOptions, l listing, names []stri
 	if err != nil {
 		return err
 	}
+	if x.Verdict == "" && x.Name != "" && l.format != "" { // an older agent does not say that it runs
+		var found struct{ State struct{ Running bool } }
+		if cluster.get(ctx, "/containers/"+x.Name+"/json", nil, &found) == nil && found.State.Running {
+			x.Verdict = protocol.VerdictNow
+		}
+	}
 	return a.writeWhy(&x, job, l)
 }
 
