@@ -44,6 +44,7 @@ var checks = []check{
 	{"docker-group", dockerGroup, nil},
 	{"engine-tcp", openEngine, nil},
 	{"user-rights", nil, riskySettings},
+	{"run-options", nil, optionsWithoutRun},
 	{"leader", nil, noLeader},
 	{"versions", nil, mixedVersions},
 	{"zones", nil, votersInOneZone},

@@ -28,7 +28,7 @@ func bind(g *Gate, name, text string) error {
 	case len(parts) == 1:
 		return nil // an anonymous volume
 	case strings.HasPrefix(parts[0], "/"):
-		if err := g.below(name, parts[0]); err != nil {
+		if err := g.below(parts[0]); err != nil {
 			return err
 		}
 	}
@@ -51,17 +51,17 @@ func mountSource(g *Gate, name string, value json.RawMessage) error {
 		return WrongType(name)
 	}
 	if m.Type == MountBind || strings.HasPrefix(m.Source, "/") {
-		return g.below(under(name, "Source"), m.Source)
+		return g.below(m.Source)
 	}
 	return nil
 }
 
 // below admits a path of the host if it is below the user's roots as it is written.
-func (g *Gate) below(name, source string) error {
+func (g *Gate) below(source string) error {
 	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && wish.BelowAny(source, g.Settings.Roots(g.User)) {
 		return nil
 	}
-	return wire.Forbidden("%s %s", name, g.OutsideRoots(source))
+	return wire.Forbidden("%s", g.OutsideRoots(source))
 }
 
 // OutsideRoots returns the words of a refusal for a path that is below none of the user's roots.
@@ -72,8 +72,8 @@ func (g *Gate) OutsideRoots(source string) string {
 		said = append(said, strings.Join(roots, ", ")+" and everything below")
 	}
 	if len(roots) < len(g.Settings.BindRoots) {
-		said = append(said, fmt.Sprintf("those with {user} do not count, because the name %q cannot be part of a path", g.User))
+		said = append(said, fmt.Sprintf("paths with {user} do not apply, because your name %q cannot be part of a path", g.User))
 	}
-	where := cmp.Or(strings.Join(said, "; "), "none is listed")
-	return strings.TrimSpace(fmt.Sprintf(`%s is not for users to mount: they may mount only host paths in "bind_roots" of the settings (see "ddocker config show"): %s`, source, where))
+	where := cmp.Or(strings.Join(said, "; "), "there are none")
+	return strings.TrimSpace(fmt.Sprintf(`%s is not among the host paths that you may mount (%s). Use a volume, as in -v NAME:/data, or ask an admin to add the path to the setting "bind_roots"`, source, where))
 }

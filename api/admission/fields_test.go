@@ -165,7 +165,7 @@ func overreaches() []overreach {
 		{`"Devices":[{"PathOnHost":"/dev/fuse"}]`, "HostConfig.Devices.PathOnHost /dev/fuse", "device=/dev/fuse"},
 		{`"Devices":[{"PathOnHost":"/dev/.//sda"}]`, "HostConfig.Devices.PathOnHost /dev/sda", "devices"},
 		{`"Devices":[{"PathOnHost":"/dev/./fuse/../sda"}]`, "HostConfig.Devices.PathOnHost is not for users", ""},
-		{`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`, "ask for cards with --gpus", ""},
+		{`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`, "ask for GPUs with --gpus", ""},
 		{`"DeviceCgroupRules":["c 1:3 mr"]`, "HostConfig.DeviceCgroupRules", "devices"},
 		{`"PidMode":"host"`, "HostConfig.PidMode host", "host-pid"},
 		{`"IpcMode":"host"`, "HostConfig.IpcMode host", "host-ipc"},
@@ -195,20 +195,20 @@ func overreaches() []overreach {
 		{`"VolumeDriver":"nfs"`, "HostConfig.VolumeDriver nfs", "volume-driver=nfs"},
 		{`"Annotations":{"run.oci.hooks.stderr":"/x"}`, "HostConfig.Annotations", "annotations"},
 		{`"StorageOpt":{"dm.basesize":"1"}`, "HostConfig.StorageOpt dm.basesize", ""},
-		{`"Binds":["/:/host"]`, `HostConfig.Binds / is not for users to mount`, ""},
-		{`"Binds":["/home/bobby:/x"]`, `none is listed`, ""},
-		{`"Binds":["/var/run/docker.sock:/s"]`, `not for users to mount`, ""},
+		{`"Binds":["/:/host"]`, `/ is not among the host paths that you may mount`, ""},
+		{`"Binds":["/home/bobby:/x"]`, `there are none`, ""},
+		{`"Binds":["/var/run/docker.sock:/s"]`, `you may mount`, ""},
 		{`"Binds":["v:/x:shared"]`, "HostConfig.Binds v:/x:shared", ""},
 		{`"Binds":["v:/x:ro:rw"]`, "invalid volume specification", ""},
 		{`"Binds":[":/x"]`, "invalid volume specification", ""},
-		{`"Mounts":[{"Type":"bind","Source":"/etc","Target":"/x"}]`, "HostConfig.Mounts.Source /etc", ""},
-		{`"Mounts":[{"Type":"bind","Source":"etc","Target":"/x"}]`, "HostConfig.Mounts.Source etc", ""},
-		{`"Mounts":[{"Type":"volume","Source":"/etc","Target":"/x"}]`, "HostConfig.Mounts.Source /etc", ""},
+		{`"Mounts":[{"Type":"bind","Source":"/etc","Target":"/x"}]`, "/etc is not among", ""},
+		{`"Mounts":[{"Type":"bind","Source":"etc","Target":"/x"}]`, "etc is not among", ""},
+		{`"Mounts":[{"Type":"volume","Source":"/etc","Target":"/x"}]`, "/etc is not among", ""},
 		{`"Mounts":[{"Type":"npipe","Target":"/x"}]`, "HostConfig.Mounts.Type npipe", ""},
 		{`"Mounts":[{"Type":"volume","BindOptions":{"Propagation":"rshared"}}]`, "HostConfig.Mounts.BindOptions.Propagation rshared", ""},
 		{`"Mounts":[{"Type":"volume","VolumeOptions":{"DriverConfig":{"Name":"local","Options":{"o":"bind","device":"/"}}}}]`, "HostConfig.Mounts.VolumeOptions.DriverConfig.Options", "volume-options"},
 		{`"Mounts":[{"Type":"volume","VolumeOptions":{"DriverConfig":{"Name":"nfs"}}}]`, "HostConfig.Mounts.VolumeOptions.DriverConfig.Name nfs", "volume-driver=nfs"},
-		{`"Mounts":{"a":{"Type":"bind","Source":"/etc"}}`, "HostConfig.Mounts.Source /etc", ""},
+		{`"Mounts":{"a":{"Type":"bind","Source":"/etc"}}`, "/etc is not among", ""},
 		{`"Privileged":"yes"`, "HostConfig.Privileged", ""},
 		{`"CapAdd":[["ALL"]]`, "HostConfig.CapAdd has the wrong type", ""},
 		{`"Binds":"/:/host"`, "HostConfig.Binds has the wrong type", ""},
@@ -266,11 +266,11 @@ func TestPathsAreTakenAsTheyAreWritten(t *testing.T) {
 		"/home": false, "/": false, "/home/bobby": false, "/home/alice": false, "/data": false, "/data/setsx": false,
 		"/home/bob/../alice": false, "/home/bob/x/../y": false, "": false, "home/bob": false, "/proc/1/root": false,
 	} {
-		if err := g.below("Binds", source); ok != (err == nil) {
+		if err := g.below(source); ok != (err == nil) {
 			t.Errorf("%q: %v", source, err)
 		}
 	}
-	if err := (&Gate{User: "a/..", Settings: g.Settings}).below("Binds", "/home/a"); err == nil {
+	if err := (&Gate{User: "a/..", Settings: g.Settings}).below("/home/a"); err == nil {
 		t.Error("a user's name with .. has a root")
 	}
 }

@@ -119,7 +119,7 @@ func Refused(name, what, word string) error {
 	if what != "" {
 		what = " " + what
 	}
-	remedy := "only admins may"
+	remedy := "only admins may use it"
 	if _, named, cut := strings.Cut(word, "="); word != "" && (!cut || named != "") { // the settings take no such word without a name
 		remedy = fmt.Sprintf(`an admin can allow it with %q in "allow" of the settings (see "ddocker config show")`, word)
 	}

@@ -61,15 +61,25 @@ func (a *Containers) obeysVariable(ctx context.Context, runtime string, told boo
 	return slices.Contains(engine.NVIDIARuntimes(info), cmp.Or(runtime, info.DefaultRuntime))
 }
 
-// FindCards completes UUIDs of which only a prefix is given, as NVIDIA's tools do. A prefix that
+// FindCards completes UUIDs of which only a prefix is given, as NVIDIA's tools do, and short names of models. What
 // matches no card stays as it is: a host may be about to report that card.
 func (a *Containers) FindCards(r *sched.Request) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i := range r.GPUs {
-			if w := &r.GPUs[i]; w.UUID != "" && err == nil {
+			w := &r.GPUs[i]
+			if w.Model = wish.CompleteModel(l.Hosts(), w.Model); w.UUID != "" && err == nil {
 				w.UUID, err = wish.FindCard(l.Hosts(), w.UUID)
 			}
 		}
 	})
+	return err
+}
+
+// addModels adds the models to choose from to the refusal of a request for a model that no host has.
+func (a *Containers) addModels(r *sched.Request, err error) error {
+	advice := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return wish.AdviseOnModels(l.Hosts(), r) })
+	if refusal := ledger.RefusalIn(err); refusal != nil && advice != "" {
+		return refusal.Between("", "; "+advice)
+	}
 	return err
 }

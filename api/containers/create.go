@@ -89,6 +89,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 				continue
 			}
 			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(err))
+			err = a.addModels(&order.Reserve.Request, err)
 			wire.FailWith(w, a.adviseWaiting(c.Context(), &order.Reserve, err))
 			return
 		case err != nil:
@@ -142,6 +143,7 @@ type Order struct {
 	binds    bool // it mounts paths of the host
 	// hostNetwork says that the client asks for the network of the host, and means the one that it has asked.
 	hostNetwork bool
+	gateway     gateway
 	freed       bool // see FreePlaces
 	// retry is the key under which the create is remembered if its client is told to pull the image
 	// and to create again. It is empty if the client waits for the image instead.
@@ -187,10 +189,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.usable(c, top); err != nil {
 		return nil, err
 	}
-	o.hostNetwork = said.HostConfig.NetworkMode == "host"
+	o.hostNetwork, o.gateway = said.HostConfig.NetworkMode == "host", findGateway(c, said.HostConfig.ExtraHosts)
 	_, typed := said.Labels[protocol.LabelType]
 	_, ported := said.Labels[protocol.LabelPorts]
-	if typed || ported {
+	if typed || ported || s.RunGetsOptions() && c.HasVariables() {
 		if err := overlay.Apply(top); err != nil {
 			return nil, wire.Invalid("%s", err)
 		}
@@ -310,7 +312,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

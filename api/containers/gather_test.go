@@ -67,7 +67,7 @@ func TestCompanionsStayIfAMoveWouldLoseSomething(t *testing.T) {
 				scatter(w, "one", "two")
 				w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/two/start", "")
 				hold(w)
-				w.Hosts[0].Want(http.StatusBadRequest, "needs both host n1 (container one is there) and host n2 (container two is there): create it and what it uses on one host, with the same label ddocker.node",
+				w.Hosts[0].Want(http.StatusBadRequest, "needs both host n1 (container one is there) and host n2 (container two is there): create the container and what it uses on one host, with the same --node or label ddocker.node",
 					wire.Post, "/containers/create", `{"Image":"busybox","HostConfig":{"VolumesFrom":["one","two"]}}`)
 				wantOn(w, "id-n1", "one")
 			})

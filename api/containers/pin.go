@@ -56,6 +56,9 @@ func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Ove
 	if o.hostNetwork = o.hostNetwork && !chosen && o.Reserve.Replaces == ""; o.hostNetwork {
 		a.PreferAsked(r) // its peers were given the address of this host
 	}
+	if o.gateway == gatewayAsked && !chosen && o.Reserve.Replaces == "" {
+		a.PreferAsked(r)
+	}
 	if len(r.Ports) > 0 {
 		o.Reserve.Asked = a.Cfg.Self
 	}
@@ -67,16 +70,21 @@ func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Ove
 
 // warnOfNetwork returns a warning for a container that has, or may get, the network of another host than its client means.
 func (a *Containers) warnOfNetwork(o *Order, p *ledger.Placement) []string {
-	remedy := " not that of " + a.Cfg.Name + ": to choose the host, add --label ddocker.node=" + a.Cfg.Name
+	remedy := " not that of " + a.Cfg.Name + a.adviseThisHost()
 	switch {
 	case !o.hostNetwork:
 		return nil
 	case p.Waits() && p.Request.Host == "":
-		return []string{p.Name + " gets the network of whichever host has room first, perhaps" + remedy}
+		return []string{p.Name + " gets the network of whichever host has free resources first, perhaps" + remedy}
 	case p.Node != a.Cfg.Self:
 		return []string{p.Name + " has the network of host " + a.Hosts.Name(p.Node) + "," + remedy}
 	}
 	return nil
+}
+
+// adviseThisHost returns the end of a warning about a container that its client may want on this host.
+func (a *Containers) adviseThisHost() string {
+	return ": to choose the host, add --node " + a.Cfg.Name + " (in docker and compose, the label ddocker.node=" + a.Cfg.Name + ")"
 }
 
 // companionsOf returns the containers with which a new one shares something. It leaves out those that do

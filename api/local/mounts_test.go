@@ -59,16 +59,16 @@ func TestUsersMountWhatIsBelowTheirRoots(t *testing.T) {
 		h.Create("inside", binds(root+"/bob/inside:/x"))
 		for name, to := range map[string]string{"link": root + "/alice", "up": "../alice/keys", "all": "/"} {
 			point(t, root+"/bob/"+name, to)
-			h.Want(403, "mount on host n1: "+root+"/bob/"+name+", or what it links to, is not for users", wire.Post, "/containers/create?name=evil", binds(root+"/bob/"+name+":/x"))
+			h.Want(403, "mount on host n1: "+root+"/bob/"+name+", or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/"+name+":/x"))
 			h.Want(403, "", wire.Post, "/containers/create?name=evil", binds(root+"/bob/"+name+"/etc/new:/x"))
 			h.Want(403, "", wire.Post, "/containers/create?name=evil", `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"bind","Source":"`+root+`/bob/`+name+`","Target":"/x"}]}}`)
 		}
 		point(t, root+"/bob/nowhere", root+"/alice/new")
-		h.Want(403, "or what it links to, is not for users", wire.Post, "/containers/create?name=evil", binds(root+"/bob/nowhere:/x"))
+		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/nowhere:/x"))
 		point(t, root+"/bob/early", root+"/bob/not-yet")
 		h.Want(403, "the target of a link must exist on that host", wire.Post, "/containers/create?name=evil", binds(root+"/bob/early:/x"))
 		point(t, root+"/bob/ring", root+"/bob/ring")
-		h.Want(403, "or what it links to, is not for users", wire.Post, "/containers/create?name=evil", binds(root+"/bob/ring:/x"))
+		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/ring:/x"))
 		if p := w.Placement("evil"); p != nil {
 			t.Errorf("the refused container holds %+v", p)
 		}
@@ -87,13 +87,13 @@ func TestMountsAreLookedAtAgainAtEveryStart(t *testing.T) {
 		other.Want(204, "", wire.Post, "/containers/web/stop", "")
 		point(t, root+"/bob/work", "/etc")
 		for _, path := range []string{"/containers/web/start", "/containers/web/restart", "/containers/heir/start"} {
-			other.Want(403, "mount on host n1: "+root+"/bob/work, or what it links to, is not for users", wire.Post, path, "")
+			other.Want(403, "mount on host n1: "+root+"/bob/work, or what it links to, is not among the host paths", wire.Post, path, "")
 		}
 		os.Remove(root + "/bob/work")
 		other.Want(204, "", wire.Post, "/containers/web/start", "")
 		other.Want(204, "", wire.Post, "/containers/web/stop", "")
 		w.AllowBinds("/srv") // bob's home is no longer a root
-		other.Want(403, root+"/bob/work, or what it links to, is not for users", wire.Post, "/containers/web/start", "")
+		other.Want(403, root+"/bob/work, or what it links to, is not among the host paths", wire.Post, "/containers/web/start", "")
 		w.Propose(ledger.Command{AddUser: &ledger.AddUser{Name: "bob", Role: ledger.Admin}})
 		other.Want(204, "", wire.Post, "/containers/web/start", "")
 	})
@@ -116,8 +116,8 @@ func TestMountsAreLookedAtAgainAtEveryCopy(t *testing.T) {
 			point(t, link, "work")
 			other.Want(200, "", wire.Put, path, file)
 			point(t, link, "../alice")
-			other.Want(403, link+", or what it links to, is not for users", wire.Put, path, file)
-			other.Want(403, link+", or what it links to, is not for users", wire.Get, path, "")
+			other.Want(403, link+", or what it links to, is not among the host paths", wire.Put, path, file)
+			other.Want(403, link+", or what it links to, is not among the host paths", wire.Get, path, "")
 			other.Want(403, "", wire.Head, path, "")
 		}
 	})

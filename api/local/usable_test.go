@@ -110,7 +110,7 @@ func TestTheAdviceForAClosedDirectoryCanBeFollowed(t *testing.T) {
 		w.As("bob", ledger.Member)
 		const create = "/containers/create?name=job"
 		h.Want(http.StatusForbidden, `root_squash: its owner can let root in with \"chmod o+x '`+root+`/our lab'\"`, wire.Post, create, binds(root+"/our lab/bob/work:/w"))
-		h.Want(http.StatusForbidden, "or what it links to, is not for users", wire.Post, create, binds(root+"/our lab/bob/keys:/w"))
+		h.Want(http.StatusForbidden, "or what it links to, is not among the host paths", wire.Post, create, binds(root+"/our lab/bob/keys:/w"))
 
 		h.API.Local.EvalSymlinks = func(path string) (string, error) {
 			return "", &fs.PathError{Op: "lstat", Path: path, Err: syscall.EACCES}

@@ -295,7 +295,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		x.Change = a.change(l, r, nil, may, now)
 	})
 	explainUnsuited(&x, &r.Request)
-	x.Says += a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
+	x.Says += a.explainModels(&r.Request) + a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
 	if waits {
 		a.explainTurns(c, &x, containers.AsWaiter(r))
 	}

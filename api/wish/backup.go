@@ -21,9 +21,9 @@ func (w *Wish) Backup() (time.Duration, error) {
 	case w.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
 		return 0, nil
 	case w.HostConfig.AutoRemove:
-		return 0, errors.New("a container with --rm can have no backup, because it goes with its files when it ends: leave out one of the two")
+		return 0, errors.New("a container with --rm cannot have a backup, because it is deleted when it ends: leave out --rm or --backup")
 	case w.Labels[protocol.LabelJobNodes] != "":
-		return 0, errors.New("a job on several hosts can have no backup: leave out --backup or --nodes")
+		return 0, errors.New("a multi-node job cannot have a backup: leave out --backup or --nodes")
 	default:
 		return ParseBackup(text)
 	}

@@ -130,7 +130,7 @@ func CheckAnnotation(key string) error {
 }
 
 func ungranted(what string) error {
-	return fmt.Errorf("%s would give the container an NVIDIA card that is not reserved for it: ask for cards with --gpus", what)
+	return fmt.Errorf("%s would give the container an NVIDIA GPU that is not reserved for it: ask for GPUs with --gpus", what)
 }
 
 // StripCardFiles removes the device files and the rules of single cards from a body that asks for cards.

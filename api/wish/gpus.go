@@ -64,7 +64,7 @@ func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
 	case err != nil:
 		return false, err
 	case cards.Count > maxGPUs:
-		return false, fmt.Errorf("%d GPUs are more than any host has", cards.Count)
+		return false, fmt.Errorf("%d GPUs are more than any host has: to ask for a model, write N:MODEL, such as 1:3090", cards.Count)
 	case slices.Contains(d.DeviceIDs, ""): // mostly from a variable that was not set
 		return false, noCard("")
 	}
@@ -138,7 +138,10 @@ func addCards(r *sched.Request, ids []string, kind sched.GPUWish) error {
 // environment, not at device requests.
 type RuntimeWish struct {
 	Env        []string
-	HostConfig struct{ Runtime, NetworkMode string }
+	HostConfig struct {
+		Runtime, NetworkMode string
+		ExtraHosts           []string
+	}
 }
 
 // FindCard returns the UUID that starts with the prefix. If several cards match, it returns an

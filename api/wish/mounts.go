@@ -125,7 +125,7 @@ func (w *Wish) HostPaths() []string {
 func RestrictToHost(r *sched.Request, host, why string) error {
 	if r.Host != "" && r.Host != host {
 		return &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf(
-			"the container needs both host %s (%s) and host %s (%s): create it and what it uses on one host, with the same label ddocker.node", r.Host, r.HostReason, host, why)}
+			"the container needs both host %s (%s) and host %s (%s): create the container and what it uses on one host, with the same --node or label ddocker.node", r.Host, r.HostReason, host, why)}
 	}
 	r.Host, r.HostReason = host, why
 	return nil

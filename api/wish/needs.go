@@ -50,7 +50,7 @@ func LimitNeeds(r *sched.Request) (needs []Need) {
 		needs = append(needs, Need{func(can *Abilities) bool { return !can.Quota }, "the cgroup controller cpu, which limits a container to a part of the cores", false, ""})
 	}
 	if r.Memory > 0 {
-		needs = append(needs, Need{func(can *Abilities) bool { return !can.Memory }, "the cgroup controller memory, which limits it", false, ""})
+		needs = append(needs, Need{func(can *Abilities) bool { return !can.Memory }, "the cgroup controller memory, which enforces memory limits", false, ""})
 	}
 	return needs
 }

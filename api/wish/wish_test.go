@@ -120,10 +120,10 @@ func TestWishThatCannotBePlacedIsRefused(t *testing.T) {
 		host(`"DeviceRequests":[{"DeviceIDs":["-1"],"Capabilities":[["gpu"]]}]`):                    `"-1" is not a GPU`,
 		host(`"DeviceRequests":[{"DeviceIDs":[""],"Capabilities":[["gpu"]]}]`):                      `"" is not a GPU`,
 		host(`"DeviceRequests":[{"Count":100,"Driver":"nvidia"},{"Count":100,"Driver":"nvidia"}]`):  "200 GPUs are more than any host has",
-		host(`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`):                                           "device /dev/nvidia0 would give the container an NVIDIA card",
-		host(`"Devices":[{"PathOnHost":"//dev/./nvidia1"}]`):                                        "ask for cards with --gpus",
-		host(`"Devices":[{"PathOnHost":"/dev"}]`):                                                   "ask for cards with --gpus",
-		host(`"Devices":[{"PathOnHost":"/dev/char/195:0"}]`):                                        "ask for cards with --gpus",
+		host(`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`):                                           "device /dev/nvidia0 would give the container an NVIDIA GPU",
+		host(`"Devices":[{"PathOnHost":"//dev/./nvidia1"}]`):                                        "ask for GPUs with --gpus",
+		host(`"Devices":[{"PathOnHost":"/dev"}]`):                                                   "ask for GPUs with --gpus",
+		host(`"Devices":[{"PathOnHost":"/dev/char/195:0"}]`):                                        "ask for GPUs with --gpus",
 		host(`"Annotations":{"cdi.k8s.io/a":"nvidia.com/gpu=all"}`):                                 "annotation cdi.k8s.io/a",
 		host(`"Binds":["/dev/null:/var/run/nvidia-container-devices/all:ro"]`):                      "mount on /var/run/nvidia-container-devices/all",
 		host(`"Mounts":[{"Type":"bind","Target":"/var/run/nvidia-container-devices/0"}]`):           "mount on",
@@ -183,10 +183,10 @@ func TestDevicesAndRulesThatMayBeCardsAreRefused(t *testing.T) {
 		"/", "/dev", "/dev/", "dev/nvidia0", "/dev/nvidiactl", "/dev/nvidia-caps/nvidia-cap1", "/dev/char/195:0", "/dev/../dev/nvidia0", "/dev/dri/../nvidia0",
 		"/dev/dri/by-path/../../fuse", "/proc/1/root/dev/nvidia0", "/proc/self/root/dev", "/sys", "/dev/fd/3", "/dev/shm/link", "/home/alice/link",
 	} {
-		refuses(`"Devices":[{"PathOnHost":"`+device+`"}]`, "device "+device+" would give the container an NVIDIA card")
+		refuses(`"Devices":[{"PathOnHost":"`+device+`"}]`, "device "+device+" would give the container an NVIDIA GPU")
 	}
 	for _, rule := range []string{"c 195:* rwm", "c 195:0 r", "c 0195:* rwm", "c *:* rwm", "c *:0 r", "a *:* rwm", "a 1:3 r"} {
-		refuses(`"DeviceCgroupRules":["c 1:3 r","`+rule+`"]`, "rule "+rule+" for devices would give the container an NVIDIA card")
+		refuses(`"DeviceCgroupRules":["c 1:3 r","`+rule+`"]`, "rule "+rule+" for devices would give the container an NVIDIA GPU")
 	}
 	for _, rule := range []string{"", "c  195:* rmw", "c 195 r", "c c3:* rwm", " c 195:* rwm"} {
 		refuses(`"DeviceCgroupRules":["`+rule+`"]`, "invalid device cgroup rule format: '"+rule+"'")
