@@ -34,7 +34,7 @@ func newBackup(a *app) *cobra.Command {
 			"To back up the cluster's settings and users, see \"ddocker raft snapshot\".",
 		Example:           "  ddocker backup nb 24h\n  ddocker backup nb now\n  ddocker backup nb",
 		Args:              named(0, 2, 1),
-		ValidArgsFunction: a.completeNames(1, containerNames),
+		ValidArgsFunction: a.completeBackup,
 		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.connect()
 			if err != nil {

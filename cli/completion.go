@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -75,26 +76,57 @@ func (a *app) completeNames(most int, source nameSource) cobra.CompletionFunc {
 }
 
 func containerNames(ctx context.Context, c *connection) ([]string, error) {
-	return namesWhere(ctx, c, func(string) bool { return true })
+	return namesWhere(ctx, c, func(*containerSummary) bool { return true })
 }
 
 func runningNames(ctx context.Context, c *connection) ([]string, error) {
-	return namesWhere(ctx, c, func(state string) bool { return state == container.StateRunning })
+	return namesWhere(ctx, c, func(s *containerSummary) bool { return s.State == container.StateRunning })
 }
 
 func stoppedNames(ctx context.Context, c *connection) ([]string, error) {
-	return namesWhere(ctx, c, func(state string) bool { return state != container.StateRunning })
+	return namesWhere(ctx, c, func(s *containerSummary) bool { return s.State != container.StateRunning })
 }
 
-func namesWhere(ctx context.Context, c *connection, want func(state string) bool) ([]string, error) {
+func stoppableNames(ctx context.Context, c *connection) ([]string, error) {
+	return namesWhere(ctx, c, func(s *containerSummary) bool { return s.State == container.StateRunning || s.Ddocker.Waits > 0 })
+}
+
+// namesWhere returns the names of containers. Only an administrator gets those of other users.
+func namesWhere(ctx context.Context, c *connection, want func(*containerSummary) bool) ([]string, error) {
 	list, err := c.containers(ctx, url.Values{"all": {"1"}})
+	var caller protocol.Now
+	all := c.get(ctx, protocol.PathNow, nil, &caller) != nil || caller.Admin // an older agent does not say who asks
 	var names []string
 	for _, found := range list.rows {
-		if want(string(found.State)) {
+		if want(&found) && (all || found.Ddocker.Owner == caller.User) {
 			names = append(names, joinNames(found.Names))
 		}
 	}
 	return names, err
+}
+
+// completeBackup completes a container, and then what to do with its backup.
+func (a *app) completeBackup(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if len(args) == 1 {
+		return []string{"now", "off", "24h"}, cobra.ShellCompDirectiveNoFileComp
+	}
+	return a.completeNames(1, containerNames)(c, args, typed)
+}
+
+// gpuRequests returns a value of --gpus for one GPU of any model, and of each model in the cluster.
+func gpuRequests(ctx context.Context, c *connection) ([]string, error) {
+	nodes, err := c.nodes(ctx)
+	requests := []string{"1"}
+	for _, n := range nodes {
+		for _, gpu := range n.GPUs {
+			// A dash matches a space, and needs no quotes.
+			request := "1:" + strings.ReplaceAll(strings.TrimPrefix(gpu.Model, "NVIDIA "), " ", "-")
+			if gpu.Model != "" && !slices.Contains(requests, request) {
+				requests = append(requests, request)
+			}
+		}
+	}
+	return requests, err
 }
 
 // imageNames returns the names of all images, in the order of the cluster's list.

@@ -32,6 +32,7 @@ func (a *app) addClusterFlags(c *cobra.Command, o *createOptions) {
 	c.MarkFlagDirname("code")
 	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
 	c.RegisterFlagCompletionFunc("node", a.completeNames(0, nodeNames))
+	c.RegisterFlagCompletionFunc("gpus", a.completeNames(0, gpuRequests))
 	c.RegisterFlagCompletionFunc("image", a.completeNames(0, imageNames))
 }
 

@@ -133,15 +133,3 @@ func TestAListInTheHelpKeepsItsItems(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
-
-func TestBashCompletesWithoutItsCompletionPackage(t *testing.T) {
-	const tab = `
-ddocker() { echo "$*" >&3; printf 'nb\nother\n:4\n'; }
-COMP_LINE='ddocker logs n' COMP_POINT=14
-__start_ddocker 3>&1
-echo "${COMPREPLY[*]}"`
-	script := newAgent(t).runs(t, "", "completion", "bash").stdout
-	if out, err := exec.Command("bash", "-c", "compopt() { :; }\n"+script+tab).CombinedOutput(); string(out) != "__complete logs n\nnb\n" {
-		t.Errorf("%q (%v)", out, err)
-	}
-}

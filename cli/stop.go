@@ -20,7 +20,7 @@ func newStop(a *app) *cobra.Command {
 		Long:              "Stop one or more running containers. A queued container is removed from the queue.\nWith the name of a job, stop all its members.",
 		Example:           "  ddocker stop NAME\n  ddocker stop -t 60 NAME",
 		Args:              named(1, -1, -1),
-		ValidArgsFunction: a.completeNames(0, runningNames),
+		ValidArgsFunction: a.completeNames(0, stoppableNames),
 	}
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing the container (-1: no limit; default: the container's own, or 10)")
 	c.RunE = func(c *cobra.Command, args []string) error {
