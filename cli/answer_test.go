@@ -103,6 +103,7 @@ func TestAuditLeavesOutNothingInSilence(t *testing.T) {
 	if !g.received("GET /ddocker/audit?tail=all&user=%28cluster%29") {
 		t.Errorf("--format did not ask for all entries: %q", g.asked)
 	}
+	g.runs(t, "", "audit", "-n", "x").wants(t, 125, "", "invalid --tail")
 
 	old := newAgent(t)
 	old.HandleFunc(protocol.PathAudit, func(w http.ResponseWriter, r *http.Request) {

@@ -53,7 +53,12 @@ func newAudit(a *app) *cobra.Command {
 			"  ddocker audit --user '(cluster)' --format json",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return a.audit(c.Context(), o) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if _, err := strconv.Atoi(o.tail); err != nil && c.Flags().Changed("tail") && o.tail != "all" {
+				return usageError{c, 125, fmt.Sprintf("invalid --tail %q: use a number, or all", o.tail)}
+			}
+			return a.audit(c.Context(), o)
+		},
 	}
 	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "Keep printing new entries")
 	c.Flags().BoolVar(&o.json, "json", false, "Print the entries as stored, one JSON object per line")

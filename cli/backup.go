@@ -120,7 +120,7 @@ func writeBackup(w io.Writer, name string, is *protocol.Backup, now time.Time) {
 		fmt.Fprintln(w, oneLine(line))
 	}
 	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
-		fmt.Fprintln(w, oneLine("Not in the backup, because they are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
+		fmt.Fprintln(w, oneLine("Not in the backup, because these paths are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
 	}
 	for _, o := range is.Omitted {
 		fmt.Fprintln(w, "Not in the backup: "+oneLine(o.String()))
