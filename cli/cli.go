@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"strings"
@@ -89,6 +90,8 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	ran, err := root.ExecuteContextC(ctx)
 	if errors.Is(err, pflag.ErrHelp) { // -h before the name of a command
 		err = root.Help()
+	} else if _, early := err.(*pflag.NotExistError); early { // such errors bypass flagError
+		err = fmt.Errorf("%w\nWrite the command first, and its options after it", err)
 	}
 	exitCode = a.exit(ctx, err)
 	a.showNotices(ctx, ran, a.showStop(ctx, exitCode))

@@ -42,6 +42,7 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 		{"ps --json", 125, "--format json"},
 		{"nodes -o json", 125, "--format json"},
 		{"jobs lr -ojson", 125, "--format json"},
+		{"--gpus 1 run a", 125, "unknown flag: --gpus\nWrite the command first"},
 		{"ps --gres 1", 125, "unknown flag: --gres\n\nUsage"},
 	} {
 		g.runs(t, "", strings.Fields(c.args)...).wants(t, c.code, "", c.want)
