@@ -16,7 +16,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 	var err error
 	if n.Cfg.Files != nil {
 		if err := n.Cfg.Files.KeepBallast(ctx); err != nil {
-			n.Log.Debug("no room held on the engine's disk", "err", err)
+			n.Log.Debug("no space held in reserve on Docker's disk", "err", err)
 		}
 		stages, err = n.Cfg.Files.Stages()
 		n.InBackground("verify backups", n.Backups.VerifyCopies)
