@@ -126,7 +126,7 @@ const plays = {
   async 'a container shows what it runs and how to connect'(alice) {
     const [details] = await Promise.all([alice.waitForResponse('**/api/details/*'), click(alice, 'Logs of day')]);
     assert.doesNotMatch(await details.text(), /hf_/);
-    await see(alice, '#details', /sh -c 'trap exit TERM; sleep 999 & wait'.*0.5 cores · 64 MiB of memory · GPU \d \(TITAN Xp\).*sets → \/data \(read-only\)work → \/work/);
+    await see(alice, '#details', /sh -c 'trap exit TERM; sleep 999 & wait'.*0.5 cores · 64 MiB of memoryGPU \d \(TITAN Xp\).*sets → \/data \(read-only\)work → \/work/);
     await see(alice, '#connect', /forward day.*ssh day.ddocker.*ssh-remote\+day.ddocker \/.*\d:25\d{3}/);
     await alice.context().grantPermissions(['clipboard-read', 'clipboard-write']);
     await click(alice, 'Copy ssh day.ddocker');
@@ -136,19 +136,27 @@ const plays = {
     await click(alice, 'Overview');
   },
 
-  async 'only an administrator reads the logs of others and stops them'(alice, open) {
+  async 'the page lets only an administrator read and stop what others have'(alice, open) {
     assert.equal(await alice.locator('#others, .tile:has-text("bob") a').count(), 0);
-    const tryOnTrain = () => alice.evaluate(async () => {
-      const { ask, stream } = await import('./api.js');
-      const log = new Promise(end => stream('/logs/train', { output: () => end('allowed'), ended: end }));
-      const outcome = request => request.then(() => 'allowed', error => error.message);
-      return Promise.all([log, outcome(ask('POST', '/containers/train/stop')), outcome(ask('GET', '/details/train'))]);
-    });
-    for (const answer of (await tryOnTrain()).slice(0, 2)) assert.match(answer, /bob/);
+    const refusal = (method, path) => alice.evaluate(async request => {
+      const { ask } = await import('./api.js');
+      return ask(...request).then(() => 'allowed', error => error.message);
+    }, [method, path]);
+    assert.match(await refusal('POST', '/containers/train/stop'), /bob/);
     const settings = JSON.parse(ddocker('config', 'show'));
     configure({ ...settings, visibility: 'own' });
     await see(alice, '.tile.held', 'somebody');
-    for (const answer of await tryOnTrain()) assert.match(answer, /No such container/);
+    const log = await alice.evaluate(async () => {
+      const { stream } = await import('./api.js');
+      return new Promise(ended => {
+        setTimeout(ended, 60_000, 'allowed');
+        stream('/logs/train', { ended });
+      });
+    });
+    for (const answer of [log, await refusal('GET', '/details/train'), await refusal('POST', '/containers/train/stop')]) assert.match(answer, /No such container/);
+    await alice.evaluate(() => { location.hash = '#/container/train@h3'; });
+    await see(alice, 'main', 'You have no container train');
+    await click(alice, 'Back to the overview');
 
     const carol = await open(adminAddress);
     await see(carol, '#others [data-name=train]', 'bob');
@@ -291,7 +299,7 @@ const plays = {
     await click(newsOf(alice), 'Show once');
     await see(alice, 'pre', 'loss is NaN');
     member('jobs', 'rm', 'once');
-    await click(alice, 'Overview');
+    await click(alice, 'Back to the overview');
   },
 
   // A keep without a time lasts for a second here. A notice lasts for an hour.

@@ -36,7 +36,7 @@ function setup(c, is) {
   const mounts = (is.Mounts ?? []).toSorted((a, b) => a.Destination.localeCompare(b.Destination));
   return section('details', 'Details', null, h('dl.panel',
     entry('Command', copyable(is.Command.map(quote).join(' '))),
-    entry('Resources', facts(describeCores(is), describeMemory(is.Memory), ...gpus)),
+    entry('Resources', facts(describeCores(is), describeMemory(is.Memory)), gpus.map(gpu => h('p', gpu))),
     entry('Mounts', mounts.length ? mounts.map(m => h('p', describeMount(m))) : 'None: all files are lost when the container is removed.')));
 }
 
