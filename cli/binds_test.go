@@ -71,7 +71,7 @@ func TestTheHostMustHaveThePathsThatTheClientHas(t *testing.T) {
 	for refusal, advised := range map[error]bool{
 		errdefs.ErrInvalidArgument.WithMessage("bind source path does not exist: " + dir + " (on host h2)"): true,
 		errdefs.ErrInvalidArgument.WithMessage("bind source path does not exist: " + dir + "2"):             false,
-		errdefs.ErrPermissionDenied.WithMessage(dir + " is not among the host paths that you may mount"):                         true,
+		errdefs.ErrPermissionDenied.WithMessage(dir + " is not among the host paths that you may mount"):    true,
 		errdefs.ErrPermissionDenied.WithMessage("Privileged is not for users"):                              false,
 	} {
 		if got := adviseOnLocalPaths(refusal, local); strings.Contains(got.Error(), insteadOfBind) != advised {
