@@ -192,7 +192,8 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.hostNetwork, o.gateway = said.HostConfig.NetworkMode == "host", findGateway(c, said.HostConfig.ExtraHosts)
 	_, typed := said.Labels[protocol.LabelType]
 	_, ported := said.Labels[protocol.LabelPorts]
-	if typed || ported || s.RunGetsOptions() && c.HasVariables() {
+	getsOptions := typed || ported || s.RunGetsOptions() && c.HasVariables()
+	if getsOptions {
 		if err := overlay.Apply(top); err != nil {
 			return nil, wire.Invalid("%s", err)
 		}
@@ -235,7 +236,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
 		err = errors.Join(a.FindCards(&o.Reserve.Request), wish.StripCardFiles(top))
-		if err == nil && (typed || ported || w.Labels[protocol.LabelJobNodes] != "") {
+		if err == nil && (getsOptions || w.Labels[protocol.LabelJobNodes] != "") {
 			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
 		o.body = wire.Raw(top)

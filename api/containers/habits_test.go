@@ -50,9 +50,15 @@ func TestOnlyDdockersRunGetsTheOptionsAndOnlyByTheSetting(t *testing.T) {
 			s.Options, s.OptionsForRun = []string{"-it -e LAB=1 -e OWN=lab"}, c.setting
 			w.Configure(s)
 			createFrom(w, h, c.machine, name, `"AttachStdout":true,"Env":["OWN=mine"]`)
-			got := apitest.Read[container.InspectResponse](w, h.Want(http.StatusOK, "", wire.Get, "/containers/"+name+"/json", "")).Config
-			if slices.Contains(got.Env, "LAB=1") != c.gets || slices.Contains(got.Env, "OWN=lab") || got.Tty || got.OpenStdin {
-				t.Errorf("%s has %+v", name, got)
+			got := apitest.Read[container.InspectResponse](w, h.Want(http.StatusOK, "", wire.Get, "/containers/"+name+"/json", ""))
+			if env := got.Config.Env; slices.Contains(env, "LAB=1") != c.gets || slices.Contains(env, "OWN=lab") {
+				t.Errorf("%s has the variables %q", name, env)
+			}
+			if got.Config.Tty || got.Config.OpenStdin {
+				t.Errorf("%s is attached, and has got the lab's -t or -i", name)
+			}
+			if size := got.HostConfig.ShmSize; (size == 8<<30) != c.gets {
+				t.Errorf("%s has %d bytes of shared memory", name, size)
 			}
 		}
 	})
