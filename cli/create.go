@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,8 +16,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
-
-	"ddocker/protocol"
 )
 
 func newCreate(a *app) *cobra.Command {
@@ -109,20 +108,18 @@ func (a *app) create(ctx context.Context, o *createOptions) error {
 func (a *app) tellCreated(ctx context.Context, cluster *connection, name string) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	found, err := cluster.creator.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
-	is := found.Container
-	if err != nil || is.State == nil || !is.State.Running || is.Config == nil {
+	query, _ := filterQuery([]string{"name=^/?" + regexp.QuoteMeta(name) + "$"}) // fails only without "="
+	running, err := cluster.containers(ctx, query)
+	if err != nil || len(running.rows) != 1 {
 		return
 	}
 	var ports []string
-	if is.NetworkSettings != nil {
-		for inside, bindings := range is.NetworkSettings.Ports {
-			for _, b := range bindings {
-				ports = append(ports, b.HostPort+"->"+inside.String())
-			}
+	for _, p := range running.rows[0].Ports {
+		if p.PublicPort != 0 {
+			ports = append(ports, fmt.Sprintf("%d->%d/%s", p.PublicPort, p.PrivatePort, p.Type))
 		}
 	}
-	fmt.Fprintf(a.Stderr, "%s runs on host %s.\n", name, is.Config.Labels[protocol.LabelNode])
+	fmt.Fprintf(a.Stderr, "%s runs on host %s.\n", name, running.rows[0].host())
 	const shown = 4
 	if ports = slices.Compact(slices.Sorted(slices.Values(ports))); len(ports) > shown {
 		ports = append(ports[:shown], fmt.Sprintf("and %d more", len(ports)-shown))

@@ -122,8 +122,8 @@ func TestADryRunGivesItsPlanAsData(t *testing.T) {
 
 func TestCreateEndsWithHostPortsAndNextCommand(t *testing.T) {
 	g := seedCluster(t)
-	g.answers("GET /containers/abc/json", http.StatusOK, `{"State":{"Running":true},"Config":{"Labels":{"ddocker.node":"h2"}},
-		"NetworkSettings":{"Ports":{"25000/tcp":[{"HostIp":"0.0.0.0","HostPort":"25000"},{"HostIp":"::","HostPort":"25000"}]}}}`)
+	g.answers("GET /containers/json", http.StatusOK, `[{"Names":["/abc"],"Labels":{"ddocker.node":"h2"},"Ports":[{"PrivatePort":80,"Type":"tcp"},
+		{"IP":"0.0.0.0","PrivatePort":25000,"PublicPort":25000,"Type":"tcp"},{"IP":"::","PrivatePort":25000,"PublicPort":25000,"Type":"tcp"}]}]`)
 	g.types(t, "create -d --name abc ubuntu").wants(t, 0, "abc\n",
 		"Successfully created!\nabc runs on host h2.\nPorts (host->container): 25000->25000/tcp\nOpen a shell in it with \"ddocker exec abc\".\n")
 }
