@@ -3,7 +3,7 @@
 # make test-packages  all tests that need neither root nor an engine
 # make test      every package's tests, and the main job on real engines; installs what it needs
 # make check     formatting, vet, staticcheck, the house rules
-# make test-all  every suite of SUITES that has not passed on this tree yet; docs/testing.md describes them
+# make test-all  every suite of SUITES that has not passed on this tree yet; docs/dev/testing.md describes them
 # make bench     all measurements, with the flags in BENCH
 # make clients   the program without agent and setup for each of SYSTEMS, in bin/clients
 # make packages  a .deb and an .rpm for each of ARCHS (amd64 arm64) and for the clients, in bin/packages

@@ -36,7 +36,7 @@ type rule struct {
 	why    string
 }
 
-// houseRules are the imports that must never be. docs/developing.md explains them.
+// houseRules are the imports that must never be. docs/dev/developing.md explains them.
 var houseRules = []rule{
 	{
 		rooms: []string{"sched", "consensus/ledger"},

@@ -3,7 +3,7 @@
 //	ddocker agent               on every machine
 //	ddocker create|ps|exec|…    from any of them, or from a laptop
 //
-// README.md says how to use it, docs/architecture.md how it is built.
+// README.md says how to use it, docs/dev/architecture.md how it is built.
 package main
 
 import (

@@ -43,7 +43,7 @@ func TestNoExampleOfTheHelpHarmsOthersWhenAnAdministratorPastesIt(t *testing.T) 
 }
 
 func TestNoCommandOfTheManualStopsOrRemovesInBulk(t *testing.T) {
-	pages, _ := filepath.Glob("../docs/*.md")
+	pages, _ := filepath.Glob("../docs/*/*.md")
 	for _, page := range slices.Concat(pages, []string{"../README.md"}) {
 		text, err := os.ReadFile(page)
 		if err != nil {

@@ -209,7 +209,7 @@ func TestNamesStayTextInAShell(t *testing.T) {
 }
 
 func TestTheManualHasEveryCheck(t *testing.T) {
-	page, err := os.ReadFile("../docs/doctor.md")
+	page, err := os.ReadFile("../docs/admin/doctor.md")
 	for _, name := range Names() {
 		if !strings.Contains(string(page), "\n| `"+name+"` |") {
 			t.Errorf("no row for %s (%v)", name, err)

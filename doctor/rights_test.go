@@ -60,7 +60,7 @@ func TestAPathIsJudgedByTheDataDirectoriesOfEachHost(t *testing.T) {
 }
 
 func TestTheTemplateAndTheManualGiveUsersNothingOfTheHosts(t *testing.T) {
-	for _, file := range []string{"../info_template.json", "../docs/using.md", "../docs/users.md", "../docs/start.md", "../docs/turns.md"} {
+	for _, file := range []string{"../info_template.json", "../docs/reference/settings.md", "../docs/admin/users.md", "../docs/admin/tutorial.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -79,5 +79,17 @@ func TestTheTemplateAndTheManualGiveUsersNothingOfTheHosts(t *testing.T) {
 				t.Errorf("%s has the options %q, the roots %q and the rights %q", file, f.Options, f.BindRoots, f.Allow)
 			}
 		}
+	}
+}
+
+func TestTheManualsSettingsForALabDrawNoComplaint(t *testing.T) {
+	page, err := os.ReadFile("../docs/admin/lab-settings.md")
+	_, example, found := strings.Cut(string(page), "```json\n")
+	if !found {
+		t.Fatalf("the page has no example: %v", err)
+	}
+	example, _, _ = strings.Cut(example, "```")
+	if complaints := judgeSettings(t, example); len(complaints) > 0 {
+		t.Errorf("got %+v", complaints)
 	}
 }

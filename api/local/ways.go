@@ -36,7 +36,7 @@ func (l *Local) way(w http.ResponseWriter, r *http.Request) {
 }
 
 // OpenWay opens a stream into the container with this ID, or for the way "signals" to an exec session.
-// docs/api.md describes the ways. Ctx only bounds the opening. Errors call the container "it".
+// docs/dev/api.md describes the ways. Ctx only bounds the opening. Errors call the container "it".
 func (l *Local) OpenWay(ctx context.Context, way, id string, query url.Values) (io.ReadWriteCloser, error) {
 	conn, err := l.openWay(ctx, way, id, query)
 	if err != nil && !wire.IsInvalid(err) {

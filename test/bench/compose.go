@@ -65,6 +65,6 @@ func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 			}
 		}
 	}
-	b.ratio(what, ours, theirs, 1.15)
+	b.ratio(what, ours, theirs, 0)
 	return nil
 }

@@ -58,8 +58,8 @@ func (b *bench) line(ctx context.Context) error {
 			next, queue, why, ps = sample{}, sample{}, sample{}, sample{}
 		}
 	}
-	of := fmt.Sprintf("%d containers in line, %d hosts", lineWaiting, lineHosts)
-	b.limited("order and room, "+of, next.median(), "%.2f ms", 10, next.String())
+	of := fmt.Sprintf("%d queued containers, %d hosts", lineWaiting, lineHosts)
+	b.limited("order and estimates, "+of, next.median(), "%.2f ms", 10, next.String())
 	b.limited("  ddocker queue", queue.median(), "%.2f ms", 0, queue.String())
 	b.ratio("ddocker why ÷ docker ps -a, "+of, why, ps, 1.5)
 	return nil

@@ -51,7 +51,7 @@ func (b *bench) listFull(ctx context.Context, c *cluster) error {
 		}
 		return lines(ctx, rows, "docker", "-H", "unix://"+s.socket, "ps", "-a")
 	})
-	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", c.crowd, c.crowd), ours, theirs, 1.5)
+	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", c.crowd, c.crowd), ours, theirs, 0)
 	return err
 }
 

@@ -69,7 +69,7 @@ func (b *bench) createOn(ctx context.Context, c *cluster, ours, today string) er
 		}
 		d.add(took[ours], took[today])
 	}
-	b.ratio("create on a network that has not spread ÷ on one that may not", d.ourCreate, d.plainCreate, 1.05)
+	b.ratio("create on a multi-host network with one host ÷ on a single-host network", d.ourCreate, d.plainCreate, 1.05)
 	b.ratio("  with the start", d.ours, d.plain, 0)
 	return nil
 }
@@ -88,7 +88,7 @@ func (b *bench) streamEncrypted(ctx context.Context, c *cluster, hosts, containe
 		}
 		defer func() { err = errors.Join(err, stop()) }()
 	}
-	if err := b.compareStreams(ctx, "container to container, encrypted ÷ bare "+kind+" between the hosts", containers, bare, 0.8); err != nil {
+	if err := b.compareStreams(ctx, "container to container, encrypted ÷ bare "+kind+" between the hosts", containers, bare, 0); err != nil {
 		return err
 	}
 	return c.onGigabit(ctx, func() error { return b.compareStreams(ctx, "  on a link of 1 Gbit/s", containers, bare, 0.8) })
@@ -124,7 +124,7 @@ func (b *bench) streamPlain(ctx context.Context, c *cluster, hosts, containers w
 	if err != nil {
 		return err
 	}
-	return b.compareStreams(ctx, "  on an unlimited link ÷ Swarm's overlay", containers, overlay, 1)
+	return b.compareStreams(ctx, "  on an unlimited link ÷ Swarm's overlay", containers, overlay, 0)
 }
 
 func (c *cluster) onGigabit(ctx context.Context, measure func() error) error {

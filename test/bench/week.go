@@ -53,8 +53,8 @@ func (b *bench) week(ctx context.Context) error {
 		}
 	}
 	percent := func(r *week.Result, d time.Duration) float64 { return 100 * d.Hours() / r.Capacity.Hours() }
-	compare("a model of a lab's week, with ÷ without limits: cards at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
-	compare("  cards held", "%", func(r *week.Result) float64 { return percent(r, r.Held) })
+	compare("a model of a lab's week, with ÷ without limits: GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
+	compare("  GPUs held", "%", func(r *week.Result) float64 { return percent(r, r.Held) })
 	compare("  jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
 	for _, group := range []struct {
 		name string
@@ -62,7 +62,7 @@ func (b *bench) week(ctx context.Context) error {
 	}{
 		{"all", func(week.Wait) bool { return true }},
 		{"all but the hog", func(w week.Wait) bool { return !w.Hog }},
-		{"those within their share", func(w week.Wait) bool { return w.Within }},
+		{"those within their quota", func(w week.Wait) bool { return w.Within }},
 	} {
 		for i, name := range []string{"waits of " + group.name + ": median", "… 95th percentile", "… longest"} {
 			compare("  "+name, "min", func(r *week.Result) float64 {
@@ -70,7 +70,7 @@ func (b *bench) week(ctx context.Context) error {
 				return minutes.quantile([]float64{0.5, 0.95, 1}[i])
 			})
 		}
-		compare("  … that end without a turn", "%", func(r *week.Result) float64 {
+		compare("  … that end without a start", "%", func(r *week.Result) float64 {
 			minutes, unserved := sampleWaits(r, group.has)
 			return 100 * float64(unserved) / float64(len(minutes.values))
 		})
@@ -80,9 +80,9 @@ func (b *bench) week(ctx context.Context) error {
 		b.limited("  with limits: stops for the reason "+string(reason), stops.median(), "%.0f", 0, stops.String())
 	}
 	lost := with.sample("h", func(r *week.Result) float64 { return r.Lost.Hours() })
-	b.limited("  work of cards that these lose", lost.median(), "%.1f h", 0, lost.String())
+	b.limited("  GPU time that these lose", lost.median(), "%.1f h", 0, lost.String())
 	overdue := with.sample("min", func(r *week.Result) float64 { return r.Overdue.Minutes() })
-	b.limited("  the longest wait within a share while sleeping cards would give room", overdue.quantile(1), "%.0f min", week.Promise.Minutes(), overdue.String())
+	b.limited("  the longest wait within a quota while idle GPUs would do", overdue.quantile(1), "%.0f min", week.Promise.Minutes(), overdue.String())
 	atAll := func(r *week.Result) float64 { return r.OverdueAtAll.Minutes() }
 	overdue = with.sample("min", atAll)
 	b.limited("  … without the three exceptions", overdue.quantile(1), "%.0f min", 0, fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
@@ -122,7 +122,7 @@ func (b *bench) turns(context.Context) (err error) {
 			}
 		}
 		// Sorting alone makes it 13.
-		b.ratio(chore.Name+": ten times as much ÷ 50 hosts × 8 GPUs, 1,000 in line, 30 earmarks", took[1], took[0], 20)
+		b.ratio(chore.Name+": ten times as much ÷ 50 hosts × 8 GPUs, 1,000 queued, 30 earmarks", took[1], took[0], 20)
 		b.ratio("  with ÷ without limits", took[0], took[2], 0)
 	}
 	return nil

@@ -1,9 +1,10 @@
-// Package docs checks the Markdown pages of this repository: their links, the README's table of
+// Package docs checks the Markdown pages of this repository: their links, the index of
 // pages, how pages begin, the examples of info.json, and the pages that the program's texts refer to.
 package docs
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -16,13 +17,13 @@ import (
 	"ddocker/settings"
 )
 
-const readme = "README.md"
+const index = "docs/README.md"
 
 var (
 	link     = regexp.MustCompile(`\]\(([^()\s]+)\)`)
 	codeSpan = regexp.MustCompile("`[^`]*`")
 	// mention is how texts of the program refer to a page.
-	mention = regexp.MustCompile(`\bdocs/[\w-]+\.md(#[\w-]+)?`)
+	mention = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 )
 
 // page is one Markdown file.
@@ -151,45 +152,52 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
+func TestTheIndexListsEveryPage(t *testing.T) {
 	r := open(t)
-	listed := map[string]bool{}
-	for line := range strings.Lines(r.pages[readme].prose) {
-		if !strings.HasPrefix(line, "|") {
-			continue
-		}
-		for _, found := range link.FindAllStringSubmatch(line, -1) {
-			listed[found[1]] = true
-		}
+	listed := map[string]bool{index: true}
+	for _, found := range link.FindAllStringSubmatch(r.pages[index].prose, -1) {
+		listed[path.Join("docs", found[1])] = true
 	}
 	for name := range r.pages {
 		if strings.HasPrefix(name, "docs/") && !listed[name] {
-			t.Errorf("the table of %s does not list %s", readme, name)
+			t.Errorf("%s does not list %s", index, name)
 		}
 	}
 }
 
-// The tutorial is one long example, and the page of messages a table for looking up.
-func TestPagesForUsersBeginWithAnExample(t *testing.T) {
-	r := open(t)
-	_, tables, _ := strings.Cut(r.pages[readme].prose, "| for users |")
-	tables, _, found := strings.Cut(tables, "| for developers |")
-	if !found {
-		t.Fatalf("%s has no table for users before the one for developers", readme)
+// manual returns the pages for users and administrators.
+func manual(t *testing.T) map[string]*page {
+	t.Helper()
+	pages := open(t).pages
+	maps.DeleteFunc(pages, func(name string, _ *page) bool {
+		return !slices.Contains([]string{"docs/use", "docs/admin", "docs/reference"}, path.Dir(name))
+	})
+	if len(pages) == 0 {
+		t.Fatal("the manual has no pages")
 	}
+	return pages
+}
+
+func TestPagesForUsersBeginWithAnExample(t *testing.T) {
+	// The tutorial is one long example, and the others are lists for looking up.
+	exempt := []string{"docs/admin/tutorial.md", "docs/reference/messages.md", "docs/reference/commands.md"}
 	taskAndExample := regexp.MustCompile("^# .+\n\n(\\S.*\n){1,3}\n(    |```)")
-	for _, found := range link.FindAllStringSubmatch(tables, -1) {
-		name := found[1]
-		p := r.pages[name]
-		if p == nil {
-			t.Errorf("%s is no page", name)
-			continue
-		}
-		if name != "docs/start.md" && name != "docs/messages.md" && !taskAndExample.MatchString(p.opening) {
+	for name, p := range manual(t) {
+		if !slices.Contains(exempt, name) && !taskAndExample.MatchString(p.opening) {
 			t.Errorf("%s does not begin with its task, in three lines at most, and an example", name)
 		}
 		if p.headings["how-it-works"] {
 			t.Errorf(`%s has "How it works", which belongs on a page for developers`, name)
+		}
+	}
+}
+
+// Released values, such as the event make-way, stand in code spans, which do not count.
+func TestPagesForUsersHaveTheUsualWords(t *testing.T) {
+	inner := regexp.MustCompile(`\b(in line|ma[kd](e|es|ing) way|anew|asleep|sleeps|cards?|mend|spreads|no room|ledger|holder|keeper|placement)\b`)
+	for name, p := range manual(t) {
+		if words := inner.FindAllString(p.prose, -1); words != nil {
+			t.Errorf("%s says %q: see the glossary in docs/dev/architecture.md", name, words)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"ddocker/test/lab"
 )
 
-// TestTutorial types the console blocks of docs/start.md into a terminal, and compares what appears
+// TestTutorial types the console blocks of docs/admin/tutorial.md into a terminal, and compares what appears
 // with the page. These things stand in for what the lab lacks:
 //
 //	gpu1, gpu2     h1 and h2, with simulated cards. The test starts their agents with the page's
@@ -28,7 +28,7 @@ import (
 //
 // The page's blocks of sh (install, setup, pull) are not played.
 func TestTutorial(t *testing.T) {
-	page, err := os.ReadFile("../../docs/start.md")
+	page, err := os.ReadFile("../../docs/admin/tutorial.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -80,7 +80,7 @@ func newSite(t *testing.T) *site {
 		}
 		// The hosts' own program stands in for the client of the page's system.
 		s.root(t, h, `install -D "$(command -v ddocker)" /usr/local/bin/ddocker
-			mkdir -p /usr/share/ddocker/clients/darwin-arm64; ln -f /usr/local/bin/ddocker /usr/share/ddocker/clients/darwin-arm64/
+			mkdir -p /usr/share/ddocker/clients/linux-amd64; ln -f /usr/local/bin/ddocker /usr/share/ddocker/clients/linux-amd64/
 			ln -s "${DDOCKER_HOST#unix://}" /run/ddocker/ddocker.sock; echo 'printf "Quota: 3 of 10 GB"' >/run/home/alice/.bashrc`)
 		h.StartAgent(t, append(join, "--name", fmt.Sprint("gpu", i+1))...)
 		join = []string{"--join", s.net + "1", "--token", strings.TrimSpace(h.DDocker(t, "token"))}
@@ -144,7 +144,7 @@ func (s *site) want(t *testing.T, script, pattern string) string {
 // playPage types the commands of the page's console blocks. What they print must end with the lines that the page shows,
 // in which … is any text.
 func (s *site) playPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/first-day.md")
+	page, err := os.ReadFile("../../docs/use/first-day.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func waitFor(t *testing.T, h *lab.Host, pattern string, args ...string) {
 
 func TestPrometheusUsageAndTopSeeTheSameCluster(t *testing.T) {
 	tools, _ := filepath.Abs("../../bin/prometheus/usr/bin")
-	manual := read(t, "../../docs/metrics.md")
+	manual := read(t, "../../docs/admin/monitoring.md")
 	block := func(kind string) string {
 		return regexp.MustCompile("(?s)```" + kind + "\n(.*?)```").FindStringSubmatch(manual)[1]
 	}

@@ -6,7 +6,7 @@
 set -euo pipefail
 dir=$(realpath -m "$1")
 for program in mmdebstrap micromamba; do
-  command -v $program >/dev/null || { echo "build: $program is missing: see docs/testing.md" >&2; exit 1; }
+  command -v $program >/dev/null || { echo "build: $program is missing: see docs/dev/testing.md" >&2; exit 1; }
 done
 mkdir -p "$dir"
 cd "$dir"
