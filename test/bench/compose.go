@@ -65,6 +65,7 @@ func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 			}
 		}
 	}
-	b.ratio(what, ours, theirs, 0)
+	b.ratio(what, ours, theirs, 1.5)
+	b.onlyGuard()
 	return nil
 }

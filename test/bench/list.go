@@ -51,7 +51,8 @@ func (b *bench) listFull(ctx context.Context, c *cluster) error {
 		}
 		return lines(ctx, rows, "docker", "-H", "unix://"+s.socket, "ps", "-a")
 	})
-	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", c.crowd, c.crowd), ours, theirs, 0)
+	b.ratio(fmt.Sprintf("docker ps -a, 3 hosts × %d containers ÷ one engine with %d", c.crowd, c.crowd), ours, theirs, 3)
+	b.onlyGuard()
 	return err
 }
 

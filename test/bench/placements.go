@@ -107,9 +107,11 @@ func (b *bench) latency(ctx context.Context, l *loopback, bare *bareRaft) error 
 			return err
 		}
 	}
-	b.ratio("one placement through the leader ÷ a bare Apply", near, plain, 0)
+	b.ratio("one placement through the leader ÷ a bare Apply", near, plain, 2.6)
+	b.onlyGuard()
 	is, base := near.quantile(0.99), plain.quantile(0.99)
-	b.limited("  the 99th percentile", is/base, "%.2f×", 0, fmt.Sprintf("%.2f ms ÷ %.2f ms", is, base))
+	b.limited("  the 99th percentile", is/base, "%.2f×", 2.3, fmt.Sprintf("%.2f ms ÷ %.2f ms", is, base))
+	b.onlyGuard()
 	b.ratio("  through a non-leader", far, plain, 0)
 	return nil
 }

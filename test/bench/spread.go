@@ -88,9 +88,10 @@ func (b *bench) streamEncrypted(ctx context.Context, c *cluster, hosts, containe
 		}
 		defer func() { err = errors.Join(err, stop()) }()
 	}
-	if err := b.compareStreams(ctx, "container to container, encrypted ÷ bare "+kind+" between the hosts", containers, bare, 0); err != nil {
+	if err := b.compareStreams(ctx, "container to container, encrypted ÷ bare "+kind+" between the hosts", containers, bare, 0.4); err != nil {
 		return err
 	}
+	b.onlyGuard()
 	return c.onGigabit(ctx, func() error { return b.compareStreams(ctx, "  on a link of 1 Gbit/s", containers, bare, 0.8) })
 }
 
@@ -124,7 +125,11 @@ func (b *bench) streamPlain(ctx context.Context, c *cluster, hosts, containers w
 	if err != nil {
 		return err
 	}
-	return b.compareStreams(ctx, "  on an unlimited link ÷ Swarm's overlay", containers, overlay, 0)
+	if err := b.compareStreams(ctx, "  on an unlimited link ÷ Swarm's overlay", containers, overlay, 0.7); err != nil {
+		return err
+	}
+	b.onlyGuard()
+	return nil
 }
 
 func (c *cluster) onGigabit(ctx context.Context, measure func() error) error {

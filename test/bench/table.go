@@ -49,6 +49,12 @@ func (t *table) atLeast(what string, is float64, format string, least float64, d
 	t.rows = append(t.rows, r)
 }
 
+// onlyGuard says that the last row has no target. Its bound is a quarter worse than a measured figure, and finds regressions.
+func (t *table) onlyGuard() {
+	r := &t.rows[len(t.rows)-1]
+	r.demanded = "none (guard: " + r.demanded + ")"
+}
+
 // absent adds a row for something that could not be measured. It counts as missed.
 func (t *table) absent(what, why string) {
 	t.rows = append(t.rows, row{what: what, measured: "not measured: " + why, demanded: "measured", missed: true})
