@@ -192,7 +192,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	o.hostNetwork, o.gateway = said.HostConfig.NetworkMode == "host", findGateway(c, said.HostConfig.ExtraHosts)
 	_, typed := said.Labels[protocol.LabelType]
 	_, ported := said.Labels[protocol.LabelPorts]
-	getsOptions := typed || ported || s.RunGetsOptions() && c.HasVariables()
+	getsOptions := typed || ported
+	if !getsOptions && s.RunGetsOptions() && c.HasVariables() {
+		getsOptions, overlay = true, overlay.WithoutStreams()
+	}
 	if getsOptions {
 		if err := overlay.Apply(top); err != nil {
 			return nil, wire.Invalid("%s", err)

@@ -3,6 +3,7 @@ package options
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ddocker/protocol"
@@ -53,10 +54,15 @@ func (o *Overlay) Apply(body map[string]json.RawMessage) error {
 	return moveEndpoint(body, after)
 }
 
+// WithoutStreams returns the overlay without -t and -i, for a client that reads the streams as it has asked for them.
+func (o *Overlay) WithoutStreams() *Overlay {
+	isStream := func(f field) bool { return f.path == "Tty" || f.path == "OpenStdin" }
+	return &Overlay{fields: slices.DeleteFunc(slices.Clone(o.fields), isStream)}
+}
+
 // overruled returns a function that reports whether the body rules out a field without naming it. A
 // body with its own log driver does not get our log options. A body that removes the container when
 // it ends does not get our restart policy because the engine refuses the combination. Neither does a job, which must end.
-// A client that attaches keeps its streams, because it reads them as it has asked for them.
 func overruled(body object) (func(path string) bool, error) {
 	driver, err := lookup(body, "HostConfig.LogConfig.Type")
 	if err != nil {
@@ -70,19 +76,10 @@ func overruled(body object) (func(path string) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	attached, err := lookup(body, "AttachStdout")
-	if err != nil {
-		return nil, err
-	}
 	ends := !isUnset("", remove) || member(labels, protocol.LabelJob) != ""
 	return func(path string) bool {
-		switch path {
-		case "HostConfig.RestartPolicy":
-			return ends
-		case "Tty", "OpenStdin":
-			return !isUnset("", attached)
-		}
-		return strings.HasPrefix(path, "HostConfig.LogConfig.") && !isUnset(path, driver)
+		logs := strings.HasPrefix(path, "HostConfig.LogConfig.")
+		return logs && !isUnset(path, driver) || path == "HostConfig.RestartPolicy" && ends
 	}, nil
 }
 
