@@ -27,7 +27,6 @@ var releasedWords = map[string][]string{
 	},
 	"api/containers/list.go":  {"made way"},                     // in Status and NOTE
 	"api/cluster/now_host.go": {"In line", "Its turn has come"}, // in Status
-	"cli/top/tables.go":       {"Its turn has come"},            // hides that Status on a terminal
 	"cli/turns/words.go":      {"makes way", "make way"},        // in NOTE
 }
 

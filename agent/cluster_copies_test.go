@@ -224,7 +224,7 @@ func TestACopyIsReadWithoutItsHostAndImageButOnlyByItsOwner(t *testing.T) {
 		s.eventually("the backup names its image", func() bool { return slices.Contains(s.backup().Omitted, protocol.Omission{Why: protocol.OmitImage}) })
 		s.wantInBackup("nb", "/data/work", "first")
 		s.wantInBackup("nb", "work", "first")
-		for path, words := range map[string]string{"/sets/file": "lacks /sets (a volume that is shared", "/bin/sh": "not the files of the image", "": "the path is missing"} {
+		for path, words := range map[string]string{"/sets/file": "does not include /sets (a volume that is shared", "/bin/sh": "not the files of the image", "": "the path is missing"} {
 			_, err := s.readBackup("kim", "nb", path)
 			s.wantError(err, words)
 		}

@@ -12,8 +12,22 @@ import (
 type answerFormat string
 
 func (f *answerFormat) flag(c *cobra.Command) {
-	c.Flags().StringVar((*string)(f), "format", "", "Format output: 'json', or a Go template")
+	c.Flags().Var(f, "format", "Format output: 'json', or a Go template")
 }
+
+// Set takes "table" for the usual output, as lists do.
+func (f *answerFormat) Set(text string) error {
+	if *f = answerFormat(text); text == "table" {
+		*f = ""
+	}
+	return nil
+}
+
+// String returns the format.
+func (f *answerFormat) String() string { return string(*f) }
+
+// Type names the value in help texts.
+func (*answerFormat) Type() string { return "string" }
 
 // printer returns a function that prints a value as one line on w. Call it first, so that a bad template changes nothing.
 func (f answerFormat) printer(w io.Writer) (func(value any) error, error) {

@@ -71,9 +71,6 @@ func newAudit(a *app) *cobra.Command {
 }
 
 func (a *app) audit(ctx context.Context, o *auditOptions) error {
-	if o.format == "table" {
-		o.format = ""
-	}
 	print, err := o.format.printer(a.Stdout)
 	if err != nil {
 		return err

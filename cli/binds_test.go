@@ -72,9 +72,9 @@ func TestTheHostMustHaveThePathsThatTheClientHas(t *testing.T) {
 		errdefs.ErrInvalidArgument.WithMessage("bind source path does not exist: " + dir + " (on host h2)"): true,
 		errdefs.ErrInvalidArgument.WithMessage("bind source path does not exist: " + dir + "2"):             false,
 		errdefs.ErrPermissionDenied.WithMessage(dir + " is not among the host paths that you may mount"):    true,
-		errdefs.ErrPermissionDenied.WithMessage("Privileged is not for users"):                              false,
+		errdefs.ErrPermissionDenied.WithMessage("Privileged is not allowed for ordinary users"):             false,
 	} {
-		if got := adviseOnLocalPaths(refusal, local); strings.Contains(got.Error(), insteadOfBind) != advised {
+		if got := adviseOnLocalPaths(refusal, local); strings.Contains(got.Error(), "with --code DIR") != advised {
 			t.Errorf("%v becomes: %v", refusal, got)
 		}
 	}

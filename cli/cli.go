@@ -64,7 +64,8 @@ type app struct {
 	host  string // value of -H
 	tried string // certificates of a login that is still being tested; empty: none
 
-	leavesInLine bool // run has --wait and --detach
+	command      string // the name of the command that runs
+	leavesInLine bool   // run has --wait and --detach
 
 	dialed   *atomic.Bool                  // the command has turned to an agent
 	router   *router                       // for a login through ssh
@@ -86,6 +87,9 @@ func Execute(ctx context.Context, env Env) (exitCode int) {
 	defer a.router.close()
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, env.Args...))
+	if c, _, err := root.Find(env.Args); err == nil {
+		a.command = c.Name()
+	}
 	a.awaitUpgrade(ctx, root)
 	ran, err := root.ExecuteContextC(ctx)
 	if errors.Is(err, pflag.ErrHelp) { // -h before the name of a command

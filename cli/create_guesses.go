@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -80,6 +81,9 @@ func (o *createOptions) checkImageNamed(ctx context.Context, c *cobra.Command, c
 
 // checkNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node.
 func (a *app) checkNames(c *cobra.Command, o *createOptions) error {
+	if c.Flags().Changed("node") && len(o.hosts) == 0 { // mostly from a variable that was not set
+		return errors.New(`--node is empty: name a host, as "ddocker nodes" lists them`)
+	}
 	a.warnOfHostFlag(c)
 	cluster, err := a.connect()
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ddocker/cli/turns"
 	"ddocker/protocol"
@@ -95,6 +96,8 @@ func (a *app) jobs(c *cobra.Command, o *jobsOptions, args []string) error {
 	switch {
 	case len(args) == 0:
 		return a.listJobs(ctx, cluster, o)
+	case len(args) > 1 && args[0] == "cancel" && hasOwnFlags(c):
+		return usageError{c, 125, `"ddocker jobs cancel" takes no options: use "ddocker jobs stop [OPTIONS] NAME"`}
 	case len(args) == 1:
 		err := a.listMembers(ctx, cluster, args[0], o)
 		switch {
@@ -119,6 +122,12 @@ func (a *app) jobs(c *cobra.Command, o *jobsOptions, args []string) error {
 		})
 	}
 	return usageError{c, 1, fmt.Sprintf("unknown command: ddocker jobs %s\nUse fetch, prune, retry, rm, stop or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+}
+
+// hasOwnFlags reports whether the command line has a flag of this command, and not only global ones.
+func hasOwnFlags(c *cobra.Command) (has bool) {
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) { has = has || f.Changed })
+	return has
 }
 
 func newJobRow(j *protocol.Job, w turns.Words) jobRow {

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -30,7 +32,11 @@ func (c *connection) onContainerOrJob(ctx context.Context, name string, onContai
 	if shortHex.MatchString(name) {
 		if job, err := c.job(ctx, name); err == nil {
 			var found struct{ Name string }
-			if c.get(ctx, "/containers/"+name+"/json", nil, &found) == nil && found.Name != "/"+name {
+			err := c.get(ctx, "/containers/"+name+"/json", nil, &found)
+			if refusal, refused := errors.AsType[*apiError](err); err != nil && (!refused || refusal.status >= http.StatusInternalServerError) {
+				return err // a container with that name may exist
+			}
+			if found.Name != "/"+name { // no ID begins like that, or one, or several
 				return onJob(&job)
 			}
 		}
@@ -98,9 +104,9 @@ func (a *app) hintAtJob(text string) string {
 		return ""
 	}
 	next := fmt.Sprintf(`"ddocker jobs %s" lists them`, job.Name)
-	verbs := map[string]string{"rm": "rm", "kill": "stop", "wait": "wait", "start": "retry --stopped"}
-	if at := slices.IndexFunc(a.Args, func(arg string) bool { return verbs[arg] != "" }); at >= 0 {
-		next = fmt.Sprintf(`For the whole job, run "ddocker jobs %s %s"`, verbs[a.Args[at]], job.Name)
+	verbs := map[string]string{"rm": "rm", "stop": "stop", "kill": "stop", "wait": "wait", "start": "retry --stopped"}
+	if verb := verbs[a.command]; verb != "" {
+		next = fmt.Sprintf(`For the whole job, run "ddocker jobs %s %s"`, verb, job.Name)
 	}
 	return fmt.Sprintf("\n%s is a job. Name one of its members, such as %s. %s.", job.Name, job.Members[0].Name, next)
 }

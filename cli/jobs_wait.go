@@ -86,6 +86,7 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 		if err != nil {
 			return err
 		}
+		job.Name = names[i] // that of a member, if only a member was awaited
 		fmt.Fprintln(shared.Stderr, oneLine(jobs.DescribeEnd(job)))
 		ended := endedJob{newJobRow(job, turns.Stable), cluster.findExitCode(ctx, job), newMemberRows(job, turns.Stable)}
 		if code = cmp.Or(code, ended.ExitCode); l.isPlain() {

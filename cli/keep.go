@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -49,6 +50,9 @@ func newKeep(a *app) *cobra.Command {
 				names = names[:last]
 			} else if last > 0 && bareNumber.MatchString(names[last]) {
 				return fmt.Errorf("the time %s lacks a unit: write %[1]sm, %[1]sh or %[1]sd", names[last])
+			}
+			if err := write(io.Discard, table{}, *l, []keptRow(nil)); err != nil { // a bad template must change nothing
+				return err
 			}
 			cluster, err := a.connect()
 			if err != nil {

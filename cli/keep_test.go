@@ -93,7 +93,7 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 	wantWords(t, screen, "will be preempted at 4 Mar 14:20 for train (alice): idle since", "was preempted at 4 Mar 12:00 for another user: over quota", "Queued, 1st", preempted)
 	for command, words := range map[string][]string{
 		"ps --format {{.Note}}":    {stops + " since 4 Mar 12:00\nmade way at 4 Mar 12:00 for another user: beyond share\nkept 2 times until 4 Mar 14:20\nwaits, 1st, " + leave + "\n"},
-		"queue":                    {preempted, "it would put its owner over quota, so nothing is preempted for it; no room"},
+		"queue":                    {leave, "it is beyond its owner's share, so none makes way for it; no room"},
 		"why nb":                   {"nb has been idle since 4 Mar 12:00. nb will be preempted at 4 Mar 14:20 for train (alice)", `"ddocker keep nb"`},
 		"why train":                {"To free resources for train, " + preempted, "db, never makes way (compose)"},
 		"jobs":                     {"lr-3 " + stops},

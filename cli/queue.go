@@ -64,10 +64,10 @@ func newQueue(a *app) *cobra.Command {
 // isListWord reports whether an argument is a subcommand with which other programs list things.
 func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 
-func newWaitingRow(w *protocol.Waiting, position int, now time.Time) waitingRow {
+func newWaitingRow(w *protocol.Waiting, position int, words turns.Words, now time.Time) waitingRow {
 	row := waitingRow{
 		Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: position,
-		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: turns.ExplainWait(w, now),
+		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: words.ExplainWait(w, now),
 		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.Room,
 		Nodes: w.Nodes, sizeFields: newSizeFields(w.Size), Preempts: []string{},
 	}
@@ -99,7 +99,7 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 		if user != "" && w.User != user {
 			continue
 		}
-		row := newWaitingRow(&w, i+1, now)
+		row := newWaitingRow(&w, i+1, o.words(a.Stdout), now)
 		if isBrief {
 			row.Waited = briefAges(row.Waited)
 		}

@@ -132,7 +132,7 @@ func (a *app) tellGang(ctx context.Context, cluster *connection, name string) {
 		fmt.Fprintf(a.Stderr, "Job %s starts on %s.\n", name, strings.Join(job.Hosts, ", "))
 	default:
 		if position, w, err := cluster.standing(ctx, name); err == nil && position > 0 {
-			fmt.Fprintf(a.Stderr, "Job %s is %s in the queue: %s.\n", name, ordinal(position), oneLine(turns.ExplainWait(&w, time.Now())))
+			fmt.Fprintf(a.Stderr, "Job %s is %s in the queue: %s.\n", name, ordinal(position), oneLine(turns.Plain.ExplainWait(&w, time.Now())))
 		} else {
 			fmt.Fprintf(a.Stderr, "Job %s was submitted with %s.\n", name, count(job.Size(), "member"))
 		}

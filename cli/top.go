@@ -73,7 +73,7 @@ func (a *app) writeCluster(ctx context.Context, l listing) error {
 		all.GPUs = append(all.GPUs, newCardRow(&c))
 	}
 	for i, w := range line {
-		all.Queue = append(all.Queue, newWaitingRow(&w, i+1, all.Time))
+		all.Queue = append(all.Queue, newWaitingRow(&w, i+1, turns.Stable, all.Time))
 	}
 	for _, c := range containers.rows {
 		all.Containers = append(all.Containers, newContainerRow(c, false, turns.Stable))

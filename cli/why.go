@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -168,7 +169,7 @@ func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) er
 		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.words(a.Stdout), now), Room: roomWords(h.Room, now),
 			HostVerdict: findHostVerdict(&h), StartTime: h.Room, HeldBy: []string{}, whyAnswer: answer}
 		if l.words(a.Stdout) == turns.Plain {
-			rows[i].Free, rows[i].Lacks = plainCells.Replace(h.Free), plainCells.Replace(h.Lacks)
+			rows[i].Free, rows[i].Lacks = cmp.Or(plainCells[h.Free], h.Free), cmp.Or(plainCells[h.Lacks], h.Lacks)
 		}
 		for _, holder := range h.InWay {
 			rows[i].HeldBy = append(rows[i].HeldBy, dash(holder.Name))
@@ -189,7 +190,7 @@ func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) er
 		},
 	}
 	switch {
-	case strings.TrimSpace(l.format) == "json" && len(rows) == 0:
+	case slices.Contains([]string{"json", "{{json .}}"}, strings.TrimSpace(l.format)) && len(rows) == 0:
 		return write(a.Stdout, t, l, []whyRow{{HeldBy: []string{}, whyAnswer: answer}})
 	case needsOnlyAnswer(l, answer):
 		return write(a.Stdout, t, l, []whyAnswer{answer})
@@ -252,8 +253,14 @@ func findHostVerdict(h *protocol.HostReason) protocol.Verdict {
 	return protocol.VerdictLater
 }
 
-// plainCells rewords the fixed phrases of the columns FREE and LACKS for a terminal.
-var plainCells = strings.NewReplacer("room", "-", "a core to share", "1 core (one must stay shared)")
+// plainCells has a terminal's words for two released values of the columns FREE and LACKS.
+var plainCells = map[string]string{"room": "-", "a core to share": "1 core (one must stay shared)"}
+
+// plainExemptions has a terminal's words for why a container is never preempted.
+var plainExemptions = map[protocol.Exemption]string{
+	protocol.ExemptAutoRemove: "it has --rm", protocol.ExemptCompose: "a compose service",
+	protocol.ExemptOutside: "made outside the cluster", protocol.ExemptNoLimits: "the lab has no limits",
+}
 
 // describeObstacles says what is in the way on the host.
 func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.Time) string {
@@ -271,7 +278,7 @@ func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.
 		}
 		notes := vocabulary.ListTerms(w.Until, w.Spare, w.Standing, now)
 		if s := w.Standing; s != nil && s.Exempt != "" && s.Exempt != protocol.ExemptSmall {
-			notes = append(notes, vocabulary.Choose("never preempted (", "never makes way (")+string(s.Exempt)+")")
+			notes = append(notes, vocabulary.Choose("never preempted ("+cmp.Or(plainExemptions[s.Exempt], string(s.Exempt)), "never makes way ("+string(s.Exempt))+")")
 		}
 		words = append(words, strings.Join(append([]string{word}, notes...), ", "))
 	}

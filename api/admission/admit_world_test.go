@@ -94,7 +94,7 @@ func TestOtherRequestsAreAdmittedByTheList(t *testing.T) {
 		h.Create("web", apitest.Busybox)
 		h.Want(204, "", wire.Post, "/containers/web/start", "")
 		for _, c := range []struct{ path, body, words string }{
-			{"/containers/web/exec", `{"Cmd":["true"],"Privileged":true}`, "Privileged is not for users"},
+			{"/containers/web/exec", `{"Cmd":["true"],"Privileged":true}`, "Privileged is not allowed for ordinary users"},
 			{"/containers/web/exec", `{"cmd":["true"],"pRIVILEGED":true}`, "Privileged"},
 			{"/containers/web/update", `{"MemorySwap":-1}`, "MemorySwap"},
 			{"/containers/web/update", `{"CpuShares":262144}`, "CpuShares"},
@@ -107,7 +107,7 @@ func TestOtherRequestsAreAdmittedByTheList(t *testing.T) {
 			{"/networks/create", `{"Name":"n","Options":{"com.docker.network.bridge.name":"docker0"}}`, "Options com.docker.network.bridge.name"},
 			{"/networks/create", `{"Name":"n","IPAM":{"Config":[{"Subnet":"8.8.8.0/24"}]}}`, "IPAM.Config"},
 			{"/networks/create", `{"Name":"n","ConfigOnly":true}`, "ConfigOnly"},
-			{"/networks/host/connect", `{"Container":"web"}`, "network host is not for users"},
+			{"/networks/host/connect", `{"Container":"web"}`, "network host is not allowed for ordinary users"},
 			{"/networks/bridge/connect", `{"Container":"web","EndpointConfig":{"NetworkID":"abc"}}`, "EndpointConfig.NetworkID"},
 			{"/networks/bridge/connect", `{"Container":"web","EndpointConfig":{"DriverOpts":{"a":"b"}}}`, "EndpointConfig.DriverOpts"},
 			{"/build?networkmode=host", "", "NetworkMode host"},
@@ -138,9 +138,9 @@ func TestAnAllowanceIsForUsers(t *testing.T) {
 		h.Create("debug", `{"Image":"busybox","HostConfig":{"CapAdd":["SYS_PTRACE"]}}`)
 		h.Want(204, "", wire.Post, "/containers/debug/start", "")
 		h.Want(201, "", wire.Post, "/containers/debug/exec", `{"Cmd":["true"],"Privileged":true}`)
-		h.Want(403, `build is not for users: an admin can allow it with \"build\"`, wire.Post, "/build", "")
-		h.Want(403, "build is not for users", wire.Post, "/session", "")
-		h.Want(403, "build is not for users", wire.Post, "/grpc", "")
+		h.Want(403, `build is not allowed for ordinary users: an admin can allow it with \"build\"`, wire.Post, "/build", "")
+		h.Want(403, "build is not allowed for ordinary users", wire.Post, "/session", "")
+		h.Want(403, "build is not allowed for ordinary users", wire.Post, "/grpc", "")
 	})
 }
 

@@ -187,7 +187,7 @@ func annotations(g *Gate, name string, value json.RawMessage) error {
 // refusedAnyway returns the refusal of a value that would be refused later, too, so that no word in the
 // settings is advised.
 func refusedAnyway(name string, why error) error {
-	return wire.Forbidden("%s is not for users, so leave it out: %s", name, why)
+	return wire.Forbidden("%s is not allowed for ordinary users, so leave it out: %s", name, why)
 }
 
 // securityOpt admits options that take rights away, and others that the settings allow.

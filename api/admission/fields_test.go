@@ -152,7 +152,7 @@ func TestUsersMaySayWhatConcernsThemselves(t *testing.T) {
 	}
 }
 
-// overreach is a part of a HostConfig that is not for users, the words of its refusal, and the word
+// overreach is a part of a HostConfig that is not allowed for ordinary users, the words of its refusal, and the word
 // by which an administrator allows it.
 type overreach struct{ host, field, word string }
 
@@ -164,7 +164,7 @@ func overreaches() []overreach {
 		{`"CapAdd":["ALL"]`, "HostConfig.CapAdd ALL", "cap-add=ALL"},
 		{`"Devices":[{"PathOnHost":"/dev/fuse"}]`, "HostConfig.Devices.PathOnHost /dev/fuse", "device=/dev/fuse"},
 		{`"Devices":[{"PathOnHost":"/dev/.//sda"}]`, "HostConfig.Devices.PathOnHost /dev/sda", "devices"},
-		{`"Devices":[{"PathOnHost":"/dev/./fuse/../sda"}]`, "HostConfig.Devices.PathOnHost is not for users", ""},
+		{`"Devices":[{"PathOnHost":"/dev/./fuse/../sda"}]`, "HostConfig.Devices.PathOnHost is not allowed for ordinary users", ""},
 		{`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`, "ask for GPUs with --gpus", ""},
 		{`"DeviceCgroupRules":["c 1:3 mr"]`, "HostConfig.DeviceCgroupRules", "devices"},
 		{`"PidMode":"host"`, "HostConfig.PidMode host", "host-pid"},

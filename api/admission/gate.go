@@ -126,7 +126,7 @@ func Refused(name, what, word string) error {
 	if word == settings.AllowHostIPC {
 		remedy += "; for more shared memory, use --shm-size 8g"
 	}
-	return wire.Forbidden("%s%s is not for users: %s", name, what, remedy)
+	return wire.Forbidden("%s%s is not allowed for ordinary users: %s", name, what, remedy)
 }
 
 // WrongType returns the refusal of a field with a value of the wrong type.

@@ -252,7 +252,7 @@ func TestDenialsAreRecordedAndUsersSeeTheirOwn(t *testing.T) {
 		}
 		resp.Body.Close()
 		own := []string{"n2 bob POST /containers/{}/stop web 403", "n2 bob GET /ddocker/tokens  403"}
-		for _, query := range []string{"", "user=alice", "user="} {
+		for _, query := range []string{"", "user=bob", "user="} {
 			wantDeeds(t, w.Hosts[1].AuditEntries(query), own...)
 		}
 		all := w.Hosts[0].AuditEntries("")
@@ -260,5 +260,6 @@ func TestDenialsAreRecordedAndUsersSeeTheirOwn(t *testing.T) {
 		if all[1].From != "10.0.0.9" || all[1].Role != "user" || all[1].Error == "" || all[3].Error != "nobody knows you" {
 			t.Errorf("got %+v", all)
 		}
+		w.Hosts[1].Want(http.StatusForbidden, "", wire.Get, "/ddocker/audit?user=alice", "")
 	})
 }

@@ -27,7 +27,8 @@ func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, r *sched.Reque
 	var facts []hostFacts
 	for _, one := range rules {
 		if one.NamesHost() {
-			if err := wish.RestrictToHost(r, a.nodeName(one.Value), one.Text+" says so"); err != nil {
+			host := a.nodeName(one.Value)
+			if err := wish.RestrictToHost(r, host, "the request names host "+host); err != nil {
 				return err
 			}
 			continue

@@ -140,7 +140,7 @@ func TestContainerGoesWhereItsCompanionIs(t *testing.T) {
 		w.Hosts[0].Create("web", apitest.BodyOn("n2"))
 		w.Hosts[0].Create("side", `{"Image":"busybox","HostConfig":{"NetworkMode":"container:web"}}`)
 		apitest.WantList(t, "containers of n2", w.Hosts[1].ContainerNames(), "side", "web")
-		w.Hosts[0].Want(http.StatusBadRequest, "needs both host n1 (label ddocker.node=n1 says so) and host n2 (container web is there)", wire.Post, "/containers/create?name=no",
+		w.Hosts[0].Want(http.StatusBadRequest, "needs both host n1 (the request names host n1) and host n2 (container web is there)", wire.Post, "/containers/create?name=no",
 			`{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"PidMode":"container:web"}}`)
 	})
 }

@@ -40,7 +40,7 @@ func TestAPortAtAnAddressGoesToTheHostThatHasIt(t *testing.T) {
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/away/start", "")
 		w.Hosts[0].Want(http.StatusConflict, "Bind for 127.0.0.1:81 failed: port is already allocated, for container away on host n2",
 			wire.Post, "/containers/create?name=no", publishing(`{"HostIp":"127.0.0.1","HostPort":"81"}`))
-		w.Hosts[1].Want(http.StatusBadRequest, "host n1 (label ddocker.node=n1 says so) and host n2 (a port at 127.0.0.1 was asked for there)",
+		w.Hosts[1].Want(http.StatusBadRequest, "host n1 (the request names host n1) and host n2 (a port at 127.0.0.1 was asked for there)",
 			wire.Post, "/containers/create?name=no", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"PortBindings":{"80/udp":[{"HostIp":"127.0.0.1","HostPort":"81"}]}}}`)
 	})
 }

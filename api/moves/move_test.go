@@ -283,7 +283,7 @@ func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
 		w.SetVisibility("own")
 		h.Want(http.StatusNotFound, "No such container", wire.Get, movePath, "")
 		w.As("bob", ledger.Member)
-		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not for users")
+		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not allowed for ordinary users")
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary", "")
 		askMove(w, `{}`)

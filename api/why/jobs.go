@@ -218,7 +218,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
 		m.Why = "lost with host " + m.Host
 		if v.ledger.CopyOf(p) != nil {
-			m.Why += `; it has a copy: see "ddocker backup ` + v.ledger.CopyRef(p) + `"`
+			m.Why += `; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(p) + `"`
 		}
 	case p.Why != "":
 		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)

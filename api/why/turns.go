@@ -62,6 +62,8 @@ func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
 	return room
 }
 
+const tooFewToPreempt = "too few containers are idle, past their time limit, spare or over quota"
+
 // explainWay returns a sentence about a container within its owner's share for which none is making way.
 func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	switch {
@@ -70,13 +72,13 @@ func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	case hasWay:
 		return " Other containers can be preempted for it, unless those ahead of it in the queue need the same resources."
 	}
-	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), "too few of the containers that hold the resources have been idle long enough, or are past their time limit, spare or over quota") + "."
+	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), tooFewToPreempt) + "."
 }
 
 // findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
 func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
 	if w.Waits() && w.HasFailedAfterStop(now) {
-		return "it failed to start after an earlier preemption, so it must wait an hour for the next"
+		return "it failed to start after an earlier preemption, so nothing is preempted for it for an hour"
 	}
 	for _, try := range w.Tried {
 		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
@@ -97,6 +99,6 @@ func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Ti
 	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
 		return
 	}
-	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), "too few containers are idle, past their time limit, spare or over quota")
+	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), tooFewToPreempt)
 	row.Why, row.why.owner = row.Why+more, row.why.owner+more
 }

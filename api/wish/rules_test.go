@@ -127,7 +127,7 @@ func TestASoftRuleIsDroppedAndAHardOneIsNot(t *testing.T) {
 			t.Errorf("placed on %s", p.Node)
 		}
 		w.Hosts[0].Want(503, "(only a host that meets constraint:node==*2 will do)", wire.Post, "/containers/create?name=hard", ask("constraint:node==*2"))
-		w.Hosts[0].Want(503, "(only n2 will do: constraint:node==n2 says so)", wire.Post, "/containers/create?name=hard", ask("constraint:node==n2"))
+		w.Hosts[0].Want(503, "(only n2 will do: the request names host n2)", wire.Post, "/containers/create?name=hard", ask("constraint:node==n2"))
 		w.Hosts[0].Want(503, "n1 does not meet affinity:container==nobody, n2 does not meet", wire.Post, "/containers/create?name=hard", ask("affinity:container==nobody"))
 		w.Hosts[0].Want(503, "no host is named n9", wire.Post, "/containers/create?name=hard", ask("constraint:node==n9"))
 		w.Hosts[0].Want(400, "is not a rule for a host", wire.Post, "/containers/create?name=hard", ask("constraint:node=n1"))

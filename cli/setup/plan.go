@@ -143,7 +143,7 @@ func (t *target) planFounding(upgrading bool) error {
 	case upgrading:
 		return fmt.Errorf("%s is in no cluster: run setup without --upgrade", t)
 	case t.action != join:
-		return fmt.Errorf("%s cannot found the cluster: fix the problem that the table shows, or make another host the \"master\" of the file", t)
+		return fmt.Errorf("%s cannot create the cluster: fix the problem that the table shows, or make another host the \"master\" of the file", t)
 	case t.parted:
 		return fmt.Errorf("%s was in a cluster: make a host of that cluster the \"master\" of the file. To create a new cluster instead, run there: %s", t, t.setAsideCommand())
 	case t.joins != "":

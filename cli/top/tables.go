@@ -61,7 +61,7 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 
 func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 	for i, w := range p.Line {
-		waited, name, why := p.Time.Sub(w.Since), word(w.Name), turns.ExplainWait(&w, p.Time)
+		waited, name, why := p.Time.Sub(w.Since), word(w.Name), p.words.ExplainWait(&w, p.Time)
 		if j, known := p.jobs[w.Job]; known {
 			if j.Note == w.Why {
 				j.Note = ""
@@ -92,7 +92,7 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 			case p.words == turns.Stable:
 			case c.State == "waiting":
 				c.State, c.Status = "queued", ""
-			case c.Status == "Its turn has come": // the state says so
+			case c.State == "starting" && !c.Moving: // its status only repeats that
 				c.Status = ""
 			}
 			rows = append(rows, []cell{

@@ -93,15 +93,15 @@ func DescribeExemption(e protocol.Exemption) string {
 }
 
 // ExplainWait returns why a container is queued: which containers are preempted for it and when, or else what it lacks.
-func ExplainWait(w *protocol.Waiting, now time.Time) string {
-	words := Plain.DescribeProspect(w.Prospect, now)
+func (w Words) ExplainWait(entry *protocol.Waiting, now time.Time) string {
+	words := w.DescribeProspect(entry.Prospect, now)
 	switch {
 	case words == "":
-		return w.Why
-	case len(w.Prospect.Leaving) > 0:
+		return entry.Why
+	case len(entry.Prospect.Leaving) > 0:
 		return words
 	}
-	return words + "; " + w.Why
+	return words + "; " + entry.Why
 }
 
 // ExplainProspect returns sentences about the prospect, which may be nil, of the container with this name.

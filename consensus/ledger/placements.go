@@ -281,7 +281,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
 	if c.Node != "" && c.Node != old.Node {
-		return refuse(Unknown, "placement %s has moved to another host", c.Placement)
+		return refuse(Unknown, l.say(movedWords), c.Placement)
 	}
 	if old.IsFrozen() {
 		return Result{Refusal: l.RefuseMigrating(old)}

@@ -248,7 +248,7 @@ func chosenPorts(r *sched.Request, g *sched.Grant, ranges bool) (ports []sched.B
 func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	old := l.placements[c.Placement]
 	if old == nil || old.Node != c.Node {
-		return refuse(Unknown, "placement %s has been released or has moved", c.Placement)
+		return refuse(Unknown, l.say(goneWords), c.Placement)
 	}
 	old, refusal := l.wakeMigrating(old, c)
 	if refusal != nil {

@@ -217,7 +217,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		return Result{Refusal: RefuseNewer(old.Name)}
 	}
 	if plan.Copy.Index != c.Copy {
-		return refuse(Conflict, "container %s has got a newer copy meanwhile: try again", old.Name)
+		return refuse(Conflict, l.say(newerWords), old.Name)
 	}
 	if plan.Lost {
 		l.dropLost(func(p *Lost) bool { return p.Placement.ID == old.ID })

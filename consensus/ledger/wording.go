@@ -18,8 +18,8 @@ var (
 	neededWords    = wording{"needed by a queued container", "needed by a container that stands in line"}
 	queuedWords    = wording{`container %s is queued, and starts by itself when resources are free: see "ddocker queue"`, "container %s stands in line, and starts when it is its turn"}
 	notQueuedWords = wording{"the container is not queued", "the container does not stand in line"}
-	notReadyWords  = wording{"container %s is not queued, or is still being created", "placement %s does not stand in line, or its container is not made yet"}
-	victimsWords   = wording{"the containers to preempt for %s have changed", "the containers in the way of placement %s have changed"}
+	notReadyWords  = wording{"the container is not queued, or is still being created (record %s)", "placement %s does not stand in line, or its container is not made yet"}
+	victimsWords   = wording{"the containers to preempt have changed (record %s)", "the containers in the way of placement %s have changed"}
 	gangFullWords  = wording{"job %s needs free resources on %d hosts", "job %s needs room on %d hosts"}
 	noMemberWords  = wording{
 		`job %s is missing its member of rank %d: repeat "ddocker submit" with --name %[1]s to add it`,
@@ -29,7 +29,9 @@ var (
 
 // Containers and GPUs.
 var (
-	releasedWords = wording{"the container has been removed in the meantime (reservation %s)", "placement %s has been released"}
+	releasedWords = wording{"the container has been removed in the meantime (record %s)", "placement %s has been released"}
+	goneWords     = wording{"the container has been removed or moved in the meantime (record %s)", "placement %s has been released or has moved"}
+	movedWords    = wording{"the container has moved to another host (record %s)", "placement %s has moved to another host"}
 	unplacedWords = wording{"the resources of container %s on host %s are not recorded yet: try again in a moment", "container %s has no place on host %s yet: try again in a moment"}
 	replacedWords = wording{"another container has replaced it", "another container has taken its place"}
 	remadeWords   = wording{"it was recreated with other GPUs in the meantime", "it was made anew for other GPUs meanwhile"}
@@ -51,6 +53,7 @@ var (
 
 // Backups.
 var (
+	newerWords        = wording{"container %s has a newer backup by now: try again", "container %s has got a newer copy meanwhile: try again"}
 	noBackupWords     = wording{"no other host has a backup of container %s", "no other host has a copy of container %s"}
 	restoreWords      = wording{"%s its backup of %s UTC on host %s", "%s its copy of %s UTC on host %s"}
 	inconsistentWords = wording{

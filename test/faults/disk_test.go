@@ -51,7 +51,7 @@ func TestAFullDataDirectory(t *testing.T) {
 			sick.KillAgent(t)
 			if err := w.Do("agent", fmt.Sprint(w.number(sick))); err == nil {
 				t.Log("the agent starts on a full disk")
-			} else if said := tail(sick.AgentLog(), 1); !strings.Contains(said, "no space left on device") || !strings.Contains(said, "room") {
+			} else if said := tail(sick.AgentLog(), 1); !strings.Contains(said, "no space left on device") || !strings.Contains(said, "free some space") {
 				t.Errorf("the agent does not start on a full disk, with the wrong message: %s", said)
 			} else {
 				t.Logf("the agent does not start on a full disk: %s", said)

@@ -188,7 +188,7 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 				_, wait = v.beginSlowMove(3, when == "in the last pass")
 				fill()
 			}
-			if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "h3") || !strings.Contains(got.Stderr, "room") {
+			if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "h3") || !strings.Contains(got.Stderr, "disk space") {
 				v.t.Errorf("want an error about the room on h3: %+v", got)
 			}
 			small.Mend(v.t)
