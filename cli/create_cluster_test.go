@@ -120,6 +120,20 @@ func TestADryRunGivesItsPlanAsData(t *testing.T) {
 	g.submits(t, "--format json img").wants(t, 125, "", "--format needs --dry-run")
 }
 
+func TestSubmitWarnsOfTheShortFlagsOfSbatch(t *testing.T) {
+	g := newStartCluster(t)
+	os.Mkdir("src", 0o777)
+	for flags, advice := range map[string]string{
+		"-c 8": "use --cpus 8", "-t 01:00:00": "use --time", "-p gpu": "no partitions", "-w h2": "use --node h2",
+		"-c 512 -t -p 80 -w src": "",
+	} {
+		said := g.submits(t, "--dry-run "+flags+" img true").stderr
+		if !strings.Contains(said, advice) || strings.Contains(said, "is docker's") != (advice != "") {
+			t.Errorf("%s: got %q, want %q", flags, said, advice)
+		}
+	}
+}
+
 func TestCreateEndsWithHostPortsAndNextCommand(t *testing.T) {
 	g := seedCluster(t)
 	g.answers("GET /containers/json", http.StatusOK, `[{"Names":["/abc"],"Labels":{"ddocker.node":"h2"},"Ports":[{"PrivatePort":80,"Type":"tcp"},

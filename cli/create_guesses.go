@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,6 +25,8 @@ var (
 		"python3", "ipython", "pytest", "pip", "uv", "conda", "jupyter", "torchrun", "accelerate", "deepspeed", "mpirun", "srun", "Rscript",
 		"sh", "make", "nvidia-smi", "echo", "sleep", "ls", "env", "hostname",
 	}
+	// wallTime matches a time limit as Slurm writes it.
+	wallTime = regexp.MustCompile(`^(\d+-)?\d+:\d\d(:\d\d)?$`)
 	// hostName matches a value of --host that could also be one of --node.
 	hostName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_.-]*$`)
 )
@@ -104,5 +107,25 @@ func (a *app) warnOfHostFlag(c *cobra.Command) {
 	}
 	if hostName.MatchString(a.host) && slices.ContainsFunc(flags, isHost) && !c.Flags().Changed("node") {
 		a.warn(fmt.Sprintf("--host only chooses the agent that ddocker connects to. To run the container on %[1]s, use --node %[1]s", a.host))
+	}
+}
+
+// warnOfSlurmFlags warns of sbatch's short flags, which docker reads as something else.
+func (a *app) warnOfSlurmFlags(c *cobra.Command, o *createOptions) {
+	const fewestShares = 128 // docker's default weight is 1024
+	flags := c.Flags()
+	if n, _ := flags.GetInt64("cpu-shares"); n > 0 && n < fewestShares {
+		a.warn(fmt.Sprintf("-c is docker's --cpu-shares, and reserves no cores. For cores, use --cpus %d", n))
+	}
+	if flags.Changed("tty") && wallTime.MatchString(o.image) {
+		a.warn("-t is docker's --tty. For a time limit, use --time, as in --time 2h")
+	}
+	if ports := flags.Lookup("publish").Value.String(); flags.Changed("publish") && !strings.ContainsAny(ports, "0123456789") {
+		a.warn("-p is docker's --publish. The cluster has no partitions: choose hardware with --gpus 1:MODEL or --type")
+	}
+	if dir, _ := flags.GetString("workdir"); hostName.MatchString(dir) && o.code.sends() {
+		if _, err := os.Stat(filepath.Join(o.code.dir, dir)); err != nil {
+			a.warn(fmt.Sprintf("-w is docker's --workdir, and your code has no directory %[1]s. To choose a host, use --node %[1]s", dir))
+		}
 	}
 }

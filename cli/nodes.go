@@ -192,6 +192,10 @@ func explainClosed(n protocol.Node, w turns.Words) string {
 	if n.Order != nil {
 		reasons = append(reasons, w.DescribeOrder(n.Order, time.Now()))
 	}
+	differs := func(card protocol.NodeCard) bool { return card.Closed != n.GPUs[0].Closed }
+	if w == turns.Plain && len(n.GPUs) > 1 && n.GPUs[0].Closed != "" && !slices.ContainsFunc(n.GPUs, differs) {
+		return strings.Join(append(reasons, "all GPUs "+n.GPUs[0].Closed), "; ")
+	}
 	for _, card := range n.GPUs {
 		if card.Closed != "" {
 			name := card.UUID // without an index, the UUID still tells which card it is

@@ -94,6 +94,7 @@ func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
 	if o.list.format != "" && !o.dryRun {
 		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
 	}
+	a.warnOfSlurmFlags(c, &o.createOptions)
 	for _, argument := range o.each {
 		if m := dashedRange.FindStringSubmatch(argument); m != nil {
 			a.warn(fmt.Sprintf("--each %s is a single value. For a range, write %s=%s..%s", m[0], m[1], m[2], m[3]))
@@ -381,7 +382,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 	case waiting > 0:
 		fmt.Fprintf(a.Stderr, "Job %[1]s is queued: \"ddocker why %[2]s\" says why.\n", o.name, protocol.MemberName(o.name, points[0].Index))
 	default:
-		fmt.Fprintf(a.Stderr, "Job %s runs.\n", o.name)
+		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.name)
 	}
 	return err
 }

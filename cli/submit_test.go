@@ -93,7 +93,7 @@ func (g *jobCluster) members(refuse string) map[string]container.CreateRequest {
 
 func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 	g := newJobCluster(t)
-	g.submits(t, "--name prep --no-code img true").wants(t, 0, "prep\n", "Job prep runs.\n")
+	g.submits(t, "--name prep --no-code img true").wants(t, 0, "prep\n", "Job prep is running.\n")
 	g.submits(t, "--name lr --after prep --retries 2 --parallel 3 --gpus 1 --secret KEY -e LR={lr} -w src --each lr=a,b --each seed=1..250 img train {seed}").
 		wants(t, 0, "lr\n", "Sent 1 file, 3 B.\nJob lr has 500 members: 1 running, 499 queued.\n")
 	all := g.members("")

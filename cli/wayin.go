@@ -132,7 +132,7 @@ func (a *app) installSSH(ctx context.Context, home string) error {
 			"use Windows' ssh for NAME.ddocker", other, home))
 	}
 	if !aliases {
-		fmt.Fprintf(a.Stderr, "To give a container an alias in ~/.ssh/config, write this line below its HostName: %s\n", aliasInclude)
+		fmt.Fprintf(a.Stderr, "Optional: if you add a Host entry for a container to ~/.ssh/config, end the entry with: %s\n", aliasInclude)
 	}
 	fmt.Fprintln(a.Stdout, `ssh now reaches your containers: try "ssh NAME.ddocker"`)
 	return nil

@@ -253,8 +253,10 @@ func findHostVerdict(h *protocol.HostReason) protocol.Verdict {
 	return protocol.VerdictLater
 }
 
-// plainCells has a terminal's words for two released values of the columns FREE and LACKS.
-var plainCells = map[string]string{"room": "-", "a core to share": "1 core (one must stay shared)"}
+// plainCells has a terminal's words for released values of the table's cells.
+var plainCells = map[string]string{
+	"room": "-", "a core to share": "1 core (one must stay shared)", "it is too small, even when it is empty": "the host's hardware",
+}
 
 // plainExemptions has a terminal's words for why a container is never preempted.
 var plainExemptions = map[protocol.Exemption]string{
@@ -265,7 +267,7 @@ var plainExemptions = map[protocol.Exemption]string{
 // describeObstacles says what is in the way on the host.
 func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.Time) string {
 	if h.Reason != "" {
-		return h.Reason
+		return vocabulary.Choose(cmp.Or(plainCells[h.Reason], h.Reason), h.Reason)
 	}
 	var words []string
 	for _, w := range h.InWay {

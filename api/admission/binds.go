@@ -61,7 +61,7 @@ func (g *Gate) below(source string) error {
 	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && wish.BelowAny(source, g.Settings.Roots(g.User)) {
 		return nil
 	}
-	return wire.Forbidden("%s", g.OutsideRoots(source))
+	return wire.Forbidden(`%s. Use a volume, as in -v NAME:/data, or ask an admin to add the path to the setting "bind_roots"`, g.OutsideRoots(source))
 }
 
 // OutsideRoots returns the words of a refusal for a path that is below none of the user's roots.
@@ -75,5 +75,5 @@ func (g *Gate) OutsideRoots(source string) string {
 		said = append(said, fmt.Sprintf("paths with {user} do not apply, because your name %q cannot be part of a path", g.User))
 	}
 	where := cmp.Or(strings.Join(said, "; "), "there are none")
-	return strings.TrimSpace(fmt.Sprintf(`%s is not among the host paths that you may mount (%s). Use a volume, as in -v NAME:/data, or ask an admin to add the path to the setting "bind_roots"`, source, where))
+	return strings.TrimSpace(fmt.Sprintf(`%s is not among the host paths that you may mount (%s)`, source, where))
 }

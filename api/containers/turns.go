@@ -150,11 +150,11 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	case has > share:
 		head = fmt.Sprintf("%s is over the GPU quota (%d allocated, quota %d)", p.Owner, has, share)
 	case has < share:
-		head = fmt.Sprintf("this request exceeds %s's GPU quota (%d of %d already allocated)", p.Owner, has, share)
+		head = fmt.Sprintf("this request takes %s over the GPU quota of %d", p.Owner, share)
 	}
 	subject := "this container"
 	if p.Job != nil && p.Job.Index > 0 && p.Gang() == nil {
-		subject = "each further member of job " + p.Job.Name
+		subject = "any member of job " + p.Job.Name + " over the quota"
 	}
 	switch {
 	case p.Waits() && l.NeverMakesWay(p):

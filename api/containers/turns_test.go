@@ -244,7 +244,7 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		warnings := func(name, body string) string {
 			return strings.Join(apitest.Read[struct{ Warnings []string }](w, h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name="+name, body)).Warnings, "\n")
 		}
-		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "this request exceeds bob's GPU quota (0 of 1 already allocated): this container can be preempted")
+		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "this request takes bob over the GPU quota of 1: this container can be preempted")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/both", "")
 		if got := warnings("first", oneCard); got != "" {
 			t.Errorf("within the share: %q", got)

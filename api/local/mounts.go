@@ -273,7 +273,8 @@ func (l *Local) withoutShared(all []wish.MountWish, shared *wish.Wish) []wish.Mo
 // outsideRoots returns the refusal of a path that leads out of the user's roots. It does not reveal where the
 // path leads, nor whether anything is there.
 func (l *Local) outsideRoots(g *admission.Gate, source string) error {
-	return wire.Forbidden("mount on host %s: %s, or what it links to, %s; the target of a link must exist on that host", l.Cfg.Name, source, g.OutsideRoots(""))
+	return wire.Forbidden(`mount on host %s: %s, or what it links to, %s; the target of a link must exist on that host. `+
+		`If the container exists already, "ddocker commit" or "ddocker export" saves its own files`, l.Cfg.Name, source, g.OutsideRoots(""))
 }
 
 // SharedWish returns what additional_options give to every container of the owner.
@@ -345,7 +346,7 @@ func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *w
 
 // refuseOthers returns the refusal of a container that has another user's network or volume.
 func refuseOthers(kind ledger.Kind, name, owner string) error {
-	return wire.Forbid(ledger.Sentencef(`the container cannot start until an admin gives it the same owner as everything that it uses (see "ddocker chown --help"): %s belongs to %s`,
+	return wire.Forbid(ledger.Sentencef(`the container cannot be started or entered until an admin gives its owner all that it uses (see "ddocker chown --help"): %s belongs to %s`,
 		ledger.Phrase{Words: string(kind) + " " + name, Instead: ledger.HiddenObject, Owner: owner}, ledger.NameUser(owner)))
 }
 

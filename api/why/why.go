@@ -197,8 +197,8 @@ func (a *Explainer) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
 	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) || !a.IsStartRefused(c.Context(), t.Node, t.Container) {
 		return ""
 	}
-	return fmt.Sprintf(` Host %s refuses its next start because of a mount, network or volume: "ddocker start %s" says which.`+
-		` If it ended with exit code 137 just after a start, the host has probably killed it for that.`, a.Hosts.Name(t.Node), t.Placement.Name)
+	return fmt.Sprintf(` It has a mount, network or volume that its owner may not use, so host %s refuses its next start: `+
+		`"ddocker start %s" names the cause. After a reboot, the host kills such a container (exit code 137).`, a.Hosts.Name(t.Node), t.Placement.Name)
 }
 
 // reservationOf returns what a placement asks for, as a new container would.
@@ -221,6 +221,9 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 			return where + ", which does not answer."
 		case h.Closed != "":
 			return fmt.Sprintf("%s, which is %s. It cannot be queued there: start it with \"ddocker start %s\" when the host has free resources, or add --move to start it elsewhere.", where, h.Closed, p.Name)
+		}
+		if p.IsDoneJob() {
+			return fmt.Sprintf(`It has finished, and its files are on host %s: "ddocker jobs fetch %s PATH" copies them.`, h.Name, p.Name)
 		}
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}

@@ -119,8 +119,7 @@ func ExplainProspect(is *protocol.Prospect, name string, now time.Time) string {
 	case is.Spare:
 		says = append(says, "Nothing is preempted for "+name+", because it is spare.")
 	case is.Beyond:
-		says = append(says, "No other user's container is preempted for "+name+", because it would put its owner over the GPU quota. "+
-			"The owner's own idle containers are preempted if that brings it within the quota.")
+		says = append(says, name+" would put its owner over the GPU quota, so only the owner's own idle containers can be preempted for it.")
 	}
 	return strings.Join(says, " ")
 }

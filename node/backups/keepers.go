@@ -111,7 +111,7 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 		case len(b.Unfit) > 0:
 			change.Why = b.Failure.Why
 		default:
-			change.Why = `no other host is up, takes new containers and could run this container: see "ddocker nodes"`
+			change.Why = `a backup needs another available host that could run the container, with the same GPU model and size: see "ddocker nodes"`
 		}
 		list = append(list, change)
 	}

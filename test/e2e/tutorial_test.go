@@ -20,7 +20,7 @@ import (
 // TestTutorial types the console blocks of docs/admin/tutorial.md into a terminal, and compares what appears
 // with the page. These things stand in for what the lab lacks:
 //
-//	gpu1, gpu2     h1 and h2, with simulated cards. The test starts their agents with the page's
+//	gpu1, gpu2     h1 and h2, with simulated GPUs. The test starts their agents with the page's
 //	               info.json; "ddocker setup" does that over ssh, and test/systemd tests it
 //	the laptops    h3 without an agent, with a home for each user
 //	sending a file all commands run in one directory
@@ -76,9 +76,8 @@ func tutorialSteps(t *testing.T, page string) (steps []tutorialStep) {
 var varying = regexp.MustCompile(strings.Join([]string{
 	`\b[0-9a-f]{64}\b|\b[0-9a-f]{48}\b`, // IDs, Jupyter's token
 	`\b[\d.]+:7722\b`,                   // addresses of hosts
-	`\b\d+-\d+-\d+T[\d:]+`,              // when a container was created
-	`(\d+ seconds?|Less than a second|About a minute|\d+ minutes)\b`,
-	`\b\d+/\d+ +[\d.]+.iB/[\d.]+.iB`, // cores and memory of hosts
+	`\b(\d+[sm])+\b`,                    // ages
+	`\b\d+/\d+ +[\d.]+/\d+G`,            // cores and memory of hosts
 }, "|"))
 
 // steady returns output without the values that may vary, and without the widths of columns.
@@ -152,7 +151,7 @@ func (r reader) shell(ctx context.Context, t *testing.T, s tutorialStep) *exec.C
 	if s.machine == "laptop" {
 		args = append(args, "-u", "DDOCKER_HOST")
 	}
-	cmd := host.Command(ctx, append(args, "HOME="+filepath.Join(r.dir, s.user), "USER="+s.user, "TERM=dumb", "NO_COLOR=1",
+	cmd := host.Command(ctx, append(args, "HOME="+filepath.Join(r.dir, s.user), "USER="+s.user, "TERM=dumb", "NO_COLOR=1", "DDOCKER_NOTICES=off",
 		"bash", "--norc", "-ec", s.command)...)
 	cmd.Dir = r.dir
 	return cmd
@@ -176,7 +175,7 @@ func (r reader) typeIn(t *testing.T, s tutorialStep) error {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cmd := r.shell(ctx, t, s)
-	terminal, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: 200})
+	terminal, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
