@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"ddocker/machine/engine/enginetest"
 )
 
 // running returns the names of the containers that run, sorted.
@@ -128,6 +130,69 @@ func TestAWishForAWholeHostDoesNotStarveBehindSmallOnes(t *testing.T) {
 		}
 		if remove("long"); !slices.Equal(h.running(), []string{"big"}) {
 			t.Errorf("running are %q", h.running())
+		}
+	})
+}
+
+// foundWithOneFreeGPU gives each of three hosts a GPU, and fills all but that of a follower.
+func (w *world) foundWithOneFreeGPU() (leader, free *member) {
+	for _, h := range w.hosts {
+		h.plug("GPU-" + h.name)
+	}
+	w.found()
+	leader, free = w.leader(), w.follower()
+	for _, h := range w.hosts {
+		if h != free {
+			h.mustRun(wanted{name: "fills-" + h.name, gpus: 1, on: h.name})
+		}
+	}
+	time.Sleep(time.Minute)
+	return leader, free
+}
+
+// The leader may call a container before it has heard that the host is still testing its GPUs.
+func TestAHostThatIsBackTakesQueuedContainersAtOnce(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		h, late := w.foundWithOneFreeGPU()
+		late.kill()
+		time.Sleep(30 * time.Second)
+		w.must(h.create(w.soon(), wanted{name: "first", gpus: 1, wait: true}))
+		late.twin.Reboot()
+		time.Sleep(10700 * time.Millisecond)
+		late.twin.SetLatency(enginetest.Start, 3*time.Second)
+		late.twin.SetLatency(enginetest.Read, 300*time.Millisecond)
+		late.start()
+		time.Sleep(40 * time.Second)
+		if !slices.Contains(h.running(), "first") {
+			t.Errorf("the queue is %s", h.get("/ddocker/queue"))
+		}
+	})
+}
+
+func TestAHostThatCannotCreateTheFirstInLineServesTheOthers(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		h, bad := w.foundWithOneFreeGPU()
+		bad.kill() // so that "first" is made on another host
+		time.Sleep(30 * time.Second)
+		w.must(h.create(w.soon(), wanted{name: "first", gpus: 1, wait: true}))
+		bad.twin.RefuseWith(http.StatusServiceUnavailable, func(r *http.Request) string {
+			return map[bool]string{true: "not now"}[r.URL.Query().Get("name") == "first"]
+		})
+		bad.start()
+		time.Sleep(20 * time.Second)
+		const skipped = " is skipped for a minute, because it could not prepare this container"
+		w.wantSaid(h.get("/ddocker/queue"), bad.name+skipped)
+		w.wantSaid(h.get("/ddocker/why/first"), "it"+skipped)
+		w.must(h.create(w.soon(), wanted{name: "second", gpus: 1, wait: true}))
+		time.Sleep(10 * time.Second)
+		if p := h.placement("second"); p.Waits() {
+			t.Errorf("the queue is %s", h.get("/ddocker/queue"))
+		}
+		bad.twin.RefuseIf(nil)
+		w.must(nil, h.docker().ContainerRemove(w.soon(), "second", container.RemoveOptions{Force: true}))
+		time.Sleep(time.Minute)
+		if got := h.running(); !slices.Contains(got, "first") {
+			t.Errorf("after the pause, running are %q", got)
 		}
 	})
 }

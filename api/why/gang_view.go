@@ -139,7 +139,11 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 	for _, h := range l.Hosts() {
 		may := func(m *ledger.Placement) bool { return !m.Turn.Stays || m.Node == h.ID }
 		_, asked := p.Request.Admits(h)
-		if at, known := l.RoomAt(p, h.ID, now); known && asked && a.Hosts.Answers(h.ID) && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
+		at, known := l.RoomAt(p, h.ID, now)
+		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
+			at, row.Why = retry, row.Why+"; "+h.Name+" is "+skippedWords
+		}
+		if known && asked && a.Hosts.Answers(h.ID) && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
 			rooms = append(rooms, at)
 		}
 	}

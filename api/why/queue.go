@@ -81,11 +81,11 @@ func (a *Explainer) Line() []Waiter {
 				continue
 			}
 			hosts := l.MayTake(p)
-			key := string(wire.Raw(p.Request))
+			key := string(wire.Raw(p.Request)) + p.Time.String()
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
-			if p.IsEarmarked() || p.Turn.Roam != nil {
+			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || len(p.Tried) > 0 {
 				key += p.ID
 			}
 			all, ok := known[key]
@@ -122,18 +122,24 @@ type outlook struct {
 // aboutToStart is why a container waits that lacks nothing.
 const aboutToStart = "resources are free: it is about to start"
 
+// skippedWords follow "HOST is" while a container waits to be tried there again: see [ledger.Ledger.RetryAt].
+const skippedWords = "skipped for a minute, because it could not prepare this container"
+
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
-	misfit, earmarked := sched.Misfit{Request: &p.Request}, len(l.Earmarked()) > 0
+	misfit := sched.Misfit{Request: &p.Request}
 	for _, h := range hosts {
+		at, known := l.RoomAt(p, h.ID, now)
 		if lack, ok := sched.Fit(h, &p.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
-		} else if earmarked && l.KeptFor(h.ID, p, &p.Request, now).IsEarmarked() {
+		} else if l.KeptFor(h.ID, p, &p.Request, now) != nil {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
 			continue
+		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
+			misfit.Lacks, at = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: skippedWords}), retry
 		}
-		if at, ok := l.RoomAt(p, h.ID, now); ok && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
+		if known && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
 			all.room = &at
 		}
 	}

@@ -418,6 +418,11 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 				}
 				one.Room = &at
 			}
+			if p.Waits() && one.Lacks == "-" {
+				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
+					one.Reason, one.Room = "it is "+skippedWords, &retry
+				}
+			}
 			if first := l.KeptFor(h.ID, asks, &r.Request, now); first.IsEarmarked() {
 				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {

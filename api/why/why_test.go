@@ -8,6 +8,8 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -131,5 +133,21 @@ func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
 		h.Create("old", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
 		h.Want(http.StatusOK, `"Stopped":true`, wire.Post, "/ddocker/why", waits(""))
 		h.Want(http.StatusOK, "Stopped containers keep their resources until they are removed", wire.Post, "/ddocker/why", waits(""))
+	})
+}
+
+func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		w.PlugGPUs()
+		h := w.Hosts[0]
+		h.Create("train", waits(""))
+		h.Create("big", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
+		w.Propose(ledger.Command{Arrange: &ledger.Arrange{Placement: w.Placement("big").ID, Host: h.ID}})
+		h.Create("small", waits(""))
+		small := apitest.Read[[]protocol.Waiting](w, h.Ask(wire.Get, protocol.PathQueue, ""))[1]
+		if small.Room != nil || !strings.Contains(small.Why, "n1 is reserved for another queued container") {
+			t.Errorf("it starts at %v, and waits because %s", small.Room, small.Why)
+		}
 	})
 }

@@ -68,6 +68,19 @@ func (p *Placement) failed(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < retryAfter })
 }
 
+// RetryAt returns when a container in line, or its gang, may be called to a node again on which it has failed. It is
+// zero if that is so now.
+func (l *Ledger) RetryAt(p *Placement, node string, now time.Time) (at time.Time) {
+	for _, m := range append(l.Mates(p), p) {
+		for _, t := range m.Tried {
+			if end := t.At.Add(retryAfter); t.Node == node && end.After(now) && end.After(at) {
+				at = end
+			}
+		}
+	}
+	return at
+}
+
 // noteTry records a failed try in the copy of a placement.
 func (p *Placement) noteTry(node string, at time.Time) {
 	p.Tried = append(slices.DeleteFunc(slices.Clone(p.Tried), func(t Try) bool { return t.Node == node }), Try{node, at.UTC()})

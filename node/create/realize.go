@@ -11,6 +11,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
+	"ddocker/node/cards"
 	"ddocker/node/host"
 	"ddocker/sched"
 )
@@ -183,8 +184,11 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 	if why := n.Unenforced(&p.Grant); why != "" {
 		return n.ReleaseBusy(p.ID, "%s: %s", n.Cfg.Name, why)
 	}
-	if len(p.Grant.GPUs) > 0 && n.Cards.Unusable(p.Grant.GPUs) == nil && !p.Called() { // see CheckSupply
+	switch isUsable := n.Cards.Unusable(p.Grant.GPUs) == nil; {
+	case len(p.Grant.GPUs) > 0 && isUsable && !p.Called(): // see CheckSupply
 		n.Cards.Verify(n.Life, 0) // the client can still be given another host
+	case !isUsable && p.Called(): // the first trial may be under way, and a refusal would bar this host for a minute
+		n.Cards.Verify(n.Life, cards.AnyAge)
 	}
 	if why := n.Cards.Unusable(p.Grant.GPUs); why != nil {
 		err := n.ReleaseWith(p.ID, ledger.Refuse(ledger.Busy, why))

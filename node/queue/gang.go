@@ -32,7 +32,7 @@ type prospect struct {
 func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, now time.Time) (nodes []string, until time.Time) {
 	var list []prospect
 	for _, h := range l.Hosts() {
-		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) {
+		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() {
 			continue
 		}
 		r := p.Request

@@ -82,6 +82,7 @@ func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, now time.Time) 
 		}
 		at, known := l.RoomAt(p, h.ID, now)
 		switch {
+		case known && at.IsZero(): // it has room there, so something else is in its way, and the host would idle in vain
 		case known && at.Sub(now) < keepWithin && (until.IsZero() || at.Before(until)):
 			node, until = h.ID, at
 		case !known && until.IsZero() && now.Sub(p.Turn.Since) >= keepWithin:

@@ -130,3 +130,17 @@ func TestPlanForAGang(t *testing.T) {
 		t.Errorf("beside an empty host that is down: got %q", got)
 	}
 }
+
+func TestNoHostsAreKeptForAGangThatMustSkipOne(t *testing.T) {
+	rank := func(rank int, on string) ledger.Reserve {
+		return ledger.Reserve{Name: fmt.Sprint("g", rank), Candidates: []string{on}, Job: &ledger.Job{Name: "g", Index: rank + 1, Gang: &ledger.Gang{Size: 2}}}
+	}
+	l := build(t, rank(0, "a"), rank(1, "b"))
+	l.Placement("g1").Tried = []ledger.Try{{Node: "b", At: noon}}
+	facts := queue.Facts{Alive: func(string) bool { return true }, CanMove: func(*ledger.Ledger, string) bool { return true }}
+	for after, want := range map[time.Duration]string{time.Second: "", time.Minute: "call g0 to [a b]"} {
+		if got := describe(queue.Plan(l, noon.Add(after), facts)); got != want {
+			t.Errorf("after %v: got %q, want %q", after, got, want)
+		}
+	}
+}
