@@ -125,7 +125,7 @@ func adviseOnLocalPaths(refusal error, local []string) error {
 		case strings.Contains(text+" ", missing+source+" "):
 			return fmt.Errorf("cannot mount files that only this machine has: %w. %s", refusal, insteadOfBind)
 		case errdefs.IsPermissionDenied(refusal) && strings.Contains(text, source):
-			return fmt.Errorf(`%w. Files of this machine cannot be mounted: send them with --code DIR or "ddocker cp"`, refusal)
+			return fmt.Errorf(`%w. If you mean the files of this machine, they cannot be mounted: send them with --code DIR`, refusal)
 		}
 	}
 	return refusal

@@ -160,7 +160,7 @@ func (a *app) writeTrial(file string, answer []byte, format answerFormat) error 
 	if format != "" {
 		return format.print(a.Stdout, trialAnswer{trial.Limited, rows, trial.Silent, trial.Warnings})
 	}
-	says := fmt.Sprintf("With these limits, %s could be preempted, and %d would be with the current queue.", count(len(rows), "container"), preempted)
+	says := fmt.Sprintf("These limits make %s preemptible. For the containers that are queued now, %d would be preempted.", count(len(rows), "container"), preempted)
 	if !trial.Limited {
 		says = "The file sets no limits, so no container would be preempted."
 	} else if len(rows) == 0 {

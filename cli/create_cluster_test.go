@@ -120,9 +120,13 @@ func TestADryRunGivesItsPlanAsData(t *testing.T) {
 	g.submits(t, "--format json img").wants(t, 125, "", "--format needs --dry-run")
 }
 
-func TestSubmitWarnsOfTheShortFlagsOfSbatch(t *testing.T) {
+func TestSubmitWarnsOfTheHabitsOfSbatch(t *testing.T) {
 	g := newStartCluster(t)
 	os.Mkdir("src", 0o777)
+	os.WriteFile("run.sh", []byte("#!/bin/sh\n#SBATCH --gres=gpu:1\n"), 0o777)
+	if said := g.submits(t, "--dry-run img bash run.sh").stderr; !strings.Contains(said, "the #SBATCH lines of run.sh are not read") {
+		t.Errorf("a script for sbatch gets %q", said)
+	}
 	for flags, advice := range map[string]string{
 		"-c 8": "use --cpus 8", "-t 01:00:00": "use --time", "-p gpu": "no partitions", "-w h2": "use --node h2",
 		"-c 512 -t -p 80 -w src": "",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -110,8 +111,8 @@ func (a *app) warnOfHostFlag(c *cobra.Command) {
 	}
 }
 
-// warnOfSlurmFlags warns of sbatch's short flags, which docker reads as something else.
-func (a *app) warnOfSlurmFlags(c *cobra.Command, o *createOptions) {
+// warnOfSlurmHabits warns of sbatch's short flags, which docker reads as something else, and of #SBATCH lines.
+func (a *app) warnOfSlurmHabits(c *cobra.Command, o *createOptions) {
 	const fewestShares = 128 // docker's default weight is 1024
 	flags := c.Flags()
 	if n, _ := flags.GetInt64("cpu-shares"); n > 0 && n < fewestShares {
@@ -128,4 +129,23 @@ func (a *app) warnOfSlurmFlags(c *cobra.Command, o *createOptions) {
 			a.warn(fmt.Sprintf("-w is docker's --workdir, and your code has no directory %[1]s. To choose a host, use --node %[1]s", dir))
 		}
 	}
+	for _, word := range o.command[:min(len(o.command), 2)] { // "./run.sh", or "bash run.sh"
+		if o.code.sends() && hasSbatchLines(filepath.Join(o.code.dir, word)) {
+			a.warn("the #SBATCH lines of " + word + " are not read: pass --gpus, --cpus, --memory and --each before the image")
+		}
+	}
+}
+
+// hasSbatchLines reports whether a file begins like a script for sbatch.
+func hasSbatchLines(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	head, _ := io.ReadAll(io.LimitReader(file, 4096))
+	return strings.Contains("\n"+string(head), "\n#SBATCH ")
 }

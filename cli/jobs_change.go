@@ -115,7 +115,9 @@ func newJobsRetry(a *app) *cobra.Command {
 			}
 			return nil
 		})
-		if err == nil {
+		if again == 0 {
+			fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
+		} else if err == nil {
 			fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", count(again, "member"), job.Name)
 		}
 		return err

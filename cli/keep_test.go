@@ -98,7 +98,7 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 		"why train":                {"To free resources for train, " + preempted, "db, never makes way (compose)"},
 		"jobs":                     {"lr-3 " + stops},
 		"jobs lr":                  {"for another user: beyond share, retried 1 time"},
-		"config apply --dry-run -": {"2 containers could be preempted, and 1 would be with the current queue", stops, "over its time", "runs on"},
+		"config apply --dry-run -": {"make 2 containers preemptible. For the containers that are queued now, 1 would be preempted", stops, "over its time", "runs on"},
 		"audit":                    {"stop nb (bob) for train (alice): over its time"},
 	} {
 		got := g.runs(t, "{}", strings.Fields(command)...)

@@ -58,7 +58,7 @@ func newCodeAgent(t *testing.T) *agent {
 
 func TestCodeIsSentAfterItsBaseWasPulled(t *testing.T) {
 	g, dir := newCodeAgent(t), writeCode(t, map[string]int64{"a": 1_300_000, "b/c": 1, ".env": 1})
-	g.runs(t, "", createWithCode(dir)...).wants(t, 125, "", `WARNING: not sent, because other users may be able to read the image: ".env"`, "locally\nSent 2 files, 1.3 MB.\n")
+	g.runs(t, "", createWithCode(dir)...).wants(t, 125, "", `WARNING: not sent, because other users may be able to read your code: ".env"`, "locally\nSent 2 files, 1.3 MB.\n")
 	var created struct{ Image string }
 	if g.body(t, "POST /containers/create", &created); created.Image != "code.ddocker/x:1" {
 		t.Errorf("created from %q", created.Image)

@@ -94,7 +94,7 @@ func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
 	if o.list.format != "" && !o.dryRun {
 		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
 	}
-	a.warnOfSlurmFlags(c, &o.createOptions)
+	a.warnOfSlurmHabits(c, &o.createOptions)
 	for _, argument := range o.each {
 		if m := dashedRange.FindStringSubmatch(argument); m != nil {
 			a.warn(fmt.Sprintf("--each %s is a single value. For a range, write %s=%s..%s", m[0], m[1], m[2], m[3]))

@@ -61,7 +61,7 @@ func (g *Gate) below(source string) error {
 	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && wish.BelowAny(source, g.Settings.Roots(g.User)) {
 		return nil
 	}
-	return wire.Forbidden(`%s. Use a volume, as in -v NAME:/data, or ask an admin to add the path to the setting "bind_roots"`, g.OutsideRoots(source))
+	return wire.Forbidden(`%s. Use a volume (-v NAME:/data), send a copy (ddocker's --code DIR), or ask an admin to add the path to the setting "bind_roots"`, g.OutsideRoots(source))
 }
 
 // OutsideRoots returns the words of a refusal for a path that is below none of the user's roots.

@@ -85,7 +85,7 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, left []string, only strin
 	case refusal.Code != ledger.Full, refusal.OverLimit:
 		return refusal
 	case m.asked.Host != "":
-		m.Migrate.Request.Host, m.Migrate.Request.HostReason = m.Hosts.Name(only), "it was named"
+		m.Migrate.Request.Host, m.Migrate.Request.HostReason = m.Hosts.Name(only), "the request names that host"
 		_, named := m.tryHosts([]string{only}, m.Migrate.Start)
 		refusal = cmp.Or(named, refusal)
 	}

@@ -58,7 +58,7 @@ func (m *planner) addBar(format string, args ...any) {
 // volumes travel, and which hosts have its paths.
 func (m *planner) findTies(ctx context.Context, leaves bool) error {
 	if m.p.Gang() != nil {
-		m.addBar(`it is a member of job %s, which runs on several hosts at once (stop the job, and submit it again)`, m.p.Job.Name)
+		m.addBar(`it is a member of job %s, which runs on several hosts at once (fetch its results and remove the job; submit it again if it has not finished)`, m.p.Job.Name)
 		return nil
 	}
 	if m.p.Displaced {

@@ -60,7 +60,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	if !p.Rests() {
 		x.Says = fmt.Sprintf("It is on host %s.", a.Hosts.Name(p.Node))
 		if has := wish.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
-			x.Says = fmt.Sprintf("It has %s on host %s.", has, a.Hosts.Name(p.Node))
+			x.Says = fmt.Sprintf("It is on host %s, with %s.", a.Hosts.Name(p.Node), has)
 		}
 		if p.Spare && x.Standing == nil {
 			x.Says += " It is marked --spare, so it may be stopped when others need its resources."
@@ -89,8 +89,8 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			return
 		}
 		if bar := l.Gate().Bar(p); p.Waits() && bar != ledger.BarNone {
-			if x.Says = "It waits for other jobs: "; bar == ledger.BarMates {
-				x.Says = "It waits for its job: "
+			if x.Says = "It waits for its job: "; bar == ledger.BarAfter {
+				x.Says = "It depends on another job: it "
 			}
 			x.Says += a.viewJobs(l, sees).explainBar(p) + `. See "ddocker jobs".`
 			return
@@ -224,6 +224,9 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 		}
 		if p.IsDoneJob() {
 			return fmt.Sprintf(`It has finished, and its files are on host %s: "ddocker jobs fetch %s PATH" copies them.`, h.Name, p.Name)
+		}
+		if p.Job != nil && p.Gang() == nil {
+			return fmt.Sprintf(`%s. To run it again, use "ddocker jobs retry --stopped %s".`, where, p.Name)
 		}
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}

@@ -37,7 +37,7 @@ func tellOfHost(p *ledger.Placement, host string, event protocol.NoticeEvent, at
 	if p.Job != nil && p.Job.Index > 0 {
 		n := &told[0]
 		n.Topic, n.Container = string(event)+"/"+host+"/"+p.Owner+"/"+p.Job.Name, p.Job.Name
-		n.Text = n.Text.then(". This notice stands for all members of job %s on %s", p.Job.Name, host)
+		n.Text = n.Text.then(". The other members of job %s on %s are drained too", p.Job.Name, host)
 	}
 	return told
 }
