@@ -143,7 +143,8 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
 			at, row.Why = retry, row.Why+"; "+h.Name+" is "+skippedWords
 		}
-		if known && asked && a.Hosts.Answers(h.ID) && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == "" && slices.ContainsFunc(l.Mates(p), may) {
+		suits := asked && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == ""
+		if known && suits && a.Hosts.Answers(h.ID) && slices.ContainsFunc(l.Mates(p), may) {
 			rooms = append(rooms, at)
 		}
 	}

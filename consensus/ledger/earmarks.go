@@ -152,8 +152,11 @@ func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Place
 	}
 	for rank, p := range entrants {
 		n := l.nodes[nodes[rank]]
-		if n == nil || !p.Waits() || !p.IsMade() || !slices.Contains(l.mayTakeAmong(p, []*sched.Host{n.host}), n.host) || l.WhyUnsuited(p.Gang(), n) != "" ||
-			!fits(l.Vacancy(n.Node, w), p) {
+		if n == nil || !p.Waits() || !p.IsMade() {
+			return false
+		}
+		mayTake := slices.Contains(l.mayTakeAmong(p, []*sched.Host{n.host}), n.host)
+		if !mayTake || l.WhyUnsuited(p.Gang(), n) != "" || !fits(l.Vacancy(n.Node, w), p) {
 			return false
 		}
 	}

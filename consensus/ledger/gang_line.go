@@ -101,7 +101,10 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	assign := func(choose func(i int) []*sched.Host, slow bool) {
 		for i, p := range members {
 			for _, h := range choose(i) {
-				if nodes[i] == "" && !taken[h.ID] && l.IsSlowFor(p.Gang(), h.ID) == slow && l.WhyUnsuited(p.Gang(), l.nodes[h.ID]) == "" && fits(p, h.ID) {
+				if nodes[i] != "" || taken[h.ID] {
+					continue
+				}
+				if l.IsSlowFor(p.Gang(), h.ID) == slow && l.WhyUnsuited(p.Gang(), l.nodes[h.ID]) == "" && fits(p, h.ID) {
 					nodes[i], taken[h.ID] = h.ID, true
 				}
 			}
