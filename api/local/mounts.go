@@ -273,7 +273,7 @@ func (l *Local) withoutShared(all []wish.MountWish, shared *wish.Wish) []wish.Mo
 // outsideRoots returns the refusal of a path that leads out of the user's roots. It does not reveal where the
 // path leads, nor whether anything is there.
 func (l *Local) outsideRoots(g *admission.Gate, source string) error {
-	return wire.Forbidden(`mount on host %s: %s, or what it links to, %s; the target of a link must exist on that host. `+
+	return wire.Forbidden(`mount on host %s: %s, or what it links to, %s: see the setting "bind_roots"; the target of a link must exist on that host. `+
 		`If the container exists already, "ddocker commit" or "ddocker export" saves its own files`, l.Cfg.Name, source, g.OutsideRoots(""))
 }
 

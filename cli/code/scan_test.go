@@ -209,14 +209,14 @@ func TestIgnoreFileIsReadAsPeopleSaveIt(t *testing.T) {
 func TestEnvFilesStayHomeAndThatIsSaid(t *testing.T) {
 	p := newProject(t, ".gitignore=/.env\nvenv", ".env", "app/.env.local", ".env.example", "venv/.env")
 	p.commit(".")
-	wantWarnings(t, p.wantFiles(".", ".env.example", ".gitignore").Warnings, `".env", "app/.env.local":`)
+	wantWarnings(t, p.wantFiles(".", ".env.example", ".gitignore").Warnings, `".env", "app/.env.local". Pass`)
 	p.write(IgnoreFile + "=.*\n!.env")
 	wantWarnings(t, p.wantFiles(".", ".env").Warnings)
 }
 
 func TestTheKeysOfAHomeDirectoryAreNotSent(t *testing.T) {
 	p := newProject(t, ".ddocker/key.pem", ".ssh/id_ed25519", ".aws/credentials", ".netrc", ".git-credentials", "secrets.env", "conda.env/a", "train.py")
-	wantWarnings(t, p.wantFiles(".", "conda.env/a", "train.py").Warnings, `".aws", ".ddocker", ".git-credentials" and 3 more:`)
+	wantWarnings(t, p.wantFiles(".", "conda.env/a", "train.py").Warnings, `".aws", ".ddocker", ".git-credentials" and 3 more. Pass`)
 }
 
 func TestLinksThatWillNotWorkAreNamed(t *testing.T) {
