@@ -144,6 +144,7 @@ func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
 		h.Create("train", waits(""))
 		h.Create("big", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
 		w.Propose(ledger.Command{Arrange: &ledger.Arrange{Placement: w.Placement("big").ID, Host: h.ID}})
+		time.Sleep(time.Second) // otherwise both have waited equally long, and their random IDs decide the order
 		h.Create("small", waits(""))
 		small := apitest.Read[[]protocol.Waiting](w, h.Ask(wire.Get, protocol.PathQueue, ""))[1]
 		if small.Room != nil || !strings.Contains(small.Why, "n1 is reserved for another queued container") {
