@@ -86,7 +86,7 @@ func (a *Cluster) checkOwner(command *ledger.Chown, user string) error {
 		has[b.Key] = has[b.Key] || b.Kind == command.Kind
 	}
 	if slices.ContainsFunc(command.Keys, func(key string) bool { return !has[key] }) {
-		return wire.Invalid("not every %s that you named belongs to %s, so nothing was changed: leave out --from to change them whoever owns them", command.Kind, user)
+		return wire.Invalid("not every %s that you named belongs to %s, so nothing was changed: to give them away regardless of their owner, leave out --from", command.Kind, user)
 	}
 	return nil
 }
