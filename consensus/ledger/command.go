@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 19
+const Version = 20
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -271,6 +271,8 @@ type Reserve struct {
 	Start ClientStart `json:"start,omitempty"`
 	// Backup is how often its files are copied to another host; 0: never.
 	Backup time.Duration `json:"backup,omitempty"`
+	// Failover is as in Placement.
+	Failover time.Duration `json:"failover,omitempty"`
 }
 
 // Confirm records that a placement's container exists. Only the holder sends it.

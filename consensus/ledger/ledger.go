@@ -189,6 +189,8 @@ type Placement struct {
 	Migrated  *Migrated  `json:"migrated,omitempty"`
 	// Backup is set if another host is to keep a copy of its files.
 	Backup *Backup `json:"backup,omitempty"`
+	// Failover is how long its machine must be silent until another host starts the container; 0: never.
+	Failover time.Duration `json:"failover,omitempty"`
 	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
 	Displaced bool `json:"displaced,omitempty"`
 	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].

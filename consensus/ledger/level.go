@@ -72,6 +72,9 @@ const level18 = 18
 // at which stored texts have their second [wording].
 const level19 = 19
 
+// level20 is the first level at which containers are given up and fail over, and at which the log keeps replicas apart.
+const level20 = 20
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -144,6 +147,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.Reserve != nil && c.Reserve.Failover != 0:
+		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:
 		return level19
 	case c.ofRuns():

@@ -93,6 +93,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup),
+		Failover: c.Failover,
 	}
 	if job != nil && turn == nil {
 		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
