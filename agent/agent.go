@@ -27,6 +27,7 @@ import (
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
+	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
 	"ddocker/machine/accounts"
 	"ddocker/machine/engine"
@@ -61,6 +62,7 @@ type agent struct {
 	audit   *audit.Log
 	gate    upgradeGate
 
+	machines  *silence.Watch
 	relayGate *relay.Gate
 	mesh      *mesh.Mesh // nil if the machine is simulated
 	endMesh   func() error
@@ -192,6 +194,7 @@ func (a *agent) buildGossip(udp net.PacketConn) (err error) {
 			return link.DialTLS(ctx, a.Cfg.Net, addr, a.ID.Client(identity.ProtoGossip, ""))
 		},
 		Seeds:  func() []string { return append(a.Peers.Addresses(), a.members.Seeds...) },
+		Missed: func(id string) { a.machines.DoubtFirst(id) }, Warned: func(id string) { a.machines.Doubt(id) },
 		Logger: a.Cfg.Logger,
 	})
 	return err
@@ -227,6 +230,7 @@ func (a *agent) buildNode() {
 	meter := usage.NewMeter(filepath.Join(a.Cfg.DataDir, dirUsage), a.ID.NodeID(), a.Log.View, m.GPUs, a.engine, a.Cfg.Logger)
 	var spreading host.Spreading
 	spreading, a.endMesh = a.buildMesh()
+	a.buildMachines(spreading)
 	a.node = node.New(host.Config{
 		ID: a.ID.NodeID(), Name: a.Cfg.Name, Address: a.Cfg.Advertise, Version: a.Cfg.Version, Key: a.ID.Key(),
 		Log: a.Log, Changed: a.Log.Changed, Engine: a.engine, Peers: clusterPeers{a}, Machine: m, OutgoingPorts: outgoing, ReportLoad: a.Gossip.SetLoad, Logger: a.Cfg.Logger,
@@ -243,7 +247,7 @@ func (a *agent) buildNode() {
 		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return a.api.Activities(ctx, node)
 		},
-		TellHalt: a.tellHalt, Knock: a.knock, Preempted: a.recordPreemption, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
+		TellHalt: a.tellHalt, Machines: a.machines, Preempted: a.recordPreemption, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
@@ -262,7 +266,7 @@ func (a *agent) buildNode() {
 		},
 		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		Alive: a.Alive, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
+		Alive: a.Alive, Machines: a.machines, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 		PlanPreemption: a.node.PlanPreemption, Files: a.files, SilentSince: a.node.SilentSince, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
 	})
 }
@@ -305,6 +309,7 @@ func (a *agent) run(ctx context.Context) error {
 	defer stopAccepting()
 	defer context.AfterFunc(stop, stopAccepting)()
 	all.Go(func() error { return a.Gossip.Run(ctx) })
+	all.Go(func() error { a.machines.Run(ctx); return nil })
 	all.Go(func() error { return a.Log.Run(ctx) })
 	all.Go(func() error { return a.mover.Run(ctx) })
 	all.Go(func() error { return a.node.Run(ctx) })

@@ -2,10 +2,8 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"strings"
-	"syscall"
 
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
@@ -21,21 +19,6 @@ func (a *agent) tellHalt(ctx context.Context, node string, halt ledger.Halt) err
 func (a *agent) hearHalt(_ context.Context, halt ledger.Halt) (struct{}, error) {
 	a.node.HearHalt(halt)
 	return struct{}{}, nil
-}
-
-// knock reports whether a node's machine answers. Without an agent, its kernel refuses the connection.
-func (a *agent) knock(ctx context.Context, node string) bool {
-	address, known := a.AddressOf(node)
-	if !known {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, link.DialTimeout)
-	defer cancel()
-	c, err := a.Cfg.Net.Dial(ctx, address)
-	if err == nil {
-		c.Close()
-	}
-	return err == nil || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // hasActiveRDMA reports whether the machine with these files has an active port of InfiniBand or RoCE, and its devices.

@@ -18,8 +18,11 @@ func (d delegate) NodeMeta(int) []byte {
 	return encodeMeta(Member{Name: d.g.cfg.Name, Version: d.g.cfg.Version})
 }
 
-// NotifyMsg receives a load from another member, and passes it on if it is new.
+// NotifyMsg receives a warning or a load from another member, and passes a load on if it is new.
 func (d delegate) NotifyMsg(b []byte) {
+	if len(b) > 1 && b[0] == warning && d.g.cfg.Warned != nil {
+		d.g.cfg.Warned(string(b[1:]))
+	}
 	if r, err := decodeRecord(b); err == nil && d.g.board.merge(r) {
 		d.g.queue.QueueBroadcast(r.broadcast())
 	}

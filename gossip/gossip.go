@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Config describes this node and its network. All fields are required except Version, Seeds and
-// Logger.
+// Config describes this node and its network. All fields are required except Version, Seeds,
+// Missed, Warned and Logger.
 type Config struct {
 	ID      string // the node's ID, at most 128 bytes, unique in the cluster
 	Name    string // for display only, at most 255 bytes
@@ -41,6 +41,11 @@ type Config struct {
 	// called at the start, 2 s later, and then every minute, or every 2 s while no other member is
 	// alive. It may include this node's own address. It must not block.
 	Seeds func() []string
+
+	// Missed is called when a member has not answered a ping within half a second: the first sign
+	// of a failure, and most often only a lost packet. Warned is called when another member has
+	// called [Gossip.Warn]. They must not block.
+	Missed, Warned func(id string)
 
 	Logger *slog.Logger // nil discards the log
 }
@@ -163,6 +168,9 @@ func (g *Gossip) memberlistConfig(t memberlist.Transport) *memberlist.Config {
 	// A node that comes back at another address is accepted at once if it is known to be dead.
 	// Until then it is refused; see rejoin.
 	c.DeadNodeReclaimTime = time.Millisecond
+	if g.cfg.Missed != nil { // memberlist asks this after each ping that got no answer
+		c.DisableTcpPingsForNode = func(id string) bool { g.cfg.Missed(id); return false }
+	}
 	d := delegate{g}
 	c.Delegate, c.Events, c.Merge = d, d, d
 	c.Logger = newLogger(g.log)

@@ -8,14 +8,24 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/internal/crash"
 )
 
-// Fail makes the host unreachable, and gossip believe that it is dead.
-func (h *Host) Fail() {
+// Fail makes the host unreachable, its machine silent, and gossip believe that it is dead.
+func (h *Host) Fail() { h.setDown(true, silence.Answers) }
+
+// StopAgent is Fail for a machine that still answers.
+func (h *Host) StopAgent() { h.setDown(true, silence.AgentAway) }
+
+// Return undoes Fail and StopAgent.
+func (h *Host) Return() { h.setDown(false, silence.Answers) }
+
+func (h *Host) setDown(down bool, machine silence.State) {
 	h.w.Mu.Lock()
 	defer h.w.Mu.Unlock()
-	h.w.Down[h.ID] = true
+	h.w.Down[h.ID] = down
+	h.w.Machines.Set(h.ID, machine)
 }
 
 // KillEngine closes the connections to the host's engine, and makes it refuse new ones.

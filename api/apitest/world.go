@@ -47,6 +47,7 @@ type World struct {
 	Hosts    []*Host
 	Raft     *fakeRaft
 	Registry enginetest.Registry
+	Machines *nodetest.Machines
 	Led      atomic.Bool          // n1 calls containers from the queue, as a leader does
 	net      *vnet.Net            // for the relays
 	speaks   map[string][2]string // oldest and newest API version of engines, by host; 20.10's by default
@@ -90,6 +91,7 @@ func InWorldOf(t *testing.T, n int, speaks map[string][2]string, play func(w *Wo
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &World{T: t, Log: nodetest.NewLog(), Raft: &fakeRaft{}, net: vnet.New(1), Down: map[string]bool{}, speaks: speaks, Caller: &fleet.Caller{Name: "alice", Role: ledger.Admin}}
+		w.Machines = nodetest.NewMachines(gossiped{w}.Alive)
 		t.Cleanup(func() { time.Sleep(images.PublishTimeout + time.Second) }) // a build may try that long to name its image, and a save may wait half as long for its reader
 		alone := settings.Default()                                           // hosts copy no images unless a test asks for it
 		alone.ImageReplicas = 1
@@ -159,7 +161,7 @@ func (w *World) Add(name string) {
 		},
 		Leads:     func() bool { return name == "n1" && w.Led.Load() },
 		Preempted: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
-		Peers: gossiped{w}, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
+		Peers: gossiped{w}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
 		Config: local.Config{
@@ -171,7 +173,7 @@ func (w *World) Add(name string) {
 			AdmittedDir: w.TempDir(),
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,
-		Peer: w.Peer, Alive: gossiped{w}.Alive, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
+		Peer: w.Peer, Alive: gossiped{w}.Alive, Machines: w.Machines, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
 		Checks: func(context.Context, bool) protocol.Checks {
 			return protocol.Checks{Complaints: []protocol.Complaint{}}
 		},

@@ -9,6 +9,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/machine/files"
 	"ddocker/protocol"
 )
@@ -59,6 +60,8 @@ type Config struct {
 	Peer func(node string) http.RoundTripper
 	// Alive reports whether gossip takes the node for alive.
 	Alive func(node string) bool
+	// Machines tells whether the machines of other nodes answer, with or without their agents. Tests may leave it nil.
+	Machines silence.Machines
 	// Caller returns the user who sent a request. If the user is refused, the error says why, in
 	// words for people.
 	Caller func(r *http.Request) (Caller, error)

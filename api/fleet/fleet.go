@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"ddocker/api/local"
+	"ddocker/gossip/silence"
 )
 
 // Fleet lets the packages with the routes use the Docker Engines of all nodes as one. They embed
@@ -18,6 +19,9 @@ type Fleet struct {
 
 // New returns a Fleet. It starts nothing in the background: see Hosts.Run.
 func New(cfg Config) *Fleet {
+	if cfg.Machines == nil {
+		cfg.Machines = silence.Unwatched{}
+	}
 	f := &Fleet{Cfg: cfg, Log: cfg.Logger, Local: local.New(cfg.Config)}
 	f.Hosts = NewHosts(f)
 	return f

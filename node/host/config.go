@@ -6,6 +6,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
+	"ddocker/gossip/silence"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
@@ -153,10 +154,10 @@ type Config struct {
 	// AdmitStart makes the checks of a user's start for a container that the cluster starts. The caller calls done when the
 	// engine has answered.
 	AdmitStart func(ctx context.Context, container string) (done func(), err error)
-	// TellHalt tells another holder that the round of a gang ends. Knock reports whether the machine of a node
-	// answers, with or without its agent.
+	// TellHalt tells another holder that the round of a gang ends.
 	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
-	Knock    func(ctx context.Context, node string) bool
+	// Machines tells whether the machines of other nodes answer, with or without their agents. Tests may leave it nil.
+	Machines silence.Machines
 	// HasLeader reports whether another node can read the ledger, or is too old to tell. Tests may leave it nil.
 	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
 )
 
@@ -46,6 +47,9 @@ type Host struct {
 
 // New returns a Host whose [Host.Life] lasts until [Host.Stop] is called.
 func New(cfg Config) *Host {
+	if cfg.Machines == nil {
+		cfg.Machines = silence.Unwatched{}
+	}
 	h := &Host{Cfg: cfg, Log: cfg.Logger, Wake: make(chan struct{}, 1), Reporting: make(Mutex, 1)}
 	h.Creating, h.background = map[string]*Call{}, map[string]*Call{}
 	h.WatchID.Store(new(rand.Text()))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/sched"
@@ -21,14 +22,15 @@ import (
 // World is a cluster of nodes with simulated engines and one log.
 type World struct {
 	*testing.T
-	Log   *Log
-	Hosts []*Host
-	dying sync.Mutex      // guards Down while agents run
-	Down  map[string]bool // nodes that gossip reports as dead
-	net   *vnet.Net
-	desk  *vnet.Host // the machine of the clients
-	Loads map[string]sched.Load
-	made  int
+	Log      *Log
+	Hosts    []*Host
+	dying    sync.Mutex      // guards Down while agents run
+	Down     map[string]bool // nodes that gossip reports as dead
+	Machines *Machines
+	net      *vnet.Net
+	desk     *vnet.Host // the machine of the clients
+	Loads    map[string]sched.Load
+	made     int
 	// Asking, unless nil, is called with the ID of a host that is about to be asked for a copy of
 	// an image. If it fails, the host is not asked.
 	Asking func(ctx context.Context, id string) error
@@ -40,6 +42,7 @@ func InWorld(t *testing.T, n int, play func(w *World)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &World{T: t, Log: NewLog(), net: vnet.New(1), Down: map[string]bool{}, Loads: map[string]sched.Load{}}
+		w.Machines = NewMachines(Peers{w}.Alive)
 		w.desk = w.net.Boot("10.2.0.1")
 		for i := range n {
 			w.Add(fmt.Sprintf("n%d", i+1))
@@ -97,8 +100,9 @@ func (w *World) address(id string) (string, bool) {
 	return w.IP(i), i >= 0
 }
 
-// Die makes gossip report the node as dead, while agents run.
+// Die makes gossip report the node as dead, while agents run. Its machine is silent.
 func (w *World) Die(id string) {
+	defer w.Machines.Set(id, silence.Answers) // which follows gossip
 	w.dying.Lock()
 	defer w.dying.Unlock()
 	w.Down[id] = true

@@ -20,8 +20,6 @@ const (
 	awayFor = 10 * time.Second
 	// SilentFor is how long the machine of a running member must not answer either until the round fails.
 	SilentFor = 2 * time.Minute
-	// knockEvery is how often such a machine is asked.
-	knockEvery = 10 * time.Second
 	// tellTimeout limits one message to another holder.
 	tellTimeout = 3 * time.Second
 )
@@ -30,10 +28,10 @@ const (
 type round struct {
 	of       *ledger.Placement // the member when the round was first seen
 	seen     time.Time
-	halt     *ledger.Halt    // the first that this node has found or heard
-	found    bool            // by this node, which must tell the others
-	told     map[string]bool // by node
-	absences map[string]*absence
+	halt     *ledger.Halt         // the first that this node has found or heard
+	found    bool                 // by this node, which must tell the others
+	told     map[string]bool      // by node
+	absences map[string]time.Time // since when gossip calls a node dead
 }
 
 // findHalt returns why the round of a member must end, or nil. It forgets a halt that has come too late. R and p may be nil.
@@ -52,25 +50,13 @@ func haltOf(member *ledger.Placement, kind ledger.OutcomeKind) ledger.Halt {
 	return ledger.Halt{Placement: member.ID, Run: member.Run, Woke: member.Woke, Kind: kind}
 }
 
-// absence is a time in which gossip calls a node dead.
-type absence struct {
-	since, asked time.Time
-	unanswered   int // knocks in a row
-}
-
-// isSilent reports whether the machine has answered no knock for SilentFor. It counts knocks, because a time in
-// which this agent has stood still proves nothing.
-func (a *absence) isSilent(now time.Time) bool {
-	return a.unanswered >= int(SilentFor/knockEvery) && now.Sub(a.asked) >= knockEvery
-}
-
 // withRound calls do with the round of a member, under the lock. It wakes the runner if do ends the round.
 func (n *Runners) withRound(p *ledger.Placement, do func(*round)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := n.find(p.ID)
 	if r.round == nil || !isSameRun(r.round.of, p) {
-		r.round = &round{of: p, seen: time.Now(), told: map[string]bool{}, absences: map[string]*absence{}}
+		r.round = &round{of: p, seen: time.Now(), told: map[string]bool{}, absences: map[string]time.Time{}}
 	}
 	before := r.round.findHalt(p)
 	do(r.round)
@@ -99,54 +85,27 @@ func (n *Runners) spreadHalt(p *ledger.Placement, halt *ledger.Halt) {
 func (n *Runners) watchMates(p *ledger.Placement) (halt *ledger.Halt) {
 	mates := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
 	launched, now := p.Gang().IsLaunched(), time.Now()
-	var knock []string
 	n.withRound(p, func(r *round) {
 		for _, m := range mates {
-			a := r.absences[m.Node]
 			if m.Rests() || m.Node == n.Cfg.ID || n.Cfg.Peers.Alive(m.Node) {
-				a = nil
-			} else if a == nil {
-				a = &absence{since: now}
+				delete(r.absences, m.Node)
+			} else if r.absences[m.Node].IsZero() {
+				r.absences[m.Node] = now
 			}
-			r.absences[m.Node] = a
-			isAway := a != nil && now.Sub(a.since) >= awayFor
+			since, isAbsent := r.absences[m.Node]
+			isAway := isAbsent && now.Sub(since) >= awayFor
 			isSlow := m.Gang().Phase == ledger.PhaseCalled && now.Sub(r.seen) >= readyWithin
 			switch {
 			case r.halt != nil:
 			case !launched && (isAway || isSlow):
 				r.halt = new(haltOf(m, ledger.OutcomeAgain))
-			case !launched || a == nil:
-			case a.isSilent(now):
+			case launched && isAbsent && n.Cfg.Machines.Of(m.Node).For >= SilentFor:
 				r.halt, r.found = new(haltOf(m, ledger.OutcomeSilent)), true
-			case now.Sub(a.asked) >= knockEvery:
-				a.asked, a.unanswered, knock = now, a.unanswered+1, append(knock, m.Node)
 			}
 		}
 		halt = r.halt
 	})
-	for _, node := range knock {
-		n.Go(func() { n.knock(p, node) })
-	}
 	return halt
-}
-
-// knock finds out whether only the agent of a node is away.
-func (n *Runners) knock(p *ledger.Placement, node string) {
-	if !n.Cfg.Knock(n.Life, node) && !n.ping(node) {
-		return
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if r := n.all[p.ID]; r != nil && r.round != nil && r.round.absences[node] != nil {
-		r.round.absences[node].unanswered = 0
-	}
-}
-
-// ping reports whether packets of networks reach a node. They may while a firewall keeps the agents apart.
-func (n *Runners) ping(node string) bool {
-	ctx, cancel := context.WithTimeout(n.Life, tellTimeout)
-	defer cancel()
-	return n.Cfg.Ping != nil && n.Cfg.Ping(ctx, node) == nil
 }
 
 // HearHalt takes the message of another holder that a round ends.
