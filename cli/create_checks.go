@@ -25,6 +25,9 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 	if err == nil && request.Config.Labels[protocol.LabelBackup] != "" {
 		err = requireFeature(ctx, c, protocol.FeatureBackup, "--backup")
 	}
+	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
+		err = requireFeature(ctx, c, protocol.FeatureFailover, "--failover")
+	}
 	if err != nil {
 		return none, err
 	}

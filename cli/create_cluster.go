@@ -28,8 +28,11 @@ func (a *app) addClusterFlags(c *cobra.Command, o *createOptions) {
 	f.BoolVar(&o.code.yes, "yes", false, "Send the directory even if it is over "+formatCodeSize(largeCode))
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backupUsage)
+	f.StringVar(&o.failover, "failover", "", "Start it on another host when its machine has been unreachable for `DELAY` (default: 10s; 2m for a job; 10m with --backup)")
+	f.Lookup("failover").NoOptDefVal = "true"
 	o.patienceFlags(c)
 	c.MarkFlagDirname("code")
+	c.RegisterFlagCompletionFunc("failover", cobra.FixedCompletions([]string{"10s", "2m", "10m"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RegisterFlagCompletionFunc("type", a.completeNames(0, typeNames))
 	c.RegisterFlagCompletionFunc("node", a.completeNames(0, nodeNames))
 	c.RegisterFlagCompletionFunc("gpus", a.completeNames(0, gpuRequests))
@@ -61,11 +64,27 @@ func (o *createOptions) checkPorts() error {
 	return nil
 }
 
+// failoverValue matches the words that are more likely a value of --failover than an image.
+var failoverValue = regexp.MustCompile(`^(?i)(\d{1,6}|([\d.]+(s|sec|m|min|h|d))+|true|false|yes|no|on|off)$`)
+
+// checkFailover refuses a --failover whose value would be lost.
+func (a *app) checkFailover(c *cobra.Command, o *createOptions) error {
+	flags := c.Flags()
+	if flags.Changed("failover") && o.failover == "" { // mostly from a variable that was not set
+		return errors.New("--failover= is empty: write --failover, or name a delay, as in --failover=5m")
+	}
+	if next := flags.Arg(0); failoverValue.MatchString(next) && a.Args[len(a.Args)-flags.NArg()-1] == "--failover" {
+		return fmt.Errorf("--failover takes its value after an equals sign: write --failover=%s", next)
+	}
+	return nil
+}
+
 // allLabels returns the labels for the cluster's flags, except those of secrets.
 func (o *createOptions) allLabels() map[string]string {
 	labels := map[string]string{}
 	for label, value := range map[string]string{
 		protocol.LabelType: o.serviceType, protocol.LabelPorts: o.ports, protocol.LabelBackup: o.backup, protocol.LabelNode: matchHosts(o.hosts),
+		protocol.LabelFailover: o.failover,
 	} {
 		if value != "" {
 			labels[label] = value
@@ -104,13 +123,13 @@ func (o *createOptions) checkHosts(ctx context.Context, cluster *connection) err
 	return nil
 }
 
-// checkTimes lets the agent, which has the rules for --time and --backup, refuse them in a dry run. Any other failure
+// checkTimes lets the agent, which has the rules for --time, --backup and --failover, refuse them in a dry run. Any other failure
 // is left for the create to report.
 func (a *app) checkTimes(ctx context.Context, cluster connection, o *createOptions) error {
-	if o.time == "" && o.backup == "" {
+	if o.time == "" && o.backup == "" && o.failover == "" {
 		return nil
 	}
-	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, patience: o.patience}
+	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, failover: o.failover, patience: o.patience}
 	trial.request.Config, trial.request.HostConfig = &container.Config{}, &container.HostConfig{AutoRemove: o.request.HostConfig.AutoRemove}
 	err := a.whyNew(ctx, &cluster, trial, &protocol.Explanation{})
 	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusBadRequest {

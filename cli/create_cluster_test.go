@@ -162,3 +162,27 @@ func TestTheCopyOfASentDirectoryIsNotShownAsAPull(t *testing.T) {
 		t.Errorf("a terminal gets %s, %v", kept, err)
 	}
 }
+
+func TestFailoverTakesItsDelayAfterAnEqualsSign(t *testing.T) {
+	for _, start := range starts {
+		for flag, want := range map[string]string{"--failover": "true", "--failover=5m": "5m"} {
+			g := newStartCluster(t)
+			r := g.types(t, start+" --no-code "+flag+" img 10")
+			if got := g.members("")["abc"]; r.code != 0 || got.Image != "img" || got.Labels[protocol.LabelFailover] != want {
+				t.Errorf("%s %s: %+v made %+v", start, flag, r, got.Config)
+			}
+		}
+		g := newStartCluster(t)
+		for _, value := range []string{"5m", "1h30m", "30", "false"} {
+			g.types(t, start+" --failover "+value+" img").wants(t, 125, "", "write --failover="+value)
+		}
+		g.types(t, start+" --failover= img").wants(t, 125, "", "--failover= is empty")
+		g.features = string(protocol.FeatureBackup)
+		g.types(t, start+" --no-code --failover img cmd").wants(t, 125, "", "the agent is too old for --failover")
+		if asked := strings.Join(g.asked, "\n"); strings.Contains(asked, "/create") {
+			t.Errorf("%s asked:\n%s", start, asked)
+		}
+	}
+	newStartCluster(t).types(t, "submit --dry-run --failover 5m img").wants(t, 125, "", "write --failover=5m")
+	newStartCluster(t).types(t, "submit --dry-run --nodes 2 --failover img").wants(t, 125, "", "--failover cannot be combined with --nodes")
+}

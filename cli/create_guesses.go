@@ -88,6 +88,9 @@ func (a *app) checkNames(c *cobra.Command, o *createOptions) error {
 	if c.Flags().Changed("node") && len(o.hosts) == 0 { // mostly from a variable that was not set
 		return errors.New(`--node is empty: name a host, as "ddocker nodes" lists them`)
 	}
+	if err := a.checkFailover(c, o); err != nil {
+		return err
+	}
 	a.warnOfHostFlag(c)
 	cluster, err := a.connect()
 	if err == nil {

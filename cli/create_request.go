@@ -15,6 +15,7 @@ import (
 type createOptions struct {
 	patience
 	serviceType, backup string
+	failover            string
 	hosts, secrets      []string // arguments of --node and --secret
 	ports, image, name  string
 	code                codeFlags

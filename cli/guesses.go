@@ -114,6 +114,7 @@ func flagGuesses() []flagGuess {
 		{"--partition --qos --account -A", starts, "The cluster has one queue, without partitions or accounts. Choose hardware with --gpus 1:MODEL or --type."},
 		{"--walltime --time-limit --timeout", "time", "Set the time limit with --time 8h."},
 		{"--preemptible --spot", "spare", "To use free resources until somebody else needs them, add --spare."},
+		{"--reschedule --ha --high-availability", "failover", "To start the container on another host when its machine dies, add --failover."},
 		{"--queue", "wait", "To queue until resources are free, add --wait."},
 		{"--output -o --error", starts, `Output goes to the container's log: read it with "ddocker logs NAME".`},
 		{"--mail-user --mail-type", starts, `The cluster sends no mail. It shows notices after your commands and in "ddocker web".`},

@@ -91,6 +91,9 @@ func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
 	if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
 		return err
 	}
+	if err := a.checkFailover(c, &o.createOptions); err != nil { // also in a dry run
+		return err
+	}
 	if o.list.format != "" && !o.dryRun {
 		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
 	}

@@ -42,6 +42,8 @@ func (o *submitOptions) checkNodes(given bool) error {
 		return errors.New("--each cannot be combined with --nodes: submit a job for each value")
 	case o.parallel > 0:
 		return errors.New("--parallel cannot be combined with --nodes: all members run at once")
+	case o.failover != "" && o.failover != "false":
+		return errors.New("--failover cannot be combined with --nodes: use --retries N to restart the job after a failure")
 	case o.docker.given("hostname"):
 		return errors.New("--hostname cannot be combined with --nodes: the members find each other by their own names")
 	}

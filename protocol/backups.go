@@ -21,7 +21,7 @@ const (
 // LabelBackup says how often a container's files are copied to another host, such as 24h.
 const LabelBackup = "ddocker.backup"
 
-// LabelOneOff is "True" on the containers of "compose run", which have no backup.
+// LabelOneOff is "True" on the containers of "compose run", which have no backup and no failover.
 const LabelOneOff = "com.docker.compose.oneoff"
 
 // Backup is the state of the copies of a container.

@@ -13,7 +13,8 @@ const (
 	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
 	FeatureBackup      Feature = "backup"       // LabelBackup
+	FeatureFailover    Feature = "failover"     // LabelFailover
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover)

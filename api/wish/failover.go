@@ -1,0 +1,58 @@
+package wish
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"ddocker/protocol"
+	"ddocker/settings"
+)
+
+// The bounds of a failover's delay. In less than minFailover, a few lost packets look like a dead machine.
+const (
+	minFailover = 5 * time.Second
+	maxFailover = 7 * 24 * time.Hour
+)
+
+// Failover returns how long the container's machine must be silent until another host starts the container, or 0.
+func (w *Wish) Failover() (time.Duration, error) {
+	text, set := w.Labels[protocol.LabelFailover]
+	if !set || w.Labels[protocol.LabelOneOff] == "True" { // "compose run" passes on the labels of the service
+		return 0, nil
+	}
+	var delay time.Duration
+	switch word := strings.ToLower(strings.TrimSpace(text)); word {
+	case "false", "no", "off", "0":
+		return 0, nil
+	case "", "true", "yes", "on", "1":
+		delay = w.defaultFailover()
+	default:
+		if _, err := strconv.Atoi(word); err == nil {
+			word += "s"
+		}
+		var ok bool
+		if delay, ok = settings.ParseDuration(word); !ok || delay < minFailover || delay > maxFailover {
+			return 0, fmt.Errorf("--failover and the label ddocker.failover take true, false or a delay from 5s to 7d, such as 30s or 5m, not %q", text)
+		}
+	}
+	switch {
+	case w.HostConfig.AutoRemove:
+		return 0, errors.New("a container with --rm cannot fail over, because it is deleted when it ends: leave out --rm or --failover")
+	case w.Labels[protocol.LabelJobNodes] != "":
+		return 0, errors.New("a multi-node job cannot fail over: leave out --failover, and use --retries N to restart the job after a failure")
+	}
+	return delay, nil
+}
+
+func (w *Wish) defaultFailover() time.Duration {
+	if every, _ := w.Backup(); every > 0 {
+		return 10 * time.Minute
+	}
+	if _, isJob := w.Labels[protocol.LabelJob]; isJob {
+		return 2 * time.Minute
+	}
+	return 10 * time.Second
+}
