@@ -263,6 +263,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.chooseHosts(c, rules, w, overlay, o); err != nil {
 		return nil, err
 	}
+	if err := a.checkFailover(c.Context(), rules, w, overlay, o); err != nil {
+		return nil, err
+	}
 	if volumesHost != "" { // if that host is late now, another one would create empty volumes
 		if err := wish.RestrictToHost(&o.Reserve.Request, volumesHost, "the anonymous volumes of the old container are there"); err != nil {
 			return nil, err

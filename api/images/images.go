@@ -71,6 +71,7 @@ func withoutManifests(told []byte) []byte {
 type imageConfig struct {
 	ExposedPorts map[string]struct{} // such as "80/tcp"
 	Env          []string
+	Volumes      map[string]struct{} // by path
 }
 
 // ImageConfig returns the configuration of an image, which is empty if no host has the image.

@@ -240,15 +240,11 @@ func (m *planner) examineNetworks() {
 		}
 	}
 	for _, w := range m.p.Request.Ports {
-		relayed := sched.IsLoopback(w.IP) && w.Proto == "tcp" && w.End == 0 // by the host that was asked for it
-		if !sched.IsAllAddresses(w.IP) && !relayed {
+		if wish.IsTiedPort(w) {
 			m.addTie("it publishes a port at address %s of that host (recreate the container without the address)", w.IP)
 		}
 	}
 }
-
-// systemPaths mean the same on every host, although their files may differ.
-var systemPaths = []string{"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/sys/fs/cgroup"}
 
 // examinePaths finds the mounted paths that only the source has, and restricts the move to the hosts that have the others.
 func (m *planner) examinePaths(ctx context.Context) error {
@@ -257,10 +253,7 @@ func (m *planner) examinePaths(ctx context.Context) error {
 		return err
 	}
 	r := &m.Migrate.Request
-	for _, source := range m.wish.HostPaths() {
-		if source == m.Cfg.Socket || wish.BelowAny(source, systemPaths) {
-			continue
-		}
+	for _, source := range m.wish.DataPaths(m.Cfg.Socket) {
 		reach, err := m.FindReach(ctx, fleet.Bind{Source: source, Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
 		if err != nil {
 			return err

@@ -26,3 +26,18 @@ func TestTheLabelOfFailover(t *testing.T) {
 		}
 	}
 }
+
+func TestTheVolumesOfAnImageCountUnlessAMountCoversThem(t *testing.T) {
+	w, err := Read([]byte(`{"Image":"x","Volumes":{"/own":{}},"HostConfig":{"Binds":["db:/named/:ro","/srv:/bound","/short"],
+		"Tmpfs":{"/memory":""},"Mounts":[{"Type":"tmpfs","Target":"/mounted"}]}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, v := range w.MountedVolumes(map[string]struct{}{"/named": {}, "/bound": {}, "/memory/": {}, "/mounted": {}, "/data": {}}) {
+		got = append(got, v.Name+":"+v.At)
+	}
+	if want := ":/data db:/named :/own :/short"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -43,6 +43,45 @@ func (w *Wish) Volumes() (names []string) {
 	return slices.Compact(names)
 }
 
+// VolumeWish is a volume that a container mounts. Name is empty for a new anonymous one. Driver and Options are those with
+// which the container would create the volume.
+type VolumeWish struct {
+	Name, At, Driver string
+	Options          map[string]string
+}
+
+// MountedVolumes returns all volumes that the container gets, sorted by their paths. OfImage has the paths of the image's VOLUMEs.
+func (w *Wish) MountedVolumes(ofImage map[string]struct{}) (list []VolumeWish) {
+	h, covered := &w.HostConfig, map[string]bool{}
+	mount := func(v VolumeWish, isVolume bool) {
+		if v.At = path.Clean(v.At); isVolume && !covered[v.At] {
+			list = append(list, v)
+		}
+		covered[v.At] = true
+	}
+	for _, b := range h.Binds {
+		parts := strings.Split(b, ":")
+		if len(parts) == 1 {
+			parts = []string{"", b}
+		}
+		mount(VolumeWish{Name: parts[0], At: parts[1], Driver: h.VolumeDriver}, !path.IsAbs(parts[0]))
+	}
+	for _, m := range h.Mounts {
+		driver := m.VolumeOptions.DriverConfig
+		mount(VolumeWish{m.Source, m.Target, driver.Name, driver.Options}, m.Type == "volume")
+	}
+	for at := range h.Tmpfs {
+		mount(VolumeWish{At: at}, false)
+	}
+	for _, paths := range []map[string]struct{}{w.VolumePaths, ofImage} {
+		for at := range paths {
+			mount(VolumeWish{At: at, Driver: h.VolumeDriver}, true)
+		}
+	}
+	slices.SortFunc(list, func(x, y VolumeWish) int { return strings.Compare(x.At, y.At) })
+	return list
+}
+
 // Describes reports whether the container's own mounts have the options with which the volume is made.
 func (w *Wish) Describes(volume string) bool {
 	return slices.ContainsFunc(w.HostConfig.Mounts, func(m mountRequest) bool {
@@ -118,6 +157,20 @@ func FromOptions(overlay *options.Overlay) (*Wish, error) {
 // does not count: every host has one.
 func (w *Wish) HostPaths() []string {
 	return slices.DeleteFunc(w.Sources(), func(source string) bool { return !strings.HasPrefix(source, "/") || EngineSocket(source) })
+}
+
+// systemPaths mean the same on every host, although their files may differ.
+var systemPaths = []string{"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/sys/fs/cgroup"}
+
+// DataPaths returns the [Wish.HostPaths] whose files the container needs on another host, too. Socket is the agent's.
+func (w *Wish) DataPaths(socket string) []string {
+	return slices.DeleteFunc(w.HostPaths(), func(source string) bool { return source == socket || BelowAny(source, systemPaths) })
+}
+
+// IsTiedPort reports whether only one host can publish the port. A port of the loopback is relayed by the host that was asked for it.
+func IsTiedPort(w sched.PortWish) bool {
+	relayed := sched.IsLoopback(w.IP) && w.Proto == "tcp" && w.End == 0
+	return !sched.IsAllAddresses(w.IP) && !relayed
 }
 
 // RestrictToHost restricts the request to one host. If it is restricted to another host already, the

@@ -26,6 +26,7 @@ type Wish struct {
 	wire.BesideHost
 	Labels       map[string]string
 	ExposedPorts map[string]struct{}
+	VolumePaths  map[string]struct{} `json:"Volumes"`
 	HostConfig   struct {
 		NanoCpus, CPUQuota, CPUPeriod, Memory int64
 		ShmSize                               int64
@@ -35,6 +36,7 @@ type Wish struct {
 		PublishAllPorts, AutoRemove           bool
 		Binds, VolumesFrom, Links             []string
 		Mounts                                []mountRequest
+		Tmpfs                                 map[string]string
 		NetworkMode, IpcMode, PidMode         string
 		Runtime, VolumeDriver                 string
 		LogConfig                             struct{ Type string }

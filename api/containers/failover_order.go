@@ -1,0 +1,126 @@
+package containers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/options"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/sched"
+)
+
+// shownObstacles is how many reasons the refusal of a failover names.
+const shownObstacles = 4
+
+// obstacles are the reasons why a new container could not fail over. Each has its way out.
+type obstacles []string
+
+func (list *obstacles) add(format string, args ...any) {
+	*list = append(*list, fmt.Sprintf(format, args...))
+}
+
+// checkFailover refuses failover for a container that could not leave its host, or that would start elsewhere without its
+// files. The order has its hosts, networks and volumes.
+func (a *Containers) checkFailover(ctx context.Context, rules []wish.Rule, w *wish.Wish, overlay *options.Overlay, o *Order) error {
+	if o.Reserve.Failover == 0 {
+		return nil
+	}
+	found := findTies(rules, w, &o.Reserve.Request)
+	shared, err := wish.FromOptions(overlay)
+	if err != nil {
+		return err
+	}
+	for _, source := range w.DataPaths(a.Cfg.Socket) {
+		reach, err := a.FindReach(ctx, fleet.Bind{Source: source, Host: a.filesHost(o), Owner: o.Reserve.Owner, Everywhere: shared.Sources()})
+		if err != nil {
+			return err
+		}
+		if reach.Tie != fleet.Untied {
+			found.add("it mounts %s, whose files only one host has (put them in the image, on a network file system, or in a volume with a backup)", source)
+		}
+		AddRules(&o.Reserve.Request, reach.Rules)
+	}
+	for _, ref := range w.Networks() {
+		switch f, err := a.objects.FindObject(ctx, ledger.Network, ref); {
+		case err != nil: // the engine refuses it
+		case f.Object == nil:
+			found.add(`network %s was created with plain docker on one host (create it with "ddocker network create")`, ref)
+		case f.Object.Span == nil:
+			found.add("network %s is limited to one host (%s)", ref, f.Object.WhyConfined())
+		}
+	}
+	volumes := w.MountedVolumes(a.images.ImageConfig(ctx, w.Image).Volumes)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, v := range volumes {
+			if why := judgeVolume(l, v, &o.Reserve); why != "" {
+				found.add("the volume at %s %s", v.At, why)
+			}
+		}
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	if more := len(found) - shownObstacles; more > 0 {
+		found = append(found[:shownObstacles], fmt.Sprintf("and %d more", more))
+	}
+	return wire.Invalid("the container cannot fail over: %s. Change that, or leave out --failover (the label ddocker.failover)", strings.Join(found, "; "))
+}
+
+// findTies returns what the create itself says that would keep the container on one host.
+func findTies(rules []wish.Rule, w *wish.Wish, r *sched.Request) (found obstacles) {
+	if at := slices.IndexFunc(rules, func(one wish.Rule) bool { return one.NamesHost() }); at >= 0 {
+		found.add("it must run on host %s (allow several with --node HOST1,HOST2, or only prefer that host with -e constraint:node==~%[1]s)", rules[at].Value)
+	}
+	if len(w.Companions()) > 0 {
+		found.add("it shares a namespace, volumes or a link with another container (connect the two by a network instead)")
+	}
+	for _, device := range w.Devices() {
+		if !fleet.IsSameEverywhere(device) {
+			found.add("it uses device %s of one host (leave the device out)", device)
+		}
+	}
+	if slices.ContainsFunc(r.GPUs, func(g sched.GPUWish) bool { return g.UUID != "" }) {
+		found.add("it asks for a GPU by its UUID (use --gpus %d)", len(r.GPUs))
+	}
+	if at := slices.IndexFunc(r.Ports, wish.IsTiedPort); at >= 0 {
+		found.add("it publishes a port at address %s of one host (leave the address out)", r.Ports[at].IP)
+	}
+	return found
+}
+
+// judgeVolume says why a new container would not have the files of a volume on another host, or returns "".
+func judgeVolume(l *ledger.Ledger, v wish.VolumeWish, r *ledger.Reserve) string {
+	const usePlain = " (use a plain volume with a backup, or a network file system)"
+	o, isAnonymous := l.Object(ledger.Volume, v.Name), v.Name == "" || engine.AnonymousName.MatchString(v.Name)
+	var others []*ledger.Placement
+	if o != nil {
+		if len(o.Spec) > 0 {
+			spec := wish.SpecOf(o.Spec)
+			v.Driver, v.Options = spec.Driver, spec.DriverOpts
+		}
+		others = slices.DeleteFunc(l.UsersOf(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })
+	}
+	switch {
+	case slices.Contains(r.Caches, v.Name), o != nil && o.Cache:
+		return ""
+	case v.Driver != "" && v.Driver != "local":
+		return "belongs to the plugin " + v.Driver + " of one host" + usePlain
+	case wish.Directory(v.Driver, v.Options) != "", v.Options["type"] == "overlay":
+		return "is a directory of one host" + usePlain
+	case v.Options["device"] != "": // every host mounts it
+		return ""
+	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
+		return `was created with plain docker, so no backup has it (copy its files into a volume from "ddocker volume create")`
+	case len(others) > 0:
+		return "is used by another container too, so no backup has it (give each container its own volume, or use a network file system)"
+	case r.Backup == 0:
+		return "would be empty on another host (add --backup 1h, which is the label ddocker.backup=1h; if its files do not matter, mount a tmpfs there instead)"
+	}
+	return ""
+}
