@@ -248,6 +248,8 @@ type Reserve struct {
 	// Apart says that the user chose the host by name. The networks may then have their home on
 	// another host.
 	Apart bool `json:"apart,omitempty"`
+	// Avoids are as in Placement.
+	Avoids []Avoid `json:"avoids,omitempty"`
 	// Spread lets its networks spread to another host, if they can.
 	Spread bool `json:"spread,omitempty"`
 	// Endpoints has the addresses and aliases that it asks for on its networks.

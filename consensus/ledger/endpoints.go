@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -8,7 +9,7 @@ import (
 
 // The ledger gives out the addresses of networks that can spread, and chooses none that a container has while others are free.
 // An address belongs to one host: containers that ask for the same one are placed together, where the engine
-// lets only one of them run.
+// lets only one of them run. The exception is a container that compose recreates on another host, until it removes the old one.
 
 // Endpoint is a container's part in a network that has a Span.
 type Endpoint struct {
@@ -74,12 +75,63 @@ func addressKey(network string, a netip.Addr) objectKey {
 	return objectKey{"address", network + string(b[:])}
 }
 
-// addressHome returns the node on which a container has the address, or "".
+// addressHome returns a node on which a container has the address, or "".
 func (l *Ledger) addressHome(network string, a netip.Addr) string {
-	for node := range l.uses[addressKey(network, a)] {
-		return node // there is only one
+	return l.findAddressHome(network, a, "", nil)
+}
+
+// findAddressHome is addressHome without one node, and without the placement but, which may be nil.
+func (l *Ledger) findAddressHome(network string, a netip.Addr, skipped string, but *Placement) (home string) {
+	for node, users := range l.uses[addressKey(network, a)] {
+		if but != nil && but.Node == node && but.hasAddress(network, a) {
+			users--
+		}
+		if users > 0 && node != skipped {
+			home = max(home, node)
+		}
 	}
-	return ""
+	return home
+}
+
+func (p *Placement) hasAddress(network string, a netip.Addr) bool {
+	e := p.Endpoint(network)
+	return e != nil && slices.Contains(e.Addresses, a)
+}
+
+// findDonor returns the placement of the same compose service that passes its addresses on to the reservation, on any host, or nil.
+func (l *Ledger) findDonor(c *Reserve) *Placement {
+	old := l.placements[c.Replaces]
+	if old == nil || !l.KeepsApart() || c.Project == "" {
+		return nil
+	}
+	if old.Project != c.Project || old.Labels[labelService] != c.Labels[labelService] {
+		return nil
+	}
+	return old
+}
+
+// AddressTwin returns the container that p recreates, or that recreates p, if the two have an address in common. Otherwise it
+// returns nil. Only one of them may run, which no engine can see to if they are on different hosts.
+func (l *Ledger) AddressTwin(p *Placement) (twin *Placement) {
+	for _, e := range p.Endpoints {
+		for _, a := range e.Addresses {
+			key := addressKey(e.Network, a)
+			if l.uses.count(key) < 2 {
+				continue
+			}
+			if old := l.placements[p.Recreates]; old != nil && old.hasAddress(e.Network, a) {
+				return old
+			}
+			for node := range l.uses[key] {
+				for _, q := range l.nodes[node].held {
+					if q.Recreates == p.ID && q.hasAddress(e.Network, a) && (twin == nil || q.ID < twin.ID) {
+						twin = q
+					}
+				}
+			}
+		}
+	}
+	return twin
 }
 
 // heldAddresses returns a function that reports whether a container has an address of the network, also one that
@@ -96,24 +148,24 @@ func (l *Ledger) heldAddresses(network string) func(netip.Addr) bool {
 	return func(a netip.Addr) bool { return lost[a] || l.addressHome(network, a) != "" }
 }
 
-// isElsewhere reports whether a container on another node has the address.
-func (l *Ledger) isElsewhere(network string, a netip.Addr, node string) bool {
-	home := l.addressHome(network, a)
-	return home != "" && home != node
+// isElsewhere reports whether a container on another node has the address, besides but, which may be nil.
+func (l *Ledger) isElsewhere(network string, a netip.Addr, node string, but *Placement) bool {
+	return l.findAddressHome(network, a, node, but) != ""
 }
 
 // grantEndpoints returns the endpoints of a reservation on the node. The container that it replaces in a
 // compose project passes its addresses on.
 func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpoint, refusal *Refusal) {
+	donor := l.findDonor(c)
 	for _, name := range c.Networks {
 		wish := Endpoint{Network: name}
 		if e := findEndpoint(c.Endpoints, name); e != nil {
 			wish = *e
 		}
-		if old := l.placements[replaces]; old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
+		if old := cmp.Or(donor, l.placements[replaces]); old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
 			wish.Addresses = old.Endpoint(name).Chosen()
 		}
-		e, refusal := l.grantEndpoint(wish, node)
+		e, refusal := l.inheritEndpoint(wish, node, donor)
 		if refusal != nil {
 			return nil, refusal
 		}
@@ -124,6 +176,11 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 
 // grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span.
 func (l *Ledger) grantEndpoint(wish Endpoint, node string) ([]Endpoint, *Refusal) {
+	return l.inheritEndpoint(wish, node, nil)
+}
+
+// inheritEndpoint is grantEndpoint for a placement that may have the addresses of the donor, which may be nil.
+func (l *Ledger) inheritEndpoint(wish Endpoint, node string, donor *Placement) ([]Endpoint, *Refusal) {
 	o := l.Object(Network, wish.Network)
 	if o == nil || o.Span == nil {
 		return nil, nil
@@ -143,10 +200,10 @@ func (l *Ledger) grantEndpoint(wish Endpoint, node string) ([]Endpoint, *Refusal
 			if a = wish.Asked[at]; !s.Prefix.Contains(a) {
 				continue
 			}
-			if span.isGateway(a) || l.isElsewhere(o.Name, a, node) {
+			if span.isGateway(a) || l.isElsewhere(o.Name, a, node, donor) {
 				return nil, refuse(Conflict, "Address already in use: %s of network %s belongs to a gateway or to a container on another host", a, o.Name).Refusal
 			}
-		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, wish.Addresses[at], node) {
+		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, wish.Addresses[at], node, donor) {
 			a = wish.Addresses[at]
 		} else if a = span.findAddress(s, l.heldAddresses(o.Name)); !a.IsValid() {
 			a = l.findRestingAddress(o.Name, s, node)
@@ -219,12 +276,13 @@ func (l *Ledger) sharedAddress(group []*Placement, users uses) (a netip.Addr, sh
 // keptEndpoints returns the endpoints that a placement keeps when it comes to its node without a check:
 // those whose addresses are in their networks' subnets, and on no other host.
 func (l *Ledger) keptEndpoints(p *Placement) []Endpoint {
+	twin := l.AddressTwin(p)
 	return except(p.Endpoints, func(e *Endpoint) bool {
 		o := l.Object(Network, e.Network)
 		if o == nil || o.Span == nil || !slices.Contains(p.Networks, e.Network) {
 			return true
 		}
-		return slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool { return !o.Span.contains(a) || l.isElsewhere(o.Name, a, p.Node) })
+		return slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool { return !o.Span.contains(a) || l.isElsewhere(o.Name, a, p.Node, twin) })
 	})
 }
 

@@ -119,8 +119,8 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	assign(only, false)
 	assign(only, true)
 	for _, slow := range []bool{false, true} {
-		assign(func(i int) []*sched.Host { return may[i][:1] }, slow)
-		assign(func(i int) []*sched.Host { return may[i][1:] }, slow)
+		assign(func(i int) []*sched.Host { return may[i][:min(1, len(may[i]))] }, slow)
+		assign(func(i int) []*sched.Host { return may[i][min(1, len(may[i])):] }, slow)
 	}
 	return nodes
 }

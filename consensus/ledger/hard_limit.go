@@ -15,10 +15,10 @@ import (
 // KeepsHardLimits reports whether all nodes read hard limits, and preempt a job whatever its labels say.
 func (l *Ledger) KeepsHardLimits() bool { return l.level >= level16 }
 
-// Draft returns the placement that a reservation would make, as far as limits and the queue look at it.
+// Draft returns the placement that a reservation would make, as far as limits, the queue and its [Crowd] look at it.
 func (c *Reserve) Draft() *Placement {
 	return &Placement{Name: c.Name, Owner: c.Owner, Request: c.Request, Spare: c.Spare, Time: c.Time, Job: c.Job,
-		AutoRemove: c.AutoRemove, Project: c.Project, Labels: c.Labels}
+		AutoRemove: c.AutoRemove, Project: c.Project, Labels: c.Labels, Replaces: c.Replaces, Avoids: c.Avoids, Failover: c.Failover}
 }
 
 // hasHardLimit reports whether the GPUs of a placement count for a hard limit.
@@ -108,14 +108,15 @@ func (l *Ledger) checkCouldWait(p *Placement, node string, g *sched.Grant) *Refu
 
 // allocateOver is [sched.Allocate] for a reservation that takes the GPUs of the placement that it replaces first.
 func (l *Ledger) allocateOver(host *sched.Host, c *Reserve, old *Placement) (*sched.Grant, bool) {
-	r := c.Request
+	over := *c
+	r := &over.Request
 	r.GPUs = slices.Clone(r.GPUs)
 	for i := range min(len(r.GPUs), len(old.Grant.GPUs)) {
 		if w := &r.GPUs[i]; w.UUID == "" && w.Index == "" {
 			w.UUID = old.Grant.GPUs[i]
 		}
 	}
-	grant, _, ok := sched.Allocate(host, &r, l.settings.StartPort, l.ports.next)
+	grant, _, ok := l.allocateAsBefore(host, &over)
 	return grant, ok
 }
 

@@ -60,6 +60,8 @@ type Ledger struct {
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 
+	settled, apart map[string]*Placement // those that count on their hosts, and those of them that stay apart: see Crowd
+
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
@@ -131,6 +133,11 @@ type Placement struct {
 	// granted the same resources, so this one's container must not run before the other placement
 	// is released.
 	Replaces string `json:"replaces,omitempty"`
+	// Recreates is the placement that this one replaces without taking its place over, as on another node. The two may have
+	// the same addresses: see [Ledger.AddressTwin]. It is not recorded below level 20.
+	Recreates string `json:"recreates,omitempty"`
+	// Avoids are its anti-affinities.
+	Avoids []Avoid `json:"avoids,omitempty"`
 	// Apart says that the user chose the host by name. Its networks may then have their home on
 	// another host.
 	Apart bool `json:"apart,omitempty"`
@@ -227,6 +234,8 @@ func New() *Ledger {
 		leaving:    map[string]bool{},
 		migrating:  map[string]bool{},
 		backedUp:   map[string]bool{},
+		settled:    map[string]*Placement{},
+		apart:      map[string]*Placement{},
 		gangs:      map[string]map[string]bool{},
 	}
 }

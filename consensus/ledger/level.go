@@ -149,6 +149,8 @@ func since(c *Command) int {
 		return max(c.Raise.To, firstLevel+1)
 	case c.Reserve != nil && c.Reserve.Failover != 0:
 		return level20
+	case c.ofReplicas():
+		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:
 		return level19
 	case c.ofRuns():

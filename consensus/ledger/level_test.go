@@ -106,6 +106,9 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}
+	for _, at := range []string{"Reserve.Avoids", "Move.Beside.Avoids"} {
+		later = append(later, fields(at, reflect.TypeFor[Avoid]())...) // see since; not stored
+	}
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored
 	}

@@ -142,7 +142,7 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line, and those of gangs, preemption, migration and backups.
+// noteTurn keeps the index of those in line, and those of gangs, preemption, migration, backups and crowds.
 func (l *Ledger) noteTurn(p *Placement) {
 	if delete(l.migrating, p.ID); p.IsMigrating() {
 		l.migrating[p.ID] = true
@@ -151,6 +151,7 @@ func (l *Ledger) noteTurn(p *Placement) {
 		l.backedUp[p.ID] = true
 	}
 	l.notePreemption(p.ID)
+	l.noteSettled(p.ID)
 	if l.noteMember(p); p.standsInLine() {
 		l.waiting[p.ID] = true
 	} else {
@@ -278,7 +279,15 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, ma
 	if len(w.Request.Ports) > 0 {
 		taken, _ = l.PortForwarders(&Reserve{Request: w.next(""), Owner: w.Owner, Replaces: w.ID})
 	}
-	for _, h := range l.MayTake(w) {
+	crowd := l.CrowdOf(w)
+	if w.StaysApart() {
+		for node, at := range rooms {
+			for _, before := range at.who {
+				crowd.add(before, node)
+			}
+		}
+	}
+	for _, h := range crowd.sift(l.mayReach(w, l.hosts)) {
 		if _, ok := taken[h.ID]; ok || w.failed(h.ID, now) {
 			continue
 		}
@@ -342,11 +351,20 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	return line, nodes
 }
 
-// MayTake returns the hosts on which a container in line may run, the one that has it first.
+// MayTake returns the hosts on which a container in line may run: first those with the fewest of its [Crowd], and among
+// equals the one that has it. There may be none.
 func (l *Ledger) MayTake(p *Placement) []*sched.Host { return l.mayTakeAmong(p, l.hosts) }
 
 // mayTakeAmong is MayTake if there were no other hosts than the container's own and these.
 func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host {
+	return l.CrowdOf(p).sift(l.mayReach(p, others))
+}
+
+// mayReach is mayTakeAmong without regard to the crowd.
+func (l *Ledger) mayReach(p *Placement, others []*sched.Host) []*sched.Host {
+	if twin := l.AddressTwin(p); twin != nil && twin.ID == p.Recreates {
+		return nil // it gets the address when compose has removed the old container
+	}
 	own := l.nodes[p.Node].host
 	hosts := []*sched.Host{own}
 	if p.Turn.Roam != nil {

@@ -338,9 +338,17 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
 	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
 	var overLimit *Refusal
-	for _, id := range c.Candidates {
+	crowd, candidates := l.CrowdOf(p), c.Candidates
+	if !slices.Contains(candidates, p.Node) { // otherwise the proposer has weighed a resize in place against a move
+		candidates = slices.SortedStableFunc(slices.Values(candidates), crowd.Compare)
+	}
+	for _, id := range candidates {
 		n := l.nodes[id]
 		if n == nil {
+			continue
+		}
+		if lack, is := crowd.RulesOut(id); is {
+			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
 		if why := l.ruleOut(p, n); why != "" {

@@ -95,6 +95,9 @@ func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants 
 	h := *n.host
 	h.Held = n.host.Held.Clone()
 	for _, p := range group {
+		if lack, is := l.CrowdOf(p).RulesOut(n.Node); is {
+			return nil, lack, false
+		}
 		r := p.Request
 		r.Host, r.HostReason = "", "" // the mover sees to it that the candidates include only hosts that the user accepts
 		r.Ports = keptPorts(p)

@@ -363,7 +363,7 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	}
 	for _, e := range c.Endpoints {
 		for _, a := range e.Asked {
-			if at := l.addressHome(e.Network, a); at != "" {
+			if at := l.findAddressHome(e.Network, a, "", l.findDonor(c)); at != "" {
 				all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.nodeName(at))})
 			}
 		}
@@ -374,6 +374,11 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 		} else if t.node != node {
 			return "", "", &Refusal{Code: Invalid, Message: why + ", " + t.why + ": what a container uses must be on one host"}
 		}
+	}
+	if node != "" && !c.Spread && l.CrowdOf(c.Draft()).Count(node) > 0 { // a container there wants to be away from this one
+		spread := *c
+		spread.Spread = true
+		return l.requiredHome(&spread)
 	}
 	return node, why, nil
 }

@@ -35,7 +35,9 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	misfit := sched.Misfit{Request: &c.Request}
+	crowd, asks := l.CrowdOf(c.Draft()), *c
+	asks.Request = crowd.Restrict(c.Request)
+	misfit := sched.Misfit{Request: &asks.Request}
 	taken, _ := l.PortForwarders(c)
 	var open []*Node
 	for _, id := range c.Candidates {
@@ -61,13 +63,14 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		}
 		open = append(open, n)
 	}
+	slices.SortStableFunc(open, func(a, b *Node) int { return crowd.Compare(a.Node, b.Node) })
 	roomy := open
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
 		roomy = nil
 	}
-	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
+	n, replaces, grant, overLimit := l.allocate(&asks, roomy, &misfit, at)
 	var last *sched.Grant
 	var turn *Turn
 	prospect := Later // the proposer has found room on the candidates
@@ -93,7 +96,10 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup),
-		Failover: c.Failover,
+		Failover: c.Failover, Avoids: c.Avoids,
+	}
+	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {
+		p.Recreates = c.Replaces
 	}
 	if job != nil && turn == nil {
 		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
@@ -134,7 +140,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 					host = spared
 				}
 			}
-			grant, lack, ok := sched.Allocate(host, &c.Request, l.settings.StartPort, l.ports.next)
+			grant, lack, ok := l.allocateAsBefore(host, c)
 			if ok && replaces != "" && l.hasHardLimit(draft) { // on other GPUs, the two would count twice
 				if over, fits := l.allocateOver(host, c, l.placements[replaces]); fits {
 					grant = over
@@ -157,6 +163,24 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 		}
 	}
 	return nil, "", nil, overLimit
+}
+
+// allocateAsBefore computes the grant of a reservation on a host. From a range of ports it gets the one that the
+// replaced container has, if that is free there.
+func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sched.Lack, bool) {
+	if old := l.placements[c.Replaces]; old != nil && l.KeepsApart() {
+		r := c.Request
+		r.Ports = slices.Clone(r.Ports)
+		for i, w := range r.Ports {
+			if at := slices.Index(old.Request.Ports, w); at >= 0 && w.End != 0 {
+				r.Ports[i].Host, r.Ports[i].End = old.Place().Ports[at].Host, 0
+			}
+		}
+		if grant, lack, ok := sched.Allocate(h, &r, l.settings.StartPort, l.ports.next); ok {
+			return grant, lack, true
+		}
+	}
+	return sched.Allocate(h, &c.Request, l.settings.StartPort, l.ports.next)
 }
 
 // vacated returns the node's host as it looks to the reservation: without the placement that the
@@ -352,6 +376,7 @@ func (l *Ledger) release(c *Release) Result {
 		delete(l.backedUp, p.ID)
 		l.noteMember(p)
 		l.notePreemption(p.ID)
+		l.noteSettled(p.ID)
 		delete(l.names, p.Name)
 		delete(l.containers, p.Container)
 		for _, old := range p.Was {

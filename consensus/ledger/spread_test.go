@@ -24,14 +24,19 @@ func consistentSpans(t fataler, l *Ledger) {
 			t.Fatalf("%s and %s have the same VNI", other, o.Name)
 		}
 		vnis[o.Span.VNI] = o.Name
-		hosts := map[netip.Addr]string{}
+		users := map[netip.Addr][]*Placement{}
 		for _, p := range l.UsersOf(o) {
 			for i := 0; p.Endpoint(o.Name) != nil && i < len(p.Endpoint(o.Name).Addresses); i++ {
 				a := p.Endpoint(o.Name).Addresses[i]
-				if other := hosts[a]; other != "" && other != p.Node || !o.Span.contains(a) {
-					t.Fatalf("%s has %s of %s on %s, and so has %q", p.ID, a, o.Name, p.Node, other)
+				if !o.Span.contains(a) {
+					t.Fatalf("%s has %s, which is not of %s", p.ID, a, o.Name)
 				}
-				hosts[a] = p.Node
+				for _, q := range users[a] {
+					if q.Node != p.Node && p.Recreates != q.ID && q.Recreates != p.ID {
+						t.Fatalf("%s has %s of %s on %s, and so has %s on %s", p.ID, a, o.Name, p.Node, q.ID, q.Node)
+					}
+				}
+				users[a] = append(users[a], p)
 			}
 		}
 		for block, node := range o.Span.Blocks {
@@ -145,7 +150,7 @@ func drawSpreading(t *rapid.T, l *Ledger) Command {
 	}).Draw(t, "command")
 }
 
-func TestNoAddressIsOnTwoHostsAfterAnyHistory(tb *testing.T) {
+func TestOnlyARecreatePutsAnAddressOnTwoHostsAfterAnyHistory(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		r := &replicas{a: twoHosts(tb), b: twoHosts(tb), at: start()}
 		r.a.raise(&Raise{Version})

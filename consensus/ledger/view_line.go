@@ -127,8 +127,10 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 	var list []*Node
 	home, _, refusal := l.requiredHome(c)
-	for _, id := range nodes {
-		if n := l.nodes[id]; n != nil && refusal == nil && (home == "" || home == id) {
+	crowd := l.CrowdOf(c.Draft())
+	for _, id := range slices.SortedStableFunc(slices.Values(nodes), crowd.Compare) {
+		_, isOut := crowd.RulesOut(id)
+		if n := l.nodes[id]; n != nil && !isOut && refusal == nil && (home == "" || home == id) {
 			list = append(list, n)
 		}
 	}

@@ -1,0 +1,253 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"ddocker/protocol"
+	"ddocker/sched"
+)
+
+// Containers stay apart because of anti-affinities, and because they are replicas of a service that fails over. The log
+// decides that, so that containers which get their hosts at the same moment see each other.
+
+// AvoidContainer is the Key of an anti-affinity against containers by their names or IDs.
+const AvoidContainer = "container"
+
+// Avoid is an anti-affinity: a rule against the hosts of containers that have a label, or a name.
+type Avoid struct {
+	// Key is that of a label, or AvoidContainer. In Value, * and ? are wildcards.
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	// Soft makes the rule a preference.
+	Soft bool `json:"soft,omitempty"`
+	// Self says that the container matches its own rule in a way that the ledger cannot see: by a label that the ledger
+	// does not keep, such as one of its image, or by a regular expression.
+	Self bool `json:"self,omitempty"`
+}
+
+// String returns the rule as users write it.
+func (a Avoid) String() string {
+	if a.Soft {
+		return "affinity:" + a.Key + "!=~" + a.Value
+	}
+	return "affinity:" + a.Key + "!=" + a.Value
+}
+
+// Matches reports whether the ledger can tell that the rule means the container of q.
+func (a Avoid) Matches(q *Placement) bool {
+	if slices.ContainsFunc(q.Avoids, func(b Avoid) bool { return b.Self && b.Key == a.Key && b.Value == a.Value }) {
+		return true
+	}
+	if a.Key == AvoidContainer {
+		return slices.ContainsFunc(q.Handles(), func(word string) bool { return matchWildcards(a.Value, word) })
+	}
+	value, has := q.Labels[a.Key]
+	return has && matchWildcards(a.Value, value)
+}
+
+// maxWildcards bounds the patterns and texts that the log compares by wildcards, in bytes. The time grows with their product.
+const maxWildcards = 128
+
+// matchWildcards reports whether a pattern matches the whole text.
+func matchWildcards(pattern, text string) bool {
+	if max(len(pattern), len(text)) > maxWildcards || !strings.ContainsAny(pattern, "*?") {
+		return pattern == text
+	}
+	p, t := []rune(pattern), []rune(text)
+	i, j, star, resume := 0, 0, -1, 0
+	for j < len(t) {
+		switch {
+		case i < len(p) && p[i] == '*':
+			star, resume, i = i, j, i+1
+		case i < len(p) && (p[i] == '?' || p[i] == t[j]):
+			i, j = i+1, j+1
+		case star < 0:
+			return false
+		default: // the last star takes another character
+			resume++
+			i, j = star+1, resume
+		}
+	}
+	return strings.Trim(string(p[i:]), "*") == ""
+}
+
+// Handles returns the names and IDs that mean the placement's container. While compose recreates a container, that
+// includes the name which the new one is going to get.
+func (p *Placement) Handles() []string {
+	words := []string{p.Name}
+	if short, name, found := strings.Cut(p.Name, "_"); found && len(short) == 12 && p.predecessor() != "" {
+		words = append(words, name)
+	}
+	for _, i := range append(slices.Clip(p.Was), Instance{ID: p.Container}) {
+		if i.ID != "" {
+			words = append(words, i.ID, Short(i.ID))
+		}
+	}
+	return words
+}
+
+// predecessor returns the ID of the placement that p was made to replace, on any host, or "".
+func (p *Placement) predecessor() string { return cmp.Or(p.Replaces, p.Recreates) }
+
+// KeepsApart reports whether all nodes read anti-affinities.
+func (l *Ledger) KeepsApart() bool { return l.level >= level20 }
+
+// ofReplicas reports whether the command has anti-affinities, or a placement that recreates another.
+func (c *Command) ofReplicas() bool {
+	has := func(lost Lost) bool { return len(lost.Placement.Avoids) > 0 || lost.Placement.Recreates != "" }
+	return c.Reserve != nil && len(c.Reserve.Avoids) > 0 || c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, has)
+}
+
+// StaysApart reports whether the placement itself asks to be away from others.
+func (p *Placement) StaysApart() bool { return len(p.Avoids) > 0 || p.isReplica() }
+
+// isReplica reports whether the placement belongs to a compose service that fails over.
+func (p *Placement) isReplica() bool { return p.Failover != 0 && p.Labels[labelService] != "" }
+
+// isSettled reports whether the placement counts on its host. A job that has ended does not, nor a container in line
+// that may still be called anywhere. A stopped container does, because its owner can start it there.
+func (p *Placement) isSettled() bool {
+	if p.Displaced || p.Rests() && p.Job != nil {
+		return false
+	}
+	return !p.Waits() || p.Turn.Stays
+}
+
+// noteSettled keeps the indexes of settled placements.
+func (l *Ledger) noteSettled(id string) {
+	delete(l.settled, id)
+	delete(l.apart, id)
+	if p := l.placements[id]; p != nil && p.isSettled() {
+		if l.settled[id] = p; p.StaysApart() {
+			l.apart[id] = p
+		}
+	}
+}
+
+// minds reports whether the ledger holds the anti-affinities of p against q. Other users' containers count only if all users
+// see them, and never against a container that fails over.
+func (l *Ledger) minds(p, q *Placement) bool {
+	return q.Owner == p.Owner || l.settings.Visibility != "own" && p.Failover == 0
+}
+
+// areReplicas reports whether two placements belong to one compose service that fails over.
+func areReplicas(p, q *Placement) bool {
+	differs := func(label string) bool { return p.Labels[label] != q.Labels[label] }
+	return p.isReplica() && q.isReplica() && p.Owner == q.Owner && !slices.ContainsFunc([]string{labelProject, labelService, protocol.LabelOneOff}, differs)
+}
+
+// Crowd says on which hosts the containers are that one container must avoid, or should. It is valid as long as its
+// ledger does not change.
+type Crowd struct {
+	l  *Ledger
+	of *Placement
+	// home is the node that the container has already, or had before its update. No rule keeps it from there: a container
+	// that has come later drives none away.
+	home     string
+	replaced map[string]bool // IDs of the placements that are being replaced
+	counts   map[string]int  // by node
+	broken   map[string]int  // by node, the index of the first hard rule that rules it out
+}
+
+// CrowdOf returns the crowd of a placement, which may be lost or a [Reserve.Draft]. Whoever chooses a host for a container
+// skips the hosts that the crowd [Crowd.RulesOut], and prefers those with the lowest [Crowd.Count]. [Ledger.MayTake] has done both.
+func (l *Ledger) CrowdOf(p *Placement) *Crowd {
+	c := &Crowd{l: l, of: p, replaced: map[string]bool{p.predecessor(): true}, counts: map[string]int{}, broken: map[string]int{}}
+	others := l.apart
+	if len(p.Avoids) > 0 {
+		others = l.settled
+	}
+	if p.Node != "" && (p.isSettled() || p.Displaced) {
+		c.home = p.Node
+	} else if old := l.placements[p.predecessor()]; old != nil && slices.Equal(old.Avoids, p.Avoids) {
+		c.home = old.Node
+	}
+	for _, q := range others {
+		c.replaced[q.predecessor()] = true
+	}
+	for _, q := range others {
+		if q.ID == p.ID || c.replaced[q.ID] || p.ID != "" && q.predecessor() == p.ID {
+			continue
+		}
+		if c.add(q, q.Node); q.IsMigrating() && q.Migration.Other.Node != q.Node {
+			c.add(q, q.Migration.Other.Node) // it may end up on either host
+		}
+	}
+	return c
+}
+
+// add notes that q is on the node, or is about to get there.
+func (c *Crowd) add(q *Placement, node string) {
+	p := c.of
+	// The rules of q are only a preference for p, whose owner has not asked for them.
+	counts := areReplicas(p, q) || q.Owner == p.Owner && slices.ContainsFunc(q.Avoids, func(a Avoid) bool { return a.Matches(p) })
+	for i, a := range p.Avoids {
+		if !c.l.minds(p, q) || !a.Matches(q) {
+			continue
+		}
+		counts = true
+		if first, is := c.broken[node]; !a.Soft && node != c.home && (!is || i < first) {
+			c.broken[node] = i
+		}
+	}
+	if counts {
+		c.counts[node]++
+	}
+}
+
+// Covers reports whether the crowd accounts for a container on the node that matches an anti-affinity. The proposer must
+// keep away from the others by a rule of the request. Q is nil for a container without a placement.
+func (c *Crowd) Covers(a Avoid, node string, q *Placement) bool {
+	if node == c.home || q == nil {
+		return node == c.home
+	}
+	return q.Displaced || c.replaced[q.ID] || c.l.minds(c.of, q) && a.Matches(q)
+}
+
+// Count returns how many of the containers that it should avoid are on the node.
+func (c *Crowd) Count(node string) int { return c.counts[node] }
+
+// Matters reports whether the container may prefer some hosts to others, now or because of a simultaneous create.
+func (c *Crowd) Matters() bool { return len(c.counts) > 0 || c.of.StaysApart() }
+
+// RulesOut reports whether a hard anti-affinity keeps the container off the node. The lack names the rule.
+func (c *Crowd) RulesOut(node string) (sched.Lack, bool) {
+	i, is := c.broken[node]
+	if !is {
+		return sched.Lack{}, false
+	}
+	return sched.Lack{Host: c.l.nodeName(node), Kind: sched.Excluded, What: c.of.Avoids[i].String()}, true
+}
+
+// Restrict returns the request with a rule for each hard anti-affinity that rules out hosts now.
+func (c *Crowd) Restrict(r sched.Request) sched.Request {
+	for i := 0; len(c.broken) > 0 && i < len(c.of.Avoids); i++ {
+		rule := sched.Rule{Words: c.of.Avoids[i].String()}
+		for _, h := range c.l.hosts {
+			if first, is := c.broken[h.ID]; !is || first != i {
+				rule.Hosts = append(rule.Hosts, h.ID)
+			}
+		}
+		if slices.Sort(rule.Hosts); len(rule.Hosts) < len(c.l.hosts) {
+			r.Only = append(slices.Clip(r.Only), rule)
+		}
+	}
+	return r
+}
+
+// Compare orders two nodes by their counts, the lower first.
+func (c *Crowd) Compare(a, b string) int { return cmp.Compare(c.counts[a], c.counts[b]) }
+
+// sift removes the hosts that are ruled out, and sorts the others by their counts, in place.
+func (c *Crowd) sift(hosts []*sched.Host) []*sched.Host {
+	if len(c.counts) == 0 {
+		return hosts
+	}
+	slices.SortStableFunc(hosts, func(a, b *sched.Host) int { return c.Compare(a.ID, b.ID) })
+	return slices.DeleteFunc(hosts, func(h *sched.Host) bool {
+		_, is := c.broken[h.ID]
+		return is
+	})
+}
