@@ -78,6 +78,7 @@ type Command struct {
 	Verify    *Verify    `json:"verify,omitempty"`
 	Revive    *Revive    `json:"revive,omitempty"`
 	Shelve    *Shelve    `json:"shelve,omitempty"`
+	Displace  *Displace  `json:"displace,omitempty"`
 	Enlist    *Enlist    `json:"enlist,omitempty"`
 
 	Miss             *Miss             `json:"miss,omitempty"`
@@ -114,7 +115,7 @@ func (c *Command) Overrides() bool {
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
-		c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
+		c.Displace != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

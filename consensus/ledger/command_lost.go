@@ -84,6 +84,9 @@ type SettleLostImages struct {
 type ForgetVolume struct {
 	Name  string `json:"name"`
 	Owner string `json:"owner,omitempty"` // a volume of another owner stays
+	// Present gives up a volume that is not lost: its machine is silent, or only displaced containers mount it. It stays, as
+	// NAME-on-HOST.
+	Present bool `json:"present,omitempty"`
 }
 
 // ofLost reports whether the command is about things that were lost and may come back.

@@ -108,6 +108,8 @@ type Lost struct {
 	Missing bool `json:"missing,omitempty"`
 	// Quiet says that it is not listed, because it was probably removed, or a user has asked to forget it.
 	Quiet bool `json:"quiet,omitempty"`
+	// Networks are those of a container that was given up. They may be gone when its backup is restored.
+	Networks []Object `json:"networks,omitempty"`
 }
 
 // Departed is a node that was removed from the cluster. Its certificate is no longer accepted.

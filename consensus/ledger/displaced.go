@@ -7,13 +7,17 @@ import (
 	"time"
 
 	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 // maxDisplaced is how many displaced containers are remembered. Those that are shelved are forgotten first.
 const maxDisplaced = 1024
 
-// Displaced is a container whose placement has gone to its copy. Whichever node has it stops it, and gives it another name.
-// A lost container that finds its place taken when it comes back is recorded without Placement and Copied, and as shelved.
+const labelNumber = "com.docker.compose.container-number"
+
+// Displaced is a container whose placement has gone to its copy, or was given up. Whichever node has it stops it, and gives it
+// another name. A lost container that finds its place taken when it comes back is recorded without Placement and Copied, and as
+// shelved.
 type Displaced struct {
 	Container string `json:"container"`
 	Placement string `json:"placement"`
@@ -24,6 +28,13 @@ type Displaced struct {
 	Copied  time.Time `json:"copied"`
 	// Shelved is the leader's time when its node had done so.
 	Shelved time.Time `json:"shelved,omitzero"`
+	// Holds is what it may still be using on Node, until it is shelved.
+	Node  string       `json:"node,omitempty"`
+	Holds *sched.Grant `json:"holds,omitempty"`
+	// GivenUp says that it has no successor: see [Displace]. Service is then [ServiceOf] its labels, as long as the next
+	// container of that service needs its anonymous volumes.
+	GivenUp bool   `json:"givenUp,omitempty"`
+	Service string `json:"service,omitempty"`
 }
 
 // IsOwn reports whether a placement, which may be nil, is the displaced container's own. Until the container is shelved, its ID
@@ -34,6 +45,8 @@ func (d *Displaced) IsOwn(p *Placement) bool { return p != nil && p.Displaced &&
 type Shelve struct {
 	Node      string `json:"node"`
 	Container string `json:"container"`
+	// Absent says that the engine lacks the container. That only frees [Displaced.Holds]: the container may still come back.
+	Absent bool `json:"absent,omitempty"`
 }
 
 // Displaced returns the displaced containers, oldest first.
@@ -90,7 +103,7 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 	for _, name := range mounted {
 		o := l.Object(Volume, name)
 		wasRemoved := o == nil && d != nil && slices.Contains(d.Volumes, name)
-		if wasRemoved || o != nil && o.Home != t.Node && !o.Cache {
+		if wasRemoved || o.IsLeft() || o != nil && o.Home != t.Node && !o.Cache {
 			owners[name] = l.VolumeOwner(t.Node, name, t.Owner())
 		}
 	}
@@ -148,7 +161,13 @@ func (l *Ledger) displace(p *Placement) {
 		}
 		l.forgetVolume(&ForgetVolume{Name: o.Name, Owner: o.Owner})
 	}
+	for _, name := range slices.Sorted(maps.Keys(m.Revival.Left)) {
+		l.leaveVolume(name, m.Revival.Left[name])
+	}
 	l.addDisplaced(d)
+	if m.Other.Holds && l.MayGiveUp() {
+		l.holdPlace(d.Container, m.Other.Node, m.Other.Place)
+	}
 	l.give(d.Container, p.Owner)
 	p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
@@ -158,14 +177,39 @@ func (l *Ledger) displace(p *Placement) {
 	}
 }
 
+// addDisplaced records a container as the newest. One that was given up may have a record already.
 func (l *Ledger) addDisplaced(d Displaced) {
+	if earlier := l.DisplacedAs(d.Container); earlier != nil && l.MayGiveUp() {
+		d.Node, d.Holds = earlier.Node, earlier.Holds
+		l.displaced = except(l.displaced, func(other *Displaced) bool { return other.Container == d.Container })
+	}
+	oldest := l.displaced[:min(1, len(l.displaced))]
 	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
+	for _, forgotten := range oldest { // only the oldest can be dropped while it holds something
+		if forgotten.Holds != nil && l.DisplacedAs(forgotten.Container) == nil {
+			l.recount(forgotten.Node)
+		}
+	}
+}
+
+// changeDisplaced changes the record of a container, if there is one.
+func (l *Ledger) changeDisplaced(container string, change func(*Displaced)) {
+	if at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == container }); at >= 0 {
+		l.displaced = slices.Clone(l.displaced)
+		change(&l.displaced[at])
+	}
+}
+
+// holdPlace keeps others off the cores, memory and GPUs on which a displaced container may run. Its ports are free.
+func (l *Ledger) holdPlace(container, node string, place sched.Grant) {
+	place.Ports = nil
+	l.changeDisplaced(container, func(d *Displaced) { d.Node, d.Holds = node, &place })
+	l.recount(node)
 }
 
 // FindComposeTwin returns the placement that compose has created in place of p while that was lost, or nil.
 func (l *Ledger) FindComposeTwin(p *Placement) (twin *Placement) {
-	const labelNumber = "com.docker.compose.container-number"
-	if p.Displaced || p.Labels[labelNumber] == "" || p.Labels[protocol.LabelOneOff] == "True" { // older versions of compose number those, too
+	if p.Displaced || ServiceOf(p.Labels) == "" {
 		return nil
 	}
 	for _, q := range l.placements {
@@ -220,10 +264,19 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	}
 	l.displaced = slices.Clone(l.displaced)
 	d := &l.displaced[at]
+	defer l.recount(d.Node)
+	if d.Node, d.Holds = "", nil; c.Absent {
+		return Result{}
+	}
 	d.Shelved, d.Host = l.at.UTC(), l.nodeName(c.Node)
 	l.disown(d.Container, d.Placement)
 	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)
+	}
+	if at := slices.IndexFunc(l.lost, func(lost Lost) bool { return lost.Placement.Container == d.Container }); at >= 0 && d.GivenUp {
+		lost := l.lost[at]
+		l.dropLost(func(other *Lost) bool { return other.Placement.ID == lost.Placement.ID })
+		l.setBackupAside(&lost)
 	}
 	return Result{}
 }

@@ -196,6 +196,11 @@ func summed(t fataler, l *Ledger) {
 			want.Add(&p.Grant)
 		}
 		sumOtherSides(l, n, &want)
+		for _, d := range l.displaced {
+			if d.Node == n.Node {
+				want.Add(d.Holds)
+			}
+		}
 		for _, o := range n.Observed.Containers {
 			want.AddOutside(&o.Grant)
 		}

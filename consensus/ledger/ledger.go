@@ -182,6 +182,8 @@ type Placement struct {
 	End *End `json:"end,omitempty"`
 	// Stopped says that a user has stopped the present run: see [Stop]. The cluster does not start the container then.
 	Stopped bool `json:"stopped,omitempty"`
+	// StopOwed says that the stop has not reached the holder, which must carry it out: see [Stop.Owed].
+	StopOwed bool `json:"stopOwed,omitempty"`
 	// Start says whether the start of the client that has put it in line is still to come.
 	Start ClientStart `json:"start,omitempty"`
 	// Tried are the hosts on which it could not be made when it was called there.
@@ -347,6 +349,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.verify(c.Verify)
 	case c.Revive != nil:
 		return l.revive(c.Revive)
+	case c.Displace != nil:
+		return l.giveUp(c.Displace)
 	case c.Shelve != nil:
 		return l.shelve(c.Shelve)
 	case c.Enlist != nil:

@@ -149,7 +149,7 @@ func since(c *Command) int {
 		return max(c.Raise.To, firstLevel+1)
 	case c.Reserve != nil && c.Reserve.Failover != 0:
 		return level20
-	case c.ofReplicas():
+	case c.ofReplicas(), c.ofGivingUp():
 		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:
 		return level19

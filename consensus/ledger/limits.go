@@ -70,6 +70,11 @@ func (l *Ledger) held(n *Node, but string) sched.Held {
 // heldOutside returns the sum of what is held on a node outside the cluster.
 func (l *Ledger) heldOutside(n *Node) sched.Held {
 	held := sched.Held{Whole: l.level < level7}
+	for i := range l.displaced {
+		if d := &l.displaced[i]; d.Node == n.Node {
+			held.Add(d.Holds)
+		}
+	}
 	for i := range n.Observed.Containers {
 		held.AddOutside(&n.Observed.Containers[i].Grant)
 	}

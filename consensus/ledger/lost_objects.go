@@ -152,7 +152,7 @@ func (l *Ledger) instanceRecord(o *Object, n *Node) (LostObject, bool) {
 	}
 	was := *o
 	was.On = []Instance{i}
-	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC()}, here && !l.isOfJob(o.Kind, o.Name)
+	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC(), Quiet: o.IsLeft()}, here && !l.isOfJob(o.Kind, o.Name)
 }
 
 // missObjects takes instances from the node, and remembers them.
@@ -254,6 +254,9 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 }
 
 func (l *Ledger) forgetVolume(c *ForgetVolume) Result {
+	if refusal := l.giveUpVolume(c); refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	all := slices.Clone(l.lostObjects)
 	for i := range all {
 		if o := &all[i]; o.HoldsName() && o.Object.Name == c.Name && o.Object.Owner == c.Owner {

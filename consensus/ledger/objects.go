@@ -48,6 +48,10 @@ type Object struct {
 	Alias string `json:"alias,omitempty"`
 	// Restored says that a restore has made it, because the name of the original was in use.
 	Restored bool `json:"restored,omitempty"`
+	// Formerly is what the owner called a volume that has given that name up: see [Object.IsLeft]. Public says that admins, too,
+	// call a volume by its Alias.
+	Formerly string `json:"formerly,omitempty"`
+	Public   bool   `json:"public,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`
@@ -134,6 +138,7 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 	}
 	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: at.UTC(), Index: l.index}
 	o.Span, o.Confined = l.defineSpan(c)
+	l.inheritName(o)
 	l.objects[key] = o
 	return Result{Object: o}
 }
@@ -403,6 +408,7 @@ func (l *Ledger) addUse(key objectKey, node, owner string, cache bool) {
 			if lost := l.LostVolume(key.name); lost != nil {
 				o.Owner, o.Alias = lost.Object.Owner, lost.Object.Alias
 			}
+			l.inheritName(o)
 		}
 	}
 	n := *o

@@ -33,6 +33,8 @@ type Revival struct {
 	// owners call volumes once the revival is done, by the engines' names.
 	Renamed map[string]string `json:"renamed,omitempty"`
 	Aliases map[string]string `json:"aliases,omitempty"`
+	// Left has the originals that stay on the old host: what their owners call them, by the engines' names.
+	Left map[string]string `json:"left,omitempty"`
 }
 
 // IsReviving reports whether the placement, which may be nil, has a Migration that revives its copy.
@@ -89,7 +91,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 
 func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
-	plan.Renamed, plan.Aliases = map[string]string{}, map[string]string{}
+	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
 		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
 	} else if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
@@ -283,6 +285,9 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 // bringBack makes a lost object of a revived placement the cluster's again. Its record stays, in case of an abort.
 func (l *Ledger) bringBack(key objectKey, p *Placement, plan *RevivalPlan) {
 	lost := l.findLostObject(key, plan.Before.Host)
+	if at := slices.IndexFunc(plan.Before.Networks, func(o Object) bool { return o.key() == key }); at >= 0 {
+		lost = &LostObject{Object: plan.Before.Networks[at]}
+	}
 	if lost == nil {
 		l.addUse(key, p.Node, p.Owner, false)
 		return

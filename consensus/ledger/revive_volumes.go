@@ -18,18 +18,26 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	owner := cmp.Or(was.Owner, p.Owner)
 	names := l.volumeNamesFor(owner)
 	called := cmp.Or(names[was.Name], was.Name)
-	if l.VolumeNamed(was.Name) != was && (was.Restored || l.RoleOf(owner) != Admin) { // it was given up
+	if l.VolumeNamed(was.Name) != was && (was.Restored || was.Public || l.RoleOf(owner) != Admin) { // it was given up
 		called = was.wantedName(volumeSuffix(owner))
 	}
-	o := *was
-	o.Home, o.On, o.Users = plan.Copy.Node, nil, max(1, o.Users)
-	if l.isNameInUse(plan, was) {
+	if was.IsLeft() && plan.Before.Quiet { // the copy is from before that
+		called = was.Formerly
+	}
+	o, isLeft := *was, l.staysBehind(plan, was)
+	o.Home, o.On, o.Users, o.Formerly = plan.Copy.Node, nil, max(1, o.Users), ""
+	if isLeft || was.IsLeft() || l.isNameInUse(plan, was) {
 		o.Name, o.Owner = l.findPrivateName(called, owner), owner
 		o.ID, o.Index, o.Spec, o.Stays, o.Restored = o.Name, l.index, renameSpec(o.Spec, o.Name), false, true
-		plan.Renamed[v.Name], plan.Aliases[o.Name] = o.Name, called
+		plan.Renamed[v.Name] = o.Name
+		if isLeft { // users see no change
+			o.Alias, o.Public, plan.Left[was.Name] = called, was.isPublic(called), called
+		} else {
+			o.Public, plan.Aliases[o.Name] = was.IsLeft() && was.Public, called
+		}
 	}
 	switch rival := l.findVolumeCalled(called, owner, names); {
-	case rival == nil || rival.Name == o.Name:
+	case rival == nil, rival.Name == o.Name, isLeft && rival.Name == was.Name:
 	case rival.Index > plan.Copy.Index, p.isUnusedCopy():
 		plan.Aliases[o.Name], plan.Aliases[rival.Name] = called, l.findAlias(called+"-replaced", names)
 		plan.Replaced[called] = plan.Aliases[rival.Name]
@@ -37,10 +45,22 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 		plan.Aliases[o.Name] = l.findAlias(called+"-restored", names)
 		plan.Beside[called] = plan.Aliases[o.Name]
 	}
-	if holder := l.VolumeNamed(called); o.Name != v.Name && holder != nil && holder.Owner != owner && l.RoleOf(owner) == Admin {
+	if holder := l.VolumeNamed(called); o.Name != v.Name && holder != nil && holder.Owner != owner && l.RoleOf(owner) == Admin && !o.Public {
 		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
 	}
 	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{o.Name, v.At}), append(plan.volumes, o)
+}
+
+// staysBehind reports whether the original of a copied volume is the container's alone, and on a host that may come back with it.
+func (l *Ledger) staysBehind(plan *RevivalPlan, was *Object) bool {
+	p, users := &plan.Before.Placement, l.uses.count(was.key())
+	switch {
+	case !l.MayGiveUp(), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
+		return false
+	case plan.Lost:
+		return users == 0 && (l.VolumeNamed(was.Name) == was || was.IsLeft())
+	}
+	return users == 1 && l.objects[was.key()] == was && slices.Contains(p.Volumes, was.Name)
 }
 
 // isNameInUse reports whether the engines' name of a copied volume belongs to another volume, or other containers mount it.
@@ -135,10 +155,14 @@ func (l *Ledger) volumeNamesFor(owner string) map[string]string {
 }
 
 // AdminVolumeNames is [Ledger.VolumeNames] for admins. They call volumes as the engines do, except for an admin's volume that
-// was restored under a private name, and the one that it has replaced.
+// was restored under a private name, the one that it has replaced, and those that are [Object.Public].
 func (l *Ledger) AdminVolumeNames() map[string]string {
 	names := map[string]string{}
 	add := func(o *Object) {
+		if o.Public && o.Alias != "" {
+			names[o.Name] = o.Alias
+			return
+		}
 		if !o.Restored || o.Alias == "" || l.RoleOf(o.Owner) != Admin {
 			return
 		}

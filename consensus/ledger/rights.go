@@ -30,7 +30,7 @@ func withoutCommon(c Command) Command {
 	c.AddUser, c.ChangeUser, c.RemoveUser, c.AddKey, c.AddLogin, c.RevokeKey = nil, nil, nil, nil, nil, nil
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
-	c.Inherit, c.Keep, c.Migrate, c.Abort = nil, nil, nil, nil
+	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
 	c.SetBackup, c.Revive, c.Stop = nil, nil, nil
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil

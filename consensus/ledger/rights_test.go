@@ -104,6 +104,7 @@ var rights = []struct {
 	{"a adopts things", Command{Adopt: &Adopt{Node: "a"}}, true, false},
 	{"a says why images left", Command{SettleLostImages: &SettleLostImages{Node: "a"}}, true, false},
 	{"a volume is given up", Command{ForgetVolume: &ForgetVolume{}}, true, true},
+	{"a container is given up", Command{Displace: &Displace{}}, true, true},
 	{"a new key", Command{Rotate: &Rotate{}}, true, true},
 	{"its next stage", Command{Advance: &Advance{}}, true, true},
 	{"a newer entry", Command{Version: Version + 1, Revoke: &Revoke{}}, false, false},

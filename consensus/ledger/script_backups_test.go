@@ -39,7 +39,9 @@ func (s *script) runBackup(verb string, a args) string {
 	case "revive":
 		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "shelve":
-		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on")}
+		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent")}
+	case "displace":
+		c.Displace = &Displace{Placement: p.ID, Node: cmp.Or(a.key("on"), p.Node), Run: p.Run}
 	case "enlist":
 		c.Enlist = newEnlist(a.word(0), a.word(1), a.key("on"))
 		c.Enlist.Successor, c.Enlist.Volumes, c.Enlist.Running = a.key("after"), a.keys["vol"], a.has("running")
@@ -98,6 +100,8 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 	switch {
 	case len(l.displaced) > 0 && rapid.Bool().Draw(t, "shelve"):
 		return Command{Shelve: &Shelve{Node: node, Container: l.displaced[len(l.displaced)-1].Container}}
+	case l.MayGiveUp() && rapid.IntRange(0, 3).Draw(t, "give up") == 3:
+		return Command{Displace: &Displace{Placement: p.ID, Node: p.Node, Run: p.Run}}
 	case p.Backup == nil:
 		return Command{SetBackup: &SetBackup{Placement: p.ID, Every: time.Hour}}
 	case l.nodes[p.Backup.Keeper.Node] == nil || p.Backup.Keeper.Node == p.Node:

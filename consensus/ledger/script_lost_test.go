@@ -17,7 +17,7 @@ func (s *script) lostCommand(verb string, a args) Command {
 	named := map[Kind][]string{Network: a.keys["net"], Volume: a.keys["vol"]}
 	switch verb {
 	case "giveup":
-		return Command{ForgetVolume: &ForgetVolume{a.word(0), a.key("owner")}}
+		return Command{ForgetVolume: &ForgetVolume{Name: a.word(0), Owner: a.key("owner"), Present: a.has("present")}}
 	case "settle":
 		return Command{SettleLostImages: &SettleLostImages{node, l.Index(), a.has("removed")}}
 	case "miss":
@@ -97,7 +97,7 @@ func drawLostCommand(t *rapid.T) Command {
 	case 0, 1:
 		return Command{Miss: &Miss{Node: node, Containers: []ContainerRef{container}, Objects: objects}}
 	case 2:
-		return Command{ForgetVolume: &ForgetVolume{pool(t, "volume", "vol", 2), rapid.SampledFrom([]string{"", "alice"}).Draw(t, "owner")}}
+		return Command{ForgetVolume: &ForgetVolume{Name: pool(t, "volume", "vol", 2), Owner: rapid.SampledFrom([]string{"", "alice"}).Draw(t, "owner")}}
 	case 3:
 		return Command{Release: &Release{Placement: container.Placement, Node: node, Unseen: true}}
 	}

@@ -125,7 +125,7 @@ func (s *script) run(words []string) string {
 		return s.apply(data)
 	case "migrate", "proceed", "advanceto", "abort", "sweep":
 		return s.runMigration(words[0], a)
-	case "backup", "entrust", "deposit", "revive", "shelve", "enlist":
+	case "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
 		return s.runBackup(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()

@@ -103,6 +103,12 @@ func stateTransitions() []transition[State] {
 		{"Remove", StateWaiting, StateNone},
 		{"Remove", StateCalled, StateNone},
 
+		{"Displace", StateHolding, StateNone},
+		{"Displace", StateResting, StateNone},
+		{"Displace", StateWaiting, StateNone},
+		{"Displace", StateCalled, StateNone},
+		{"Displace", StateCalled, StateResting}, // it returns to its former host
+
 		{"Miss", StateHolding, StateNone},
 		{"Miss", StateResting, StateNone},
 		{"Miss", StateWaiting, StateNone},
@@ -152,6 +158,11 @@ func presenceTransitions() []transition[Presence] {
 		{"Remove", PresenceReserved, PresenceNone},
 		{"Remove", PresenceMoving, PresenceNone},
 		{"Remove", PresenceMade, PresenceNone},
+
+		{"Displace", PresenceReserved, PresenceNone},
+		{"Displace", PresenceMoving, PresenceNone},
+		{"Displace", PresenceMoving, PresenceMade},
+		{"Displace", PresenceMade, PresenceNone},
 
 		{"Miss", PresenceReserved, PresenceNone},
 		{"Miss", PresenceMade, PresenceNone},

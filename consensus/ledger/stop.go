@@ -11,6 +11,10 @@ type Stop struct {
 	Run       uint64 `json:"run,omitempty"`
 	// Grace is as in [Outcome], for a gang.
 	Grace *int `json:"grace,omitempty"`
+	// Owed says that no signal follows, because the machine is silent or the container is lost. The holder stops the container
+	// when it is back, and then reports that with Done, which changes nothing else.
+	Owed bool `json:"owed,omitempty"`
+	Done bool `json:"done,omitempty"`
 }
 
 // KeepsRuns reports whether all nodes read [Stop], [Policy] and [Placement.Run].
@@ -37,6 +41,7 @@ func (p *Placement) ShouldRun() bool {
 func (l *Ledger) beginRun(p *Placement) {
 	if l.KeepsRuns() {
 		p.Run++
+		p.StopOwed = false
 	}
 }
 
@@ -50,19 +55,25 @@ func (l *Ledger) stopRun(c *Stop) Result {
 	switch {
 	case old == nil:
 		l.changeLost(c.Placement, func(lost *Lost) {
-			if p := &lost.Placement; p.Run == c.Run {
+			if p := &lost.Placement; p.Run == c.Run && !c.Done {
 				p.markStopped()
-				p.Turn = nil
+				p.Turn, p.StopOwed = nil, p.StopOwed || c.Owed
 			}
 		})
 		return Result{}
 	case old.Run != c.Run:
 		return Result{Refusal: RefuseEarlierRun(old)}
+	case c.Done:
+		p := *old
+		p.StopOwed = false
+		l.replace(&p)
+		return Result{}
 	case old.Gang() != nil:
 		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped, Grace: c.Grace})
 	}
 	p := *old
 	p.markStopped()
+	p.StopOwed = p.StopOwed || c.Owed && !old.Rests()
 	if old.IsMigrating() {
 		m := *old.Migration
 		m.Halted, p.Migration = true, &m

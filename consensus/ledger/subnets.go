@@ -127,6 +127,11 @@ func (l *Ledger) takenRanges() (taken []addressRange) {
 	for i := range l.lostObjects {
 		addSpan(l.lostObjects[i].Object.Span)
 	}
+	for i := range l.lost {
+		for _, o := range l.lost[i].Networks {
+			addSpan(o.Span)
+		}
+	}
 	for _, f := range l.leftovers {
 		add(f.Subnet)
 	}

@@ -63,10 +63,15 @@ func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placemen
 	if lostName := lost.Quiet && r.Name != p.Name; !lostName && l.FindComposeTwin(&p) == nil {
 		return &p
 	}
-	if b := p.Backup; b != nil && b.Copy != nil { // a displaced container has no backup
-		l.setCopiesAside(*lost, p.Owner, Backup{Every: b.Every, Copy: b.Copy, Sound: b.Sound})
-	}
+	l.setBackupAside(lost)
 	p.Displaced, p.Backup = true, nil
 	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.nodeName(node), Volumes: slices.Clone(p.Volumes), Shelved: l.at.UTC()})
 	return &p
+}
+
+// setBackupAside keeps the copies of a container that is back. A displaced container has no backup.
+func (l *Ledger) setBackupAside(lost *Lost) {
+	if b := lost.Placement.Backup; b != nil && b.Copy != nil {
+		l.setCopiesAside(*lost, lost.Placement.Owner, Backup{Every: b.Every, Copy: b.Copy, Sound: b.Sound})
+	}
 }

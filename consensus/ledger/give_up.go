@@ -1,0 +1,148 @@
+package ledger
+
+import (
+	"slices"
+	"strings"
+
+	"ddocker/protocol"
+)
+
+// An owner who removes a container whose machine is silent, or whose host was removed, gives it up. That deletes nothing. The
+// placement ends, so its name, ports, addresses and quota are free. The container is displaced like the old one of a restore,
+// and its backup stays as a last copy.
+
+// Displace gives up a placement, which may be lost. It is refused if the placement has another node or run by now. If an
+// unfinished move takes the placement back to another node, nothing is given up, and the result has the placement. Any node
+// may propose it.
+type Displace struct {
+	Placement string `json:"placement,omitempty"`
+	Node      string `json:"node,omitempty"`
+	Run       uint64 `json:"run,omitempty"`
+	// Volumes says that the next container of its compose service does not need its anonymous volumes. Container, in place of
+	// Placement, says only that, of a container that was given up earlier.
+	Volumes   bool   `json:"volumes,omitempty"`
+	Container string `json:"container,omitempty"`
+}
+
+// MayGiveUp reports whether all nodes read [Displace], [Stop.Owed] and [ForgetVolume.Present].
+func (l *Ledger) MayGiveUp() bool { return l.level >= level20 }
+
+// ofGivingUp reports whether the command needs [Ledger.MayGiveUp].
+func (c *Command) ofGivingUp() bool {
+	switch {
+	case c.Stop != nil:
+		return c.Stop.Owed || c.Stop.Done
+	case c.Shelve != nil:
+		return c.Shelve.Absent
+	case c.ForgetVolume != nil:
+		return c.ForgetVolume.Present
+	}
+	return c.Displace != nil
+}
+
+func (l *Ledger) giveUp(c *Displace) Result {
+	if c.Placement == "" {
+		l.changeDisplaced(c.Container, func(d *Displaced) { d.Service = "" })
+		return Result{}
+	}
+	if p := l.placements[c.Placement]; p != nil {
+		if p.Node != c.Node || p.Run != c.Run {
+			return Result{Refusal: RefuseEarlierRun(p)}
+		}
+		if p = l.callOffMove(p); p != nil && p.Node != c.Node {
+			return Result{Placement: p}
+		} else if p != nil {
+			l.giveUpPlaced(p, c.Volumes)
+			return Result{}
+		}
+	}
+	if at := slices.IndexFunc(l.lost, func(lost Lost) bool { return lost.Placement.ID == c.Placement }); at >= 0 && !l.lost[at].Quiet {
+		lost := l.lost[at]
+		l.dropLost(func(other *Lost) bool { return other.Placement.ID == c.Placement })
+		l.leaveContainer(lost, c.Volumes)
+	}
+	return Result{}
+}
+
+// callOffMove stops a placement that is on its way to another host, and returns it on the host that has its container. The
+// result is nil if that was the restore of a lost container.
+func (l *Ledger) callOffMove(p *Placement) *Placement {
+	if !p.IsMigrating() && !l.mayReturn(p) {
+		return p
+	}
+	l.stopRun(&Stop{Placement: p.ID, Run: p.Run})
+	if p = l.endLost(l.placements[p.ID], "it was removed"); l.mayReturn(p) {
+		return l.sendBack(p, &Rest{}).Placement
+	}
+	return p
+}
+
+func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
+	if !p.IsMade() {
+		l.release(&Release{Placement: p.ID, Expired: true})
+		return
+	}
+	l.releaseLost(p)
+	if p.Waits() && !p.Turn.Stays && !p.Written { // it has no files, so its host removes it
+		l.expired = newest(append(l.expired, p.Container))
+		return
+	}
+	l.leaveContainer(Lost{Placement: *p, Host: l.nodeName(p.Node)}, volumes)
+	if !p.Rests() {
+		l.holdPlace(p.Container, p.Node, p.Grant)
+	}
+}
+
+// leaveContainer displaces the container of a placement that has ended, and keeps its backup.
+func (l *Ledger) leaveContainer(lost Lost, volumes bool) {
+	p := &lost.Placement
+	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.Volumes, GivenUp: true}
+	if earlier := l.RecordOf(Target{Container: p.Container, Placement: p}); earlier != nil {
+		d.Name, d.Volumes = earlier.Name, earlier.Volumes // it keeps the name that it has got
+	} else if !volumes && !p.Displaced {
+		d.Service = ServiceOf(p.Labels)
+	}
+	l.addDisplaced(d)
+	l.give(p.Container, p.Owner)
+	if !l.keepsCopy(&lost) {
+		return
+	}
+	for _, name := range p.Networks {
+		if o := l.Object(Network, name); o != nil && !o.Stays {
+			lost.Networks = append(lost.Networks, *o)
+		}
+	}
+	p.markStopped()
+	p.Turn, lost.Quiet, lost.At = nil, true, l.at.UTC()
+	l.addLost(lost)
+}
+
+// ServiceOf returns what tells a compose service's container from all others of its owner, or "" if the labels are not such a
+// container's.
+func ServiceOf(labels map[string]string) string {
+	if labels[labelNumber] == "" || labels[protocol.LabelOneOff] == "True" { // older versions of compose number those, too
+		return ""
+	}
+	return strings.Join([]string{labels[labelProject], labels[labelService], labels[labelNumber]}, " ")
+}
+
+// FindPredecessor returns the newest container that was given up, whose anonymous volumes its service still needs, and for
+// which wanted is true. It is nil if there is none.
+func (l *Ledger) FindPredecessor(wanted func(d *Displaced, owner string) bool) (found *Displaced, owner string) {
+	for i := range slices.Backward(l.displaced) {
+		d := &l.displaced[i]
+		if d.Service == "" {
+			continue
+		}
+		owner = l.given[d.Container]
+		if p := l.PlacementOf(d.Container); p != nil {
+			owner = p.Owner
+		} else if lost := l.LostNamed(d.Container); lost != nil {
+			owner = lost.Placement.Owner
+		}
+		if owner != "" && wanted(d, owner) { // without an owner it was removed
+			return d, owner
+		}
+	}
+	return nil, ""
+}

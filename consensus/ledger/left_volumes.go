@@ -1,0 +1,82 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// An engine can neither rename a volume nor remove one that a container mounts. So a volume that is left on a host keeps its
+// name on the engines, and its owner calls it NAME-on-HOST. The next volume called NAME gets a private name on the engines.
+// Both are ordinary volumes then, and may be on one host.
+
+// IsLeft reports whether the object, which may be nil, is a volume that has given its owner's name to another one.
+func (o *Object) IsLeft() bool { return o != nil && o.Formerly != "" }
+
+// LeftVolume returns the volume with this name on the engines if [Object.IsLeft], also if it is lost. Otherwise it returns nil.
+func (l *Ledger) LeftVolume(name string) *Object {
+	if o := l.VolumeNamed(name); o != nil {
+		if !o.IsLeft() {
+			return nil
+		}
+		return o
+	}
+	if at := slices.IndexFunc(l.lostObjects, func(lost LostObject) bool { return lost.Object.Name == name && lost.Object.IsLeft() }); at >= 0 {
+		return &l.lostObjects[at].Object
+	}
+	return nil
+}
+
+// HasGivenUpName reports whether the name is that of a volume on the engines, but no longer means that volume.
+func (l *Ledger) HasGivenUpName(name string) bool {
+	o := l.LeftVolume(name)
+	return o != nil && o.Formerly == name
+}
+
+// isPublic reports whether admins call a volume what its owner calls it.
+func (o *Object) isPublic(called string) bool { return o.Public || o.Name == called }
+
+// leaveVolume takes from a volume the name that its owner calls it. A lost one goes off the lists until it is back.
+func (l *Ledger) leaveVolume(name, called string) {
+	leave := func(o *Object, host string) {
+		if o.Formerly != called {
+			alias := l.findAlias(NameWithHost(called, host), l.volumeNamesFor(o.Owner))
+			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, alias
+		}
+	}
+	if old := l.Object(Volume, name); old != nil {
+		o := *old
+		leave(&o, l.nodeName(o.Home))
+		l.objects[o.key()] = &o
+	} else if at, held := l.lostVolumes[name]; held {
+		all := slices.Clone(l.lostObjects)
+		leave(&all[at].Object, all[at].Host)
+		all[at].Quiet = true
+		l.setLostObjects(all)
+	}
+}
+
+// giveUpVolume is what a ForgetVolume does to a volume that a host may still have. It leaves the others alone.
+func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
+	o := l.VolumeNamed(c.Name)
+	if !l.MayGiveUp() || o == nil || o.Owner != c.Owner || o.Cache || o.IsLeft() {
+		return nil
+	}
+	isMounted := slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Shelved.IsZero() && slices.Contains(d.Volumes, c.Name) })
+	switch isLost := l.LostVolume(c.Name) != nil; {
+	case isLost && !isMounted, !isLost && !c.Present:
+	case l.uses.count(o.key()) > 0 || l.isVolumeInTransit(c.Name):
+		return refuse(Conflict, `volume %s is in use: see "ddocker ps -a --filter volume=%[1]s"`, c.Name).Refusal
+	default:
+		l.leaveVolume(c.Name, cmp.Or(l.volumeNamesFor(o.Owner)[c.Name], c.Name))
+	}
+	return nil
+}
+
+// inheritName lets admins, too, call a new volume by the name that an older one has given up.
+func (l *Ledger) inheritName(o *Object) {
+	called := o.Called()
+	if o.Kind == Volume && called != o.Name && l.HasGivenUpName(called) && !slices.Contains(slices.Collect(maps.Values(l.AdminVolumeNames())), called) {
+		o.Alias, o.Public = called, true
+	}
+}
