@@ -241,8 +241,9 @@ func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 		s.loseDisk()
 		s.wantInBackup("train", "/data/work", "the results")
 
-		_, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
-		s.wantError(err, `"ddocker cp --from-backup train:PATH ." reads its backup`)
+		in, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
+		s.must(err)
+		s.wantSaid(in.State.Error, `"ddocker cp --from-backup train:PATH ." reads its backup`)
 		var offer protocol.Revival
 		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathRevive, "train"), nil, &offer)); !offer.Done {
 			t.Errorf("the offer is %+v", offer)

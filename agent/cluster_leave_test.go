@@ -201,8 +201,8 @@ func TestADeadHostIsRemovedAndAMachineWithItsNameTakesItsPlace(t *testing.T) {
 		if state, took := w.hosts[1].row("lost"); state != "lost" || took > time.Second {
 			t.Errorf("its container is listed as %q, after %v", state, took)
 		}
-		if _, err := h.docker().ContainerInspect(w.soon(), "lost"); err == nil || !strings.Contains(err.Error(), "No such container: lost: it was on host n3, which was removed at ") {
-			t.Errorf("its inspection says: %v", err)
+		if in, err := h.docker().ContainerInspect(w.soon(), "lost"); err != nil || !strings.Contains(in.State.Error, "container lost is lost: it was on host n3, which was removed at ") {
+			t.Errorf("its inspection says: %+v, %v", in.ContainerJSONBase, err)
 		}
 		w.whole()
 		if err := w.hosts[1].docker().ContainerRemove(w.soon(), lost[:12], container.RemoveOptions{}); err != nil {

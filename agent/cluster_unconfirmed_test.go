@@ -65,8 +65,8 @@ func TestWhatWasAcknowledgedUnconfirmedIsLostWithItsHost(t *testing.T) {
 		if len(rows) != 1 || rows[0].State != "lost" || rows[0].Status != "Host removed, may not have been made" {
 			t.Fatalf("it is listed as %+v", rows)
 		}
-		if _, err := h.docker().ContainerInspect(w.soon(), "told"); err == nil || !strings.Contains(err.Error(), "it was on host "+gone.name+", which was removed at ") {
-			t.Errorf("its inspection says: %v", err)
+		if in, err := h.docker().ContainerInspect(w.soon(), rows[0].ID); err != nil || !strings.Contains(in.State.Error, "it was on host "+gone.name+", which was removed at ") {
+			t.Errorf("its inspection says: %+v, %v", in.ContainerJSONBase, err)
 		}
 		if err := h.docker().ContainerRemove(w.soon(), rows[0].ID[:12], container.RemoveOptions{}); err != nil {
 			t.Errorf("remove the lost container: %v", err)

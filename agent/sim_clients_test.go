@@ -267,7 +267,7 @@ func (c *simClient) startIt(w *work) error {
 		return err
 	}
 	in, err := c.any().docker().ContainerInspect(ctx, w.id)
-	if err != nil || !in.State.Running {
+	if err != nil || !in.State.Running || in.State.Error != "" { // it may be an earlier answer, of a host that is away
 		return err
 	}
 	c.mu.Lock()

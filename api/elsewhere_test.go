@@ -67,7 +67,11 @@ func TestARequestThatIsWrongEverywhereFailsSoonAndLeavesNothing(t *testing.T) {
 					h.Twin.SetLatency(enginetest.Create, delay)
 					h.Twin.SetLatency(enginetest.Change, delay)
 				}
-				w.Hosts[0].Want(http.StatusBadRequest, "not supported here (on host n", wire.Post, c.path, c.body)
+				words := `not supported here"`
+				if tries == 1 { // another host might have done better
+					words = "not supported here (on host n"
+				}
+				w.Hosts[0].Want(http.StatusBadRequest, words, wire.Post, c.path, c.body)
 				if len(*got) != tries {
 					t.Errorf("%s went to %q, want %d tries", c.path, *got, tries)
 				}
@@ -84,10 +88,29 @@ func TestARequestThatIsWrongEverywhereFailsSoonAndLeavesNothing(t *testing.T) {
 func TestAPlainContainerThatIsInvalidIsTriedOnce(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		got := refuseExcept(w, "/containers/create", "")
-		w.Hosts[0].Want(http.StatusBadRequest, "not supported here", wire.Post, "/containers/create", apitest.Busybox)
+		w.Hosts[0].Want(http.StatusBadRequest, `not supported here"`, wire.Post, "/containers/create", apitest.Busybox)
 		if len(*got) != 1 {
 			t.Errorf("it went to %q", *got)
 		}
+	})
+}
+
+func TestARefusalNamesItsHostOnlyIfAnotherMightDoBetter(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.Create("web", apitest.BodyOn("n2"))
+		for _, one := range w.Hosts {
+			one.Twin.RefuseIf(func(r *http.Request) string {
+				if r.Method != wire.Post {
+					return ""
+				}
+				return "refused by " + one.ID
+			})
+		}
+		h.Want(http.StatusBadRequest, "(on host n", wire.Post, ownProperty[0].path, ownProperty[0].body)
+		h.Want(http.StatusBadRequest, "(on host n2)", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"StorageOpt":{"size":"1g"}}}`)
+		h.Want(http.StatusBadRequest, "(on host n2)", wire.Post, "/containers/web/start", "")
+		h.Want(http.StatusBadRequest, `refused by id-n2"`, wire.Post, "/containers/web/resize?h=x", "")
 	})
 }
 

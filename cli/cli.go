@@ -66,6 +66,7 @@ type app struct {
 
 	command      string // the name of the command that runs
 	leavesInLine bool   // run has --wait and --detach
+	onlyShows    bool   // a command of docker's draws no conclusions from an inspection: see acceptUnreachable
 
 	dialed   *atomic.Bool                  // the command has turned to an agent
 	router   *router                       // for a login through ssh

@@ -68,7 +68,7 @@ type portRow struct {
 // listPorts returns the published ports of a container. Only may name one, as PORT[/PROTOCOL].
 func (c *connection) listPorts(ctx context.Context, name string, only []string) (rows []portRow, err error) {
 	var found container.InspectResponse
-	if err := c.get(ctx, "/containers/"+name+"/json", nil, &found); err != nil || found.NetworkSettings == nil {
+	if err := c.get(ctx, "/containers/"+name+"/json", acceptUnreachable(), &found); err != nil || found.NetworkSettings == nil {
 		return nil, err
 	}
 	wanted := strings.ToLower(strings.Join(only, ""))

@@ -143,7 +143,7 @@ func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow
 // shorten rewrites the cells that a terminal shows.
 func (r *containerRow) shorten(c *containerSummary) {
 	switch {
-	case r.IsUnreachable, r.IsLost:
+	case r.IsUnreachable && c.State != container.StateExited, r.IsLost:
 		r.Status = r.Running
 	case r.IsQueued:
 		r.Status, r.Host = "Queued, "+ordinal(c.Ddocker.Waits), "-" // it may run on another
@@ -213,7 +213,7 @@ func cardLoad(g protocol.GrantedCard) string  { return reading(g.Utilization, "%
 // running returns the value of the RUNNING column.
 func running(c containerSummary) string {
 	switch {
-	case c.Ddocker.Unreachable:
+	case c.Ddocker.Unreachable && c.State != container.StateExited:
 		return "unreachable"
 	case c.Ddocker.Lost:
 		return "lost"

@@ -135,6 +135,7 @@ func (a *app) ready(c *cobra.Command, docker *command.DockerCli, prepare func() 
 	if _, err := a.hosts(); err != nil {
 		return err
 	}
+	a.onlyShows = c.Name() == "port" || c.Name() == "inspect"
 	if printsRaw(c) {
 		// These options cannot fail.
 		command.WithOutputStream(raw(a.Stdout))(docker)

@@ -55,6 +55,9 @@ func (a *app) dockerClient(*command.DockerCli) (client.APIClient, error) {
 			if isCreate(r) {
 				r.Header.Set(protocol.HeaderStarts, strconv.FormatBool(!a.leavesInLine))
 			}
+			if a.onlyShows && strings.Contains(r.URL.Path, "/containers/") && r.URL.RawQuery == "" {
+				r.URL.RawQuery = acceptUnreachable().Encode()
+			}
 			redirectToBackup(r)
 			return nil
 		}))

@@ -54,7 +54,7 @@ func TestImageInspectLooksForNoContainer(t *testing.T) {
 	g.answers("/", http.StatusNotFound, `{"message":"No such image: b"}`)
 	g.runs(t, "", "image", "inspect", "-f", "{{.ID}}", "python:3", "b").wants(t, 1, "sha256:0123\n", "Error: No such image: b\n")
 	g.runs(t, "", "image", "inspect", "-f", "{{.Ddocker.X}}", "python:3").wants(t, 0, "1\n")
-	if g.received("GET /containers/python:3/json") {
+	if g.received("GET /containers/python:3/json?" + acceptUnreachable().Encode()) {
 		t.Error("it asked for a container")
 	}
 }

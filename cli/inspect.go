@@ -6,8 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"text/template"
+
+	"ddocker/protocol"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/templates"
@@ -104,7 +107,7 @@ const noSuchObject = "No such object"
 
 // inspect looks for a container with that name, then for an image.
 func (c *connection) inspect(ctx context.Context, name string) (object, error) {
-	found, missing := c.object(ctx, "/containers/"+name+"/json", &container.InspectResponse{})
+	found, missing := c.object(ctx, "/containers/"+name+"/json", acceptUnreachable(), &container.InspectResponse{})
 	if !errdefs.IsNotFound(missing) {
 		return found, missing
 	}
@@ -118,9 +121,12 @@ func (c *connection) inspect(ctx context.Context, name string) (object, error) {
 	return object{}, fmt.Errorf("%s: %s", noSuchObject, name)
 }
 
+// acceptUnreachable returns the query of an inspection that is only shown, so that the cluster may answer for a silent host.
+func acceptUnreachable() url.Values { return url.Values{protocol.QueryUnreachable: {"1"}} }
+
 // object reads the JSON at path, and decodes it into typed as well.
-func (c *connection) object(ctx context.Context, path string, typed any) (object, error) {
-	raw, err := c.read(ctx, http.MethodGet, path, nil, nil)
+func (c *connection) object(ctx context.Context, path string, query url.Values, typed any) (object, error) {
+	raw, err := c.read(ctx, http.MethodGet, path, query, nil)
 	if err != nil {
 		return object{}, err
 	}
@@ -131,5 +137,5 @@ func (c *connection) object(ctx context.Context, path string, typed any) (object
 }
 
 func (c *connection) inspectImage(ctx context.Context, name string) (object, error) {
-	return c.object(ctx, "/images/"+name+"/json", &image.InspectResponse{})
+	return c.object(ctx, "/images/"+name+"/json", nil, &image.InspectResponse{})
 }

@@ -106,5 +106,5 @@ func newNodeInspect(a *app) *cobra.Command {
 
 func (c *connection) inspectNode(ctx context.Context, name string) (object, error) {
 	var fields map[string]any
-	return c.object(ctx, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), &fields)
+	return c.object(ctx, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), nil, &fields)
 }

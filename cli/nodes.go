@@ -161,6 +161,12 @@ func newNodeRow(n protocol.Node, w turns.Words) nodeRow {
 	if w == turns.Plain {
 		row.Memory, row.GPUs = briefMemory(n.FreeMemory, n.Memory), strings.ReplaceAll(row.GPUs, "GeForce ", "")
 	}
+	if w == turns.Plain && n.State == "down" { // nothing is free there, whatever its containers hold
+		row.Cores, row.Memory = "-", "-"
+		if len(n.GPUs) > 0 {
+			row.GPUs = fmt.Sprintf("%d down", len(n.GPUs))
+		}
+	}
 	return row
 }
 

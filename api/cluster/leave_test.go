@@ -100,9 +100,12 @@ func TestALostContainerIsForgottenByItsOwnerAlone(t *testing.T) {
 			if got := w.AsCaller(c.who, wire.Get, "/containers/json?all=1", "").Body.String(); strings.Contains(got, `"State":"lost"`) != c.sees {
 				t.Errorf("%s: the list is %s", what, got)
 			}
-			for _, path := range []string{"/containers/web/json", "/containers/web/logs?stdout=1"} {
+			for path, status := range map[string]int{"/containers/web/json": http.StatusOK, "/ddocker/why/web": http.StatusOK, "/containers/web/logs?stdout=1": http.StatusNotImplemented} {
+				if !c.sees {
+					status = http.StatusNotFound
+				}
 				got := w.AsCaller(c.who, wire.Get, path, "")
-				if got.Code != http.StatusNotFound || strings.Contains(got.Body.String(), "it was on host n2, which was removed at ") != c.sees {
+				if got.Code != status || strings.Contains(got.Body.String(), "it was on host n2, which was removed at ") != c.sees {
 					t.Errorf("%s: %s: %d %s", what, path, got.Code, got.Body)
 				}
 			}

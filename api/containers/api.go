@@ -17,6 +17,8 @@ type Containers struct {
 	Relocating chan struct{}
 	guard      guard
 	guesses    guesses
+
+	lastRows, lastInspections lastAnswers
 }
 
 // New returns a Containers that uses the other packages' parts of the same API.

@@ -68,7 +68,9 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 			try-- // refusals have a bound of their own
 			continue
 		case order.refusals.First != nil && (err == nil || isFull(err)): // no other host takes it
-			answer = order.refusals.First
+			answer = a.ChooseRefusal(&order.refusals)
+		case err == nil && a.isWrongAnywhere(order, answer):
+			answer = a.WithoutHost(answer, order.last.node)
 		case wire.IsRefused(err, ledger.Conflict) && try < fleet.Tries && a.goneOutside(c.Context(), order.Reserve.Name):
 			continue
 		case !order.freed && LacksRoom(err):
@@ -182,6 +184,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}{}
 	if err := json.Unmarshal(wire.Raw(top), &said); err != nil {
 		return nil, wire.Invalid("read the request: %s", err)
+	}
+	if host, copied := said.Labels[protocol.LabelUnreachable]; copied {
+		return nil, wire.Invalid("cannot copy a container that was inspected while its host %q did not answer: its settings are incomplete or outdated. "+
+			"Try again when \"ddocker nodes\" shows that the host is back, or create the container from its original command or compose file", host)
 	}
 	if err := a.objects.UseClusterVolumeNames(c, top); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
@@ -20,42 +21,60 @@ import (
 // and the caller's names of volumes. It leaves out the cores and device rules that the cluster
 // itself has set, and the values of variables unless the caller may read them.
 func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
+	t, away, ok := a.LookupToRead(w, c)
 	if !ok {
 		return
 	}
-	ids, names := a.objects.ClientNetworkIDs(t.Node), a.CallVolumes(c)
-	private := !a.ReadsEnv(c, t)
-	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-	a.Send(answer, c, t.Node, t.Container)
-	if text := answer.Body.Bytes(); answer.Status == http.StatusOK && json.Valid(text) {
-		text = editInspection(text, t.Placement, ids, names)
-		if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
-			text = showBackup(text, p)
-		}
-		if a.isDisplaced(t.Container) {
-			text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
-		}
-		if t.GivenTo != "" {
-			text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
-		}
-		text = showMoveInInspection(text, t.Placement, a.Hosts.Name(t.Node))
-		text = showAddressInInspection(text, a.onlyAddress(t.Node))
-		text = addOrigin(text, a.Hosts.Name(t.Node))
-		if private {
-			text = hideValues(text)
-		}
-		if p := t.Placement; p != nil && p.Job != nil && p.Owner != a.Who(c).Name && strings.HasPrefix(c.UserAgent(), "ddocker/") {
-			// An older submit takes any job for its own whose members have the hash of its command.
-			text = wire.Set(text, "Config/Labels/"+protocol.LabelSubmit, "")
-		}
-		answer.Body.Reset()
-		answer.Body.Write(text)
-	} else if answer.Status == http.StatusOK && private {
-		wire.Fail(w, http.StatusBadGateway, "the answer of host %s broke off: try again", a.Hosts.Name(t.Node))
-		return
+	r := fleet.Reading{Target: t, Away: away}
+	var err error
+	if away == nil {
+		r, err = a.Read(c, t)
 	}
-	answer.CopyTo(w)
+	switch {
+	case err != nil:
+		wire.FailWith(w, err)
+		return
+	case r.Away != nil && !c.AcceptsAbsence():
+		wire.FailWith(w, r.Away.Refusal)
+		return
+	case r.Away != nil:
+		r.Body = a.inspectAbsent(r.Target, r.Away)
+		w.Header().Set(protocol.HeaderWarning, url.PathEscape(r.Away.Says))
+	case !json.Valid(r.Body):
+		wire.Fail(w, http.StatusBadGateway, "the answer of host %s broke off: try again", a.Hosts.Name(r.Node))
+		return
+	case string(wire.Field(r.Body, "State/Running")) == "true":
+		a.lastInspections.note(r.Container, r.Placement, r.Body)
+	default:
+		a.lastInspections.forget(r.Container)
+	}
+	w.Header().Set("Content-Type", wire.TypeJSON)
+	w.Write(a.showInspection(c, r.Target, r.Body))
+}
+
+// showInspection returns an inspection, which must be valid JSON, as the caller sees it.
+func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte) []byte {
+	text = editInspection(text, t.Placement, a.objects.ClientNetworkIDs(t.Node), a.CallVolumes(c))
+	if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
+		text = showBackup(text, p)
+	}
+	if a.isDisplaced(t.Container) {
+		text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
+	}
+	if t.GivenTo != "" {
+		text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
+	}
+	text = showMoveInInspection(text, t.Placement, a.Hosts.Name(t.Node))
+	text = showAddressInInspection(text, a.onlyAddress(t.Node))
+	text = addOrigin(text, a.Hosts.Name(t.Node))
+	if !a.ReadsEnv(c, t) {
+		text = hideValues(text)
+	}
+	if p := t.Placement; p != nil && p.Job != nil && p.Owner != a.Who(c).Name && strings.HasPrefix(c.UserAgent(), "ddocker/") {
+		// An older submit takes any job for its own whose members have the hash of its command.
+		text = wire.Set(text, "Config/Labels/"+protocol.LabelSubmit, "")
+	}
+	return text
 }
 
 // hideValues hides the values of variables in an inspection, and the output of health checks, which may repeat

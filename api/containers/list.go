@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
@@ -32,6 +33,9 @@ type containerRow struct {
 	stamp     int64 // when it was placed, in nanoseconds: orders containers of the same second
 	// fromEngine is false for a row that the ledger alone has filled.
 	fromEngine bool
+	// idle says that the ledger knows that the container of such a row does not run. It may also know the end.
+	idle bool
+	end  *ledger.End
 }
 
 // newestFirst orders rows as an engine does. Rows of the same second without placements keep the
@@ -84,7 +88,9 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 			wire.FailWith(w, err)
 			return
 		}
-		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q, figures)...), func(r containerRow) bool { return !sees(r.Owner) })
+		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q, figures)...), func(r containerRow) bool {
+			return !sees(r.Owner) || r.idle && !q.admitsIdle(r.end)
+		})
 		rows = append(rows, a.ofAges(c.Context(), one.ID, list, ages)...)
 	}
 	if len(ages) > 0 {
@@ -222,7 +228,7 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFig
 		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: refused.Message}
 	}
 	if one.Err != nil {
-		return absentRows(one.Host, known, f), nil
+		return a.absentRows(one, known, f), nil
 	}
 	known.busy = local.ReadLoads(one.Header)
 	held := map[string]*sched.Grant{}
@@ -237,6 +243,12 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFig
 		}
 		row := CompleteRow(ids.InContainer(r), one.Host, known, held)
 		row.Data = showAddressInRow(row.Data, ip)
+		if readState(row.Data) == container.StateRunning {
+			a.lastRows.note(row.id, known.Placed[row.id], row.Data)
+		} else {
+			a.lastRows.forget(row.id)
+			a.lastInspections.forget(row.id)
+		}
 		rows = append(rows, row)
 	}
 	return a.showMoves(one.ID, rows), nil
@@ -322,30 +334,6 @@ func withOwnerLabel(labels []byte, owner string) []byte {
 	return wire.Raw(wire.WithOwner(all, owner))
 }
 
-// absentRows returns the containers that the ledger knows on a host that does not answer. A filter
-// that the ledger cannot judge, such as status, hides none of them.
-func absentRows(on fleet.Host, known *Holdings, f wire.Filters) []containerRow {
-	var rows []containerRow
-	add := func(is *wire.Facts, image string, created int64, x protocol.ContainerExtra) {
-		if !f.MayMatch(is) {
-			return
-		}
-		x.Node, x.Unreachable = on.Name, true
-		rows = append(rows, containerRow{id: is.ID, created: created, Owner: x.Owner, Data: wire.Raw(bareRow(is, image, created, x))})
-	}
-	for _, id := range slices.Sorted(maps.Keys(known.Placed)) {
-		p := known.Placed[id]
-		if !p.IsFrozen() || p.IsReviving() { // see completeMoves
-			add(factsOf(p, id), p.Image, p.Created.Unix(), known.placement(p))
-		}
-	}
-	for i := range known.outsiders {
-		o := &known.outsiders[i]
-		add(&wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
-	}
-	return rows
-}
-
 // factsOf returns what the ledger knows about a container that it placed, for filters.
 func factsOf(p *ledger.Placement, id string) *wire.Facts {
 	return &wire.Facts{ID: id, Name: p.Name, ImageID: p.ImageID, Labels: p.Labels, Networks: p.Networks, Volumes: p.Volumes, Ports: p.Grant.Ports}
@@ -362,7 +350,7 @@ func bareRow(is *wire.Facts, image string, created int64, x protocol.ContainerEx
 	return wire.Row{
 		"Id": wire.Raw(is.ID), "Names": wire.Raw([]string{"/" + is.Name}), "Image": wire.Raw(image), "ImageID": wire.Raw(is.ImageID), "Command": wire.Raw(""),
 		"Created": wire.Raw(created), "Ports": wire.Raw([]string{}), "Labels": wire.Raw(labels),
-		"State": wire.Raw("unreachable"), "Status": wire.Raw("Host down"), "HostConfig": wire.Raw(map[string]string{}),
+		"State": wire.Raw(stateUnreachable), "Status": wire.Raw("Host down"), "HostConfig": wire.Raw(map[string]string{}),
 		"NetworkSettings": wire.Raw(map[string]any{"Networks": map[string]any{}}), "Mounts": wire.Raw(mounts), "Ddocker": wire.Raw(x),
 	}
 }

@@ -47,6 +47,14 @@ func (a *Containers) avoidRefuser(ctx context.Context, o *Order, answer *wire.Re
 	return len(others.Hosts) > 0
 }
 
+// isWrongAnywhere reports whether no other host would have answered an order better, although none was tried.
+func (a *Containers) isWrongAnywhere(o *Order, answer *wire.Recorder) bool {
+	if answer.Status == http.StatusBadRequest && !o.binds && !wish.DependsOnEngine(o.body) {
+		return true
+	}
+	return fleet.MayDiffer(answer.Status) && len(a.Hosts.All()) == 1
+}
+
 // released reports whether the placement is gone. Otherwise its host may have made the container after all.
 func (a *Containers) released(ctx context.Context, placement string) bool {
 	return a.Cfg.Log.Read(ctx) == nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(placement) == nil })

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"regexp"
 
+	"github.com/docker/docker/api/types/container"
+
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 )
@@ -19,8 +21,18 @@ var plainPS = regexp.MustCompile(`^(|-[eA](f|F|l|lf|fl|fww)?|-?[auxwf]+|-[eA]?o 
 // listProcesses passes on a request for a container's processes. The engine runs ps with the caller's
 // arguments.
 func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
-	if !ok {
+	t, away, ok := a.LookupToRead(w, c)
+	if ok && away == nil {
+		t, away, ok = a.ReachToRead(w, c, t)
+	}
+	switch {
+	case !ok:
+		return
+	case away != nil && c.IsFromCompose(): // after an error it would show no service at all
+		wire.Reply(w, http.StatusOK, container.TopResponse{Titles: []string{"CMD"}, Processes: [][]string{{"(" + away.Says + ")"}}})
+		return
+	case away != nil:
+		wire.FailWith(w, away.Refusal)
 		return
 	}
 	if !a.ReadsEnv(c, t) && !plainPS.MatchString(c.URL.Query().Get("ps_args")) {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -43,7 +45,13 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.GangNamed(ref) != nil }) { // a name such as e2e may begin an ID
 		return t, &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + ref}
 	}
-	look := func(l *ledger.Ledger) { t, refusal = l.Resolve(ref) }
+	look := func(l *ledger.Ledger) {
+		if t, refusal = l.Resolve(ref); refusal != nil && refusal.Code == ledger.Unknown {
+			if p := findByListedID(l, ref); p != nil {
+				t, refusal = targetOf(p), nil
+			}
+		}
+	}
 	a.Cfg.Log.View(look)
 	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.IsMigrating() || p.Rests() && len(p.Last.GPUs) > 0) {
 		// It may be another container by now, also on another host.
@@ -64,6 +72,25 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 		return t, nil
 	}
 	return a.searchHosts(ctx, ref, refusal)
+}
+
+// listedID matches the ID of a placement, whole or as short as docker prints it.
+var listedID = regexp.MustCompile(`^[0-9a-f]{12,32}$`)
+
+// findByListedID returns the placement whose own ID begins with ref, or nil. Lists show that ID for a container that a late
+// host has not confirmed yet.
+func findByListedID(l *ledger.Ledger, ref string) *ledger.Placement {
+	if !listedID.MatchString(ref) {
+		return nil
+	}
+	for _, node := range l.NodeIDs() {
+		for _, p := range l.Placed(node) {
+			if strings.HasPrefix(p.ID, ref) {
+				return p
+			}
+		}
+	}
+	return nil
 }
 
 // searchHosts asks all hosts for a container that the ledger does not know yet, or cannot know
@@ -121,36 +148,39 @@ func (a *Fleet) Lookup(w http.ResponseWriter, c *Call, ref string) (ledger.Targe
 // Reach is the second half of Locate. It waits for a container that is being carried from the line, and refuses to change
 // one that a move has frozen.
 func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.Target, bool) {
+	t, err := a.followMove(c, t)
+	switch {
+	case err != nil:
+	case a.Gone(t.Node) || a.IsMachineSilent(t.Node) || a.Silent(c.Context(), t.Node, PingLateness):
+		err = a.refuseSilent(c.Context(), t)
+	case t.Container == "":
+		err = a.refuseUnmade(t)
+	}
+	if err != nil {
+		wire.FailWith(w, err)
+	}
+	return t, err == nil
+}
+
+// followMove returns the container that serves a call while it moves. The error is a refusal.
+func (a *Fleet) followMove(c *Call, t ledger.Target) (ledger.Target, error) {
 	if t.Placement.IsFrozen() {
-		var err error
-		if t, err = a.reachFrozen(c, t); err != nil {
-			wire.FailWith(w, err)
-			return t, false
-		}
-	} else if t.Placement.Called() && t.Placement.Presence() == ledger.PresenceMoving {
+		return a.reachFrozen(c, t)
+	}
+	if t.Placement.Called() && t.Placement.Presence() == ledger.PresenceMoving {
 		t = a.awaitArrival(c, t)
 	}
-	switch {
-	case t.Node != a.Cfg.Self && !a.Cfg.Alive(t.Node):
-		a.unreachable(w, t.Name, t.Node)
-		return t, false
-	case a.Silent(c.Context(), t.Node, PingLateness):
-		if a.Hosts.CheckAlive(c.Context(), t.Node) != nil {
-			a.unreachable(w, t.Name, t.Node)
-			return t, false
-		}
-		wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, a.Hosts.Name(t.Node), a.AdviseCopy(t.Name))
-		return t, false
-	case t.Container == "":
-		a.RefuseUnmade(w, t)
-		return t, false
-	}
-	return t, true
+	return t, nil
 }
 
 // RefuseUnmade answers a request about a container whose create is under way.
 func (a *Fleet) RefuseUnmade(w http.ResponseWriter, t ledger.Target) {
-	wire.Fail(w, http.StatusConflict, "container %s is still being created on host %s: try again in a moment", t.Name, a.Hosts.Name(t.Node))
+	wire.FailWith(w, a.refuseUnmade(t))
+}
+
+func (a *Fleet) refuseUnmade(t ledger.Target) error {
+	return &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
+		"container %s is still being created on host %s: try again in a moment", t.Name, a.Hosts.Name(t.Node))}
 }
 
 // readPatience is how long a request that only reads waits for a container that is being carried. The new host may have
@@ -290,7 +320,7 @@ func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	copied := a.findLastCopy(c, ref)
 	lost := cmp.Or(copied, a.LostNamed(ref))
 	switch {
-	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && c.Row.Takes(lost):
+	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Takes(lost) || c.Row.readsAbsent()):
 		c.Lost = lost.Placement.ID // the verb works on this one, even if another container has the name by then
 		return Thing{Name: "container " + lost.Placement.Name, Owners: []string{lost.Placement.Owner}, Unknown: unknown}, nil
 	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && a.SeesOf(c, lost.Placement.Owner):

@@ -171,7 +171,7 @@ func TestDeadHolderIsNamed(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Hosts[0].Create("web", apitest.BodyOn("n2"))
 		w.Hosts[1].Fail()
-		for _, request := range [][2]string{{wire.Get, "json"}, {wire.Post, "start"}, {wire.Post, "exec"}, {wire.Post, "rename?name=www"}, {wire.Get, "logs"}} {
+		for _, request := range [][2]string{{wire.Get, "top"}, {wire.Post, "wait"}, {wire.Post, "start"}, {wire.Post, "exec"}, {wire.Post, "rename?name=www"}} {
 			w.Hosts[0].Want(http.StatusServiceUnavailable, "container web is on host n2, which does not answer", request[0], "/containers/web/"+request[1], "")
 		}
 		w.Hosts[0].Want(http.StatusServiceUnavailable, "host n2, which does not answer", wire.Del, "/containers/web", "")

@@ -104,7 +104,13 @@ func (a *Fleet) NoEngine(node string) error {
 	return fmt.Errorf("the Docker Engine of host %s does not answer: see \"ddocker nodes\"", a.Hosts.Name(node))
 }
 
-// unreachable answers a request for a container whose host does not answer.
-func (a *Fleet) unreachable(w http.ResponseWriter, name, node string) {
-	wire.Fail(w, http.StatusServiceUnavailable, "container %s is on host %s, which does not answer: see \"ddocker nodes\"%s", name, a.Hosts.Name(node), a.AdviseCopy(name))
+// refuseSilent returns the refusal of a request for a container whose host or engine does not answer.
+func (a *Fleet) refuseSilent(ctx context.Context, t ledger.Target) error {
+	host := a.Hosts.Name(t.Node)
+	if a.Gone(t.Node) || a.IsMachineSilent(t.Node) || a.Hosts.CheckAlive(ctx, t.Node) != nil {
+		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
+			"container %s is on host %s, which does not answer: see \"ddocker nodes\"%s", t.Name, host, a.AdviseCopy(t.Name))}
+	}
+	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
+		"container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, host, a.AdviseCopy(t.Name))}
 }

@@ -323,6 +323,9 @@ func (h *Hosts) Each(ctx context.Context, path string, query url.Values) []Answe
 		if !h.Answers(one.ID) && !(strings.HasPrefix(path, "/ddocker/") && h.AgentAnswers(one.ID)) {
 			continue
 		}
+		if h.api.IsMachineSilent(one.ID) {
+			continue
+		}
 		asking.Go(func() {
 			defer h.AwaitConnecting(ctx, one.ID)()
 			a := &answers[i]

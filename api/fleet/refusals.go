@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"bytes"
 	"net/http"
 	"slices"
 	"time"
 
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/sched"
 )
@@ -25,6 +27,7 @@ const (
 type Refusals struct {
 	First *wire.Recorder // the one that the client gets if no host accepts the request
 	Nodes []string
+	all   []*wire.Recorder // in the order of Nodes
 	took  time.Duration
 }
 
@@ -33,8 +36,31 @@ func (r *Refusals) Add(node string, answer *wire.Recorder, took time.Duration) b
 	if r.First == nil {
 		r.First = answer
 	}
-	r.Nodes, r.took = append(r.Nodes, node), r.took+took
+	r.Nodes, r.all, r.took = append(r.Nodes, node), append(r.all, answer), r.took+took
 	return len(r.Nodes) < MaxRefusals && r.took < refusalTime
+}
+
+// ChooseRefusal returns the refusal for the client if no host accepts the request. If several engines have refused it alike,
+// or there is no other, the host is not to blame. The refusal then has the engine's exact words, which clients compare.
+func (a *Fleet) ChooseRefusal(r *Refusals) *wire.Recorder {
+	if len(r.all) == 1 && len(a.Hosts.All()) > 1 {
+		return r.First
+	}
+	plain := a.WithoutHost(r.all[0], r.Nodes[0])
+	for i, other := range r.all {
+		if !bytes.Equal(a.WithoutHost(other, r.Nodes[i]).Body.Bytes(), plain.Body.Bytes()) {
+			return r.First
+		}
+	}
+	return plain
+}
+
+// WithoutHost returns an engine's refusal without the name of the node, which that has added.
+func (a *Fleet) WithoutHost(refusal *wire.Recorder, node string) *wire.Recorder {
+	plain := &wire.Recorder{Headers: refusal.Headers.Clone(), Status: refusal.Status}
+	plain.Headers.Del("Content-Length")
+	plain.Body.Write(local.UnnameHost(refusal.Body.Bytes(), a.Hosts.Name(node)))
+	return plain
 }
 
 // MayDiffer reports whether another engine may accept a request that one has refused with this status. A name

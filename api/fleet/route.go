@@ -28,6 +28,8 @@ const (
 	PathAttach    = "/containers/{}/attach"
 	PathStart     = "/containers/{}/start"
 	PathLogs      = "/containers/{}/logs"
+	PathInspect   = "/containers/{}/json"
+	PathTop       = "/containers/{}/top"
 	PathStop      = "/containers/{}/stop"
 	PathKill      = "/containers/{}/kill"
 	PathWait      = "/containers/{}/wait"

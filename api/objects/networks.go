@@ -172,7 +172,7 @@ func rowOf(o *ledger.Object) wire.Row {
 	json.Unmarshal(o.Spec, &r) // without a spec r stays empty
 	delete(r, "CheckDuplicate")
 	fill := func(key string, value any) {
-		if r[key] == nil || string(r[key]) == "null" {
+		if r[key] == nil || string(r[key]) == "null" || string(r[key]) == `""` {
 			r[key] = wire.Raw(value)
 		}
 	}
@@ -216,6 +216,7 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
 		r["Id"] = wire.Raw(f.Object.ID)
 		a.addContainers(c, f, r)
 	}
+	a.labelOwner(ledger.Network, r, nil)
 	a.hideContainers(c, r)
 	hideBlock(r, f.Object)
 	a.AddOwner(r, f.Object)

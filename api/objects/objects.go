@@ -216,7 +216,7 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		}
 		a.PreferAsked(&r)
 	}
-	return refusals.First, nil
+	return a.ChooseRefusal(&refusals), nil
 }
 
 // createObjectOn takes the name in the ledger and then creates the object on its home's engine. If that refuses

@@ -85,7 +85,7 @@ func takeOwnerFilter(c *fleet.Call) (*fleet.Call, wire.OwnerFilter) {
 	return c.WithQuery(query), owners
 }
 
-// labelOwner puts the owner among the labels of a list's row, where docker's templates can read it. It reports
+// labelOwner puts the owner among the labels of a row or an inspection, where docker's templates can read it. It reports
 // whether the owner passes the filter.
 func (a *Objects) labelOwner(kind ledger.Kind, r wire.Row, owners wire.OwnerFilter) bool {
 	var labels map[string]string

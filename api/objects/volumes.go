@@ -84,6 +84,7 @@ func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wir
 	}
 	var r wire.Row
 	if answer.Status/100 == 2 && json.Unmarshal(answer.Body.Bytes(), &r) == nil {
+		a.labelOwner(ledger.Volume, r, nil)
 		a.AddOwner(r, a.RowObject(ledger.Volume, r))
 		a.CallVolumes(c).InVolume(r)
 		answer.Body.Reset()

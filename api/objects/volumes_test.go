@@ -3,6 +3,7 @@ package objects_test
 import (
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -180,8 +181,27 @@ func TestAVolumeWithFilesIsNotRemovedWhereItIsOfNoUse(t *testing.T) {
 func TestVolumeWithoutNameIsMarked(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		h.Want(201, `"Labels":{"a":"b","com.docker.volume.anonymous":""}`, wire.Post, "/volumes/create", `{"Labels":{"a":"b"}}`)
-		h.Want(201, `"Labels":{"com.docker.volume.anonymous":""}`, wire.Post, "/volumes/create", "")
+		h.Want(201, `"Labels":{"a":"b","com.docker.volume.anonymous":"","ddocker.owner":"alice"}`, wire.Post, "/volumes/create", `{"Labels":{"a":"b"}}`)
+		h.Want(201, `"Labels":{"com.docker.volume.anonymous":"","ddocker.owner":"alice"}`, wire.Post, "/volumes/create", "")
 		h.Want(400, "read Labels", wire.Post, "/volumes/create", `{"Labels":["a"]}`)
+	})
+}
+
+func TestLabelsAreTheSameInListAndInspection(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		const labels = `"Labels":{"a":"b","ddocker.owner":"alice"}`
+		h := w.Hosts[0]
+		h.Want(http.StatusCreated, labels, wire.Post, "/volumes/create", `{"Name":"data","Labels":{"a":"b"}}`)
+		h.Want(http.StatusCreated, labels, wire.Post, "/volumes/create", `{"Name":"copy","Labels":{"a":"b","ddocker.owner":"bob"}}`)
+		h.Want(http.StatusCreated, "", wire.Post, "/networks/create", `{"Name":"shop","Driver":"","Labels":{"a":"b"}}`)
+		for _, path := range []string{"/volumes", "/volumes/data", "/volumes/copy", "/networks", "/networks/shop"} {
+			h.Want(http.StatusOK, labels, wire.Get, path, "")
+		}
+		home := w.Host(w.HostsWithObject("shop")[0])
+		home.Fail()
+		if h == home {
+			h = w.Hosts[1]
+		}
+		h.Want(http.StatusOK, `"Name":"shop"`, wire.Get, "/networks?filters="+url.QueryEscape(`{"driver":["bridge"]}`), "")
 	})
 }

@@ -60,14 +60,19 @@ func (f *Frames) framed() bool {
 
 // Message returns the bytes that show the client a sentence, or nil in the middle of a frame. With
 // frames, docker treats the sentence as an error of the daemon, and the command fails.
-func (f *Frames) Message(sentence string) []byte {
+func (f *Frames) Message(sentence string) []byte { return f.insert(stdcopy.Systemerr, sentence) }
+
+// Line is like [Frames.Message], but the client takes the sentence for a line of the container's output.
+func (f *Frames) Line(sentence string) []byte { return f.insert(stdcopy.Stderr, sentence+"\n") }
+
+func (f *Frames) insert(kind stdcopy.StdType, sentence string) []byte {
 	switch {
 	case f.raw:
 		return []byte("\r\n" + sentence + "\r\n")
 	case f.have > 0 || f.left > 0:
 		return nil
 	}
-	head := [8]byte{byte(stdcopy.Systemerr)}
+	head := [8]byte{byte(kind)}
 	binary.BigEndian.PutUint32(head[4:], uint32(len(sentence)))
 	return append(head[:], sentence...)
 }

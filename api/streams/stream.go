@@ -30,12 +30,16 @@ type Stream struct {
 // stream passes the request to the engine that has the container. The answer may last as long as
 // the container. If the connection breaks off before the end, the client is told why.
 func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
+	lookup, reach := a.Lookup, a.Reach
+	if c.Row.Path == fleet.PathLogs {
+		lookup, reach = a.lookupLog, a.reachLog
+	}
+	t, ok := lookup(w, c, c.Ref)
 	if ok && outlastsMoves(c) {
 		t = a.AwaitResumed(c.Context(), t)
 	}
 	if ok && !t.Placement.HasTurn() { // otherwise its present host does not matter yet
-		t, ok = a.Reach(w, c, t)
+		t, ok = reach(w, c, t)
 	}
 	if !ok {
 		return
@@ -51,7 +55,7 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if !reached {
-		t, ok = a.Reach(w, c, t)
+		t, ok = reach(w, c, t)
 	}
 	if ok && t.Placement != nil && outlastsMoves(c) {
 		a.followMoves(w, c, t)
@@ -150,6 +154,10 @@ func (b *watched) breakOff(err error) {
 	if c.Row.Path == fleet.PathWait {
 		// This is not JSON on purpose: docker then shows the body as the error, and fails.
 		b.words, b.end = []byte(sentence+"\n"), io.EOF
+		return
+	}
+	if c.Row.Path == fleet.PathLogs && c.IsFromCompose() { // after an error it would stop following the other services
+		b.words, b.end = b.frames.Line(sentence), io.EOF
 		return
 	}
 	b.words = b.frames.Message(sentence)

@@ -131,7 +131,9 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	misfit := sched.Misfit{Request: &p.Request}
 	for _, h := range hosts {
 		at, known := l.RoomAt(p, h.ID, now)
-		if lack, ok := sched.Fit(h, &p.Request); !ok {
+		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "down"})
+		} else if lack, ok := sched.Fit(h, &p.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
 		} else if l.KeptFor(h.ID, p, &p.Request, now) != nil {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})

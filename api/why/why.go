@@ -32,9 +32,9 @@ const shownInWay = 3
 
 // explainContainer says why a container runs where it does, or why it waits.
 func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if ok && !t.Placement.HasTurn() {
-		t, ok = a.Reach(w, c, t)
+	t, away, ok := a.LookupToRead(w, c)
+	if ok && away == nil && !t.Placement.HasTurn() {
+		t, away, ok = a.ReachToRead(w, c, t)
 	}
 	if !ok {
 		return
@@ -47,6 +47,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Size: new(wish.CountRequested(&p.Request)), Hosts: []protocol.HostReason{}}
 	if x.Verdict = protocol.VerdictLater; !p.Rests() {
 		x.Verdict, x.Host = protocol.VerdictNow, a.Hosts.Name(p.Node)
+	}
+	if away != nil && (away.IsLost || !p.IsMigrating()) {
+		a.explainAbsence(w, c, &x, p, away)
+		return
 	}
 	if p.IsMigrating() {
 		x.Says = a.explainMove(p)
