@@ -3,10 +3,13 @@ package agent
 import (
 	"context"
 	"errors"
+	"net/netip"
+	"slices"
 	"syscall"
 
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
+	"ddocker/network/mesh"
 	"ddocker/node/host"
 )
 
@@ -23,6 +26,9 @@ func (a *agent) buildMachines(spreading host.Spreading) {
 	if spreading.Ping != nil { // packets of networks may pass while a firewall keeps the agents apart
 		cfg.Pings = append(cfg.Pings, func(ctx context.Context, node string) bool { return spreading.Ping(ctx, node) == nil })
 	}
+	if a.Cfg.Machine == nil { // it is not simulated
+		cfg.Pings = append(cfg.Pings, a.pingMachine)
+	}
 	a.machines = silence.New(cfg)
 }
 
@@ -35,4 +41,29 @@ func (a *agent) knock(ctx context.Context, node string) bool {
 		c.Close()
 	}
 	return err == nil || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
+// pingMachine reports whether a node's machine answers a ping. That finds a machine that drops knocks: behind a firewall
+// that hides closed ports, or when the connections to a frozen agent have filled its backlog. An address that the machine
+// does not have itself is not pinged, because a router would answer in its place.
+func (a *agent) pingMachine(ctx context.Context, node string) bool {
+	text, _ := a.AddressOf(node)
+	address, err := netip.ParseAddrPort(text)
+	isOwn := err == nil && ledger.See(a.Log, func(l *ledger.Ledger) bool {
+		n := l.Node(node)
+		return n != nil && slices.Contains(n.Observed.Addresses, address.Addr().String())
+	})
+	return isOwn && mesh.Ping(ctx, address.Addr()) == nil
+}
+
+// carriesPackets reports whether the containers of a node can be reached on networks that spread. They need the node's
+// agent only if its kernel has no WireGuard.
+func (a *agent) carriesPackets(node string) bool {
+	switch a.machines.Of(node).State {
+	case silence.Answers:
+		return true
+	case silence.Silent:
+		return false
+	}
+	return !ledger.See(a.Log, func(l *ledger.Ledger) bool { return l.TunnelsInAgent(node) })
 }

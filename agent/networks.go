@@ -29,7 +29,7 @@ func (a *agent) buildMesh() (parts host.Spreading, end func() error) {
 	parts, end = a.Cfg.Spreading, func() error { return nil }
 	if a.Cfg.Machine == nil { // it is not simulated
 		devices := newMesh(&a.Cfg)
-		server := names.New(names.Config{Find: a.findResolver, Alive: a.Alive, Logger: a.Cfg.Logger})
+		server := names.New(names.Config{Find: a.findResolver, Alive: a.carriesPackets, Logger: a.Cfg.Logger})
 		parts = host.Spreading{Mesh: devices, Names: server, CheckNames: sync.OnceValue(names.Check), Routes: mesh.Routes, Ping: devices.ProbeAnew}
 		parts.HasRDMA = func() bool { return hasActiveRDMA(os.DirFS("/")) }
 		a.mesh, end = devices, func() error { return errors.Join(server.Close(), devices.Close()) }

@@ -100,11 +100,24 @@ func (l *Local) tail(ctx context.Context, version string, query url.Values, begu
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, wire.MaxLine)
 	for lines.Scan() {
+		if l.isOfTrial(lines.Bytes()) {
+			continue
+		}
 		if err := each(EventLine{Event: l.fromEngineEvent(ctx, lines.Bytes())}); err != nil {
 			return err
 		}
 	}
 	return lines.Err()
+}
+
+// isOfTrial reports whether an event tells of a trial container on its network. [wire.Trials] cannot know that if the
+// client's filters or its start time leave out the container's own events.
+func (l *Local) isOfTrial(line []byte) bool {
+	var event struct {
+		Type  string
+		Actor struct{ Attributes struct{ Container string } }
+	}
+	return json.Unmarshal(line, &event) == nil && event.Type == "network" && l.Cfg.Engine.WasTrial(event.Actor.Attributes.Container)
 }
 
 // fromEngineEvent replaces the engine's own IDs of images by the cluster's, also in events of

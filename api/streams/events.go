@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/docker/api/types/filters"
 	timestamp "github.com/docker/docker/api/types/time"
 
 	"ddocker/api/fleet"
@@ -27,7 +28,7 @@ const (
 	// startTimeout is how long a new stream waits for its feeds. It is a little longer than a feed
 	// waits for its host, so that the feed can report that the host does not answer.
 	startTimeout = fleet.Patience + 50*time.Millisecond
-	// newHostsEvery is how often a stream of events looks for hosts that have joined the cluster.
+	// newHostsEvery is how often a stream of events looks for hosts that have joined the cluster, or answer again.
 	newHostsEvery = time.Second
 )
 
@@ -40,17 +41,19 @@ type eventStream struct {
 	to      *audience
 	owners  wire.OwnerFilter
 	version string
-	filters string    // as engines read them
-	compose bool      // they select by one of compose's labels
-	nodes   []string  // names or IDs of the selected hosts; empty selects all
-	since   time.Time // zero: only new events
-	until   time.Time // zero: no end
+	filters string       // as engines read them
+	wants   filters.Args // the same, for the events that no engine sends
+	compose bool         // they select by one of compose's labels
+	nodes   []string     // names or IDs of the selected hosts; empty selects all
+	since   time.Time    // zero: only new events
+	until   time.Time    // zero: no end
 	began   time.Time
 
-	cut     context.CancelCauseFunc
-	arrived chan arrival    // the feeds send, only the handler receives
-	feeds   map[string]bool // IDs of the hosts that have a feed
-	running sync.WaitGroup
+	cut      context.CancelCauseFunc
+	arrived  chan arrival     // the feeds send, only the handler receives
+	feeds    map[string]*Feed // by the ID of the host
+	verdicts <-chan struct{}  // closed when a machine may have gone silent or come back
+	running  sync.WaitGroup
 }
 
 // arrival is what a feed sends to its stream: an event, or a mark that says how far the feed is.
@@ -104,7 +107,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	query := c.URL.Query()
 	s := &eventStream{
 		api: a, to: NewAudience(a, c), version: c.Version, began: time.Now(),
-		arrived: make(chan arrival, MaxWaiting), feeds: map[string]bool{},
+		arrived: make(chan arrival, MaxWaiting), feeds: map[string]*Feed{}, verdicts: a.Cfg.Machines.Changed(),
 	}
 	for key, into := range map[string]*time.Time{"since": &s.since, "until": &s.until} {
 		text := query.Get(key)
@@ -128,7 +131,8 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	delete(f, "node")
 	s.owners = f.TakeOwner()
 	s.filters, s.compose = f.String(), f.NamesCompose()
-	return s, nil
+	s.wants, err = filters.FromJSON(s.filters)
+	return s, err
 }
 
 // begin starts the feeds and collects past events until every feed is ready or startTimeout is
@@ -165,12 +169,13 @@ func (s *eventStream) begin(ctx context.Context) (past []arrival, open int, err 
 // start starts feeds for the selected hosts that have none, and returns how many it started.
 func (s *eventStream) start(ctx context.Context, since time.Time) (started int) {
 	for _, h := range s.api.Hosts.All() {
-		if s.feeds[h.ID] || len(s.nodes) > 0 && !slices.Contains(s.nodes, h.Name) && !slices.Contains(s.nodes, h.ID) {
+		if s.feeds[h.ID] != nil || len(s.nodes) > 0 && !slices.Contains(s.nodes, h.Name) && !slices.Contains(s.nodes, h.ID) {
 			continue
 		}
-		s.feeds[h.ID] = true
 		started++
 		f := &Feed{Host: h, stream: s, since: since}
+		f.reach.silent = s.api.Cfg.Machines.Of(h.ID).For > oldSilence
+		s.feeds[h.ID] = f
 		s.running.Go(func() { f.run(ctx) })
 	}
 	return started
@@ -189,20 +194,28 @@ func (s *eventStream) follow(ctx context.Context, w http.ResponseWriter, out *ht
 	tick := time.NewTicker(newHostsEvery)
 	defer tick.Stop()
 	for open > 0 || end == nil {
+		var one arrival
 		select {
-		case one := <-s.arrived:
-			over, err := s.write(w, out, one)
-			if err != nil {
-				return false
-			}
-			open -= over
+		case one = <-s.arrived:
+		case <-s.verdicts:
+			s.verdicts = s.api.Cfg.Machines.Changed()
+			one.line = s.reviewHosts(ctx)
 		case <-tick.C:
+			one.line = s.reviewHosts(ctx)
 			open += s.start(ctx, wire.Latest(s.since, s.began))
 		case <-end:
 			return true
 		case <-ctx.Done():
 			return false
 		}
+		if one.line == nil && !one.over {
+			continue
+		}
+		over, err := s.write(w, out, one)
+		if err != nil {
+			return false
+		}
+		open -= over
 	}
 	return true
 }
@@ -242,6 +255,23 @@ func (s *eventStream) query(since time.Time) url.Values {
 		query.Set("until", wire.FormatTime(s.until))
 	}
 	return query
+}
+
+// present returns a host's event as the client gets it, and its key: see decorate. The key is empty if the client must not
+// get the event.
+func (s *eventStream) present(ctx context.Context, event []byte, on string) (one arrival, key string) {
+	if !s.to.MaySee(ctx, event) {
+		return one, ""
+	}
+	event, owner := s.to.withOwner(event)
+	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) {
+		return one, ""
+	}
+	one, key, err := decorate(s.to.WithUserNames(event), on)
+	if err != nil {
+		s.api.Log.Debug("event skipped", "host", on, "err", err)
+	}
+	return one, key
 }
 
 // decorate returns the event as the client gets it, with its host among the actor's attributes.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"ddocker/api/fleet"
@@ -35,6 +36,11 @@ type Feed struct {
 	trials wire.Trials     // events of these containers and images are hidden
 	Seen   map[string]bool // keys of the events that were sent
 	Order  []string        // the keys of Seen, oldest first
+
+	live    atomic.Bool // new events are arriving
+	broke   atomic.Bool // they have been interrupted; the stream resets it
+	reach   reach
+	running runningSet
 }
 
 // run passes on the host's events until ctx ends or the host has no more.
@@ -51,6 +57,10 @@ func (f *Feed) run(ctx context.Context) {
 		if f.over {
 			return
 		}
+		if f.live.Swap(false) && ctx.Err() == nil {
+			f.stream.api.Cfg.Machines.Doubt(f.ID)
+		}
+		f.broke.Store(true)
 		if last || !f.ready { // the stream does not wait for this host; its events may come later
 			f.mark(ctx, arrival{ready: !f.ready, over: last})
 		}
@@ -111,21 +121,18 @@ func (f *Feed) take(ctx context.Context, line local.EventLine, live bool) error 
 		if !f.ready || f.over {
 			f.mark(ctx, arrival{ready: !f.ready, over: f.over})
 		}
+		if !f.over {
+			f.listRunning(ctx)
+			f.live.Store(true)
+		}
 		return nil
 	}
-	if line.Event = f.stream.api.hideMove(line.Event); line.Event == nil || f.trials.Hide(line.Event) || !f.stream.to.MaySee(ctx, line.Event) {
+	f.running.note(line.Event)
+	if line.Event = f.stream.api.hideMove(line.Event); line.Event == nil || f.trials.Hide(line.Event) {
 		return nil
 	}
-	event, owner := f.stream.to.withOwner(line.Event)
-	if event = f.stream.hideFromCompose(event); event == nil || !f.stream.owners.Matches(owner) {
-		return nil
-	}
-	one, key, err := decorate(f.stream.to.WithUserNames(event), f.Name)
-	if err != nil {
-		f.stream.api.Log.Debug("event skipped", "host", f.Name, "err", err)
-		return nil
-	}
-	if f.Seen[key] {
+	one, key := f.stream.present(ctx, line.Event, f.Name)
+	if key == "" || f.Seen[key] {
 		return nil
 	}
 	f.Remember(key)

@@ -44,8 +44,13 @@ func (l *Ledger) WhyUnsuited(g *Gang, n *Node) string {
 
 // IsSlowFor reports whether the gang's packets would pass WireGuard outside the node's kernel.
 func (l *Ledger) IsSlowFor(g *Gang, node string) bool {
-	s := l.nodes[node].Survey
-	return g != nil && g.Size > 1 && g.Network != GangHostNetwork && s != nil && s.Userspace && !l.settings.NetworkPlain
+	return g != nil && g.Size > 1 && g.Network != GangHostNetwork && l.TunnelsInAgent(node)
+}
+
+// TunnelsInAgent reports whether the packets of networks that spread pass the node's agent, because its kernel has no WireGuard.
+func (l *Ledger) TunnelsInAgent(node string) bool {
+	n := l.nodes[node]
+	return n != nil && n.Survey != nil && n.Survey.Userspace && !l.settings.NetworkPlain
 }
 
 // CheckGang refuses the reservation of a member if too few hosts could take one, even if they were empty.

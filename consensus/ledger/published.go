@@ -75,3 +75,9 @@ func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own ma
 	}
 	return taken, own
 }
+
+// MayBeRunning reports whether the placement, which may be nil, has a container of which the ledger does not know that it
+// is stopped.
+func (p *Placement) MayBeRunning() bool {
+	return p.IsMade() && !p.Rests() && !p.Stopped && !p.Muted && !p.IsFrozen()
+}

@@ -65,6 +65,7 @@ type Engine struct {
 	runtime      string          // the default runtime, likewise
 	dataDir      string          // its data directory, likewise
 	cdiDirs      []string        // where it reads CDI specifications, likewise
+	trialIDs     []string        // of the latest trial containers of TryStart
 	activeTrials map[string]bool // marks of trial containers that are in use
 	found        foundProcess
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -194,12 +195,35 @@ func (e *Engine) removeStarted(ctx context.Context, c *client.Client) error {
 func (e *Engine) postTrial(ctx context.Context, path string, body []byte) error {
 	status, reply, err := e.change(ctx, TrialStep, "", path, body)
 	switch {
+	case err == nil && status == http.StatusCreated:
+		return e.rememberTrial(reply)
 	case err != nil || status < http.StatusBadRequest:
 		return err
 	case status == http.StatusForbidden:
 		return errdefs.ErrPermissionDenied.WithMessage(sentence(status, reply))
 	}
 	return errors.New(sentence(status, reply))
+}
+
+// maxTrialIDs is more than the number of trials that an engine's last 256 events can mention.
+const maxTrialIDs = 64
+
+// rememberTrial takes the engine's answer to the create of a trial container.
+func (e *Engine) rememberTrial(reply []byte) error {
+	var made struct{ ID string }
+	err := json.Unmarshal(reply, &made)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.trialIDs = append(e.trialIDs[max(0, len(e.trialIDs)-maxTrialIDs):], made.ID)
+	return err
+}
+
+// WasTrial reports whether [Engine.TryStart] has lately made the container with this ID. The events of its network show
+// nothing but the ID.
+func (e *Engine) WasTrial(id string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return id != "" && slices.Contains(e.trialIDs, id)
 }
 
 // programImage creates an image without a name that has only emptyProgram.

@@ -411,3 +411,19 @@ func TestRoutesAreThoseThatANetworkMustAvoid(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAMachineAnswersAPingWithoutATunnel(t *testing.T) {
+	lan := newBox(t)
+	lan.addBridge("lan")
+	asker := lan.plug("lan", "p1", nil, "10.9.0.1/24")
+	lan.plug("lan", "p2", nil, "10.9.0.2/24")
+	ping := func(ip string, wait time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), wait)
+		defer cancel()
+		return asker.ns.run(func() error { return Ping(ctx, netip.MustParseAddr(ip)) })
+	}
+	must(t, ping("10.9.0.2", 10*time.Second))
+	if ping("10.9.0.3", probeInterval+probeInterval/2) == nil {
+		t.Error("an address that no machine has answers")
+	}
+}

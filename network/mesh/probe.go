@@ -135,23 +135,49 @@ func (m *Mesh) sendEchoes(to []netip.Addr) {
 	}
 }
 
-// pinger is an ICMP socket in the tunnel's namespace, where no firewall of the host sees it.
+// pinger is an ICMP socket.
 type pinger struct {
 	*net.IPConn
 	request, reply icmp.Type
 }
 
-// openPinger opens a socket for the family of an address.
-func (m *Mesh) openPinger(family netip.Addr) (*pinger, error) {
+// openPinger opens a socket in the tunnel's namespace, where no firewall of the host sees it.
+func (m *Mesh) openPinger(family netip.Addr) (p *pinger, err error) {
+	err = m.namespace.run(func() (err error) {
+		p, err = newPinger(family)
+		return err
+	})
+	return p, err
+}
+
+// newPinger opens a socket for the family of an address.
+func newPinger(family netip.Addr) (_ *pinger, err error) {
 	network, p := "ip4:1", &pinger{request: ipv4.ICMPTypeEcho, reply: ipv4.ICMPTypeEchoReply}
 	if family.Is6() {
 		network, p = "ip6:58", &pinger{request: ipv6.ICMPTypeEchoRequest, reply: ipv6.ICMPTypeEchoReply}
 	}
-	err := m.namespace.run(func() (err error) {
-		p.IPConn, err = net.ListenIP(network, nil)
-		return err
-	})
+	p.IPConn, err = net.ListenIP(network, nil)
 	return p, err
+}
+
+// Ping returns nil once a machine has answered a ping outside the tunnel. It repeats until ctx ends.
+func Ping(ctx context.Context, to netip.Addr) error {
+	p, err := newPinger(to)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	defer context.AfterFunc(ctx, func() { p.Close() })()
+	token := []byte(rand.Text())
+	for {
+		p.SetDeadline(time.Now().Add(probeInterval))
+		if err := p.send(to, token); err != nil {
+			return err
+		}
+		if err := p.await(to, token); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
+		}
+	}
 }
 
 func (p *pinger) send(to netip.Addr, data []byte) error {

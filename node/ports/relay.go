@@ -1,7 +1,6 @@
 package ports
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
 	"ddocker/network/relay"
 	"ddocker/sched"
@@ -33,6 +33,7 @@ type ForwardedPorts struct {
 	Published uint64
 	host      *sched.Host // the ledger replaces it when processes or outside containers take ports here
 	off       bool        // the settings have switched relays off
+	replicas  liveness
 	Open      []relay.Target
 	Kept      []relay.Target
 	missing   int                      // how many ports of Open another process has
@@ -46,7 +47,7 @@ type ForwardedPorts struct {
 func (n *Ports) RelayLoop(ctx context.Context) {
 	defer n.Cfg.Relay.Close()
 	for {
-		changed := n.Cfg.Changed()
+		changed, verdicts := n.Cfg.Changed(), n.Cfg.Machines.Changed()
 		began := time.Now()
 		var again <-chan time.Time
 		if missing := n.ForwardPorts(); missing > 0 {
@@ -57,6 +58,7 @@ func (n *Ports) RelayLoop(ctx context.Context) {
 		}
 		select {
 		case <-changed:
+		case <-verdicts:
 		case <-again:
 		case <-ctx.Done():
 			return
@@ -73,8 +75,9 @@ func (n *Ports) ForwardPorts() (missing int) {
 	fresh, now := false, time.Now()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		published, host, off := l.Published(), l.Host(n.Cfg.ID), l.Settings().RelaysOff()
-		if fresh = n.Forwarded.Published != published || n.Forwarded.host != host || n.Forwarded.off != off || len(n.Forwarded.left) > 0; fresh {
-			n.Forwarded = ComputeForwarded(l, n.Cfg.ID, &n.Forwarded, now)
+		fresh = n.Forwarded.Published != published || n.Forwarded.host != host || n.Forwarded.off != off || len(n.Forwarded.left) > 0
+		if fresh = fresh || n.Forwarded.replicas.isOutdated(l); fresh {
+			n.Forwarded = ComputeForwarded(l, n.Cfg.ID, n.Cfg.Machines, &n.Forwarded, now)
 			n.Forwarded.Published, n.Forwarded.host, n.Forwarded.off = published, host, off
 		}
 	})
@@ -112,13 +115,14 @@ func (r *ForwardedPorts) trackOutsiders(n *ledger.Node, before *ForwardedPorts, 
 // are the rest, whose existing connections continue. If self uses a port at all addresses, it
 // answers for no other host on it. If it uses the port at some addresses, it answers only at the
 // address by which the other nodes know it.
-func ComputeForwarded(l *ledger.Ledger, self string, before *ForwardedPorts, now time.Time) (r ForwardedPorts) {
+func ComputeForwarded(l *ledger.Ledger, self string, machines silence.Machines, before *ForwardedPorts, now time.Time) (r ForwardedPorts) {
 	host := l.Host(self)
 	if host == nil {
 		return r // the cluster does not know yet which ports are taken here
 	}
 	own := hostOf(l.Node(self).Address)
-	first, rest := firstOf(l, self, own, before.Open)
+	r.replicas = liveness{machines, map[string]bool{}}
+	first, rest := firstOf(l, self, own, before.Open, r.replicas)
 	delete(first, sched.Port{Number: l.Settings().MeshPort(), Proto: "udp"}) // or one container would take it from all networks
 	if l.Settings().RelaysOff() {                                            // ports on the loopback stay: they are open to no other machine
 		first, rest = nil, nil
@@ -150,8 +154,11 @@ func ComputeForwarded(l *ledger.Ledger, self string, before *ForwardedPorts, now
 			r.Kept = append(r.Kept, one)
 		}
 	}
-	for _, to := range loopbacks(l, self) {
-		if at := (sched.Socket{Number: to.Port.Number, Proto: to.Port.Proto, IP: to.At}); !host.Held.HasSocket(at) && !had.HasSocket(at) {
+	local := loopbacks(l, self)
+	for _, to := range local {
+		if slices.ContainsFunc(local, func(other relay.Target) bool { return r.replicas.mayStandIn(l, other, to) }) {
+			r.Kept = append(r.Kept, to)
+		} else if at := (sched.Socket{Number: to.Port.Number, Proto: to.Port.Proto, IP: to.At}); !host.Held.HasSocket(at) && !had.HasSocket(at) {
 			r.Open = append(r.Open, to)
 		}
 	}
@@ -172,22 +179,15 @@ func loopbacks(l *ledger.Ledger, self string) (list []relay.Target) {
 }
 
 // firstOf returns, for each port that containers on other hosts publish, the container that self
-// answers for. That is one that was requested through self, or else the previous one, so that an
-// address means one container until that ends, or else the oldest. Rest are the other containers
+// answers for: see isSooner. If that does not live, a replica stands in. Rest are the other containers
 // with the same port. Ports that are bound to one address of their host are left out.
-func firstOf(l *ledger.Ledger, self, own string, before []relay.Target) (first map[sched.Port]relay.Target, rest []relay.Target) {
+func firstOf(l *ledger.Ledger, self, own string, before []relay.Target, replicas liveness) (first map[sched.Port]relay.Target, rest []relay.Target) {
 	answered := make(map[sched.Port]string, len(before)) // placements
 	for _, to := range before {
 		answered[to.Port] = to.Placement
 	}
-	sooner := func(p, q *ledger.Placement, answered string) bool {
-		switch {
-		case (p.Asked == self) != (q.Asked == self):
-			return p.Asked == self
-		case answered == p.ID || answered == q.ID:
-			return answered == p.ID
-		}
-		return cmp.Or(p.Created.Compare(q.Created), cmp.Compare(p.ID, q.ID)) < 0
+	sooner := func(to, other relay.Target) bool {
+		return isSooner(l.Placement(to.Placement), l.Placement(other.Placement), self, answered[to.Port])
 	}
 	first = make(map[sched.Port]relay.Target, len(before))
 	for n, p := range l.Publishers() {
@@ -198,13 +198,22 @@ func firstOf(l *ledger.Ledger, self, own string, before []relay.Target) (first m
 			}
 			to := relay.Target{Port: b.Port(), Placement: p.ID, Node: n.Node}
 			other, taken := first[to.Port]
-			if taken && !sooner(p, l.Placement(other.Placement), answered[to.Port]) {
+			if taken && !sooner(to, other) {
 				to, other = other, to
 			}
 			if first[to.Port] = to; taken {
 				rest = append(rest, other)
 			}
 		}
+	}
+	standIns := map[sched.Port]int{} // indices of rest
+	for i, to := range rest {
+		if best, found := standIns[to.Port]; replicas.mayStandIn(l, to, first[to.Port]) && (!found || sooner(to, rest[best])) {
+			standIns[to.Port] = i
+		}
+	}
+	for port, i := range standIns {
+		first[port], rest[i] = rest[i], first[port]
 	}
 	return first, rest
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/network/relay"
 	"ddocker/node/nodetest"
 	"ddocker/node/ports"
@@ -164,7 +165,7 @@ func propose(t *testing.T, r *nodetest.Replica, c ledger.Command) {
 func relayedBy(r *nodetest.Replica) string {
 	var words []string
 	r.View(func(l *ledger.Ledger) {
-		now := ports.ComputeForwarded(l, "n1", &ports.ForwardedPorts{}, time.Now())
+		now := ports.ComputeForwarded(l, "n1", silence.Unwatched{}, &ports.ForwardedPorts{}, time.Now())
 		for i, to := range slices.Concat(now.Open, now.Kept) {
 			if to.At != "" && i >= len(now.Open) {
 				continue // the same port at one address only
@@ -360,10 +361,56 @@ func BenchmarkRelaysOfTwentyThousand(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		open := ledger.See(r, func(l *ledger.Ledger) []relay.Target {
-			return ports.ComputeForwarded(l, "n0", &ports.ForwardedPorts{}, time.Now()).Open
+			return ports.ComputeForwarded(l, "n0", silence.Unwatched{}, &ports.ForwardedPorts{}, time.Now()).Open
 		})
 		if len(open) != 2*each*(nodes-1) {
 			b.Fatal(len(open))
 		}
+	}
+}
+
+func TestAPortLeadsToAReplicaThatLives(t *testing.T) {
+	service := func(name string) map[string]string {
+		return map[string]string{"com.docker.compose.project": "shop", "com.docker.compose.service": name}
+	}
+	for name, c := range map[string]struct {
+		first, second map[string]string
+		owner         string
+		want          string
+	}{
+		"a replica":         {service("web"), service("web"), "alice", "id-n3"},
+		"another service":   {service("web"), service("db"), "alice", "id-n2"},
+		"another owner":     {service("web"), service("web"), "bob", "id-n2"},
+		"no service at all": {nil, nil, "alice", "id-n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.InWorld(t, 3, func(w *nodetest.World) {
+				h := w.Hosts[0]
+				for i, r := range []ledger.Reserve{{Labels: c.first, Owner: "alice"}, {Labels: c.second, Owner: c.owner}} {
+					on := w.Hosts[i+1]
+					r.Placement, r.Name, r.Candidates, r.Request.Ports = fmt.Sprint("p", i), fmt.Sprint("c", i), []string{on.ID}, []sched.PortWish{web}
+					w.Propose(ledger.Command{Reserve: &r})
+					w.Propose(ledger.Command{Confirm: &ledger.Confirm{Placement: r.Placement, Container: r.Name}})
+					on.Serve(8080)
+				}
+				h.Run()
+				want := func(when, to string) {
+					t.Helper()
+					time.Sleep(100 * time.Millisecond)
+					if got := w.Answer(w.IP(0), 8080); got != to {
+						t.Errorf("%s: n1 answers for %s, want %s", when, got, to)
+					}
+				}
+				time.Sleep(time.Minute) // so that no change of the ledger wakes the relay
+				w.Machines.Set("id-n2", silence.AgentAway)
+				want("the first one's agent is away", "id-n2")
+				w.Machines.Set("id-n2", silence.Silent)
+				want("its machine is silent", c.want)
+				w.Machines.Set("id-n2", silence.Answers)
+				want("it is back", c.want)
+				w.Machines.Set("id-n3", silence.Silent)
+				want("the second machine is silent", "id-n2")
+			})
+		})
 	}
 }
