@@ -22,10 +22,6 @@ const (
 	maxLag        = 64                     // how many commands a node may lack and still count as up to date
 )
 
-// zoneLabel is the node label that names the node's zone. Nodes of one zone are expected to fail
-// together.
-const zoneLabel = "zone"
-
 // feedsSince is the first log version whose ddocker can be fed. Nodes that read only older
 // versions must be raft servers.
 const feedsSince = 5
@@ -90,7 +86,7 @@ func (c *Consensus) scene(ctx context.Context, conf raft.Configuration, known *r
 	c.View(func(l *ledger.Ledger) {
 		s.Nodes = l.NodeIDs()
 		for _, n := range l.Nodes() {
-			s.Traits[n.Node] = trait{Zone: n.Labels[zoneLabel], Want: n.Vote, NeedsLog: n.Speaks < feedsSince}
+			s.Traits[n.Node] = trait{Zone: n.Zone(), Want: n.Vote, NeedsLog: n.Speaks < feedsSince}
 		}
 	})
 	for _, srv := range conf.Servers {

@@ -241,6 +241,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Failover, err = w.Failover(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	o.Reserve.UsualDelay = o.Reserve.Failover != 0 && w.NamesNoDelay()
 	volumesHost, err := a.checkRecreate(c, w, o.Reserve.Name)
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
 
 // offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
 func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revival, error) {
-	if p.IsReviving() {
+	if p.IsReviving() && p.Backup != nil {
 		has := p.Backup.Copy
 		return &protocol.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
 	}

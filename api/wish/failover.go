@@ -3,10 +3,12 @@ package wish
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -24,10 +26,10 @@ func (w *Wish) Failover() (time.Duration, error) {
 		return 0, nil
 	}
 	var delay time.Duration
-	switch word := strings.ToLower(strings.TrimSpace(text)); word {
-	case "false", "no", "off", "0":
+	switch word := strings.ToLower(strings.TrimSpace(text)); {
+	case slices.Contains([]string{"false", "no", "off", "0"}, word):
 		return 0, nil
-	case "", "true", "yes", "on", "1":
+	case w.NamesNoDelay():
 		delay = w.defaultFailover()
 	default:
 		if _, err := strconv.Atoi(word); err == nil {
@@ -47,12 +49,14 @@ func (w *Wish) Failover() (time.Duration, error) {
 	return delay, nil
 }
 
+// NamesNoDelay reports whether the label of a failover, if there is one, leaves the delay to the cluster.
+func (w *Wish) NamesNoDelay() bool {
+	word := strings.ToLower(strings.TrimSpace(w.Labels[protocol.LabelFailover]))
+	return slices.Contains([]string{"", "true", "yes", "on", "1"}, word)
+}
+
 func (w *Wish) defaultFailover() time.Duration {
-	if every, _ := w.Backup(); every > 0 {
-		return 10 * time.Minute
-	}
-	if _, isJob := w.Labels[protocol.LabelJob]; isJob {
-		return 2 * time.Minute
-	}
-	return 10 * time.Second
+	every, _ := w.Backup() // the create fails for an invalid one
+	_, isJob := w.Labels[protocol.LabelJob]
+	return ledger.UsualDelay(every > 0, isJob)
 }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +13,11 @@ import (
 // A container with a backup has a copy of its files on another host, its keeper. The holder chooses the keeper, which
 // renews the copy. The record is part of the placement, so it outlives the container's host among the lost ones.
 
-// retryBackup is the longest pause after a failed backup.
-const retryBackup = 15 * time.Minute
+// retryBackup is the longest pause after a failed backup, and firstRetry the shortest for a container that fails over.
+const (
+	retryBackup = 15 * time.Minute
+	firstRetry  = 5 * time.Second
+)
 
 // finalCopyPause is the shortest time between a job's copy and the one after its end.
 const finalCopyPause = 10 * time.Second
@@ -106,7 +110,9 @@ func (p *Placement) BackupBegan() time.Time {
 }
 
 // BackedUp returns the placements that have a Backup, sorted by ID.
-func (l *Ledger) BackedUp() []*Placement { return l.listIndexed(l.backedUp) }
+func (l *Ledger) BackedUp() []*Placement {
+	return slices.DeleteFunc(l.Copied(), func(p *Placement) bool { return p.Backup == nil })
+}
 
 // KeptOn returns the placements, also the lost ones, of which the node has a copy or is to make one.
 func (l *Ledger) KeptOn(node string) []*Placement {
@@ -122,26 +128,23 @@ func (l *Ledger) KeptOn(node string) []*Placement {
 
 // CopyOnImage returns a placement whose copy on the node needs the image, or nil.
 func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
-	look := func(p *Placement) {
-		for _, c := range l.CopiesOf(p) {
+	for p := range l.CopiedOrLost() {
+		for _, c := range l.KeptCopies(p) {
 			if c.Node == node && c.Image == image && (first == nil || p.ID < first.ID) {
 				first = p
 			}
 		}
-	}
-	for id := range l.backedUp {
-		look(l.placements[id])
-	}
-	for i := range l.lost {
-		look(&l.lost[i].Placement)
 	}
 	return first
 }
 
 // IsBackupDue reports whether a placement's keeper should make a copy now.
 func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
-	b, c := p.Backup, l.CopyOf(p)
+	b, c := p.Copying(), l.CopyOf(p)
 	pause := min(b.Every, retryBackup)
+	if f := b.Failure; f != nil && p.FailsOver() { // it is unprotected meanwhile, so the pause begins short and doubles
+		pause = min(max(f.At.Sub(f.Since), firstRetry), cmp.Or(pause, retryBackup))
+	}
 	switch {
 	case !p.IsMade() || p.IsMigrating():
 		return false
@@ -149,11 +152,13 @@ func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
 		return true
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
+	case p.Backup == nil:
+		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
 		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
 		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere
-	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c):
+	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c), p.FailsOver() && p.Seen.Runs && c.Setup != p.Seen.Setup:
 		return true
 	case p.Job != nil && p.End != nil && c.At.Before(p.End.At): // the copy lacks its results
 		// The holder's clock may be ahead, and then no copy is new enough for a while.
@@ -216,15 +221,19 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	if c.Off {
 		p.Backup = nil
 	}
+	p.followBackup()
 	return l.replace(p)
 }
 
 func (l *Ledger) entrust(c *Entrust) Result {
 	old := l.placements[c.Placement]
-	if old == nil || old.Backup == nil || old.Node != c.Node || old.IsMigrating() {
+	if old == nil || old.Copying() == nil || old.Node != c.Node || old.IsMigrating() {
 		return Result{}
 	}
-	p, b := old.withBackup()
+	p, b := old.withCopying()
+	if p.FailsOver() {
+		l.urged = l.index
+	}
 	switch has := l.CopyOf(p); {
 	case c.Keeper == "":
 		b.Keeper, b.Unfit, b.Asked = Keeper{}, nil, 0
@@ -252,10 +261,10 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 
 func (l *Ledger) deposit(c *Deposit) Result {
 	old := l.placements[c.Placement]
-	if old == nil || old.Backup == nil || l.NextStage(old.Backup) != c.Keeper || old.IsReviving() {
+	if old == nil || old.Copying() == nil || l.NextStage(old.Copying()) != c.Keeper || old.IsReviving() {
 		return Result{}
 	}
-	p, b := old.withBackup()
+	p, b := old.withCopying()
 	if b.Asked == c.Asked && !c.Unfit {
 		b.Asked = 0
 	}

@@ -76,6 +76,7 @@ type Command struct {
 	Entrust   *Entrust   `json:"entrust,omitempty"`
 	Deposit   *Deposit   `json:"deposit,omitempty"`
 	Verify    *Verify    `json:"verify,omitempty"`
+	Sight     *Sight     `json:"sight,omitempty"`
 	Revive    *Revive    `json:"revive,omitempty"`
 	Shelve    *Shelve    `json:"shelve,omitempty"`
 	Displace  *Displace  `json:"displace,omitempty"`
@@ -115,7 +116,7 @@ func (c *Command) Overrides() bool {
 		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
-		c.Displace != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
+		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 
@@ -274,8 +275,9 @@ type Reserve struct {
 	Start ClientStart `json:"start,omitempty"`
 	// Backup is how often its files are copied to another host; 0: never.
 	Backup time.Duration `json:"backup,omitempty"`
-	// Failover is as in Placement.
-	Failover time.Duration `json:"failover,omitempty"`
+	// Failover and UsualDelay are as in Placement.
+	Failover   time.Duration `json:"failover,omitempty"`
+	UsualDelay bool          `json:"usualDelay,omitempty"`
 }
 
 // Confirm records that a placement's container exists. Only the holder sends it.

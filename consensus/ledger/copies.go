@@ -37,6 +37,8 @@ type Copy struct {
 	Loss    Loss                `json:"loss,omitempty"`
 	// Added are the named volumes that a recreate has added since. The container in the copy does not mount them.
 	Added []string `json:"added,omitempty"`
+	// Setup is that of the placement's [Sighting] when the keeper began.
+	Setup string `json:"setup,omitempty"`
 }
 
 // Loss is what a keeper has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
@@ -76,10 +78,15 @@ func (b *Backup) Recorded() []*Copy {
 
 // CopiesOf returns the copies that hosts of the cluster have of a placement, newest first. The placement may be lost or nil.
 func (l *Ledger) CopiesOf(p *Placement) []*Copy {
-	if p == nil {
+	if p == nil || p.Backup == nil {
 		return nil
 	}
-	return slices.DeleteFunc(p.Backup.Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
+	return l.KeptCopies(p)
+}
+
+// KeptCopies is [Ledger.CopiesOf] with a bare copy.
+func (l *Ledger) KeptCopies(p *Placement) []*Copy {
+	return slices.DeleteFunc(p.Copying().Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
 }
 
 // CopyOf returns the first of [Ledger.CopiesOf], or nil.
@@ -138,7 +145,7 @@ func (b *Backup) addCopy(made *Copy) {
 
 // withCopy returns the placement after a change of its copy in a stage, or p itself if it has none there.
 func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placement {
-	now, b := p.withBackup()
+	now, b := p.withCopying()
 	for _, has := range []**Copy{&b.Copy, &b.Sound} {
 		if *has != nil && (*has).Stage == stage {
 			*has = new(**has)
@@ -185,7 +192,7 @@ func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
 // keepUnusedCopy keeps the copy that a restore has not taken, as the backup of a removed container with an ID of its own. Only
 // when the restored container runs can its owner tell whether the choice was right.
 func (l *Ledger) keepUnusedCopy(p *Placement) {
-	if p.Backup.Sound != nil {
+	if p.Backup != nil && p.Backup.Sound != nil {
 		l.setCopiesAside(p.Migration.Revival.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.Sound})
 	}
 }
@@ -196,7 +203,7 @@ func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
 	q := &kept.Placement
 	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
 	b.Unused = true
-	q.Backup = &b
+	q.Backup, q.Failover = &b, 0
 	kept.At, kept.Quiet = l.at.UTC(), true
 	l.addLost(kept)
 }
@@ -259,6 +266,7 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		b.Keeper = l.newKeeper(node, p)
 	}
 	b.Copy, b.Sound, b.Asked = old.Backup.Copy, old.Backup.Sound, l.index
+	p.followBackup()
 	added := except(p.Volumes, func(name *string) bool { return slices.Contains(old.Volumes, *name) || anonymous.MatchString(*name) })
 	for _, c := range b.Recorded() {
 		p = p.withCopy(c.Stage, func(_ *Backup, c *Copy) { c.Added = slices.Concat(c.Added, added) })

@@ -144,7 +144,7 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 // displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
-	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Backup.Copy.At}
+	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
 	oldNames := map[string]string{}
 	for old, name := range m.Revival.Renamed {
 		oldNames[name] = old
@@ -169,7 +169,9 @@ func (l *Ledger) displace(p *Placement) {
 		l.holdPlace(d.Container, m.Other.Node, m.Other.Place)
 	}
 	l.give(d.Container, p.Owner)
-	p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
+	if p.Backup != nil {
+		p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
+	}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
 		aside := *twin
 		aside.Displaced = true

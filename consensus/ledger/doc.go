@@ -26,6 +26,7 @@
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
 //	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded
 //	giving up          give_up, left_volumes
+//	failover           failover, standby
 //	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things
 //	images             images, names, holdings, claims, removals, evictions, find_image, code_images
 //	networks, volumes  objects, span, spread, subnets, endpoints, volume_names, volume_owner

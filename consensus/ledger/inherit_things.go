@@ -24,6 +24,7 @@ func (t *Things) hasSpans() bool {
 
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
+	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby
 	if p.Migration, p.Migrated = nil, nil; p.HasTurn() {
 		turn := *p.Turn
 		turn.Roam, p.Turn = nil, &turn

@@ -54,7 +54,8 @@ type Ledger struct {
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
 	remnants   []Remnant         // oldest first; replaced, never modified
-	backedUp   map[string]bool   // IDs of the placements that have a Backup
+	backedUp   map[string]bool   // IDs of the placements that have a Backup or a bare copy
+	urged      uint64            // see Urged; not part of the replicated state
 	displaced  []Displaced       // oldest first; replaced, never modified
 
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
@@ -198,8 +199,14 @@ type Placement struct {
 	Migrated  *Migrated  `json:"migrated,omitempty"`
 	// Backup is set if another host is to keep a copy of its files.
 	Backup *Backup `json:"backup,omitempty"`
-	// Failover is how long its machine must be silent until another host starts the container; 0: never.
-	Failover time.Duration `json:"failover,omitempty"`
+	// Failover is how long its machine must be silent until another host starts the container; 0: never. UsualDelay says
+	// that the user has named no delay, so that it changes when a backup begins or ends.
+	Failover   time.Duration `json:"failover,omitempty"`
+	UsualDelay bool          `json:"usualDelay,omitempty"`
+	// Seen and Bare are what a failover needs: see [Sighting] and [Placement.Copying]. Failovers are the latest, oldest first.
+	Seen      Sighting   `json:"seen,omitzero"`
+	Bare      *Backup    `json:"bare,omitempty"`
+	Failovers []Failover `json:"failovers,omitempty"`
 	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
 	Displaced bool `json:"displaced,omitempty"`
 	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].
@@ -345,6 +352,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.entrust(c.Entrust)
 	case c.Deposit != nil:
 		return l.deposit(c.Deposit)
+	case c.Sight != nil:
+		return l.sight(c.Sight)
 	case c.Verify != nil:
 		return l.verify(c.Verify)
 	case c.Revive != nil:

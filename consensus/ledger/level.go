@@ -147,7 +147,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.Reserve != nil && c.Reserve.Failover != 0:
+	case c.ofFailover():
 		return level20
 	case c.ofReplicas(), c.ofGivingUp():
 		return level20

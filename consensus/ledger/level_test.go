@@ -99,6 +99,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	}
 	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Configure.OptionsForRun", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
 	later = append(later, "Reserve.Backup", "Move.Beside.Backup", "Reserve.Failover", "Move.Beside.Failover")                                                 // see since; not stored
+	later = append(later, "Reserve.UsualDelay", "Move.Beside.UsualDelay")                                                                                     // likewise
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                                                         // see Command.At
 	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see since
 	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see since

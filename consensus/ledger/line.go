@@ -147,7 +147,7 @@ func (l *Ledger) noteTurn(p *Placement) {
 	if delete(l.migrating, p.ID); p.IsMigrating() {
 		l.migrating[p.ID] = true
 	}
-	if delete(l.backedUp, p.ID); p.Backup != nil {
+	if delete(l.backedUp, p.ID); p.Copying() != nil {
 		l.backedUp[p.ID] = true
 	}
 	l.notePreemption(p.ID)

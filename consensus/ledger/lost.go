@@ -203,6 +203,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 
 	p := *was
 	p.Node, p.Container, p.Name, p.Replaces, p.Turn = node, r.Container, r.Name, "", nil
+	p.Bare = nil // its standby may have removed the copy
 	if p.Asked == was.Node {
 		p.Asked = node
 	}

@@ -88,11 +88,12 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.keepUnusedCopy(p)
 			l.displace(p)
 			l.setAliases(m.Revival.Aliases)
+			l.endFailover(p)
 		} else {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)
-		if p.Waits() && p.Turn.Roam != nil { // its terms were for the old container
+		if p.Waits() && p.Turn.Roam != nil && m.Revival == nil { // its terms were for the old container
 			turn := *p.Turn
 			turn.Roam, p.Turn = nil, &turn
 		}

@@ -191,3 +191,6 @@ func (l *Ledger) dropHost(n *Node) {
 }
 
 func byName(a, b *sched.Host) int { return cmp.Compare(a.Name, b.Name) }
+
+// Zone returns the node's label "zone". Nodes of one zone are expected to fail together.
+func (n *Node) Zone() string { return n.Labels["zone"] }

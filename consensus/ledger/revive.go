@@ -20,6 +20,9 @@ type Revive struct {
 	By   string `json:"by,omitempty"`
 	// Discard gives up the placement's other copy, if it has two.
 	Discard bool `json:"discard,omitempty"`
+	// Standby is set for a failover of the placement's Run. Only that node sends it.
+	Standby string `json:"standby,omitempty"`
+	Run     uint64 `json:"run,omitempty"`
 }
 
 // Revival is what a Migration needs that revives a copy.
@@ -27,6 +30,8 @@ type Revival struct {
 	// Before is the placement as an abort leaves it. Lost says that it is among the lost ones then.
 	Before Lost `json:"before"`
 	Lost   bool `json:"lost,omitempty"`
+	// Failover says that no user has asked for it, and that the cluster starts the new container.
+	Failover bool `json:"failover,omitempty"`
 	// Objects are the lost networks and volumes that it has brought back.
 	Objects []ObjectRef `json:"objects,omitempty"`
 	// Renamed has the engines' new names of the volumes whose names are in use, by their names in the copy. Aliases has what
@@ -62,7 +67,7 @@ type RevivalPlan struct {
 // pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of one of its copies;
 // any other number means the newest.
 func (l *Ledger) PlanRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
-	plan, refusal := l.planRevival(placement, copy)
+	plan, refusal := l.planRevival(placement, copy, l.CopiesOf)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -89,13 +94,13 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
+func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(*Placement) []*Copy) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
 		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
-	} else if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
-		plan.Before, plan.Lost = l.lost[at], true
+	} else if lost := l.findLost(placement); lost != nil {
+		plan.Before, plan.Lost = *lost, true
 	} else {
 		return nil, refuse(Unknown, l.say(releasedWords), placement).Refusal
 	}
@@ -104,7 +109,7 @@ func (l *Ledger) planRevival(placement string, copy uint64) (*RevivalPlan, *Refu
 		p.Migration = nil
 	}
 	plan.Copy, plan.Name = l.CopyOf(p), p.Name
-	for _, c := range l.CopiesOf(p) {
+	for _, c := range copiesOf(p) {
 		if c.Index == copy {
 			plan.Copy = c
 		}
@@ -206,11 +211,13 @@ func (l *Ledger) findLostObject(key objectKey, host string) *LostObject {
 }
 
 func (l *Ledger) revive(c *Revive) Result {
-	makePlan := l.PlanRevival
-	if !l.KeepsLastCopies() {
-		makePlan = l.planRevival
+	if c.Standby != "" {
+		return l.failOver(c)
 	}
-	plan, refusal := makePlan(c.Placement, c.Copy)
+	plan, refusal := l.PlanRevival(c.Placement, c.Copy)
+	if !l.KeepsLastCopies() {
+		plan, refusal = l.planRevival(c.Placement, c.Copy, l.CopiesOf)
+	}
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -221,14 +228,25 @@ func (l *Ledger) revive(c *Revive) Result {
 	if plan.Copy.Index != c.Copy {
 		return refuse(Conflict, l.say(newerWords), old.Name)
 	}
+	return l.beginRevival(plan, c)
+}
+
+func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
+	old := &plan.Before.Placement
 	if plan.Lost {
 		l.dropLost(func(p *Lost) bool { return p.Placement.ID == old.ID })
 	} else {
 		l.lift(old)
 	}
 	p := plan.newPlacement()
-	l.beginRun(p)
-	p.Backup = p.Backup.restoring(plan.Copy, c.Discard)
+	if plan.Failover {
+		l.orderStart(p, plan)
+	} else {
+		l.beginRun(p)
+	}
+	if p.Backup != nil {
+		p.Backup = p.Backup.restoring(plan.Copy, c.Discard)
+	}
 	l.addRestoredVolumes(plan)
 	for _, key := range p.objectKeys() {
 		if l.objects[key] == nil {
@@ -242,7 +260,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		p.Endpoints = l.renewEndpoints(p)
 	}
 	p.Migration = &Migration{
-		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Revival: &plan.Revival,
+		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Ran: plan.Failover, Revival: &plan.Revival,
 		Other: Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !plan.Lost && !old.Rests()},
 	}
 	if !plan.Lost && old.Rests() {
@@ -270,7 +288,7 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
 	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
-	p.Name = plan.Name
+	p.Name, p.Seen = plan.Name, Sighting{}
 	p.Volumes = except(p.Volumes, func(name *string) bool {
 		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
 	})
@@ -312,13 +330,16 @@ func (l *Ledger) settleDown(p *Placement, from string) {
 // abortRevival leaves a placement as it was before, with its copy.
 func (l *Ledger) abortRevival(now *Placement, why string) {
 	m, before := now.Migration, now.Migration.Revival.Before
-	l.addRemnant(Remnant{Node: now.Node, Stage: now.Backup.Copy.Stage}, now)
+	l.addRemnant(Remnant{Node: now.Node, Stage: now.Copying().Copy.Stage}, now)
 	if !l.GaveUp(now.ID, now.Node) { // its engine may make the container late
 		l.expired = newest(append(l.expired, now.ID+"@"+now.Node))
 	}
 	p := &before.Placement
 	p.Owner, p.Given, p.Preemption = now.Owner, now.Given, nil
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
+	if m.Revival.Failover {
+		p.changeLastFailover(func(f *Failover) { f.Why = why })
+	}
 	if m.Halted {
 		p.Turn, p.Stopped = nil, now.Stopped
 	} else if p.HasTurn() {

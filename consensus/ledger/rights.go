@@ -31,7 +31,10 @@ func withoutCommon(c Command) Command {
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
-	c.SetBackup, c.Revive, c.Stop = nil, nil, nil
+	c.SetBackup, c.Stop = nil, nil
+	if c.Revive != nil && c.Revive.Standby == "" {
+		c.Revive = nil
+	}
 	// Only the leader proposes these, but the leader may have changed since.
 	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
 	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
@@ -136,6 +139,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 		says(e.Node)
 	}
 	c.Entrust, c.Deposit, c.Verify, c.Shelve, c.Enlist = nil, nil, nil, nil, nil
+	if s := c.Sight; s != nil {
+		says(s.Node)
+	}
+	if r := c.Revive; r != nil {
+		says(r.Standby)
+	}
+	c.Sight, c.Revive = nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

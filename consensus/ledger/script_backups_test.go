@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/protocol"
+
 	"pgregory.net/rapid"
 )
 
@@ -32,12 +34,21 @@ func (s *script) runBackup(verb string, a args) string {
 	case "entrust":
 		c.Entrust = &Entrust{Placement: p.ID, Node: p.Node, Keeper: a.key("to"), Why: a.key("why")}
 	case "deposit":
-		c.Deposit = &Deposit{Placement: p.ID, Keeper: s.ledger.NextStage(p.Backup), Asked: p.Backup.Asked, Why: a.key("why"), Unfit: a.has("unfit")}
+		c.Deposit = &Deposit{Placement: p.ID, Keeper: s.ledger.NextStage(p.Copying()), Asked: p.Copying().Asked, Why: a.key("why"), Unfit: a.has("unfit")}
 		if c.Deposit.Why == "" {
-			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared")}
+			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared"), Setup: p.Seen.Setup}
+			c.Deposit.Copy.Consistency = protocol.Consistency(a.key("is"))
 		}
 	case "revive":
 		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
+	case "sight":
+		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), cmp.Or(a.key("setup"), "first")}}
+	case "failover":
+		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
+		c.Revive = &Revive{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}
+		if a.key("run") != "" {
+			c.Revive.Run = a.run()
+		}
 	case "shelve":
 		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent")}
 	case "displace":

@@ -17,7 +17,7 @@ import (
 //
 //	register NODE NAME [cores=LIST] [memory=N] [card=UUID:MODEL[/index=N][/mem=N][/mig=PROFILE][/of=UUID][/near=LIST][/far=N,N…]]… [numa=LIST]… [physical=LIST]… [keep]
 //	observe NODE [closed=WORD] [shut=UUID:WHY]… [port=N/PROTO]… [outsider=ID:NAME:CORES:MEMORY:GPU:IMAGE]… [has=IMAGE[,NAME…]]… [late=N]
-//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N][/nodes=N[/net=WORD][/mpi][/rdma]]] [after=JOB]… [start=due]
+//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N][/nodes=N[/net=WORD][/mpi][/rdma]]] [after=JOB]… [start=due] [failover]
 //	confirm PLACEMENT CONTAINER [from=IMAGE] [on=NODE]
 //	release PLACEMENT [expired] [unseen] [on=NODE]
 //	rename PLACEMENT NAME
@@ -69,7 +69,9 @@ import (
 //	sweep NODE [kept]    the node's oldest remnant
 //	backup PLACEMENT [MINUTES] [now] [off]
 //	entrust PLACEMENT [to=NODE] [why=WORD]
-//	deposit PLACEMENT [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit]   from its keeper
+//	deposit PLACEMENT [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit] [is=CONSISTENCY]   from its keeper
+//	sight PLACEMENT [ended] [setup=WORD]
+//	failover PLACEMENT [run=N]   from its standby
 //	revive PLACEMENT
 //	shelve CONTAINER on=NODE
 //	enlist NAME CONTAINER on=NODE [after=PLACEMENT] [vol=NAME]... [running]
@@ -125,7 +127,7 @@ func (s *script) run(words []string) string {
 		return s.apply(data)
 	case "migrate", "proceed", "advanceto", "abort", "sweep":
 		return s.runMigration(words[0], a)
-	case "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
+	case "sight", "failover", "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
 		return s.runBackup(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()
@@ -241,6 +243,9 @@ func (a args) command(verb string) Command {
 			Wait: a.has("wait"), Time: time.Duration(a.number(a.key("time"))) * time.Minute, Spare: a.has("spare"),
 			Job: a.job(), Start: ClientStart(a.key("start")),
 			Spread: a.has("spread"), Endpoints: a.endpoints(),
+		}
+		if a.has("failover") {
+			c.Reserve.Failover, c.Reserve.UsualDelay = UsualDelay(false, a.job() != nil), true
 		}
 		if at := strings.LastIndexByte(a.key("from"), ':'); at >= 0 {
 			c.Reserve.Image, c.Reserve.ImageID = a.key("from")[:at], imageID(a.key("from")[at+1:])

@@ -89,6 +89,18 @@ func stateTransitions() []transition[State] {
 		{"Abort", StateResting, StateCalled},
 		{"Abort", StateResting, StateNone},
 
+		{"Revive", StateHolding, StateWaiting}, // a failover without a backup
+		{"Revive", StateCalled, StateWaiting},
+		{"Revive", StateNone, StateWaiting},
+		{"Abort", StateWaiting, StateHolding},
+		{"Abort", StateWaiting, StateCalled},
+		{"Abort", StateWaiting, StateNone},
+		{"Revive", StateWaiting, StateHolding}, // a failover with a backup
+		{"Revive", StateCalled, StateHolding},
+		{"Revive", StateNone, StateHolding},
+		{"Abort", StateHolding, StateWaiting},
+		{"Abort", StateHolding, StateNone},
+
 		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile
 		{"Release", StateHolding, StateNone},

@@ -29,6 +29,10 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		keeper   = "register n3 gpu3 cores=0-3 memory=8;"
 		stray    = "raise 16; observe n2 outsider=c:web; chown kim kind=container key=c;"
 		copied   = "backup p 60; entrust p to=n3; deposit p; revive p;"
+		running  = keeper + "reserve p web on=n2 cpu=1000 failover; confirm p c; sight p;"
+		bare     = running + "entrust p to=n3; deposit p;"
+		saved    = running + "backup p 60; entrust p to=n3; deposit p;"
+		queued   = "rest p c on=n2; wake p on=n2 wait;"
 		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
@@ -107,6 +111,14 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{holding + "release filler; move p to=n1; displace p", "none none"},
 		{runs + "advanceto p stopped ran; displace p", "none none"},
 		{runs + "advanceto p switched ran; displace p", "holding made"},
+		{bare + "failover p; advanceto p done", "waiting made"},
+		{bare + "failover p; abort p", "holding made"},
+		{bare + queued + "call p on=n2; failover p; abort p", "called made"},
+		{bare + "remove n2; failover p; abort p", "none none"},
+		{saved + "failover p; advanceto p done", "called made"},
+		{saved + queued + "failover p; abort p", "waiting made"},
+		{saved + queued + "call p on=n2; failover p", "holding moving"},
+		{saved + "remove n2; failover p; abort p", "none none"},
 		{gang + "halt q again", "waiting made"},
 		{gang + "halt q stopped", "resting made"},
 		{mate + member + "halt q stopped", "resting reserved"},

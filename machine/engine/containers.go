@@ -145,6 +145,8 @@ type Details struct {
 	Started string
 	Running bool
 	Layout  string // label LabelLayout
+	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
+	Setup string
 	// Failure says why its last start failed.
 	Failure string
 	Restart string // see Container
@@ -181,7 +183,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 			f.StopTimeout = *in.Config.StopTimeout
 		}
 	}
-	f.Name = strings.TrimPrefix(in.Name, "/")
+	f.Name, f.Setup = strings.TrimPrefix(in.Name, "/"), setupOf(in)
 	f.Created, _ = time.Parse(time.RFC3339Nano, in.Created) // engines always write it
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -128,6 +130,12 @@ func askedEndpoint(at object, short string) object {
 	for _, key := range []string{"IPAMConfig", "Links", "DriverOpts", "GwPriority", "MacAddress"} {
 		if at[key] != nil && string(at[key]) != `""` {
 			asked[key] = at[key]
+		}
+	}
+	// Engines before 28 derive the MAC address from the IP address. On another host, another container may have both.
+	if ip, err := netip.ParseAddr(strings.Trim(string(at["IPAddress"]), `"`)); err == nil {
+		if derived := append(net.HardwareAddr{0x02, 0x42}, ip.AsSlice()...); string(at["MacAddress"]) == quoted(derived.String()) {
+			delete(asked, "MacAddress")
 		}
 	}
 	var aliases []string

@@ -18,6 +18,8 @@ type Event struct {
 	ID     string // of the container, image, network or volume
 	Name   string // the container's or network's name, or the image's reference
 	Signal string // the number of the signal of a kill
+	// Container is the one that has joined or left a network.
+	Container string
 }
 
 // Watch calls each for the engine's events from now on, in order: for all events of containers and
@@ -57,7 +59,8 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 					continue // each start of a container causes events for its volumes
 				}
 			}
-			each(Event{Kind: string(m.Type), Action: string(m.Action), ID: m.Actor.ID, Name: m.Actor.Attributes["name"], Signal: m.Actor.Attributes["signal"]})
+			about := m.Actor.Attributes
+			each(Event{Kind: string(m.Type), Action: string(m.Action), ID: m.Actor.ID, Name: about["name"], Signal: about["signal"], Container: about["container"]})
 		case err := <-errs:
 			e.forget()
 			return fmt.Errorf("watch engine: %w", err)

@@ -53,7 +53,7 @@ func (s *Store) Install(ctx context.Context, stage, container string) error {
 
 func (s *Store) install(ctx context.Context, stage, container string) error {
 	r, err := s.readRecord(stage)
-	if err != nil {
+	if err != nil || r.Bare {
 		return err
 	}
 	in, _, err := s.inspect(ctx, container)

@@ -38,6 +38,8 @@ type record struct {
 	Description  *Description  `json:"description,omitempty"`
 	Whole        bool          `json:"whole,omitempty"`
 	Installation *installation `json:"installation,omitempty"`
+	// Bare says that the stage has no directories: see [Store.Note].
+	Bare bool `json:"bare,omitempty"`
 	// Count is what an atomic pass has left in the directories. It is nil if that is not known.
 	Count *tree.Count `json:"count,omitempty"`
 }
@@ -80,7 +82,7 @@ func (r *record) index(generation int, p part) string { return r.path(generation
 
 // hasParts reports whether the directories are there. They go when the engine's data is wiped.
 func (r *record) hasParts() bool {
-	return !slices.ContainsFunc(partsOf(r.Volumes), func(p part) bool { return !exists(r.path(r.Generation, p)) })
+	return r.Bare || !slices.ContainsFunc(partsOf(r.Volumes), func(p part) bool { return !exists(r.path(r.Generation, p)) })
 }
 
 // exists reports false only for a file that is known to be missing.
@@ -157,6 +159,15 @@ func makeDir(dir string) error {
 		return err
 	}
 	return durable.Sync(filepath.Dir(dir))
+}
+
+// Note makes a stage that has only the description of a container, and returns when that is on the disk. It works with every
+// storage driver.
+func (s *Store) Note(ctx context.Context, stage string, d Description) error {
+	if err := s.Drop(ctx, stage); err != nil { // a pass may have broken off
+		return err
+	}
+	return s.classify(s.writeRecord(&record{stage: stage, Description: &d, Bare: true}))
 }
 
 // Staged returns the container's description at the end of the stage's last complete pass, or [ErrIncomplete].
@@ -256,7 +267,7 @@ func (s *Store) Drop(ctx context.Context, stage string) error {
 		r = &record{stage: stage}
 		r.Storage, err = s.cfg.Disks.Storage(ctx)
 	}
-	if err != nil || r.Storage == (engine.Storage{}) {
+	if err != nil || r.Storage == (engine.Storage{}) && !r.Bare {
 		return err
 	}
 	if err := r.removeHomes(ctx); err != nil {
@@ -274,6 +285,9 @@ func (s *Store) Drop(ctx context.Context, stage string) error {
 // removeHomes removes the stage's directories. Each gets another name first, so that what a crash leaves of it is not
 // taken for the stage.
 func (r *record) removeHomes(ctx context.Context) error {
+	if r.Bare {
+		return nil
+	}
 	for _, home := range r.homes() {
 		gone := home + ".gone"
 		if err := tree.Remove(ctx, gone); err != nil {

@@ -22,17 +22,34 @@ type Backups struct {
 	// looked and displaced belong to WatchBackups.
 	looked    time.Time
 	displaced string // the newest displaced container
+	urged     uint64 // see [ledger.Ledger.Urged]
+	calm      calm
 	// checks belongs to VerifyCopies. It says by stage when the files of a copy are counted next.
 	checks map[string]time.Time
 
 	mu     sync.Mutex
 	silent map[string]time.Time // since when other nodes have not answered
 	swept  []string             // the stages that were needed when the others were last removed; nil if that is due
-	pass   *ledger.Placement    // of which a copy is being made
+	passes map[lane]pass
+}
+
+// lane is a sequence of copies. A bare copy has its own, so that it does not wait for hours behind a backup.
+type lane string
+
+func laneOf(p *ledger.Placement) lane {
+	if p.Backup == nil {
+		return "bare copy"
+	}
+	return "backup"
+}
+
+// pass is a copy that is being made.
+type pass struct {
+	of     *ledger.Placement
 	cancel context.CancelCauseFunc
 }
 
 // New returns the Backups of a host.
 func New(h *host.Host, i *images.Images, o *objects.Objects) *Backups {
-	return &Backups{Host: h, Images: i, Objects: o, born: time.Now()}
+	return &Backups{Host: h, Images: i, Objects: o, born: time.Now(), passes: map[lane]pass{}}
 }

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,18 @@ import (
 	"ddocker/protocol"
 )
 
+// backUpAll makes a copy that is due, and the bare copies that are due after it.
+func (n *Backups) backUpAll(due *ledger.Placement) error {
+	for made := map[string]bool{}; due != nil && !made[due.ID]; {
+		if err := n.backUp(due); err != nil || due.Backup != nil {
+			return err
+		}
+		made[due.ID] = true
+		n.Cfg.Log.View(func(l *ledger.Ledger) { due = n.findDueCopies(l, l.Copied(), time.Now())[laneOf(due)] })
+	}
+	return nil
+}
+
 // backUp renews this host's copy of a container, and records how that has ended.
 func (n *Backups) backUp(due *ledger.Placement) error {
 	if err := n.ReadLedger(); err != nil {
@@ -28,12 +41,13 @@ func (n *Backups) backUp(due *ledger.Placement) error {
 	if p == nil {
 		return nil
 	}
-	next := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(p.Backup) })
+	next := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(p.Copying()) })
 	made, err := n.copyFiles(ctx, p, next)
 	n.mu.Lock()
-	n.pass, n.swept = nil, nil
+	delete(n.passes, laneOf(p))
+	n.swept = nil
 	n.mu.Unlock()
-	deposit := ledger.Deposit{Placement: p.ID, Keeper: next, Asked: p.Backup.Asked, Copy: made}
+	deposit := ledger.Deposit{Placement: p.ID, Keeper: next, Asked: p.Copying().Asked, Copy: made}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	} else if err != nil {
@@ -50,10 +64,10 @@ func (n *Backups) beginPass(due *ledger.Placement, cancel context.CancelCauseFun
 	defer n.mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if p := l.Placement(due.ID); n.mayCopy(l, p, due) && l.IsBackupDue(p, time.Now()) {
-			n.pass, n.cancel = p, cancel
+			n.passes[laneOf(p)] = pass{p, cancel}
 		}
 	})
-	return n.pass
+	return n.passes[laneOf(due)].of
 }
 
 // copyFiles makes a stage equal to a container. The copies that the ledger has stay as they are meanwhile.
@@ -77,6 +91,19 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 	})
 	if err != nil {
 		return nil, err
+	}
+	if p.FailsOver() {
+		made.Setup = p.Seen.Setup
+		if err := n.bringMounted(ctx, p); err != nil {
+			return nil, err
+		}
+	}
+	if p.Backup == nil {
+		made.Image = described.Image
+		if err := n.copyBare(ctx, p, next.Stage, described); err != nil {
+			return nil, err
+		}
+		return made, nil
 	}
 	if _, err := n.Objects.CheckNoNamesakes(made.Volumes); err != nil { // the start of the copy asks again
 		return nil, err
@@ -116,8 +143,40 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 	return made, nil
 }
 
+// bringMounted fetches the images that a container mounts. Its host may be the only one that has them.
+func (n *Backups) bringMounted(ctx context.Context, p *ledger.Placement) error {
+	for _, id := range p.Mounted {
+		if _, err := n.Images.ProvideFrom(ctx, p, id, p.Node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyBare keeps what a container needs to start again from its image. Files that were copied into the container cannot be told
+// from those that it has written since, so the whole writable layer comes along then.
+func (n *Backups) copyBare(ctx context.Context, p *ledger.Placement, stage string, described files.Description) error {
+	body, err := engine.Rebuild(described.Inspection, "", false)
+	if err == nil && n.Cfg.Admit != nil {
+		_, err = n.Cfg.Admit(ctx, p, body)
+	}
+	if ledger.RefusalIn(err) != nil { // another host may have its mounts
+		return host.Final(err)
+	} else if err != nil {
+		return err
+	}
+	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil {
+		return err
+	}
+	if !p.Written {
+		return n.Cfg.Files.Note(ctx, stage, described)
+	}
+	_, err = n.Cfg.Files.Pull(ctx, files.Pull{Stage: stage, From: files.Source{Node: p.Node, Container: p.Container}})
+	return err
+}
+
 // PlanCopy decides which volumes go into the copy of a container. One that is in the last copy stays there, even if another
-// container has mounted it since, but not if it was given to another user.
+// container has mounted it since, but not if it was given to another user. A bare copy has no volume.
 func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledger.Copy, error) {
 	switch {
 	case l.HasLastCopyOfVolume(p):
@@ -127,7 +186,7 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 	case has.Joins:
 		return nil, errors.New("it shares the network, processes, volumes or a link of another container, so a restored backup could not start")
 	}
-	made := &ledger.Copy{Restart: has.Restart, Binds: has.Binds, Omitted: slices.Clone(has.Omitted)}
+	made := &ledger.Copy{Restart: cmp.Or(has.Restart, p.Restart), Binds: has.Binds, Omitted: slices.Clone(has.Omitted)}
 	for _, at := range slices.Sorted(maps.Keys(has.Volumes)) {
 		v := ledger.MountedVolume{Name: has.Volumes[at], At: at}
 		o, named, why := l.Object(ledger.Volume, v.Name), slices.Contains(p.Volumes, v.Name), l.WhyOmitted(p, v.Name)
@@ -141,6 +200,8 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitRemote})
 		case why == protocol.OmitCache:
 			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: why})
+		case p.Backup == nil:
+			made.Shared = append(made.Shared, v)
 		case why == "", why == protocol.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
 			made.Volumes = append(made.Volumes, v)
 		default:

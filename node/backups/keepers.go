@@ -11,12 +11,28 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/node/host"
+	"ddocker/sched"
 )
 
-// A holder chooses the keepers of its containers' backups. A keeper makes one copy at a time: see backup_copy.go.
+// A holder chooses the keepers of its containers' backups. A keeper makes one copy at a time: see copy.go.
 
-// KeeperPatience is how long a keeper may be silent until another host gets the copy.
-const KeeperPatience = 10 * time.Minute
+// KeeperPatience is how long a keeper may be silent until another host gets the copy. A container that fails over is
+// unprotected meanwhile, so its backup waits only for a reboot, and its bare copy only for a restart of the agent.
+const (
+	KeeperPatience  = 10 * time.Minute
+	standbyPatience = 2 * time.Minute
+	barePatience    = 5 * time.Second
+)
+
+func patienceOf(p *ledger.Placement) time.Duration {
+	switch {
+	case p.Backup == nil:
+		return barePatience
+	case p.FailsOver():
+		return standbyPatience
+	}
+	return KeeperPatience
+}
 
 // SilentSince returns since when this node has not heard another one. It is zero if that answers, or has not done so
 // since this agent started.
@@ -32,28 +48,36 @@ func (n *Backups) SilentSince(node string) time.Time {
 // WatchBackups starts and ends this node's work on backups, in the background.
 func (n *Backups) WatchBackups() {
 	now := time.Now()
-	if n.Cfg.Files == nil || now.Sub(n.looked) < host.LookEvery/2 {
+	var index, urged uint64
+	n.Cfg.Log.View(func(l *ledger.Ledger) { index, urged = l.Index(), l.Urged() })
+	if n.Cfg.Files == nil || now.Sub(n.looked) < host.LookEvery/2 && urged == n.urged || n.isStillCalm(index, now) {
 		return
 	}
-	n.looked = now
+	n.looked, n.urged = now, urged
 	var entrusts []ledger.Entrust
-	var due *ledger.Placement
+	var due map[lane]*ledger.Placement
 	var needed []string
 	var displaced string
 	n.mu.Lock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		list := l.BackedUp()
+		list := l.Copied()
 		n.silent = findSilent(list, n.silent, n.Cfg.Peers.Alive, now)
 		entrusts = PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
-		due, needed = n.findDueBackup(l, list, now), NeededStages(l, n.Cfg.ID)
-		if n.pass != nil && !n.mayCopy(l, l.Placement(n.pass.ID), n.pass) {
-			n.cancel(errOvertaken)
+		due, needed = n.findDueCopies(l, list, now), NeededStages(l, n.Cfg.ID)
+		for _, pass := range n.passes {
+			if !n.mayCopy(l, l.Placement(pass.of.ID), pass.of) {
+				pass.cancel(errOvertaken)
+			}
 		}
+		n.calm = findCalm(l, list)
 		if list := l.Displaced(); len(list) > 0 {
 			displaced = list[len(list)-1].Container
 		}
 	})
 	sweep := n.swept == nil || !slices.Equal(needed, n.swept)
+	if sweep || len(entrusts)+len(due)+len(n.silent) > 0 {
+		n.calm = calm{}
+	}
 	n.mu.Unlock()
 	if displaced != n.displaced {
 		n.displaced = displaced
@@ -65,16 +89,46 @@ func (n *Backups) WatchBackups() {
 	if sweep {
 		n.InBackground("sweep backups", n.sweepBackups)
 	}
-	if due != nil {
-		n.InBackground("backup", func() error { return n.backUp(due) })
+	for lane, p := range due {
+		n.InBackground(string(lane), func() error { return n.backUpAll(p) })
 	}
+}
+
+// calm is a ledger that has only bare copies, all of them in order. Nothing is due while it stays and their hosts answer.
+type calm struct {
+	index uint64 // 0 if the ledger is not calm
+	hosts map[string]bool
+}
+
+func findCalm(l *ledger.Ledger, list []*ledger.Placement) calm {
+	is := calm{l.Index(), map[string]bool{}}
+	for _, p := range list {
+		if p.Backup != nil || p.Bare.Failure != nil || l.StandbyCopy(p) == nil {
+			return calm{}
+		}
+		is.hosts[p.Node], is.hosts[p.Bare.Keeper.Node] = true, true
+	}
+	return is
+}
+
+// isStillCalm spares an agent at rest the look at each container that fails over, but for one in a minute.
+func (n *Backups) isStillCalm(index uint64, now time.Time) bool {
+	if index == 0 || index != n.calm.index || now.Sub(n.looked) >= host.ReconcileEvery {
+		return false
+	}
+	for node := range n.calm.hosts {
+		if !n.Cfg.Peers.Alive(node) {
+			return false
+		}
+	}
+	return true
 }
 
 // findSilent returns since when the holders and keepers of the placements have not answered.
 func findSilent(list []*ledger.Placement, before map[string]time.Time, alive func(string) bool, now time.Time) map[string]time.Time {
 	silent := map[string]time.Time{}
 	for _, p := range list {
-		for _, node := range []string{p.Node, p.Backup.Keeper.Node} {
+		for _, node := range []string{p.Node, p.Copying().Keeper.Node} {
 			if node != "" && !alive(node) {
 				silent[node] = cmp.Or(before[node], now)
 			}
@@ -85,31 +139,34 @@ func findSilent(list []*ledger.Placement, before map[string]time.Time, alive fun
 
 // PlanKeepers returns the changes of keepers that the containers of a holder need. Silent says since when nodes have not answered.
 func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
-	all, kept := l.BackedUp(), map[string]int{}
+	all, kept := l.Copied(), map[string]int{}
 	for _, p := range all {
-		kept[p.Backup.Keeper.Node]++
+		kept[p.Copying().Keeper.Node]++
 	}
 	for _, p := range all {
 		if p.Node != holder || !p.IsMade() || p.IsMigrating() {
 			continue
 		}
-		b, keeper := p.Backup, l.Node(p.Backup.Keeper.Node)
+		b := p.Copying()
+		keeper := l.Node(b.Keeper.Node)
 		since, away := silent[b.Keeper.Node]
-		usable := keeper != nil && keeper.Node != holder && (!away || now.Sub(since) < KeeperPatience && b.Asked == 0 && l.CopyOf(p) != nil)
-		if usable && keeper.Closed() == "" && l.CouldRunCopy(p, keeper) || b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now) {
+		usable := keeper != nil && keeper.Node != holder && (!away || now.Sub(since) < patienceOf(p) && b.Asked == 0 && len(l.KeptCopies(p)) > 0)
+		if usable && keeper.Closed() == "" && isFit(l, p, keeper) || b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now) {
 			continue
 		}
-		if usable && keeper.Drained == "" && keeper.Closed() != "" && b.Failure == nil {
+		if usable && keeper.Drained == "" && keeper.Closed() != "" && b.Failure == nil && !p.FailsOver() {
 			continue // its trouble may pass before the next copy is due
 		}
 		change := ledger.Entrust{Placement: p.ID, Node: holder, Keeper: chooseKeeper(l, p, alive, kept)}
 		switch {
-		case change.Keeper != "":
+		case change.Keeper != "" && change.Keeper != b.Keeper.Node:
 			kept[change.Keeper]++
 		case usable:
 			continue
 		case len(b.Unfit) > 0:
 			change.Why = b.Failure.Why
+		case p.Backup == nil:
+			continue // nothing has failed, and the next host that can run it gets the copy at once
 		default:
 			change.Why = `a backup needs another available host that could run the container, with the same GPU model and size: see "ddocker nodes"`
 		}
@@ -118,22 +175,40 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 	return list
 }
 
-// chooseKeeper returns the best keeper for a placement, or "". Kept counts the copies by node.
-func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool, kept map[string]int) string {
-	nodes := slices.DeleteFunc(l.Nodes(), func(n *ledger.Node) bool {
-		return n.Node == p.Node || !alive(n.Node) || n.Closed() != "" || slices.Contains(p.Backup.Unfit, n.Node) || !l.CouldRunCopy(p, n)
-	})
-	if len(nodes) == 0 {
-		return ""
+// isFit reports whether a node could start the copy of a placement, by a failover if that is asked for.
+func isFit(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
+	if p.FailsOver() {
+		return l.WhyNoStandby(p, n, l.CrowdOf(p)) == ""
 	}
-	rules := p.Request
+	return l.CouldRunCopy(p, n)
+}
+
+// chooseKeeper returns the best keeper for a placement, or "". Kept counts the copies by node. A backup is worth having even
+// on a host that the container's rules exclude.
+func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool, kept map[string]int) (best string) {
+	b, crowd, rules := p.Copying(), l.CrowdOf(p), p.Request
 	rules.Host = ""
-	cost := func(n *ledger.Node) []int {
+	var least []int
+	for _, n := range l.Nodes() {
+		if n.Node == p.Node || !alive(n.Node) || n.Closed() != "" || slices.Contains(b.Unfit, n.Node) || !l.CouldRunCopy(p, n) {
+			continue
+		}
 		_, admitted := rules.Admits(l.Host(n.Node))
-		hasLost := slices.ContainsFunc(p.Backup.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
-		return []int{unless(admitted), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
+		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
+		cost := []int{unless(admitted), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
+		if p.FailsOver() {
+			if admitted = l.WhyNoStandby(p, n, crowd) == ""; !admitted && p.Backup == nil {
+				continue
+			}
+			_, hasRoom := sched.Fit(l.Host(n.Node), &rules)
+			isApart := n.Zone() == "" || n.Zone() != l.Node(p.Node).Zone()
+			cost = []int{unless(admitted), cost[1], cost[2], unless(isApart), unless(hasRoom), crowd.Count(n.Node), kept[n.Node]}
+		}
+		if best == "" || slices.Compare(cost, least) < 0 {
+			best, least = n.Node, cost
+		}
 	}
-	return slices.MinFunc(nodes, func(a, b *ledger.Node) int { return slices.Compare(cost(a), cost(b)) }).Node
+	return best
 }
 
 func unless(good bool) int {
@@ -156,23 +231,24 @@ func (n *Backups) entrust(list []ledger.Entrust) error {
 	return nil
 }
 
-// findDueBackup returns the placement of which this node should make a copy next, or nil.
-func (n *Backups) findDueBackup(l *ledger.Ledger, list []*ledger.Placement, now time.Time) (first *ledger.Placement) {
+// findDueCopies returns the placement of which this node should make a copy next, for each lane that has one.
+func (n *Backups) findDueCopies(l *ledger.Ledger, list []*ledger.Placement, now time.Time) map[lane]*ledger.Placement {
 	order := func(p *ledger.Placement) []int64 {
 		var last time.Time
-		if f := p.Backup.Failure; f != nil {
+		if f := p.Copying().Failure; f != nil {
 			last = f.At
 		} else if c := l.CopyOf(p); c != nil {
 			last = c.At
 		}
-		return []int64{int64(unless(p.Backup.Asked != 0)), last.Unix()}
+		return []int64{int64(unless(p.Copying().Asked != 0)), last.Unix()}
 	}
+	due := map[lane]*ledger.Placement{}
 	for _, p := range list {
-		if n.mayCopy(l, p, p) && l.IsBackupDue(p, now) && (first == nil || slices.Compare(order(p), order(first)) < 0) {
-			first = p
+		if first := due[laneOf(p)]; n.mayCopy(l, p, p) && l.IsBackupDue(p, now) && (first == nil || slices.Compare(order(p), order(first)) < 0) {
+			due[laneOf(p)] = p
 		}
 	}
-	return first
+	return due
 }
 
 // errOvertaken means that a copy is not wanted any more, or that the container has moved or its host has fallen silent.
@@ -180,10 +256,10 @@ var errOvertaken = errors.New("the backup was cancelled or is no longer needed")
 
 // mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
 func (n *Backups) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
-	if now == nil || now.Backup == nil {
+	if now == nil || now.Copying() == nil {
 		return false
 	}
-	isWanted := now.Backup.Keeper.Node == n.Cfg.ID && l.NextStage(now.Backup) == l.NextStage(began.Backup)
+	isWanted := now.Copying().Keeper.Node == n.Cfg.ID && l.NextStage(now.Copying()) == l.NextStage(began.Copying())
 	isUnmoved := now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen()
 	return isWanted && isUnmoved && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
 }
@@ -191,9 +267,9 @@ func (n *Backups) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
 // NeededStages returns the stages of backups that a node must not remove. The result is not nil.
 func NeededStages(l *ledger.Ledger, node string) []string {
 	stages := []string{}
-	for _, p := range l.KeptOn(node) {
-		if p.Backup.Keeper.Node == node {
-			stages = append(stages, l.NextStage(p.Backup).Stage)
+	for p := range l.CopiedOrLost() {
+		if b := p.Copying(); b.Keeper.Node == node && (l.Placement(p.ID) != nil || l.CopyOn(p, node) != nil) {
+			stages = append(stages, l.NextStage(b).Stage)
 		}
 	}
 	for _, c := range listCopies(l, node) {
@@ -202,6 +278,7 @@ func NeededStages(l *ledger.Ledger, node string) []string {
 	for _, r := range l.Remnants(node) {
 		stages = append(stages, r.Stage)
 	}
+	slices.Sort(stages)
 	return slices.Compact(stages)
 }
 
@@ -214,20 +291,14 @@ type keptCopy struct {
 // listCopies returns the copies that may be on a node. A host that has joined again is another node, so a copy on one that
 // has gone counts for all.
 func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
-	look := func(p *ledger.Placement) {
-		for _, c := range p.Backup.Recorded() {
+	for p := range l.CopiedOrLost() {
+		for _, c := range p.Copying().Recorded() {
 			if c.Node == node || l.Node(c.Node) == nil {
 				list = append(list, keptCopy{c, p})
 			}
 		}
 	}
-	for _, p := range l.BackedUp() {
-		look(p)
-	}
-	lost := l.RememberedPlacements()
-	for i := range lost {
-		look(&lost[i].Placement)
-	}
+	slices.SortStableFunc(list, func(a, b keptCopy) int { return cmp.Compare(a.of.ID, b.of.ID) })
 	return list
 }
 

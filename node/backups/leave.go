@@ -26,7 +26,7 @@ func (n *Backups) FindLastCopies(ctx context.Context, force bool) (stages []stri
 		return nil, err
 	}
 	copied := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) })
-	copied = slices.DeleteFunc(copied, func(c keptCopy) bool { return !slices.Contains(has, c.Stage) })
+	copied = slices.DeleteFunc(copied, func(c keptCopy) bool { return c.of.Backup == nil || !slices.Contains(has, c.Stage) })
 	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
 	defer cancel()
 	shown := make([]bool, len(copied))

@@ -14,6 +14,8 @@ const (
 	// A keeper spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
 	verifyShare = 1000
 	verifyEvery = 24 * time.Hour
+	// verifyBare is how often a bare copy is looked at. It is nobody's only one, and there may be many.
+	verifyBare = time.Hour
 )
 
 // VerifyCopies tells the ledger which of the copies on this host have lost files, and which are whole again.
@@ -24,12 +26,19 @@ func (n *Backups) VerifyCopies() (err error) {
 			continue
 		}
 		began := time.Now()
+		if c.of.Backup == nil && began.Before(before[c.Stage]) {
+			checks[c.Stage] = before[c.Stage]
+			continue
+		}
 		if _, gone := n.Cfg.Files.Staged(c.Stage); gone == nil && began.Before(before[c.Stage]) {
 			checks[c.Stage] = before[c.Stage]
 			continue
 		}
 		found := n.Cfg.Files.Verify(n.Life, c.Stage)
 		pause := min(verifyShare*time.Since(began), verifyEvery)
+		if c.of.Backup == nil {
+			pause = max(pause, verifyBare)
+		}
 		if failed := n.recordLoss(c, found); failed != nil {
 			err = errors.Join(err, failed)
 		} else if !errors.Is(found, files.ErrIncomplete) {

@@ -19,6 +19,8 @@ type Files interface {
 	CheckRoom(ctx context.Context, stage string, size files.Size) error
 	// Pull returns when the pass is on the disk.
 	Pull(ctx context.Context, pass files.Pull) (files.Pulled, error)
+	// Note makes a stage that has only the description of a container. Its Install does nothing.
+	Note(ctx context.Context, stage string, d files.Description) error
 	// Verify returns files.ErrIncomplete or files.ErrDamaged if a stage has lost all or some of its files.
 	Verify(ctx context.Context, stage string) error
 	// Unshare gives a stage files of its own, so that it can stay when another copy of its container is installed.

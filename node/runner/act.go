@@ -46,6 +46,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.recordStop(r)
 	case UndoStop:
 		return n.undoStop(p)
+	case Sight:
+		return n.sight(l)
 	case Inspect:
 		return n.inspectAgain(p)
 
@@ -78,6 +80,9 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.begin(p)
 	case Dismiss:
 		return n.giveBack(p, c.Restart, nil)
+
+	case FailOver:
+		return n.failOver(l)
 
 	case Freeze:
 		return n.freeze(r, p, c)

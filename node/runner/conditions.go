@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
@@ -216,6 +217,10 @@ func (l *Look) stopLapsesAt() time.Time {
 	return l.Memory.StopSeen.Add(StopWithin)
 }
 
+func (l *Look) isSightDue() bool {
+	return l.Placement != nil && l.Container != nil && l.Placement.IsSightDue(l.sighting())
+}
+
 // mayRepair reports whether the placement has a container here that no move is working on.
 func (l *Look) mayRepair() bool {
 	return l.Placement != nil && l.Container != nil && !l.Placement.IsFrozen() && !l.Memory.RepairFailed
@@ -320,6 +325,9 @@ func (l *Look) clientAwaitedUntil() time.Time {
 	return later(l.Memory.CalledAt, l.Memory.Readied).Add(attachWithin)
 }
 
+// lastProbeAt returns when the probe before a failover must begin to end with the delay.
+func (l *Look) lastProbeAt() time.Time { return l.Now.Add(l.Takeover.In - silence.ProbeTakes) }
+
 // NextLook returns when something may be due although nothing has woken the runner. It is zero if that cannot happen.
 func (l *Look) NextLook() (next time.Time) {
 	consider := func(at time.Time) {
@@ -342,6 +350,9 @@ func (l *Look) NextLook() (next time.Time) {
 	}
 	if !m.Died.IsZero() && !l.hasEnded() && l.Placement != nil { // the engine is busy, or the container is not confirmed yet
 		consider(l.Now.Add(eventDelay))
+	}
+	if l.Takeover != nil {
+		consider(l.lastProbeAt())
 	}
 	consider(l.DrainDue)
 	return next

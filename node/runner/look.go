@@ -26,6 +26,8 @@ type Look struct {
 	Displaced *ledger.Displaced
 	// Remnants are what the placement's moves have left on this host.
 	Remnants []ledger.Remnant
+	// Takeover is set if this host is the standby of a placement, which may be lost, whose machine is silent.
+	Takeover *Takeover
 	// DrainDue is when a drain may stop the container for its move.
 	DrainDue time.Time
 	// These are the answers of the ledger's methods of the same names.
@@ -105,10 +107,11 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 		if id == "" {
 			continue
 		}
-		if has, err := n.Cfg.Engine.Details(ctx, id); err == nil {
+		if has, err := n.Cfg.Engine.Details(ctx, id); err == nil && !n.isShutDown(ctx, l.Placement, &has) {
 			l.Container = &has
 		}
 	}
+	l.Takeover = n.findTakeover(r.key)
 	l.Now = time.Now()
 	tasks, stops := l.Memory.Tasks, l.Memory.Stops
 	n.mu.Lock()
@@ -119,6 +122,12 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 	l.WasCurrent, l.Memory = n.wasCurrent, r.memory
 	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.findHalt(l.Placement)
 	return l
+}
+
+// isShutDown reports whether a container that fails over has ended with its engine, as at a poweroff. That must not count as
+// its end, so the runner takes the engine for gone already. P may be nil.
+func (n *Runners) isShutDown(ctx context.Context, p *ledger.Placement, c *engine.Details) bool {
+	return p.FailsOver() && p.Seen.Runs && !c.Running && n.Cfg.Engine.IsClosing(ctx)
 }
 
 // read takes from the ledger what it has about a runner's key.

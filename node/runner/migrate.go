@@ -183,7 +183,7 @@ func (n *Runners) abortMigration(p *ledger.Placement, why error) error {
 // stageOf returns the name of the stage from which a migrating placement's new container gets its files.
 func stageOf(p *ledger.Placement) string {
 	if p.IsReviving() {
-		return p.Backup.Copy.Stage
+		return p.Copying().Copy.Stage
 	}
 	return StageName(p.Migration.ID)
 }

@@ -253,7 +253,7 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.
 func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
-	if !p.IsReviving() || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+	if !p.IsReviving() || p.Backup == nil || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
 		return nil
 	}
 	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {

@@ -15,6 +15,7 @@ const (
 	NoteFailure // end the gang's round, because this member has failed
 	RecordStop  // propose a user's stop
 	UndoStop    // propose that the container runs in spite of its stop
+	Sight       // propose what has become of a container that fails over
 	Inspect     // ask the engine again for a container that it has not shown
 
 	Rest  // give the place back
@@ -33,6 +34,8 @@ const (
 	Start       // start a called container
 	Begin       // propose that it has been started
 	Dismiss     // propose that it will not be started
+
+	FailOver // propose that this host takes over the container of a silent machine
 
 	Freeze        // propose that the container is stopped for its move
 	SetAside      // give a frozen container another name
@@ -105,6 +108,8 @@ func findDue(l *Look) Action {
 		return Rest
 	case l.hasOutlivedStop():
 		return UndoStop
+	case l.isSightDue():
+		return Sight
 
 	// The container differs from what the placement needs.
 	case l.hasLeftover():
@@ -125,6 +130,8 @@ func findDue(l *Look) Action {
 		return findDueOfMove(l)
 	case l.isCalled():
 		return findDueOfCall(l)
+	case l.Takeover != nil && !l.Now.Before(l.lastProbeAt()):
+		return FailOver
 	}
 	return Nothing
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/sched"
@@ -256,8 +257,35 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 		}
 	})
 	counts[Next(&Look{Current: true, Displaced: &ledger.Displaced{}, Container: &engine.Details{}})]++
+	walkFailovers(t, counts[:])
 	if at := slices.Index(counts[:], 0); at >= 0 {
 		t.Errorf("action %d is never due", at)
 	}
 	t.Log("looks by action: ", counts)
+}
+
+// walkFailovers adds the looks of the holder and the standby of a container that fails over.
+func walkFailovers(t *testing.T, counts []int) {
+	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Placement: &ledger.Placement{ID: "p", Name: "nb", Failover: time.Minute, Backup: &ledger.Backup{}}}
+	seen := flag(func(l *Look, on bool) { l.Placement.Seen.Runs = on })
+	mayFailOver := choice{1, func(l *Look, _ int) bool { return l.KeepsRuns && l.Placement.Gang() == nil }}
+	walk(l, slices.Concat(placementChoices(), []choice{mayFailOver, seen}, hostChoices()[:3]), func(l *Look) {
+		l.Current, l.Memory.Call = true, &Call{}
+		if l.Container == nil || l.Placement.IsFrozen() {
+			return
+		}
+		action, isWrong := Next(l), l.Container.Running != l.Placement.Seen.Runs
+		if counts[action]++; action == Sight && !isWrong || action == Nothing && isWrong && l.Memory.Tasks != Stopping {
+			t.Errorf("action %d for %+v, which was seen as %+v", action, l.Container, l.Placement.Seen)
+		}
+	})
+	for in, want := range map[time.Duration]Action{time.Minute: Nothing, silence.ProbeTakes: FailOver, -time.Minute: FailOver} {
+		l := &Look{Node: "here", Now: noon, Current: true, Takeover: &Takeover{In: in}}
+		if counts[Next(l)]++; Next(l) != want || want == Nothing && !l.NextLook().Equal(noon.Add(in-silence.ProbeTakes)) {
+			t.Errorf("%v before the end of the delay: action %d, and a look at %v", in, Next(l), l.NextLook())
+		}
+		if l.Current = false; Next(l) == FailOver {
+			t.Error("the standby acts on a replica that may be behind")
+		}
+	}
 }

@@ -25,9 +25,10 @@ type Runners struct {
 	Creator  *create.Creator
 
 	// limitMismatches has the placements that hold more than their containers may use, by ID. It belongs to the loop that
-	// reconciles, and hadLine to the one that calls [Runners.FollowLedger].
+	// reconciles, and hadLine and announced to the one that calls [Runners.FollowLedger].
 	limitMismatches map[string]host.Mismatch
 	hadLine         bool
+	announced       time.Time
 
 	saving sync.Mutex // held while the notes are written
 
@@ -37,6 +38,8 @@ type Runners struct {
 	all        map[string]*runner // by key; nil until the notes are read
 	stages     map[string]stage   // of the preemptions on all hosts, by placement
 	wasCurrent bool               // see Look.WasCurrent
+	// These are about the connection of a standby: see checkConnected.
+	connectionAsked, connectedSince, isolatedSince time.Time
 }
 
 // runner owns the containers of one placement.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,6 +14,11 @@ import (
 
 // NoteEvent tells a runner what has happened to its container.
 func (n *Runners) NoteEvent(e engine.Event) {
+	if e.Container != "" || e.Kind == "container" && e.Action == "update" {
+		if p := n.PlacementOf(cmp.Or(e.Container, e.ID)); p.FailsOver() { // its standby may need a new copy
+			n.tell(p.ID, func(*Memory) {})
+		}
+	}
 	if e.Kind != "container" || !slices.Contains([]string{"kill", "oom", "die", "start"}, e.Action) {
 		return
 	}
@@ -44,6 +50,9 @@ func (n *Runners) NoteEvent(e engine.Event) {
 			m.RepairFailed = false
 			n.wake(r)
 		}
+		if p.FailsOver() {
+			n.wake(r)
+		}
 	}
 }
 
@@ -72,7 +81,9 @@ func (n *Runners) FollowLedger() {
 	var remnants []ledger.Remnant
 	hasLine := false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool { return needsRunner(p) || l.MayUndoStop(p) })
+		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool {
+			return needsRunner(p) || l.MayUndoStop(p) || p.Seen.Runs || p.Bare != nil
+		})
 		moving = slices.DeleteFunc(l.Migrating(), func(p *ledger.Placement) bool { return !n.takesPart(p) })
 		remnants, hasLine = l.Remnants(n.Cfg.ID), l.HasLine()
 	})
@@ -96,6 +107,8 @@ func (n *Runners) FollowLedger() {
 	n.watchMoves(moving)
 	n.watchRounds()
 	n.watchNotices()
+	n.watchStandbys()
+	n.announceSuccessors()
 }
 
 // WakeWaiting wakes the runners that wait for a time.
@@ -143,7 +156,7 @@ func (n *Runners) Review(placed []*ledger.Placement, list []engine.Container) {
 // differs reports whether a listed container is not as its placement will stay.
 func differs(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
 	switch {
-	case c.Name == host.AsideName(p, c.ID):
+	case c.Name == host.AsideName(p, c.ID), p.FailsOver() && c.Running != p.Seen.Runs:
 		return true
 	case c.Running:
 		return p.Rests() || p.Stopped

@@ -1,0 +1,339 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// A failover is a [Revive] that the keeper of the copy, the standby, proposes when the holder's machine has been silent. The
+// cluster then starts the new container. Whether the log accepts it is decided by [Ledger.ProtectionOf].
+
+const (
+	// MaxFailovers is how often a container fails over within FailoverWindow. It may be what kills the machines.
+	MaxFailovers   = 3
+	FailoverWindow = 24 * time.Hour
+	// keptFailovers is how many failovers a placement remembers.
+	keptFailovers = 8
+)
+
+// UsualDelay returns the delay of a failover for which the user has named none. A switch that reboots must not roll a
+// database back to its backup.
+func UsualDelay(hasBackup, isJob bool) time.Duration {
+	switch {
+	case hasBackup:
+		return 10 * time.Minute
+	case isJob:
+		return 2 * time.Minute
+	}
+	return 10 * time.Second
+}
+
+// Failover is one failover of a placement, or an attempt.
+type Failover struct {
+	// At is the leader's time when the log accepted it, and Started when the new container was first seen running.
+	At      time.Time `json:"at"`
+	Started time.Time `json:"started,omitzero"`
+	// From and To are the names of hosts. To is the standby until the container has started, which may be on another host.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Copied is when the backup was made whose files the container got. It is zero without a backup.
+	Copied time.Time `json:"copied,omitzero"`
+	// Why says why the standby could not create the container. The placement has then stayed on its old host.
+	Why string `json:"why,omitempty"`
+}
+
+// LastFailover returns the placement's latest failover, or the zero value.
+func (p *Placement) LastFailover() Failover {
+	if len(p.Failovers) == 0 {
+		return Failover{}
+	}
+	return p.Failovers[len(p.Failovers)-1]
+}
+
+// changeLastFailover changes that record in the copy of a placement, which must have one.
+func (p *Placement) changeLastFailover(change func(*Failover)) {
+	p.Failovers = slices.Clone(p.Failovers)
+	change(&p.Failovers[len(p.Failovers)-1])
+}
+
+// IsFailingOver reports whether the standby of a placement, which may be nil, is creating its container.
+func (p *Placement) IsFailingOver() bool { return p.IsReviving() && p.Migration.Revival.Failover }
+
+// Gap is why a container would not fail over if its machine died now.
+type Gap string
+
+// The gaps. The first one that holds counts.
+const (
+	GapNone      Gap = ""
+	GapOff       Gap = "off"       // its user has not asked for failover
+	GapGivenUp   Gap = "given-up"  // it is displaced, or was removed while it was lost
+	GapLost      Gap = "lost"      // its engine has lost it, or its host has left by itself: no machine has died
+	GapStopped   Gap = "stopped"   // by a user, or for good by a preemption
+	GapMoving    Gap = "moving"    // it is moving, or failing over already
+	GapUnstarted Gap = "unstarted" // this container has never run
+	GapEnded     Gap = "ended"
+	GapTooOften  Gap = "too-often"  // see MaxFailovers
+	GapFailed    Gap = "failed"     // it has no usable copy, and the last try to make one has failed
+	GapNoStandby Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
+	GapCopying   Gap = "copying"    // the standby has no copy yet
+	GapOutdated  Gap = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
+	GapVolume    Gap = "volume"     // a volume would be empty, or get another name
+	GapTied      Gap = "tied"       // it needs something that stays on its host
+	GapUnfit     Gap = "unfit"      // the standby cannot run it
+	GapNoRoom    Gap = "no-room"    // it has a backup, and the standby has no room for it now
+)
+
+// Protection says whether a container would fail over. The ledger does not know whether the standby answers.
+type Protection struct {
+	Gap Gap
+	// Standby is the node that has the copy, or is to make it. It may be empty if there is a Gap.
+	Standby string
+	// Copy is the one that would be started. It is set without a Gap, and from GapVolume on.
+	Copy *Copy
+	// Volumes would get their files from it, under these names. They are set without a Gap.
+	Volumes []MountedVolume
+	// Detail is the path in the container for GapVolume. For GapFailed, GapTied, GapUnfit and GapNoRoom it has the reason in words.
+	Detail string
+	// Until is when GapTooOften ends.
+	Until time.Time
+}
+
+// ProtectionOf returns the protection of a placement, which may be lost.
+func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
+	is, _ := l.planFailover(p, now)
+	return is
+}
+
+// planFailover returns a plan unless there is a Gap.
+func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *RevivalPlan) {
+	is := Protection{Gap: l.findGapOfState(p)}
+	if is.Gap != GapNone {
+		return is, nil
+	}
+	b := cmp.Or(p.Copying(), &Backup{})
+	is.Standby, is.Copy = b.Keeper.Node, l.StandbyCopy(p)
+	if over := len(p.Failovers) - MaxFailovers; over >= 0 && now.Sub(p.Failovers[over].At) < FailoverWindow {
+		return Protection{Gap: GapTooOften, Until: p.Failovers[over].At.Add(FailoverWindow)}, nil
+	}
+	switch {
+	case is.Copy != nil:
+		is.Standby = is.Copy.Node
+		return l.planFailoverTo(p, is, now)
+	case b.Failure != nil:
+		is.Gap, is.Detail = GapFailed, b.Failure.Why
+	case l.nodes[b.Keeper.Node] == nil || b.Keeper.Node == p.Node:
+		is.Gap, is.Standby = GapNoStandby, ""
+	case len(l.KeptCopies(p)) == 0:
+		is.Gap = GapCopying
+	default:
+		is.Gap = GapOutdated
+	}
+	return is, nil
+}
+
+// findGapOfState returns the gap that the life of the container itself causes, if any.
+func (l *Ledger) findGapOfState(p *Placement) Gap {
+	if p.Failover == 0 {
+		return GapOff
+	}
+	lost := cmp.Or(l.findLost(p.ID), &Lost{})
+	switch {
+	case p.Displaced, lost.Quiet:
+		return GapGivenUp
+	case lost.Missing, lost.Left:
+		return GapLost
+	case !p.ShouldRun(), p.IsStopping() && p.Job == nil && !p.Spare:
+		return GapStopped
+	case p.IsMigrating(), p.Presence() == PresenceMoving:
+		return GapMoving
+	case p.Seen.Setup == "":
+		return GapUnstarted
+	case !p.HasTurn() && (p.Rests() || !p.Seen.Runs):
+		return GapEnded
+	}
+	return GapNone
+}
+
+// StandbyCopy returns the copy that a failover would start, or nil. One host decides about a failover, so a consistent copy
+// is preferred only on the host that has the newest.
+func (l *Ledger) StandbyCopy(p *Placement) (chosen *Copy) {
+	for _, c := range l.KeptCopies(p) {
+		if c.Setup != p.Seen.Setup || c.Loss != "" || c.Node == p.Node {
+			continue
+		}
+		if chosen == nil || chosen.Consistency == protocol.Inconsistent && c.Node == chosen.Node {
+			chosen = c
+		}
+	}
+	return chosen
+}
+
+// planFailoverTo is planFailover for a placement whose standby has a copy.
+func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time) (Protection, *RevivalPlan) {
+	gap := func(gap Gap, detail string) (Protection, *RevivalPlan) {
+		is.Gap, is.Detail = gap, detail
+		return is, nil
+	}
+	n := l.nodes[is.Standby]
+	plan, refusal := l.planRevival(p.ID, is.Copy.Index, l.KeptCopies)
+	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
+		return gap(GapUnfit, refusal.Message)
+	}
+	if at := plan.findChangedVolume(); at != "" {
+		return gap(GapVolume, at)
+	}
+	if why := l.whyTiedDown(plan); why != "" {
+		return gap(GapTied, why)
+	}
+	if why := l.WhyNoStandby(p, n, l.CrowdOf(p)); why != "" {
+		return gap(GapUnfit, why)
+	}
+	if p.Backup != nil {
+		if why := l.planRoom(plan, n, now); why != "" {
+			return gap(GapNoRoom, why)
+		}
+	}
+	is.Volumes = plan.Moved
+	return is, plan
+}
+
+// findChangedVolume returns the path of a volume that the revival would leave empty or rename, or "".
+func (plan *RevivalPlan) findChangedVolume() string {
+	if lacking := slices.Concat(plan.Empty, plan.Unnamed); len(lacking) > 0 {
+		return lacking[0].At
+	}
+	for _, v := range plan.Moved {
+		if plan.Aliases[v.Name] != "" {
+			return v.At
+		}
+	}
+	for _, o := range plan.Copy.Omitted {
+		if o.Why == protocol.OmitMounted {
+			return o.Path
+		}
+	}
+	return ""
+}
+
+// whyTiedDown says which other container or network is in the way of a revival, or returns "".
+func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
+	p := plan.Before.Placement
+	if !plan.Lost {
+		p.Volumes = nil // those that are not in the copy are on other machines
+		return l.WhyTied(&p)
+	}
+	if plan.Newer != nil || plan.Name != p.Name || l.FindComposeTwin(&p) != nil {
+		return "another container has taken its place"
+	}
+	return ""
+}
+
+// WhyNoStandby says which of a placement's rules or networks rule the node out as its standby. It is empty if none does. The
+// host that the user has named is only where the container begins.
+func (l *Ledger) WhyNoStandby(p *Placement, n *Node, crowd *Crowd) string {
+	rules := anywhere(p.Request)
+	if lack, admitted := rules.Admits(n.host); !admitted {
+		return lack.String()
+	}
+	if lack, is := crowd.RulesOut(n.Node); is {
+		return lack.String()
+	}
+	if !l.CouldRunCopy(p, n) {
+		return "host " + n.Name + " is too small, or has another network or volume of the same name"
+	}
+	return l.whyImmovable([]*Placement{p}, n)
+}
+
+// planRoom gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its
+// newest files for a place in the queue.
+func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time) (why string) {
+	old, asks := &plan.Before.Placement, plan.newPlacement()
+	asks.Node = old.Node
+	if r := asks.next(n.Node); l.isKept(n.Node, asks, &r, now) {
+		return "host " + n.Name + " is reserved for a queued container"
+	}
+	grant, lack, ok := l.grantOn(n, asks, l.aheadOf(old.ID, now)[n.Node])
+	if !ok {
+		return lack.Nameless().String()
+	}
+	refusal := l.CheckHardLimit(old, n.Node, grant)
+	if plan.Lost || old.Rests() {
+		refusal = cmp.Or(refusal, l.refuseBarred(old, nil))
+	}
+	if refusal != nil {
+		return refusal.Message
+	}
+	plan.place = *grant
+	return ""
+}
+
+func (l *Ledger) failOver(c *Revive) Result {
+	old := l.PlacementOrLost(c.Placement)
+	if old == nil {
+		return refuse(Unknown, l.say(releasedWords), c.Placement)
+	}
+	is, plan := l.planFailover(old, l.at)
+	switch {
+	case is.Gap != GapNone:
+		return refuse(Conflict, "container %s cannot fail over: %s", old.Name, is.Gap)
+	case old.Run != c.Run || is.Standby != c.Standby || is.Copy.Index != c.Copy:
+		return refuse(Conflict, "container %s has changed since its failover was proposed", old.Name)
+	}
+	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.nodeName(c.Standby)}
+	if old.Backup != nil {
+		record.Copied = is.Copy.At
+	}
+	plan.Failover = true
+	earlier := old.Failovers[max(0, len(old.Failovers)-keptFailovers+1):]
+	plan.Before.Placement.Failovers = append(slices.Clip(earlier), record) // an attempt that is aborted counts, too
+	return l.beginRevival(plan, c)
+}
+
+// orderStart makes the cluster start the new placement of a failover once its container exists. The placement keeps its
+// run until then, so a stop that is under way still counts.
+func (l *Ledger) orderStart(p *Placement, plan *RevivalPlan) {
+	p.Start = StartArrived // no client is waited for
+	if p.Backup != nil {
+		p.Grant, p.Last = plan.place, nil
+		return
+	}
+	p.Written = plan.Before.Placement.Written
+	p.Turn = &Turn{Since: l.at.UTC(), Rank: l.at.UTC()}
+	if !p.Written && len(p.Volumes) == 0 {
+		return
+	}
+	p.Turn.Roam = &Roam{Request: p.Request} // only a move takes files along, or lets a volume have some
+	for _, h := range l.hosts {
+		if _, admitted := p.Request.Admits(h); admitted {
+			p.Turn.Roam.Nodes = append(p.Turn.Roam.Nodes, h.ID)
+		}
+	}
+}
+
+// endFailover uses the bare copy up when a revival is done. P is a copy from withMigration.
+func (l *Ledger) endFailover(p *Placement) {
+	if p.Bare = nil; p.IsFailingOver() && !p.Rests() && p.ShouldRun() { // otherwise its call begins the run
+		l.beginRun(p)
+	}
+}
+
+// PlacementOrLost returns the placement with this ID, which may be lost, or nil.
+func (l *Ledger) PlacementOrLost(id string) *Placement {
+	if lost := l.findLost(id); lost != nil {
+		return &lost.Placement
+	}
+	return l.placements[id]
+}
+
+// findLost returns the record of a placement that is lost, or nil.
+func (l *Ledger) findLost(id string) *Lost {
+	for i := 0; l.placements[id] == nil && id != "" && i < len(l.lost); i++ {
+		if l.lost[i].Placement.ID == id {
+			return &l.lost[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package ledger
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// These are steps of script_test.go for the placement p on n1.
+const (
+	createdWeb = "reserve p web on=n1 cpu=1000 failover; confirm p c;"
+	runningWeb = createdWeb + "sight p;"
+	copiedWeb  = runningWeb + "entrust p to=n2; deposit p;"
+	runningDB  = "reserve p db on=n1 cpu=1000 vol=data failover; confirm p c; made volume data data on=n1; sight p;"
+	copiedDB   = runningDB + "backup p 60; entrust p to=n2; deposit p vol=data;"
+	copiedJob  = "reserve p run on=n1 cpu=1000 job=run/retries=2 wait failover; confirm p c; begin p on=n1; sight p; entrust p to=n2; deposit p;"
+	fullN2     = "reserve filler filler on=n2 cpu=4000;"
+)
+
+// playFailover plays steps on three hosts, all of which must succeed.
+func playFailover(t *testing.T, steps string) *script {
+	t.Helper()
+	s := &script{t: t, ledger: New(), at: start()}
+	s.ledger.raise(&Raise{Version})
+	s.all("register n1 h1 cores=0-3 memory=8; register n2 h2 cores=0-3 memory=8; register n3 h3 cores=0-3 memory=8;" +
+		"configure buffer=0:0; observe n1; observe n2; observe n3;" + steps)
+	return s
+}
+
+// all carries out steps that must succeed, and returns the placement p.
+func (s *script) all(steps string) *Placement {
+	s.t.Helper()
+	for step := range strings.SplitSeq(strings.TrimSuffix(steps, ";"), ";") {
+		if result := s.run(strings.Fields(step)); strings.HasPrefix(result, "refused") {
+			s.t.Fatalf("%s: %s", step, result)
+		}
+		consistent(s.t, s.ledger)
+	}
+	s.ledger = s.restarted()
+	return s.ledger.PlacementOrLost("p")
+}
+
+func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
+	const attempts = "failover p; abort p; sweep n2; failover p; abort p; sweep n2; failover p; abort p; sweep n2;"
+	for steps, want := range map[string]Gap{
+		copiedWeb:                               GapNone,
+		copiedWeb + fullN2:                      GapNone,
+		copiedWeb + "rename p shop":             GapNone,
+		copiedWeb + "remove n1":                 GapNone,
+		copiedDB:                                GapNone,
+		copiedDB + "remove n1":                  GapNone,
+		copiedJob:                               GapNone,
+		copiedWeb + attempts + "wait 1441":      GapNone,
+		"reserve p web on=n1; confirm p c":      GapOff,
+		createdWeb:                              GapUnstarted,
+		createdWeb + "backup p 60":              GapUnstarted,
+		runningWeb:                              GapNoStandby,
+		copiedWeb + "remove n2":                 GapNoStandby,
+		copiedWeb + "backup p 60":               GapNoStandby,
+		runningWeb + "entrust p to=n2":          GapCopying,
+		runningWeb + "entrust p why=full":       GapFailed,
+		copiedWeb + "sight p setup=updated":     GapOutdated,
+		copiedWeb + "stop p":                    GapStopped,
+		copiedWeb + "remove n1; stop p":         GapStopped,
+		copiedWeb + "sight p ended":             GapEnded,
+		copiedWeb + "rest p c on=n1":            GapEnded,
+		copiedJob + "rest p c on=n1 exit=0":     GapEnded,
+		copiedWeb + "migrate p to=n3":           GapMoving,
+		copiedWeb + "remove n1; forget p":       GapGivenUp,
+		copiedWeb + "remove n1 left force":      GapLost,
+		copiedWeb + "miss n1 root=b p":          GapLost,
+		copiedWeb + attempts + "wait 1439":      GapTooOften,
+		copiedDB + fullN2:                       GapNoRoom,
+		copiedDB + "drain n2 by=root":           GapNoRoom,
+		copiedDB + "deposit p shared=data":      GapVolume,
+		copiedDB + "reserve q q on=n1 vol=data": GapVolume,
+
+		copiedJob + "sight p ended; rest p c on=n1 exit=1":                         GapNone, // it waits for its retry
+		copiedWeb + "remove n1; reserve q web on=n3":                               GapTied,
+		copiedWeb + "register n2 h2 cores=0 memory=8; limit p cpu=2000":            GapUnfit,
+		copiedWeb + "reserve q new on=n1 replaces=p":                               GapTied,
+		copiedDB + "backup p off; sight p; entrust p to=n2; deposit p shared=data": GapVolume,
+	} {
+		s := playFailover(t, steps)
+		is := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at)
+		result := s.run([]string{"failover", "p"})
+		if consistent(t, s.ledger); is.Gap != want || strings.HasPrefix(result, "ok") != (want == GapNone) {
+			t.Errorf("%s: %+v, want %q; the log says %s", steps, is, want, result)
+		}
+	}
+}
+
+func TestABareCopyIsNoBackup(t *testing.T) {
+	for _, steps := range []string{copiedWeb, copiedWeb + "remove n1"} {
+		s := playFailover(t, steps)
+		l := s.ledger
+		p := l.PlacementOrLost("p")
+		if l.StandbyCopy(p) == nil || l.CopyOf(p) != nil || len(l.BackedUp())+len(l.LastCopies())+len(l.KeptOn("n2")) > 0 {
+			t.Errorf("%s: it is %+v", steps, p)
+		}
+		if _, refusal := l.PlanRevival("p", l.StandbyCopy(p).Index); refusal == nil {
+			t.Errorf("%s: a user can restore it", steps)
+		}
+	}
+}
+
+func TestTheUsualDelayFollowsTheBackup(t *testing.T) {
+	s := playFailover(t, copiedWeb)
+	if p := s.all("backup p 60"); p.Failover != 10*time.Minute || p.Bare != nil {
+		t.Errorf("with a backup it is %+v", p)
+	}
+	if p := s.all("backup p off; sight p"); p.Failover != 10*time.Second || p.Bare == nil {
+		t.Errorf("without one it is %+v", p)
+	}
+}
+
+func TestAFailedOverJobWaitsForAnyHostAndUsesNoRetry(t *testing.T) {
+	s := playFailover(t, copiedJob+fullN2)
+	if result := s.run(strings.Fields("failover p run=7")); !strings.HasPrefix(result, "refused") {
+		t.Errorf("for another run: %s", result)
+	}
+	p := s.all("failover p; advanceto p done new=d; call p on=n3; confirm p e; begin p on=n3; sight p")
+	if last := p.LastFailover(); p.Job.Retried != 0 || p.End != nil || last.From != "h1" || last.To != "h3" || last.Started.IsZero() {
+		t.Errorf("it is %+v", p)
+	}
+	if t1, _ := s.ledger.Resolve("c"); t1.Container != "e" {
+		t.Errorf("the old ID leads to %+v", t1)
+	}
+}
+
+func TestAStopDuringAFailoverWins(t *testing.T) {
+	for _, steps := range []string{copiedWeb, copiedDB} {
+		for _, end := range []string{"advanceto p done new=d", "abort p"} {
+			s := playFailover(t, steps)
+			if p := s.all("failover p; stop p;" + end); !p.Stopped || p.HasTurn() {
+				t.Errorf("%s %s: it is %+v", steps, end, p)
+			}
+		}
+	}
+}
+
+func TestAFailoverWithABackupHoldsItsRoomAndPrefersAConsistentCopy(t *testing.T) {
+	s := playFailover(t, copiedDB+"deposit p vol=data is=consistent; wait 60; deposit p vol=data is="+string(protocol.Inconsistent))
+	s.all("failover p")
+	if result := s.run(strings.Fields("reserve filler filler on=n2 cpu=4000")); !strings.HasPrefix(result, "refused") {
+		t.Errorf("its room is given away: %s", result)
+	}
+	p := s.all("advanceto p done new=d")
+	if !p.Called() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {
+		t.Errorf("it is %+v, and %d other copies stay", p, len(s.ledger.LastCopies()))
+	}
+}
