@@ -162,14 +162,14 @@ func (w *world) want(what, got, want string) {
 	}
 }
 
-// wrongAddresses returns the addresses that two hosts have in a ledger.
+// wrongAddresses returns the addresses that two hosts have in a ledger, except during a recreate.
 func wrongAddresses(placed []*ledger.Placement) (wrong []string) {
 	holders := map[string]*ledger.Placement{}
 	for _, p := range placed {
 		for _, e := range p.Endpoints {
 			for _, a := range e.Addresses {
 				key := fmt.Sprintf("address %s of %s", a, e.Network)
-				if other := holders[key]; other != nil && other.Node != p.Node {
+				if other := holders[key]; other != nil && other.Node != p.Node && other.Recreates != p.ID && p.Recreates != other.ID {
 					wrong = append(wrong, fmt.Sprintf("%s is held by %s and %s", key, other.Name, p.Name))
 				}
 				holders[key] = p

@@ -18,6 +18,9 @@ import (
 // of hosts. With more, the commands in the log would grow for nothing.
 const candidates = 5
 
+// maxApart is how many hosts the reservation of a replica names. Simultaneous replicas should each find another one.
+const maxApart = 64
+
 // countCandidates returns how many hosts the reservation names. The members of a gang should each get another one.
 func countCandidates(c *ledger.Reserve) int {
 	if c.Job != nil && c.Job.Gang != nil {
@@ -135,13 +138,19 @@ func (n *Node) awaitJoining(ctx context.Context) {
 // couldHold returns the hosts on which a container can wait for room, because they could take it if
 // they held nothing. If there are none, unfit says what the hosts would lack even then.
 func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unfit *sched.Misfit) {
-	unfit = &sched.Misfit{Request: &c.Request}
+	unfit = &sched.Misfit{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		usable, lacks := n.usable(l, c, i)
+		crowd, asks := l.CrowdOf(c.Draft()), *c
+		if unfit.Request = &asks.Request; !c.Wait { // otherwise it can wait for the others to end
+			asks.Request = crowd.Restrict(c.Request)
+		}
+		usable, lacks := n.usable(l, &asks, i)
 		usable, away := rotated(usable), spreadPenalties(l, c)
-		slices.SortStableFunc(usable, func(a, b *sched.Host) int { return cmp.Compare(away(a.ID), away(b.ID)) })
+		slices.SortStableFunc(usable, func(a, b *sched.Host) int {
+			return cmp.Or(crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
+		})
 		for _, h := range usable {
-			if lack, fits := l.CouldStand(h.ID, c); !fits {
+			if lack, fits := l.CouldStand(h.ID, &asks); !fits {
 				unfit.Lacks = append(unfit.Lacks, lack)
 			} else if ids = append(ids, h.ID); len(ids) == countCandidates(c) {
 				break
@@ -158,18 +167,26 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		load := preferHomes(l, c, n.Images.LoadWithTransfer(l, i, c.Mounted))
 		failed := n.Images.FailedFetches(l, i.ID)
-		usable, lacks := n.usable(l, c, i)
+		crowd, asks := l.CrowdOf(c.Draft()), *c
+		asks.Request = crowd.Restrict(c.Request)
+		pick := func(hosts []*sched.Host) ([]*sched.Host, *sched.Misfit) {
+			if crowd.Matters() {
+				return pickApart(hosts, load, &asks.Request, crowd)
+			}
+			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
+		}
+		usable, lacks := n.usable(l, &asks, i)
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
 		var refused *sched.Misfit
 		if sparing := l.Sparing(fetching); sparing != nil {
-			best, _ = sched.Pick(sparing, load, &c.Request, countCandidates(c))
+			best, _ = pick(sparing)
 		}
 		if len(best) == 0 {
-			best, refused = sched.Pick(fetching, load, &c.Request, countCandidates(c))
+			best, refused = pick(fetching)
 		}
 		if len(best) == 0 {
-			best, refused = sched.Pick(rotated(usable), load, &c.Request, countCandidates(c))
+			best, refused = pick(rotated(usable))
 		}
 		// Pick does not choose ports. If the cluster has too few left, that holds for all hosts.
 		if len(best) > 0 && len(c.Request.Ports) > 0 {
@@ -185,6 +202,19 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 		}
 	})
 	return ids, misfit
+}
+
+// pickApart is [sched.Pick] for a container that minds its crowd. The ledger takes the candidate with the fewest of the crowd,
+// so hosts that miss a stronger preference are left out.
+func pickApart(hosts []*sched.Host, load func(string) sched.Load, r *sched.Request, crowd *ledger.Crowd) ([]*sched.Host, *sched.Misfit) {
+	best, misfit := sched.Pick(hosts, load, r, len(hosts))
+	if len(best) == 0 {
+		return nil, misfit
+	}
+	least := r.CountUnmet(slices.MinFunc(best, func(a, b *sched.Host) int { return r.CountUnmet(a) - r.CountUnmet(b) }))
+	best = slices.DeleteFunc(best, func(h *sched.Host) bool { return r.CountUnmet(h) > least })
+	slices.SortStableFunc(best, func(a, b *sched.Host) int { return crowd.Compare(a.ID, b.ID) })
+	return best[:min(len(best), maxApart)], nil
 }
 
 // awayPenalty is what a host without the container's networks and volumes is behind the host that

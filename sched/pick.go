@@ -52,6 +52,16 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 	return picked, nil
 }
 
+// CountUnmet returns how many of the request's preferred rules the host does not meet, without the weak ones.
+func (r *Request) CountUnmet(h *Host) (n int) {
+	for _, rule := range r.Prefer {
+		if !rule.Weak && !rule.meets(h) {
+			n++
+		}
+	}
+	return n
+}
+
 type ranked struct {
 	host  *Host
 	unmet int // preferred rules that the host does not meet

@@ -64,6 +64,8 @@ type Rule struct {
 	Words string
 	// Hosts has the IDs of the hosts that meet the rule, in ascending order.
 	Hosts []string
+	// Weak marks a preferred rule that counts less than keeping replicas apart.
+	Weak bool `json:"-"`
 }
 
 func (r Rule) meets(h *Host) bool {

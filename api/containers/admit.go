@@ -2,6 +2,8 @@ package containers
 
 import (
 	"encoding/json"
+	"errors"
+	"net/http"
 	"strings"
 
 	"ddocker/api/admission"
@@ -115,9 +117,18 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 	for kind, refs := range map[ledger.Kind][]string{ledger.Network: w.Networks(), ledger.Volume: w.Volumes()} {
 		for _, ref := range refs {
 			if err := a.objects.CheckObjectUse(c, kind, ref); err != nil {
-				return err
+				return adviseProjectName(err, ref, w.Labels[wire.LabelProject])
 			}
 		}
 	}
 	return nil
+}
+
+// adviseProjectName adds a way out to the refusal of another user's network, if compose has named that after the project.
+func adviseProjectName(err error, ref, project string) error {
+	refused, is := errors.AsType[*wire.StatusError](err)
+	if !is || refused.Status != http.StatusForbidden || project == "" || !strings.HasPrefix(ref, project+"_") {
+		return err
+	}
+	return wire.Forbid(ledger.Sentencef(`%s: all users share the names of compose projects, so choose another one with "docker compose -p NAME"`, wire.SentenceOf(err)))
 }

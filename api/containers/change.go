@@ -39,7 +39,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	if err := cmp.Or(a.checkOldID(c.Ref, t), a.checkLostVolumes(t.Placement)); err != nil {
+	if err := cmp.Or(a.checkOldID(c.Ref, t), a.checkLostVolumes(t.Placement), a.checkAddress(c.Context(), t.Placement)); err != nil {
 		wire.FailWith(w, err)
 		return
 	}

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,12 +15,60 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/sched"
 )
 
-// ApplyRules turns placement rules into sets of hosts: those that the container must go to, and
+// addAvoids gives the reservation the anti-affinities against containers, if the log can decide them.
+func (a *Containers) addAvoids(ctx context.Context, rules []wish.Rule, w *wish.Wish, r *ledger.Reserve) {
+	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsApart) {
+		return
+	}
+	draft := r.Draft()
+	for _, one := range rules {
+		if one.Kind != wish.Affinity || !one.Not || one.Key == "image" {
+			continue
+		}
+		var own []string // what the rule would look at in this container
+		if one.Key == ledger.AvoidContainer {
+			own = draft.Handles()
+		} else if value, has := w.Labels[one.Key]; has {
+			own = []string{value}
+		} else if value, has := a.images.ImageConfig(ctx, w.Image).Labels[one.Key]; has {
+			own = []string{value}
+		}
+		avoid := ledger.Avoid{Key: one.Key, Value: one.Value, Soft: one.Soft}
+		avoid.Self = one.Matches(own...) && !avoid.Matches(draft)
+		r.Avoids = append(r.Avoids, avoid)
+	}
+}
+
+// counter tells whether a container that matches a rule counts. It gets the node, the container's ID and its placement, or nil.
+type counter func(node, container string, q *ledger.Placement) bool
+
+// findAvoid returns the anti-affinity of p that the rule is, or nil.
+func findAvoid(p *ledger.Placement, r *wish.Rule) *ledger.Avoid {
+	if at := slices.IndexFunc(p.Avoids, func(a ledger.Avoid) bool { return a.String() == r.Text }); at >= 0 {
+		return &p.Avoids[at]
+	}
+	return nil
+}
+
+// countFor returns the counter of a rule of p. An anti-affinity leaves to the log what the log accounts for.
+func countFor(l *ledger.Ledger, p *ledger.Placement, r *wish.Rule) counter {
+	avoid := findAvoid(p, r)
+	if avoid == nil {
+		return func(string, string, *ledger.Placement) bool { return true }
+	}
+	crowd := l.CrowdOf(p)
+	return func(node, container string, q *ledger.Placement) bool {
+		return !l.IsDisplaced(container) && !crowd.Covers(*avoid, node, q)
+	}
+}
+
+// ApplyRules turns the placement rules of p, which may be a draft, into sets of hosts: those that the container must go to, and
 // those that it prefers. Only the containers and images that the caller sees count.
-func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, r *sched.Request) error {
+func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, p *ledger.Placement, r *sched.Request) error {
 	ctx := c.Context()
 	if slices.ContainsFunc(rules, func(one wish.Rule) bool { return one.Kind == wish.Affinity }) {
 		a.Cfg.Log.Read(ctx) // to see containers made a moment ago; without a quorum, the known ones must do
@@ -36,9 +85,12 @@ func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, r *sched.Reque
 		if one.Kind == wish.Constraint && one.Key != "node" && facts == nil {
 			facts = a.facts(ctx)
 		}
-		on, err := a.meeting(c, &one, facts)
+		on, err := a.meeting(c, &one, p, facts)
 		if err != nil {
 			return err
+		}
+		if findAvoid(p, &one) != nil && len(on) == len(a.Hosts.All()) {
+			continue // a set would rule out hosts that join later
 		}
 		chosen := sched.Rule{Words: one.Text, Hosts: on}
 		if one.Soft {
@@ -61,8 +113,8 @@ func (a *Containers) nodeName(ref string) string {
 	return ref
 }
 
-// meeting returns the IDs of the hosts that meet the rule, sorted.
-func (a *Containers) meeting(c *fleet.Call, r *wish.Rule, facts []hostFacts) (on []string, err error) {
+// meeting returns the IDs of the hosts that meet a rule of p, sorted.
+func (a *Containers) meeting(c *fleet.Call, r *wish.Rule, p *ledger.Placement, facts []hostFacts) (on []string, err error) {
 	var has map[string]bool
 	switch {
 	case r.Kind == wish.Constraint && r.Key == "node":
@@ -70,11 +122,11 @@ func (a *Containers) meeting(c *fleet.Call, r *wish.Rule, facts []hostFacts) (on
 	case r.Kind == wish.Constraint:
 		has, err = factsMeet(r, facts)
 	case r.Key == "container":
-		has = a.withContainer(c, r)
+		has = a.withContainer(c, r, p)
 	case r.Key == "image":
 		has = a.withImage(c, r)
 	default:
-		has, err = a.withLabel(c, r)
+		has, err = a.withLabel(c, r, p)
 	}
 	for _, h := range a.Hosts.All() {
 		if has[h.ID] != r.Not {
@@ -94,19 +146,16 @@ func (a *Containers) nodesNamed(r *wish.Rule) map[string]bool {
 }
 
 // withContainer returns the hosts that have a container whose name or ID, also an old one, matches the rule.
-func (a *Containers) withContainer(c *fleet.Call, r *wish.Rule) map[string]bool {
+func (a *Containers) withContainer(c *fleet.Call, r *wish.Rule, p *ledger.Placement) map[string]bool {
 	has, sees := map[string]bool{}, a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		counts := countFor(l, p, r)
 		for _, n := range l.Nodes() {
-			for _, p := range l.Placed(n.Node) {
-				words := []string{p.Name, p.Container, ledger.Short(p.Container)}
-				for _, was := range p.Was {
-					words = append(words, was.ID, ledger.Short(was.ID))
-				}
-				has[n.Node] = has[n.Node] || sees(p.Owner) && r.Matches(words...)
+			for _, q := range l.Placed(n.Node) {
+				has[n.Node] = has[n.Node] || sees(q.Owner) && r.Matches(q.Handles()...) && counts(n.Node, q.Container, q)
 			}
 			for _, o := range n.Observed.Containers {
-				has[n.Node] = has[n.Node] || sees("") && r.Matches(o.Name, o.ID, ledger.Short(o.ID))
+				has[n.Node] = has[n.Node] || sees("") && r.Matches(o.Name, o.ID, ledger.Short(o.ID)) && counts(n.Node, o.ID, l.PlacementOf(o.ID))
 			}
 		}
 	})
@@ -146,28 +195,36 @@ func withoutTag(name string) string {
 
 // withLabel returns the hosts that have a container with the rule's label. Engines are asked,
 // because the ledger does not have all labels.
-func (a *Containers) withLabel(c *fleet.Call, r *wish.Rule) (map[string]bool, error) {
+func (a *Containers) withLabel(c *fleet.Call, r *wish.Rule, p *ledger.Placement) (map[string]bool, error) {
 	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Sight(c)
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"label": {r.Key}}.String()}}
+	type box struct {
+		ID     string
+		Labels map[string]string
+	}
+	lists := map[string][]box{} // by node
 	for _, one := range a.Hosts.Each(c.Context(), wire.PathContainers, query) {
-		var list []struct {
-			ID     string
-			Labels map[string]string
-		}
+		var list []box
 		if one.Err != nil {
 			continue // a host that does not answer gets no container anyway
 		}
 		if err := json.Unmarshal(one.Body, &list); err != nil {
 			return nil, fmt.Errorf("%s: read the containers of host %s: %w", r.Text, one.Name, err)
 		}
-		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			for _, box := range list {
-				if value, ok := box.Labels[r.Key]; ok && r.Matches(value) && (!onlyOwn || fleet.SeesContainer(l, sees, box.ID)) {
-					has[one.ID] = true
-				}
-			}
-		})
+		lists[one.ID] = list
 	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		counts := countFor(l, p, r)
+		for node, list := range lists {
+			for _, b := range list {
+				if value, ok := b.Labels[r.Key]; !ok || !r.Matches(value) || onlyOwn && !fleet.SeesContainer(l, sees, b.ID) {
+					continue
+				}
+				// A container that was just made is not confirmed yet, and only its label leads to its placement.
+				has[node] = has[node] || counts(node, b.ID, cmp.Or(l.PlacementOf(b.ID), l.Placement(b.Labels[engine.LabelPlacement])))
+			}
+		}
+	})
 	return has, nil
 }
 
@@ -227,6 +284,6 @@ func (a *Containers) HasLostPartner(c *fleet.Call, r *wish.Rule) bool {
 	if r.Kind != wish.Affinity || r.Key != "container" || r.Not {
 		return false
 	}
-	on, err := a.meeting(c, r, nil)
+	on, err := a.meeting(c, r, new(ledger.Placement), nil)
 	return err == nil && len(on) == 0
 }

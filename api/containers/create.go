@@ -288,7 +288,8 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 // chooseHosts adds to the reservation which hosts may take the container, and which it prefers.
 func (a *Containers) chooseHosts(c *fleet.Call, rules []wish.Rule, w *wish.Wish, overlay *options.Overlay, o *Order) error {
 	ctx, r := c.Context(), &o.Reserve.Request
-	if err := a.ApplyRules(c, rules, r); err != nil {
+	a.addAvoids(ctx, rules, w, &o.Reserve)
+	if err := a.ApplyRules(c, rules, o.Reserve.Draft(), r); err != nil {
 		return err
 	}
 	a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.AllGPUs || len(r.GPUs) > 0)))

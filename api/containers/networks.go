@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -16,13 +17,14 @@ import (
 // their names by the client's references. They may spread at once unless a group could move instead.
 func (a *Containers) askEndpoints(w *wish.Wish, o *Order, names map[string]string) (err error) {
 	r := &o.Reserve
+	mayPart := r.Apart || r.Wait || r.Draft().StaysApart()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, ref := range slices.Sorted(maps.Keys(names)) {
 			network, settings := l.Object(ledger.Network, names[ref]), w.NetworkingConfig.EndpointsConfig[ref]
 			if network == nil || network.Span == nil {
 				continue
 			}
-			r.Spread = r.Spread || r.Apart || r.Wait || len(l.HostsOf(network)) > 1
+			r.Spread = r.Spread || mayPart || len(l.HostsOf(network)) > 1
 			at := slices.IndexFunc(r.Endpoints, func(e ledger.Endpoint) bool { return e.Network == network.Name })
 			var e ledger.Endpoint
 			if e, err = wish.Endpoint(network.Name, settings, w.Hostname); err != nil {
@@ -36,6 +38,27 @@ func (a *Containers) askEndpoints(w *wish.Wish, o *Order, names map[string]strin
 		}
 	})
 	return err
+}
+
+// checkAddress refuses the start of a container, which may be nil, while its twin of a recreate runs with the same address.
+func (a *Containers) checkAddress(ctx context.Context, p *ledger.Placement) error {
+	find := func(l *ledger.Ledger) *ledger.Placement { return l.AddressTwin(p) }
+	if p == nil || p.Waits() || ledger.See(a.Cfg.Log, find) == nil {
+		return nil
+	}
+	a.ReadSoon(ctx) // compose may have removed it a moment ago
+	twin := ledger.See(a.Cfg.Log, find)
+	if !twin.IsMade() {
+		return nil
+	}
+	state := a.StateOf(ctx, twin)
+	isUnstarted := state == "" && (twin.ID != p.Recreates || twin.Stopped) // as far as the ledger knows
+	if isUnstarted || slices.Contains([]string{"created", "exited", "dead"}, state) {
+		return nil
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+		`container %s has the same address as container %s on host %s, because compose has not finished recreating it: repeat "docker compose up", or first run "ddocker stop %[2]s"`,
+		p.Name, twin.Name, a.Hosts.Name(twin.Node))}
 }
 
 // maySpread reports whether the order could find a place if its networks spread, and has not tried that.

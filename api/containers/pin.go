@@ -20,7 +20,7 @@ import (
 func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Overlay, o *Order) error {
 	r := &o.Reserve.Request
 	chosen := r.Host != "" // by the client
-	o.Reserve.Apart = chosen || len(r.Only) > 0
+	o.Reserve.Apart = chosen || len(r.Only) > 0 || slices.ContainsFunc(o.Reserve.Avoids, func(a ledger.Avoid) bool { return !a.Soft })
 	companions, err := a.companionsOf(ctx, w)
 	if err != nil {
 		return err

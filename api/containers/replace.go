@@ -94,6 +94,6 @@ func (a *Containers) returnTo(o *Order) {
 		node = n.Node
 	}
 	if node != "" {
-		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the old container", Hosts: []string{node}})
+		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the old container", Hosts: []string{node}, Weak: true})
 	}
 }

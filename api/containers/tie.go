@@ -82,7 +82,7 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 	}
 	if o.Reserve.Project != "" && (len(o.Reserve.Volumes) > 0 || a.awaitsVolumes(&o.Reserve)) {
 		// Keep the data beside the project's files, which a later service may need.
-		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the project's files", Hosts: []string{a.Cfg.Self}})
+		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the project's files", Hosts: []string{a.Cfg.Self}, Weak: true})
 	}
 	if err := a.askEndpoints(w, o, names); err != nil {
 		return err

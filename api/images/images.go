@@ -71,6 +71,7 @@ func withoutManifests(told []byte) []byte {
 type imageConfig struct {
 	ExposedPorts map[string]struct{} // such as "80/tcp"
 	Env          []string
+	Labels       map[string]string
 	Volumes      map[string]struct{} // by path
 }
 

@@ -137,7 +137,7 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 		return wire.Invalid("%s", err)
 	}
 	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.containers.HasLostPartner(m.owner, &one) })
-	if err := m.containers.ApplyRules(m.owner, rules, r); err != nil {
+	if err := m.containers.ApplyRules(m.owner, rules, m.p, r); err != nil {
 		return err
 	}
 	if h := &m.wish.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {

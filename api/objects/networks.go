@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -54,11 +55,30 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 			a.Log.Warn("container not connected to the new network of its network's name", "container", t.container.Name, "network", name, "err", err)
 		}
 	}
+	if driver, _ := wire.StringField(body, "Driver"); driver == "overlay" {
+		err = adviseOnOverlay(answer, err)
+	}
 	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
 	answer.CopyTo(w)
+}
+
+// adviseOnOverlay replaces the refusal of Swarm's driver, by the settings or by an engine outside a swarm. Their own
+// advice, to allow the driver or to start a swarm, leads nowhere.
+func adviseOnOverlay(answer *wire.Recorder, err error) error {
+	status := 0
+	if refused, is := errors.AsType[*wire.StatusError](err); is {
+		status = refused.Status
+	} else if err == nil {
+		status = answer.Status
+	}
+	if status != http.StatusForbidden && status != http.StatusServiceUnavailable {
+		return err
+	}
+	return &wire.StatusError{Status: status, Message: `the network driver overlay needs Swarm mode: leave out --driver (in compose, "driver: overlay"), ` +
+		`because a default network reaches from host to host in ddocker`}
 }
 
 // checkNetworkName refuses the name of a network that was made on some host with plain docker.

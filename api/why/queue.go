@@ -85,7 +85,8 @@ func (a *Explainer) Line() []Waiter {
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
-			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || len(p.Tried) > 0 {
+			isBarred := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0 // from some hosts that have room
+			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || isBarred {
 				key += p.ID
 			}
 			all, ok := known[key]
@@ -128,7 +129,16 @@ const skippedWords = "skipped for a minute, because it could not prepare this co
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
-	misfit := sched.Misfit{Request: &p.Request}
+	crowd := l.CrowdOf(p)
+	misfit := sched.Misfit{Request: new(crowd.Restrict(p.Request))}
+	if len(hosts) == 0 {
+		lack, isAvoided := crowd.RulesOut(p.Node)
+		if !isAvoided {
+			const why = "it gets its address when compose has removed the old container"
+			return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
+		}
+		misfit.Lacks = append(misfit.Lacks, lack)
+	}
 	for _, h := range hosts {
 		at, known := l.RoomAt(p, h.ID, now)
 		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
@@ -148,7 +158,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	if all.room != nil && all.room.Before(now) {
 		all.room = &now // it only waits for those before it
 	}
-	if all.lacks = len(misfit.Lacks) == len(hosts); len(misfit.Lacks) > 0 {
+	if all.lacks = len(misfit.Lacks) >= len(hosts); len(misfit.Lacks) > 0 {
 		nameless := misfit.Nameless()
 		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	}

@@ -358,7 +358,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		asks.ID = entry.ID
 	}
 	home, why, refusal := l.RequiredHome(r)
-	ahead := l.Ahead(asks.ID, now)
+	ahead, crowd := l.Ahead(asks.ID, now), l.CrowdOf(cmp.Or(p, r.Draft()))
 	var forwarders map[string]sched.Lack
 	if p == nil {
 		forwarders, _ = l.PortForwarders(r)
@@ -382,7 +382,10 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		if p != nil && !may[h.ID] {
 			unjoinable = l.WhyUnjoinable(&ledger.Reserve{Networks: p.Networks, Apart: p.Apart}, h.ID)
 		}
+		avoided, isAvoided := crowd.RulesOut(h.ID)
 		switch {
+		case isAvoided && asked && (p == nil || p.Waits()):
+			one.Reason, one.OnlyRoom = "it "+avoided.Predicate(), true
 		case unjoinable != "" && (home == "" || home == h.ID):
 			one.Reason, one.Never = unjoinable, true
 		case !may[h.ID]:

@@ -101,6 +101,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.Backup", "Move.Beside.Backup", "Reserve.Failover", "Move.Beside.Failover")                                                 // see since; not stored
 	later = append(later, "Reserve.UsualDelay", "Move.Beside.UsualDelay")                                                                                     // likewise
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                                                         // see Command.At
+	later = append(later, "Reserve.Request.Only.Weak", "Reserve.Request.Prefer.Weak", "Move.Beside.Request.Only.Weak", "Move.Beside.Request.Prefer.Weak")     // not in the JSON
 	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see since
 	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see since
 	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
