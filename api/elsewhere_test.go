@@ -110,7 +110,7 @@ func TestARefusalNamesItsHostOnlyIfAnotherMightDoBetter(t *testing.T) {
 		h.Want(http.StatusBadRequest, "(on host n", wire.Post, ownProperty[0].path, ownProperty[0].body)
 		h.Want(http.StatusBadRequest, "(on host n2)", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"StorageOpt":{"size":"1g"}}}`)
 		h.Want(http.StatusBadRequest, "(on host n2)", wire.Post, "/containers/web/start", "")
-		h.Want(http.StatusBadRequest, `refused by id-n2"`, wire.Post, "/containers/web/resize?h=x", "")
+		h.Want(http.StatusBadRequest, `refused by id-n2"`, wire.Post, "/containers/web/exec", `{"Cmd":["true"]}`)
 	})
 }
 

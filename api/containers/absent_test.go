@@ -19,6 +19,7 @@ import (
 	"ddocker/gossip/silence"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
+	"ddocker/settings"
 )
 
 const (
@@ -132,6 +133,9 @@ func TestABackendStaysWhileOnlyItsAgentIsAway(t *testing.T) {
 
 func TestWhatIsKnownToHaveEndedIsNotListedAsUnreachable(t *testing.T) {
 	withBackend(t, func(w *apitest.World, h, holder *apitest.Host) {
+		s := settings.Default()
+		s.Stopped = settings.StoppedRests
+		w.Configure(s)
 		h.Create("halted", apitest.BodyOn("n2"))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/halted/start", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/halted/stop", "")
