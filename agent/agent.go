@@ -267,7 +267,7 @@ func (a *agent) buildNode() {
 		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Machines: a.machines, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
-		PlanPreemption: a.node.PlanPreemption, Files: a.files, SilentSince: a.node.SilentSince, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
+		PlanPreemption: a.node.PlanPreemption, Files: a.files, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
 	})
 }
 

@@ -73,8 +73,6 @@ type Config struct {
 	// OwnChecks returns what this host found at its last look. It does not block. Tests may leave it
 	// nil.
 	OwnChecks func() protocol.Checks
-	// SilentSince returns since when a node has not answered, or zero if that is not known. Tests may leave it nil.
-	SilentSince func(node string) time.Time
 	// NoticesFile remembers what has been told. Tests may leave it empty.
 	NoticesFile string
 	// ExecsDir remembers the exec sessions whose streams are open. Tests may leave it empty.

@@ -90,8 +90,8 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 	} else if twin := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.FindComposeTwin(p) }); twin != nil && plan.Lost && a.Hosts.Answers(twin.Node) {
 		offer.Newer = twin.Container
 	}
-	if !plan.Lost && a.Cfg.SilentSince != nil {
-		offer.Since = a.Cfg.SilentSince(p.Node)
+	if v := a.Cfg.Machines.Of(p.Node); !plan.Lost && v.Witnessed {
+		offer.Since = v.Since
 	}
 	return offer, nil
 }

@@ -18,7 +18,6 @@ type Backups struct {
 	Images  *images.Images
 	Objects *objects.Objects
 
-	born time.Time // when this life of the agent began
 	// looked and displaced belong to WatchBackups.
 	looked    time.Time
 	displaced string // the newest displaced container
@@ -51,5 +50,5 @@ type pass struct {
 
 // New returns the Backups of a host.
 func New(h *host.Host, i *images.Images, o *objects.Objects) *Backups {
-	return &Backups{Host: h, Images: i, Objects: o, born: time.Now(), passes: map[lane]pass{}}
+	return &Backups{Host: h, Images: i, Objects: o, passes: map[lane]pass{}}
 }

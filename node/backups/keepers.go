@@ -34,17 +34,6 @@ func patienceOf(p *ledger.Placement) time.Duration {
 	return KeeperPatience
 }
 
-// SilentSince returns since when this node has not heard another one. It is zero if that answers, or has not done so
-// since this agent started.
-func (n *Backups) SilentSince(node string) time.Time {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if since := n.silent[node]; since.Sub(n.born) > 2*host.LookEvery {
-		return since
-	}
-	return time.Time{}
-}
-
 // WatchBackups starts and ends this node's work on backups, in the background.
 func (n *Backups) WatchBackups() {
 	now := time.Now()

@@ -6,6 +6,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/network/relay"
+	"ddocker/protocol"
 )
 
 // A port leads to one container for as long as that has it, because two containers with one port may have nothing else in
@@ -14,7 +15,8 @@ import (
 // areReplicas reports whether two placements belong to one compose service of one owner.
 func areReplicas(p, q *ledger.Placement) bool {
 	same := func(label string) bool { return p.Labels[label] != "" && p.Labels[label] == q.Labels[label] }
-	return p.Owner == q.Owner && same("com.docker.compose.project") && same("com.docker.compose.service")
+	isOneOff := p.Labels[protocol.LabelOneOff] != q.Labels[protocol.LabelOneOff] // "compose run" has another command
+	return p.Owner == q.Owner && !isOneOff && same("com.docker.compose.project") && same("com.docker.compose.service")
 }
 
 // liveness judges replicas, and remembers what it has said.
