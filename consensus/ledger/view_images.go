@@ -131,7 +131,9 @@ func (l *Ledger) firstUser(n *Node, id string) (first, owner string) {
 		}
 	}
 	if first == "" && l.holders[id][n.Node] {
-		if p := l.CopyOnImage(n.Node, id); p != nil {
+		if p := l.CopyOnImage(n.Node, id); p != nil && p.Backup == nil {
+			return p.Name + "'s standby", p.Owner
+		} else if p != nil {
 			return p.Name + "'s backup", p.Owner
 		}
 	}

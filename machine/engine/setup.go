@@ -44,5 +44,5 @@ func (e *Engine) IsClosing(ctx context.Context) bool {
 	if err == nil {
 		resp.Body.Close()
 	}
-	return err != nil
+	return err != nil || resp.StatusCode != http.StatusOK
 }

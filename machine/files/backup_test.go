@@ -133,6 +133,19 @@ func TestVerifyFindsWhatAStageHasLost(t *testing.T) {
 	})
 }
 
+func TestAStageWithOnlyADescriptionReplacesOneWithFilesAndInstallsNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		w.to.pull(w.pass)
+		must(t, w.to.Note(ctx, "s-1", files.Description{Image: "sha256:aa"}))
+		if d, err := w.to.Staged("s-1"); d.Image != "sha256:aa" || len(w.to.find("large")) > 0 {
+			t.Errorf("it has %+v and the files %q: %v", d, w.to.find("large"), err)
+		}
+		id, _ := w.to.create()
+		must(t, w.to.Install(ctx, "s-1", id), w.to.Retract(ctx, "s-1"), w.to.Drop(ctx, "s-1"))
+		checkIs(t, w.to.Verify(ctx, "s-1"), files.ErrIncomplete)
+	})
+}
+
 // readAll returns the members of an archive with their content, or the targets of links.
 func readAll(archive io.ReadCloser) (map[string]string, error) {
 	defer archive.Close()

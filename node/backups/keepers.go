@@ -73,7 +73,7 @@ func (n *Backups) WatchBackups() {
 		n.Kick() // looks whether this engine has it
 	}
 	if len(entrusts) > 0 {
-		n.InBackground("entrust", func() error { return n.entrust(entrusts) })
+		n.InBackground("entrust", n.entrust)
 	}
 	if sweep {
 		n.InBackground("sweep backups", n.sweepBackups)
@@ -207,11 +207,15 @@ func unless(good bool) int {
 	return 1
 }
 
-func (n *Backups) entrust(list []ledger.Entrust) error {
-	before := ledger.See(n.Cfg.Log, (*ledger.Ledger).Index)
-	if err := n.ReadLedger(); err != nil || ledger.See(n.Cfg.Log, (*ledger.Ledger).Index) != before {
+func (n *Backups) entrust() error {
+	if err := n.ReadLedger(); err != nil {
 		return err // a replica that is catching up shows keepers that have been replaced
 	}
+	n.mu.Lock()
+	list := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Entrust {
+		return PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, time.Now())
+	})
+	n.mu.Unlock()
 	for i := range list {
 		if _, err := n.Record(ledger.Command{Entrust: &list[i]}); err != nil {
 			return err
