@@ -114,6 +114,24 @@ func TestARefusalNamesItsHostOnlyIfAnotherMightDoBetter(t *testing.T) {
 	})
 }
 
+func TestADriverThatNoHostHasIsRefusedInTheEnginesWords(t *testing.T) {
+	for path, body := range map[string]string{
+		"/containers/create": `{"Image":"busybox","HostConfig":{"LogConfig":{"Type":"nosuch"}}}`,
+		"/volumes/create":    `{"Name":"xx","Driver":"nosuch"}`,
+	} {
+		apitest.InWorld(t, 3, func(w *apitest.World) {
+			got := refuseExcept(w, path, "")
+			for _, h := range w.Hosts { // an engine waits so long for a plugin
+				h.Twin.SetLatency(enginetest.Create, 15*time.Second)
+				h.Twin.SetLatency(enginetest.Change, 15*time.Second)
+			}
+			if w.Hosts[0].Want(http.StatusBadRequest, `not supported here"`, wire.Post, path, body); len(*got) != 1 {
+				t.Errorf("%s went to %q", path, *got)
+			}
+		})
+	}
+}
+
 func TestAVolumeGoesToTheHostWithTheFilesOfItsPlugin(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		h := w.Hosts[0]

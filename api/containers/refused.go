@@ -52,7 +52,7 @@ func (a *Containers) isWrongAnywhere(o *Order, answer *wire.Recorder) bool {
 	if answer.Status == http.StatusBadRequest && !o.binds && !wish.DependsOnEngine(o.body) {
 		return true
 	}
-	return fleet.MayDiffer(answer.Status) && len(a.Hosts.All()) == 1
+	return fleet.MayDiffer(answer.Status) && (o.refusals.IsUnmet || len(a.Hosts.All()) == 1)
 }
 
 // released reports whether the placement is gone. Otherwise its host may have made the container after all.

@@ -71,13 +71,14 @@ func IsSameEverywhere(device string) bool {
 }
 
 // RequireFor restricts the request to the hosts that can have the network or the volume with this
-// description.
-func (a *Fleet) RequireFor(ctx context.Context, r *sched.Request, kind ledger.Kind, description []byte) {
+// description. The result is that of [Fleet.Require].
+func (a *Fleet) RequireFor(ctx context.Context, r *sched.Request, kind ledger.Kind, description []byte) (isUnmet bool) {
 	s := wish.SpecOf(description)
-	a.Require(ctx, r, s.Needs(kind))
+	isUnmet = a.Require(ctx, r, s.Needs(kind))
 	if kind == ledger.Network {
 		a.RequirePaths(ctx, r, s.Parents())
 	}
+	return isUnmet
 }
 
 // reportAge is how long an engine's report that it lacks a feature counts. The engine may be
@@ -127,10 +128,10 @@ func (h *Hosts) askAbilities(ctx context.Context, id string) (wish.Abilities, bo
 }
 
 // Require restricts a container to the hosts whose engines meet its needs. If no host is known to meet
-// one that engines check themselves, the request prefers the host that was asked.
-func (a *Fleet) Require(ctx context.Context, r *sched.Request, needs []wish.Need) {
+// one that engines check themselves, the request prefers the host that was asked, and isUnmet is true.
+func (a *Fleet) Require(ctx context.Context, r *sched.Request, needs []wish.Need) (isUnmet bool) {
 	if len(needs) == 0 {
-		return
+		return false
 	}
 	can, all := a.Hosts.Abilities(ctx, needs), a.Hosts.All()
 	for _, n := range needs {
@@ -147,12 +148,14 @@ func (a *Fleet) Require(ctx context.Context, r *sched.Request, needs []wish.Need
 		}
 		if len(able) == 0 && n.EngineRefuses {
 			a.PreferAsked(r)
+			isUnmet = true
 			continue
 		}
 		if able = slices.Compact(slices.Sorted(slices.Values(append(able, unknown...)))); len(able) < len(all) {
 			r.Only = append(r.Only, sched.Rule{Words: "the need for " + n.Words, Hosts: able})
 		}
 	}
+	return isUnmet
 }
 
 // hostsWithPlugin returns the hosts that have the files of a plugin with this name.

@@ -27,8 +27,10 @@ const (
 type Refusals struct {
 	First *wire.Recorder // the one that the client gets if no host accepts the request
 	Nodes []string
-	all   []*wire.Recorder // in the order of Nodes
-	took  time.Duration
+	// IsUnmet says that no engine is known to have a driver or a runtime that the request needs.
+	IsUnmet bool
+	all     []*wire.Recorder // in the order of Nodes
+	took    time.Duration
 }
 
 // Add notes a refusal that took so long, and reports whether another host may be tried.
@@ -41,9 +43,9 @@ func (r *Refusals) Add(node string, answer *wire.Recorder, took time.Duration) b
 }
 
 // ChooseRefusal returns the refusal for the client if no host accepts the request. If several engines have refused it alike,
-// or there is no other, the host is not to blame. The refusal then has the engine's exact words, which clients compare.
+// or no other could accept it, the host is not to blame. The refusal then has the engine's exact words, which clients compare.
 func (a *Fleet) ChooseRefusal(r *Refusals) *wire.Recorder {
-	if len(r.all) == 1 && len(a.Hosts.All()) > 1 {
+	if len(r.all) == 1 && !r.IsUnmet && len(a.Hosts.All()) > 1 {
 		return r.First
 	}
 	plain := a.WithoutHost(r.all[0], r.Nodes[0])

@@ -171,7 +171,7 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		return nil, wire.Invalid("the description of %s %s has %d bytes: at most %d are allowed", kind, name, len(body), maxSpec)
 	}
 	var r sched.Request
-	a.RequireFor(c.Context(), &r, kind, body)
+	refusals := fleet.Refusals{IsUnmet: a.RequireFor(c.Context(), &r, kind, body)}
 	s := wish.SpecOf(body)
 	if dir := wish.Directory(s.Driver, s.DriverOpts); kind == ledger.Volume && dir != "" {
 		overlay, err := a.Overlay(c)
@@ -203,7 +203,6 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 			return nil, err
 		}
 	}
-	var refusals fleet.Refusals
 	for home := cmp.Or(a.homeFor(&r, body, nil), a.Cfg.Self); home != ""; home = a.homeFor(&r, body, refusals.Nodes) {
 		began := time.Now()
 		define.Home = home
