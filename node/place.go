@@ -157,6 +157,9 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 			}
 		}
 		unfit.Lacks = append(unfit.Lacks, lacks...)
+		if len(c.Avoids) > 0 && !slices.ContainsFunc(unfit.Lacks, func(lack sched.Lack) bool { return lack.Kind != sched.Excluded }) {
+			unfit.Request = &sched.Request{} // the refusal must not blame its ports or its size
+		}
 	})
 	return ids, unfit
 }

@@ -132,12 +132,15 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	crowd := l.CrowdOf(p)
 	misfit := sched.Misfit{Request: new(crowd.Restrict(p.Request))}
 	if len(hosts) == 0 {
-		lack, isAvoided := crowd.RulesOut(p.Node)
-		if !isAvoided {
+		for _, h := range l.Hosts() {
+			if lack, isAvoided := crowd.RulesOut(h.ID); isAvoided {
+				misfit.Lacks = append(misfit.Lacks, lack)
+			}
+		}
+		if len(misfit.Lacks) == 0 {
 			const why = "it gets its address when compose has removed the old container"
 			return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
 		}
-		misfit.Lacks = append(misfit.Lacks, lack)
 	}
 	for _, h := range hosts {
 		at, known := l.RoomAt(p, h.ID, now)

@@ -251,3 +251,17 @@ func (c *Crowd) sift(hosts []*sched.Host) []*sched.Host {
 		return is
 	})
 }
+
+// checkRestoreApart refuses to restore a placement, which may be lost, on a keeper that its hard anti-affinity rules out.
+func (l *Ledger) checkRestoreApart(p *Placement, keeper string) *Refusal {
+	restored := *p
+	if twin := l.FindComposeTwin(p); twin != nil { // the restore displaces it
+		restored.Replaces = twin.ID
+	}
+	lack, is := l.CrowdOf(&restored).RulesOut(keeper)
+	if !is {
+		return nil
+	}
+	return refuse(Conflict, `host %s has the backup of container %s, but %s: move the container that matches away with "ddocker move NAME", `+
+		`or read the files with "ddocker cp --from-backup %s:PATH ."`, lack.Host, p.Name, lack.Predicate(), l.CopyRef(p)).Refusal
+}

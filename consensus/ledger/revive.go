@@ -78,7 +78,7 @@ func (l *Ledger) PlanRevival(placement string, copy uint64) (*RevivalPlan, *Refu
 				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
 		}
 	}
-	if refusal := l.checkCopyOwner(p, plan.Copy); refusal != nil {
+	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreApart(p, plan.Copy.Node)); refusal != nil {
 		return nil, refusal
 	}
 	return plan, nil

@@ -169,7 +169,8 @@ func isFit(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
 	if p.FailsOver() {
 		return l.WhyNoStandby(p, n, l.CrowdOf(p)) == ""
 	}
-	return l.CouldRunCopy(p, n)
+	_, isAvoided := l.CrowdOf(p).RulesOut(n.Node)
+	return !isAvoided && l.CouldRunCopy(p, n)
 }
 
 // chooseKeeper returns the best keeper for a placement, or "". Kept counts the copies by node. A backup is worth having even
@@ -184,7 +185,8 @@ func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool
 		}
 		_, admitted := rules.Admits(l.Host(n.Node))
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
-		cost := []int{unless(admitted), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), kept[n.Node]}
+		_, isAvoided := crowd.RulesOut(n.Node)
+		cost := []int{unless(admitted && !isAvoided), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), crowd.Count(n.Node), kept[n.Node]}
 		if p.FailsOver() {
 			if admitted = l.WhyNoStandby(p, n, crowd) == ""; !admitted && p.Backup == nil {
 				continue

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -22,7 +23,8 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 		do(ledger.Command{Register: &ledger.Register{Node: name, Name: name, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: memory << 30}}})
 		do(ledger.Command{Observe: &ledger.Observe{Node: name, Images: []ledger.Holding{{ID: "sha256:aa"}}}})
 	}
-	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "p", Name: "nb", Candidates: []string{"a"}, Request: sched.Request{Memory: 16 << 30}, Backup: 24 * time.Hour}})
+	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "p", Name: "nb", Candidates: []string{"a"}, Request: sched.Request{Memory: 16 << 30}, Backup: 24 * time.Hour,
+		Avoids: []ledger.Avoid{{Key: ledger.AvoidContainer, Value: "db"}}}})
 	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
 	silent := map[string]time.Time{}
 	wantKeeper := func(after time.Duration, want string) {
@@ -64,4 +66,10 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 	delete(silent, "c")
 	wantDue(15 * time.Minute)
 	wantKeeper(15*time.Minute, "c")
+
+	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "db", Name: "db", Candidates: []string{"c"}}})
+	if _, refusal := l.PlanRevival("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
+		t.Errorf("a restore beside db is refused with %v", refusal)
+	}
+	wantKeeper(15*time.Minute, "d")
 }
