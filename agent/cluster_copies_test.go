@@ -357,9 +357,11 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 		restore(list[slices.IndexFunc(list, func(b protocol.ListedBackup) bool { return b.State == protocol.BackupRemoved })].ID)
 
 		s.far.start()
+		s.whole()
 		s.eventually("the ID means the old container, which is stopped and renamed", func() bool {
 			in, err := kim.ContainerInspect(s.soon(), old)
-			return err == nil && in.ID == old && in.Name == "/db-on-n4" && !in.State.Running
+			isFromEngine := err == nil && in.Config.Labels[protocol.LabelUnreachable] == ""
+			return isFromEngine && in.ID == old && in.Name == "/db-on-n4" && !in.State.Running
 		})
 		s.remove("kim", old)
 		if s.entry.placement("db") == nil || s.entry.placement("db-replaced") == nil {

@@ -114,7 +114,7 @@ func (m *matrix) awaitTurn(p passage) error {
 		m.blocks[p.on.name] = p.name
 	}
 	for range 90 {
-		if c, err := p.by.docker().ContainerInspect(m.soon(), p.name); err == nil && c.State.Running {
+		if c, err := p.by.docker().ContainerInspect(m.soon(), p.name); err == nil && c.State.Running && c.State.Error == "" { // not an earlier answer
 			m.made[p.name] = c.ID
 			return nil
 		}
