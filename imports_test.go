@@ -144,6 +144,7 @@ var floors = map[string]int{
 	"api/fleet":             9,
 	"api/local":             8,
 	"api/admission":         7,
+	"api/standby":           7,
 	"api/wish":              6,
 	"api/standing":          3,
 	"api/wire":              5,

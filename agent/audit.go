@@ -31,6 +31,18 @@ func (a *agent) recordPreemption(p *ledger.Placement) {
 	}
 }
 
+// recordFailover writes to the audit log that this host takes over a container whose machine is silent.
+func (a *agent) recordFailover(p *ledger.Placement) {
+	args := url.Values{"from": {p.LastFailover().From}, "user": {p.Owner}}
+	e := protocol.AuditEntry{
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: protocol.FromFailover, Method: http.MethodPost, Route: protocol.PathRevive,
+		Object: p.Name, Owner: p.Owner, Args: args.Encode(), Status: http.StatusOK,
+	}
+	if err := a.audit.Append(e); err != nil {
+		a.Cfg.Logger.Error("cannot write a failover to the audit log", "container", p.Name, "err", err)
+	}
+}
+
 // recordedJoin serves requests to join, and writes each to the audit log. The user in the entry is
 // the start of the token's ID, as the client has no name.
 func (a *agent) recordedJoin(admit func(context.Context, membership.JoinRequest) (*membership.JoinReply, error)) http.HandlerFunc {

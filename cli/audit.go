@@ -185,6 +185,9 @@ func auditRequest(d *protocol.AuditEntry, words turns.Words) string {
 	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && args.Has("reason") {
 		return words.DescribeRecord(d.Object, d.Owner, &protocol.Stop{Reason: protocol.Reason(args.Get("reason")), For: args.Get("for"), User: args.Get("user")})
 	}
+	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && d.From == protocol.FromFailover {
+		return fmt.Sprintf("failover of %s from host %s", d.Object, args.Get("from"))
+	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path
 	if d.Args != "" {

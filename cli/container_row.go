@@ -54,6 +54,7 @@ type containerRow struct {
 	GPUList             []protocol.GrantedCard
 	PortList, MountList []string
 	LabelMap            map[string]string
+	Failover            *protocol.Failover `json:",omitempty"`
 }
 
 // Label returns the value of one label, or "" if the container does not have it.
@@ -116,6 +117,7 @@ func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow
 		Util:         c.gpus(cardLoad),
 		LocalVolumes: "0",
 		LabelMap:     c.Labels,
+		Failover:     x.Failover,
 
 		FullID: c.ID, FullImage: c.Image, FullCommand: c.Command, Job: c.Labels[protocol.LabelJob], CreatedTime: created,
 		IsRunning: running(c) == "True", IsQueued: x.Waits > 0, IsSpare: x.Spare, IsUnreachable: x.Unreachable, IsLost: x.Lost,
@@ -238,6 +240,7 @@ func (c *containerSummary) note(w turns.Words, now time.Time) string {
 	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != protocol.ReasonShare) {
 		words = append(words, w.DescribeReason(protocol.ReasonShare))
 	}
+	words = append(words, noteFailover(c.Ddocker.Failover, now)...)
 	words = append(words, noteBackup(&c.Ddocker, w, now)...)
 	if c.Ddocker.Why != "" {
 		words = append(words, "not started: "+c.Ddocker.Why)

@@ -211,7 +211,11 @@ func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
 		if m.Retried > 0 {
 			retried = "retried " + count(m.Retried, "time")
 		}
-		row.Note = joinNotes(m.Why, w.Note(m.Standing, now), retried)
+		failedOver := ""
+		if m.FailedOver != nil {
+			failedOver = "failed over from " + m.FailedOver.From
+		}
+		row.Note = joinNotes(m.Why, w.Note(m.Standing, now), retried, failedOver)
 		rows[i] = row
 	}
 	return rows

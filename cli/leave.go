@@ -58,8 +58,10 @@ func newNodeRm(a *app) *cobra.Command {
 		Short: "Remove lost hosts from the cluster",
 		Long: "Remove hosts that will not come back from the cluster.\n\n" +
 			"Their containers are listed as lost, and the names, ports and GPUs of those containers are released. " +
-			"\"ddocker start --from-backup\" restores a container that has a backup. \"ddocker rm\" removes a container from the list, and keeps its backup. " +
+			"A container with --failover starts on its standby host at once. \"ddocker start --from-backup\" restores a container that has a backup. " +
+			"\"ddocker rm\" and \"docker compose down\" remove a container from the list, and keep its backup. " +
 			"The names of lost volumes stay taken until you run \"ddocker volume rm\".\n\n" +
+			"Users need not wait for this command: they can give up a container on a dead host with \"ddocker rm -f\".\n\n" +
 			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force.",
 		Example:           "  ddocker node rm HOST",
 		Args:              arguments(1, -1),

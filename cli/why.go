@@ -42,7 +42,8 @@ type whyAnswer struct {
 	// RunsOn is the host on which it runs, or would run now.
 	RunsOn, Explanation, Suggestion string
 	// Job is set if the name was a job's. The rest is then about one of its members.
-	Job string `json:",omitempty"`
+	Job      string             `json:",omitempty"`
+	Failover *protocol.Failover `json:",omitempty"`
 	sizeFields
 	preemptionFields
 }
@@ -53,9 +54,10 @@ func newWhy(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "why [OPTIONS] [NAME]",
 		Short: "Explain why a container is queued, or where a new one could run",
-		Long: "Explain why a container is queued, why it failed, or where it runs. For a job, explain its\n" +
-			"first queued member, or else a failed one. Without a name, say where a new container with\n" +
-			"the given options of \"ddocker create\" could run. Nothing is created.\n\n" +
+		Long: "Explain why a container is queued, why it failed, where it runs, and whether it would fail\n" +
+			"over. For a job, explain its first queued member, or else a failed one. Without a name, say\n" +
+			"where a new container with the given options of \"ddocker create\" could run. Nothing is\n" +
+			"created.\n\n" +
 			"A row for each host shows what is free, what is lacking, which containers hold it, and the\n" +
 			"estimated start. The last line is the smallest change with which the container would run now.\n" +
 			"In a cluster with limits, the answer also says which containers can be preempted, and when.\n\n" +
@@ -154,7 +156,7 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) error {
 	now, name := time.Now(), firstOf(x.Name, "the new container")
 	var says []string
-	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change,
+	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover,
 		sizeFields: newSizeFields(x.Size), preemptionFields: newPreemptionFields(x.Standing, x.Prospect)}
 	if job != nil {
 		answer.Job, says = job.Name, []string{oneLine(describeMembers(job))}

@@ -21,6 +21,7 @@ var checks = []check{
 	{"engine", engineFaults, nil},
 	{"data", nil, missingData},
 	{"backups", nil, faultyBackups},
+	{"failover", nil, unprotectedContainers},
 	{"driver", driverFaults, nil},
 	{"driver-updates", driverUpdates, nil},
 	{"cards", cardFaults, nil},

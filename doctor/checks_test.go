@@ -230,3 +230,11 @@ func TestTheRemedyForLargeLogsIsALimit(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnprotectedContainerIsANote(t *testing.T) {
+	cluster := healthy()
+	cluster.Hosts[1].Unprotected = []Unprotected{{Name: "web", Owner: "kim", Why: "its standby host h2 does not answer"}}
+	found := JudgeCluster(cluster)
+	expect(t, "complaints", found.Complaints, "")
+	expect(t, "notes", found.Notes, "h1 failover: web (kim) cannot fail over, because its standby host h2 does not answer $")
+}

@@ -51,8 +51,8 @@ func silentHosts(c *Cluster) (found []complaint) {
 			x.Advice = "no other host answers, so check the network of " + c.Self.Name + ` first; then run "ddocker doctor" on ` + h.Name
 		default:
 			x.Command = restartIfEnabled
-			x.Advice = fmt.Sprintf(`also check its power, its cable and port %d; if the host is permanently gone, run "ddocker node rm %s"; `+
-				`"ddocker backup" lists the containers that can be restored elsewhere`, h.Address.Port(), h.Name)
+			x.Advice = fmt.Sprintf(`also check its power, its cable and port %d; if the host is permanently gone, run "ddocker node rm %s". `+
+				`Users need not wait for that: "ddocker why NAME" tells them how to restore a container elsewhere or give it up`, h.Address.Port(), h.Name)
 		}
 		found = append(found, x)
 	}

@@ -156,6 +156,7 @@ type Host struct {
 	Vote                    ledger.Suffrage
 	Missing                 Missing
 	Backups                 []BackupFault
+	Unprotected             []Unprotected
 
 	*Report        // nil if it gave none
 	Old     bool   // it answers, but has no checks

@@ -25,7 +25,8 @@ type ContainerExtra struct {
 	Unreachable bool
 	Lost        bool    `json:",omitempty"` // its host was removed from the cluster
 	Backup      *Backup `json:",omitempty"`
-	// Standing and Prospect are only in the lists that ddocker's own command line asks for.
+	// Failover, Standing and Prospect are only in the lists that ddocker's own command line asks for.
+	Failover *Failover `json:",omitempty"`
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`
 }

@@ -48,6 +48,8 @@ var all = []any{
 	protocol.Evacuee{},
 	protocol.Eviction{},
 	protocol.Explanation{},
+	protocol.FailedOver{},
+	protocol.Failover{},
 	protocol.GrantedCard{},
 	protocol.HostMessage{},
 	protocol.HostReason{},

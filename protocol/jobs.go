@@ -88,6 +88,8 @@ type Member struct {
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
+	// FailedOver is its latest failover, which is no retry.
+	FailedOver *FailedOver `json:",omitempty"`
 	// Standing has only Kept and Stop, unless [PathJob] is asked with "standing=1": then the hosts are asked, too.
 	Standing *Standing `json:",omitempty"`
 }

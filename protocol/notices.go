@@ -24,19 +24,22 @@ type NoticeEvent string
 
 // The events. The last two are for administrators.
 const (
-	NoticeTurn     NoticeEvent = "turn"     // it has waited in line, and runs
-	NoticeMakeWay  NoticeEvent = "make-way" // it will be stopped for another container
-	NoticeMadeWay  NoticeEvent = "made-way"
-	NoticeDone     NoticeEvent = "done" // a job has ended, and no member has failed
-	NoticeFailed   NoticeEvent = "failed"
-	NoticeMemory   NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
-	NoticeBackup   NoticeEvent = "backup-fails"
-	NoticeBoth     NoticeEvent = "old-and-copy" // a container is back whose copy was started
-	NoticeDrain    NoticeEvent = "drain"        // it runs on a drained host, and will be moved
-	NoticeMoved    NoticeEvent = "moved"
-	NoticeNotMoved NoticeEvent = "not-moved"
-	NoticeHostDown NoticeEvent = "host-down"
-	NoticeDoctor   NoticeEvent = "doctor"
+	NoticeTurn        NoticeEvent = "turn"     // it has waited in line, and runs
+	NoticeMakeWay     NoticeEvent = "make-way" // it will be stopped for another container
+	NoticeMadeWay     NoticeEvent = "made-way"
+	NoticeDone        NoticeEvent = "done" // a job has ended, and no member has failed
+	NoticeFailed      NoticeEvent = "failed"
+	NoticeMemory      NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
+	NoticeBackup      NoticeEvent = "backup-fails"
+	NoticeBoth        NoticeEvent = "old-and-copy" // a container is back whose copy was started
+	NoticeDrain       NoticeEvent = "drain"        // it runs on a drained host, and will be moved
+	NoticeMoved       NoticeEvent = "moved"
+	NoticeNotMoved    NoticeEvent = "not-moved"
+	NoticeFailedOver  NoticeEvent = "failed-over"
+	NoticeUnprotected NoticeEvent = "unprotected"     // it runs, and would not fail over
+	NoticeNoFailover  NoticeEvent = "not-failed-over" // its machine has been silent for the delay
+	NoticeHostDown    NoticeEvent = "host-down"
+	NoticeDoctor      NoticeEvent = "doctor"
 )
 
 // WarnsOfStop reports whether the event comes before the cluster stops a container.

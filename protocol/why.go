@@ -18,6 +18,7 @@ type Explanation struct {
 	// Standing is that of a container that runs or has made way, Prospect that of one in line.
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`
+	Failover *Failover `json:",omitempty"`
 }
 
 // Verdict says when a container can run.

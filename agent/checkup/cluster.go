@@ -12,8 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/agent/link"
+	"ddocker/api/standby"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
+	"ddocker/gossip/silence"
 	"ddocker/protocol"
 )
 
@@ -60,7 +62,7 @@ func (c *Checkup) All(ctx context.Context, now bool) protocol.Checks {
 			case errors.Is(err, link.ErrNoRoute):
 				h.Old = true
 			case err != nil:
-				h.Silence = silence(h, err)
+				h.Silence = explainSilence(h, err)
 			case !r.Looked.IsZero():
 				h.Report = r
 			}
@@ -89,8 +91,8 @@ func (c *Checkup) ask(ctx context.Context, h *doctor.Host, q Question) (*doctor.
 	return r, link.Post(ctx, to, "http://node"+PathReport, q, r)
 }
 
-// silence returns why a host gave no answer, in words for people.
-func silence(h *doctor.Host, err error) string {
+// explainSilence returns why a host gave no answer, in words for people.
+func explainSilence(h *doctor.Host, err error) string {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return doctor.MachineUp + ", but nothing listens at " + h.Address.String()
@@ -105,6 +107,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 	status := c.links.Log.Status()
 	self := &doctor.Host{ID: status.ID, Name: c.links.Cfg.Name, Speaks: ledger.Version}
 	hosts := []*doctor.Host{self} // after a start without a quorum, the ledger may know no node
+	view := standby.View{Alive: c.links.Alive, Machines: silence.Unwatched{}, Voters: status.Voters, Now: time.Now()}
 	c.links.Log.View(func(l *ledger.Ledger) {
 		missing, backups := doctor.FindMissing(l), doctor.FindBackupFaults(l, time.Now())
 		for _, n := range l.Nodes() {
@@ -115,6 +118,11 @@ func (c *Checkup) cluster() *doctor.Cluster {
 			}
 			h.Zone, h.Vote = n.Labels["zone"], n.Vote
 			h.Missing, h.Backups = missing[n.Name], backups[n.Node]
+			for _, p := range l.Placed(n.Node) {
+				if is := view.Describe(l, p); is != nil && is.State == protocol.FailoverUnprotected {
+					h.Unprotected = append(h.Unprotected, doctor.Unprotected{Name: p.Name, Owner: p.Owner, Why: is.Why})
+				}
+			}
 		}
 	})
 	for _, id := range status.Voters {

@@ -330,7 +330,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

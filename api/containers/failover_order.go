@@ -124,3 +124,15 @@ func judgeVolume(l *ledger.Ledger, v wish.VolumeWish, r *ledger.Reserve) string 
 	}
 	return ""
 }
+
+// warnOfStandby returns a warning if a new container's backup or failover cannot work with the cluster's present hosts.
+func (a *Containers) warnOfStandby(p *ledger.Placement) []string {
+	if p.Backup == nil && !p.FailsOver() {
+		return nil
+	}
+	view := a.ViewStandbys()
+	if warning := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return view.WarnOfNew(l, p) }); warning != "" {
+		return []string{warning}
+	}
+	return nil
+}

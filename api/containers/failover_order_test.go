@@ -52,3 +52,20 @@ func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.
 		}
 	})
 }
+
+func TestAnInspectionHasTheLabelOfFailoverOnlyIfThatIsOn(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		h.Create("on", failingOver("", ""))
+		h.Create("off", failingOver(`,"com.docker.compose.oneoff":"True"`, ""))
+		for name, want := range map[string]string{"on": "true", "off": ""} {
+			in := apitest.Read[struct {
+				Config struct{ Labels map[string]string }
+			}](w, h.Want(http.StatusOK, "", wire.Get, "/containers/"+name+"/json", ""))
+			if got := in.Config.Labels["ddocker.failover"]; got != want {
+				t.Errorf("%s has the label %q", name, got)
+			}
+		}
+	})
+}

@@ -58,6 +58,7 @@ func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte)
 	if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
 		text = showBackup(text, p)
 	}
+	text = showFailover(text, a.DescribeFailover(c, t))
 	if a.isDisplaced(t.Container) {
 		text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
 	}

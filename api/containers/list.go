@@ -131,13 +131,14 @@ type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	targets   map[string]string            // names of the hosts to which they are moving, by placement
 	outsiders []ledger.Outsider
-	given     map[string]string           // owners of outsiders, by container
-	index     map[string]string           // indexes of the host's cards, by UUID
-	line      map[string]int              // positions of those that wait, by placement
-	busy      map[string]int              // utilization of the cards in percent, by UUID
-	figures   *turnFigures                // nil for clients that do not read them
-	backups   map[string]*protocol.Backup // by placement
-	nameless  bool                        // visibility is "own"
+	given     map[string]string             // owners of outsiders, by container
+	index     map[string]string             // indexes of the host's cards, by UUID
+	line      map[string]int                // positions of those that wait, by placement
+	busy      map[string]int                // utilization of the cards in percent, by UUID
+	figures   *turnFigures                  // nil for clients that do not read them
+	backups   map[string]*protocol.Backup   // by placement
+	failovers map[string]*protocol.Failover // by placement
+	nameless  bool                          // visibility is "own"
 }
 
 // holdings returns what the ledger knows about a node's containers.
@@ -183,7 +184,7 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
-		Size: new(wish.CountGranted(p.Place())),
+		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID],
 	}
 	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
 		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]
@@ -215,7 +216,9 @@ func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 // filter.
 func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFigures) ([]containerRow, error) {
 	known := a.holdings(one.ID)
-	known.figures = figures
+	if known.figures = figures; figures != nil {
+		known.failovers = a.listFailovers(figures.standbys, known.Placed)
+	}
 	var list []json.RawMessage
 	if one.Err == nil {
 		var ok bool

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/standby"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -19,23 +20,26 @@ import (
 // What lists, creates and starts say about making way.
 
 // turnFigures has the standings of placements and the prospects of those in line, by their IDs, as a caller may see them.
+// Only ddocker's own commands get them, and the failovers of containers.
 type turnFigures struct {
 	standings map[string]*protocol.Standing
 	prospects map[string]*protocol.Prospect
+	standbys  standby.View
 }
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
 // limits there is seldom anything to say. The returned function waits for the figures of all placements.
 func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
-	if !strings.HasPrefix(c.UserAgent(), "ddocker/") || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		return l.Settings().Limits != nil || l.HasPreemptions()
-	}) {
+	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
 		return func() *turnFigures { return nil }
+	}
+	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
+		return func() *turnFigures { return &turnFigures{standbys: a.ViewStandbys()} }
 	}
 	answer, sees := make(chan standing.Running, 1), a.Sight(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *turnFigures {
-		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}}
+		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}, standbys: a.ViewStandbys()}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			view := standing.NewView(l, running, time.Now())
 			all.standings = view.All()

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ddocker/api/fleet"
+	"ddocker/api/standby"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/gpu"
 	"ddocker/machine/usage"
@@ -31,7 +32,11 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) {
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
 
-	a.Cfg.Log.View(func(l *ledger.Ledger) { s.room(l, a.Cfg.Self) })
+	standbys := a.ViewStandbys()
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		s.room(l, a.Cfg.Self)
+		s.failovers(l, a.Cfg.Self, standbys)
+	})
 	moment := a.Cfg.Usage.Moment()
 	for i := range moment.Cards {
 		s.card(&moment.Cards[i], a.Cfg.Usage)
@@ -85,6 +90,16 @@ func (s *scrape) room(l *ledger.Ledger, node string) {
 	s.add("node_free_cores", "Cores that no container holds.", float64(h.FreeMilliCPU())/1000)
 	s.add("node_memory_bytes", "Memory that the host offers.", float64(h.Memory))
 	s.add("node_free_memory_bytes", "Memory that no container holds.", float64(h.FreeMemory()))
+}
+
+// failovers adds the host's containers that have failover, if there are any.
+func (s *scrape) failovers(l *ledger.Ledger, node string, view standby.View) {
+	for _, p := range l.Placed(node) {
+		if is := view.Describe(l, p); is != nil {
+			s.add("failover_containers", "Containers of this host that have failover, by whether they are protected.", 1, "state", string(is.State))
+			s.add("failed_over_containers", "Containers of this host that have failed over within the last day.", truth(is.Last != nil && view.Now.Sub(is.Last.At) < ledger.FailoverWindow))
+		}
+	}
 }
 
 // card adds one card. What the driver does not report is left out, not given as 0.

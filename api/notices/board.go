@@ -98,13 +98,25 @@ func (b *Board) list(r notice.Reader) []notice.Notice {
 	list := ledger.See(b.Cfg.Log, func(l *ledger.Ledger) []notice.Notice {
 		return notice.List(l, b.jobs.EndedJobs(l, r.Gets), r, now)
 	})
-	if r.Gets("") {
-		b.mu.Lock()
-		list = append(list, b.memory.Troubles.List(now)...)
-		b.mu.Unlock()
+	b.mu.Lock()
+	anyExposed := len(b.memory.Troubles.Exposures) > 0
+	b.mu.Unlock()
+	var exposures map[string]notice.Exposure
+	if anyExposed {
+		exposures = b.findExposures(r.Gets)
 	}
+	b.mu.Lock()
+	if list = append(list, b.memory.Troubles.ListExposures(exposures, now)...); r.Gets("") {
+		list = append(list, b.memory.Troubles.List(now)...)
+	}
+	b.mu.Unlock()
 	notice.Sort(list)
 	return list
+}
+
+func (b *Board) findExposures(gets func(owner string) bool) map[string]notice.Exposure {
+	view := b.ViewStandbys()
+	return ledger.See(b.Cfg.Log, func(l *ledger.Ledger) map[string]notice.Exposure { return notice.FindExposures(l, view, gets) })
 }
 
 // remember changes the memory, and writes it if change says so.

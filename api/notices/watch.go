@@ -14,6 +14,8 @@ import (
 const (
 	// watchEvery is how often this node looks which hosts answer, and whether there are webhooks.
 	watchEvery = 10 * time.Second
+	// exposeEvery is how often it looks which containers would not fail over.
+	exposeEvery = time.Minute
 	// checkEvery is how often the hosts are asked what their own last checks have found, while that has a reader.
 	checkEvery = 5 * time.Minute
 	// adminStay is how long an administrator who has asked counts as such a reader.
@@ -26,7 +28,7 @@ func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { b.feedWebhooks(ctx, transport) })
-	var checked time.Time
+	var checked, exposed time.Time
 	for clock.Tick(ctx, watchEvery) {
 		now, silent := time.Now(), map[string]bool{}
 		for _, n := range ledger.See(b.Cfg.Log, (*ledger.Ledger).Nodes) {
@@ -35,6 +37,11 @@ func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 			}
 		}
 		b.remember(func(m *memory) bool { return m.Troubles.NoteHosts(silent, now) })
+		if now.Sub(exposed) >= exposeEvery {
+			exposed = now
+			found := b.findExposures(func(string) bool { return true })
+			b.remember(func(m *memory) bool { return m.Troubles.NoteExposures(found, now) })
+		}
 		if round := now.Truncate(checkEvery); round.After(checked) && b.needsChecks() {
 			checked = round
 			found := b.Cfg.Checks(ctx, false)

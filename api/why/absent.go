@@ -10,7 +10,8 @@ import (
 )
 
 // explainAbsence completes and sends the explanation of a container for which no engine answers.
-func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *protocol.Explanation, p *ledger.Placement, away *fleet.Absence) {
+func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *protocol.Explanation, t ledger.Target, away *fleet.Absence) {
+	p := t.Placement
 	x.Verdict, x.Host = protocol.VerdictLater, ""
 	switch {
 	case away.IsLost && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.Members(c.Ref)) > 0 }):
@@ -23,5 +24,6 @@ func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *prot
 	default:
 		x.Says = "It is unreachable, and may still be running: " + away.Says + "." + a.explainGang(c, p) + a.explainBackup(p)
 	}
+	a.explainFailover(c, x, t)
 	wire.Reply(w, http.StatusOK, x)
 }

@@ -10,6 +10,7 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/standby"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -185,7 +186,7 @@ func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
 }
 
 func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
-	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried}
+	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried, FailedOver: standby.FindLast(p)}
 	loss, lost := v.lost[p]
 	if lost {
 		m.Host = loss.Host

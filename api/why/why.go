@@ -49,11 +49,16 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		x.Verdict, x.Host = protocol.VerdictNow, a.Hosts.Name(p.Node)
 	}
 	if away != nil && (away.IsLost || !p.IsMigrating()) {
-		a.explainAbsence(w, c, &x, p, away)
+		a.explainAbsence(w, c, &x, t, away)
 		return
 	}
 	if p.IsMigrating() {
-		x.Says = a.explainMove(p)
+		if p.IsFailingOver() {
+			a.explainFailover(c, &x, t)
+			x.Says = strings.TrimSpace(x.Says)
+		} else {
+			x.Says = a.explainMove(p)
+		}
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
@@ -74,6 +79,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			explainNetworks(&x, l, p, sees)
 		})
 		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
+		a.explainFailover(c, &x, t)
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
@@ -123,6 +129,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	})
 	explainUnsuited(&x, &r.Request)
 	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
+	a.explainFailover(c, &x, t)
 	a.explainTurns(c, &x, p)
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)

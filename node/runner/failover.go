@@ -170,6 +170,9 @@ func (n *Runners) failOver(l *Look) error {
 	}
 	if p := n.Placement(t.Placement); p != nil {
 		n.Log.Warn("container fails over to this host", "container", p.Name, "from", p.LastFailover().From)
+		if n.Cfg.FailedOver != nil {
+			n.Cfg.FailedOver(p)
+		}
 	}
 	return nil
 }

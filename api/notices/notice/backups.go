@@ -3,6 +3,7 @@ package notice
 import (
 	"time"
 
+	"ddocker/api/standby"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -42,7 +43,11 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
 		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
-			text = text.then(". %s on %s was restored from a backup, and is missing what was written after that backup", p.Name, l.Node(p.Node).Name)
+			origin := say("was restored from a backup, and is missing what was written after that backup")
+			if last := standby.FindLast(p); last != nil && last.From == d.Host && last.Backup.IsZero() {
+				origin = say("was recreated from its image when it failed over")
+			}
+			text = text.then(". %s on %s %s", p.Name, l.Node(p.Node).Name, origin)
 		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
 			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))

@@ -18,11 +18,12 @@ const (
 	lookLife = 15 * time.Minute
 )
 
-// Troubles follows the hosts that do not answer and the checks that fail. Its zero value is ready, and its JSON lets a
+// Troubles follows the hosts that do not answer, the checks that fail and the unprotected containers. Its zero value is ready, and its JSON lets a
 // later run go on without repeating them.
 type Troubles struct {
-	Hosts  map[string]*episode `json:"hosts,omitempty"`  // by name
-	Checks map[string]*episode `json:"checks,omitempty"` // by host and check
+	Hosts     map[string]*episode `json:"hosts,omitempty"`     // by name
+	Checks    map[string]*episode `json:"checks,omitempty"`    // by host and check
+	Exposures map[string]*episode `json:"exposures,omitempty"` // by topic
 
 	complaints map[string][]protocol.Complaint // of the last look, by the same keys
 	looked     time.Time

@@ -62,11 +62,20 @@ export function showContainer(name, tab, find) {
     ];
   }
 
+  function failover(c) {
+    const f = c.State === 'running' && recent('/ddocker/why/' + c.ID, 15).value?.Failover;
+    return f && [
+      f.Last && h('p.soft', `It failed over from ${f.Last.From} at ${clock(f.Last.At)}.`),
+      f.State === 'protected' && h('p.soft', `It fails over to ${f.Standby} if its machine is unreachable for ${f.Delay}.`),
+      f.State === 'unprotected' && problem('it cannot fail over' + (f.Why ? ', because ' + f.Why : '')),
+    ];
+  }
+
   function view() {
     const c = find();
     if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c),
+    return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), failover(c),
       c.ID && (tab === 'terminal' ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), h('div.side', details(c))))];
   }
 

@@ -1,0 +1,136 @@
+// Package standby says whether containers would fail over, and why not. Lists, explanations, notices, metrics and doctor all
+// take their words from here.
+//
+// It decides nothing and asks no host: the rules are those of [ledger.Ledger.ProtectionOf], and the caller says who answers.
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
+	"ddocker/protocol"
+)
+
+// View is what one node knows beside the ledger.
+type View struct {
+	Alive    func(node string) bool
+	Machines silence.Machines
+	Voters   []string // empty if they are not known
+	Now      time.Time
+}
+
+// Describe returns the failover of a placement, which may be lost or nil. It is nil without failover.
+func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover {
+	if !p.FailsOver() {
+		return nil
+	}
+	protection := l.ProtectionOf(p, v.Now)
+	is := &protocol.Failover{Delay: wish.FormatBackup(p.Failover), Last: FindLast(p)}
+	if n := l.Node(protection.Standby); n != nil {
+		is.Standby = n.Name
+	}
+	is.State, is.Why = explainGap(p, protection, is.Standby)
+	machine := v.Machines.Of(p.Node)
+	if l.Node(p.Node) == nil { // the removal of a host ends the delay
+		machine = silence.Verdict{State: silence.Silent, For: p.Failover}
+	}
+	switch isSilent := machine.State == silence.Silent; {
+	case p.IsFailingOver():
+		is.State, is.Why, is.Standby = protocol.FailoverUnderWay, "", l.Node(p.Node).Name
+	case is.State == protocol.FailoverIdle, is.State == protocol.FailoverUnprotected:
+	case v.WhyNoQuorum(p) != "":
+		is.State, is.Why = protocol.FailoverUnprotected, v.WhyNoQuorum(p)
+	case is.Standby != "" && !v.Alive(protection.Standby):
+		is.State, is.Why = protocol.FailoverUnprotected, "its standby host "+is.Standby+" does not answer"
+	case isSilent && is.State == protocol.FailoverPreparing: // that needs its host
+		is.State = protocol.FailoverUnprotected
+	case isSilent:
+		is.Due = v.Now.Add(p.Failover - machine.For)
+	}
+	return is
+}
+
+// explainGap returns the state that follows from the ledger alone, and the reason for it.
+func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (protocol.FailoverState, string) {
+	const idle, preparing, unprotected = protocol.FailoverIdle, protocol.FailoverPreparing, protocol.FailoverUnprotected
+	switch is.Gap {
+	case ledger.GapNone:
+		return protocol.FailoverProtected, ""
+	case ledger.GapGivenUp:
+		return idle, "it was removed"
+	case ledger.GapLost:
+		return idle, "it was lost although its machine did not die"
+	case ledger.GapStopped:
+		return idle, "it was stopped"
+	case ledger.GapUnstarted:
+		return idle, "it has not started yet"
+	case ledger.GapEnded:
+		return idle, "it has ended"
+	case ledger.GapMoving:
+		return preparing, "it is moving"
+	case ledger.GapNoStandby:
+		return preparing, "no standby host is chosen yet"
+	case ledger.GapCopying:
+		return preparing, "its standby host " + standby + " has no copy of it yet"
+	case ledger.GapOutdated:
+		return preparing, "the copy on its standby host " + standby + " is from before its last change"
+	case ledger.GapTooOften:
+		return unprotected, fmt.Sprintf("it has failed over %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
+	case ledger.GapFailed:
+		return unprotected, "no standby host has a copy of it: " + is.Detail
+	case ledger.GapVolume:
+		if p.Backup == nil {
+			return unprotected, fmt.Sprintf(`its volume at %s would be empty on another host (turn backups on with "ddocker backup %s 1h")`, is.Detail, p.Name)
+		}
+		return unprotected, fmt.Sprintf(`its volume at %s is shared with another container, or is not in its backup (see "ddocker backup %s")`, is.Detail, p.Name)
+	case ledger.GapNoRoom:
+		return unprotected, "its standby host " + standby + " lacks free resources for it: " + is.Detail
+	case ledger.GapUnfit:
+		return unprotected, "its standby host " + standby + " cannot run it: " + is.Detail
+	}
+	return unprotected, "it cannot leave its host: " + is.Detail
+}
+
+// WhyNoQuorum says why the cluster could not decide a failover without the placement's host, or returns "".
+func (v View) WhyNoQuorum(p *ledger.Placement) string {
+	left := slices.DeleteFunc(slices.Clone(v.Voters), func(node string) bool { return node == p.Node || !v.Alive(node) })
+	if len(v.Voters) == 0 || 2*len(left) > len(v.Voters) {
+		return ""
+	}
+	return `the cluster has no quorum without its host (that takes three hosts or more, with most voters up: see "ddocker nodes")`
+}
+
+// FindLast returns the latest failover that has given the placement a new container, or nil.
+func FindLast(p *ledger.Placement) *protocol.FailedOver {
+	for i, f := range slices.Backward(p.Failovers) {
+		if isUnderWay := p.IsFailingOver() && i == len(p.Failovers)-1; f.Why == "" && !isUnderWay {
+			return &protocol.FailedOver{From: f.From, To: f.To, At: f.At, Backup: f.Copied}
+		}
+	}
+	return nil
+}
+
+// WarnOfNew returns a warning if the backup or failover of a new placement, which has either, cannot work in this cluster.
+func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
+	if !p.FailsOver() {
+		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.CouldRunCopy(p, n) }) {
+			return ""
+		}
+		return p.Name + ` gets no backup for now, because no other host has the size and GPU model for it (see "ddocker nodes")`
+	}
+	crowd, why := l.CrowdOf(p), v.WhyNoQuorum(p)
+	if !slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.WhyNoStandby(p, n, crowd) == "" }) {
+		why = `no other host has the size and GPU model for it and meets its rules (see "ddocker nodes")`
+	}
+	if why == "" {
+		return ""
+	}
+	return p.Name + " cannot fail over for now, because " + why
+}
+
+// FormatTime writes a time for a reader whose time zone is not known.
+func FormatTime(at time.Time) string { return at.UTC().Format("2006-01-02 15:04 UTC") }
