@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/network"
 
 	"ddocker/consensus"
+	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
@@ -150,7 +151,8 @@ func (s *saved) wantRevived(on *member, files string) {
 	if at := slices.IndexFunc(in.Mounts, func(m container.MountPoint) bool { return m.Destination == "/sets" }); at < 0 || in.Mounts[at].Name == "sets" {
 		s.t.Errorf("nb mounts %+v", in.Mounts)
 	}
-	if p := s.entry.placement("nb"); p.Owner != "kim" || p.Container != in.ID || !slices.Equal(p.Volumes, []string{"data"}) {
+	called := ledger.See(s.entry.inside().Log, func(l *ledger.Ledger) fleet.VolumeNames { return l.VolumeNames("kim") })
+	if p := s.entry.placement("nb"); p.Owner != "kim" || p.Container != in.ID || len(p.Volumes) != 1 || called.Of(p.Volumes[0]) != "data" {
 		s.t.Errorf("nb is placed as %+v", p)
 	}
 	s.wantFiles(on, in.ID, files)

@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -197,7 +195,7 @@ func TestANetworkThatComesBackGoesWithTheNewerOneOfItsName(t *testing.T) {
 	}
 }
 
-func TestTheStartOfAnOldContainerWarnsOfItsAliases(t *testing.T) {
+func TestAnOldContainerIsNoLongerOnTheNetworksOfItsSuccessor(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		kim := s.entry.dockerOf("kim")
 		s.must(kim.NetworkConnect(s.soon(), "front", "reader", nil))
@@ -206,15 +204,8 @@ func TestTheStartOfAnOldContainerWarnsOfItsAliases(t *testing.T) {
 		s.must(err)
 		s.far.start()
 		s.wantBoth("first")
-		answer, err := kim.HTTPClient().Post("http://"+net.JoinHostPort(s.entry.ip, socketPort)+"/containers/nb-on-n4/start", "", nil)
-		s.must(err)
-		answer.Body.Close()
-		if warning, _ := url.PathUnescape(answer.Header.Get(protocol.HeaderWarning)); !strings.Contains(warning, `"docker network disconnect front nb-on-n4"`) {
-			t.Errorf("%s, with the warning %q", answer.Status, warning)
-		}
-		s.must(kim.NetworkDisconnect(s.soon(), "front", "nb-on-n4", false))
-		if in, err := kim.ContainerInspect(s.soon(), "nb-on-n4"); err != nil || !in.State.Running || in.NetworkSettings.Networks["front"] != nil {
-			t.Errorf("after the advice: %+v, %v", in.NetworkSettings, err)
+		if in, err := kim.ContainerInspect(s.soon(), "nb-on-n4"); err != nil || in.NetworkSettings.Networks["front"] != nil {
+			t.Errorf("it is on %+v: %v", in.NetworkSettings, err)
 		}
 	})
 }

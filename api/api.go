@@ -119,12 +119,16 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	seen.By(caller.Name, string(caller.Role), caller.From)
 	if row.May&fleet.OfWhat == fleet.OfVolume {
 		c.Ref = a.Objects.ClusterVolumeName(c, ref)
+		err = a.Objects.CheckNameKept(ref, c.Ref)
 	} else {
 		c.Ref = a.Containers.NameMember(c)
 	}
 	w, done := a.WriterFor(c)
 	defer done()
-	if err = a.allowed(c); err == nil {
+	if err == nil {
+		err = a.allowed(c)
+	}
+	if err == nil {
 		err = c.DropIgnoredBody(w)
 	}
 	switch {

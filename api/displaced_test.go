@@ -68,14 +68,21 @@ func TestComposeAndPrunesLeaveADisplacedContainerAlone(t *testing.T) {
 
 func TestTheVolumeOfADisplacedContainerGetsANameOfItsOwn(t *testing.T) {
 	withDisplaced(t, func(t *testing.T, o *owned) {
-		h := o.Hosts[0]
-		h.Want(http.StatusOK, `\"ddocker rm diary-on-n2\", which keeps the volume as pages-on-n2`, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
+		h, backup, onEngines := o.Hosts[0], `"Host":"n2"`, "pages"
+		if !ledger.See(h.Replica, (*ledger.Ledger).MayGiveUp) {
+			backup, onEngines = `\"ddocker rm diary-on-n2\", which keeps the volume as pages-on-n2`, "pages-on-n2"
+		}
+		h.Want(http.StatusOK, backup, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
 		o.do(wire.Del, "/containers/diary-on-n2", "")
 		o.wantFiles("pages-on-n2")
 		o.wantFiles("pages")
 		h.Want(http.StatusOK, `"Host":"n2"`, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
 		o.As("bob", ledger.Member)
-		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, "/volumes/pages-on-n2", "")
+		if got := h.Ask(wire.Del, "/volumes/"+onEngines, ""); got.Status != http.StatusForbidden && got.Status != http.StatusNotFound {
+			t.Errorf("bob's removal is answered with %d %s", got.Status, got.Body)
+		}
+		o.As("carol", ledger.Member)
+		o.wantFiles("pages-on-n2")
 	})
 }
 

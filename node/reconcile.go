@@ -89,8 +89,10 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	expired := map[string]bool{}
 	var returned []engine.Container
 	var displaced []ledger.Displaced
+	var absent []Step
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		host.Relabel(l, list)
+		absent = n.planAbsent(l, list)
 		lost := objects.FindLost(l, n.Cfg.Name)
 		list = slices.DeleteFunc(list, func(c engine.Container) bool {
 			if l.RemembersLost() && lost(&c) != nil { // it is no leftover, and counts as made outside until it is adopted
@@ -135,7 +137,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, s := range steps {
+	for _, s := range slices.Concat(steps, absent) {
 		if err := n.carryOut(ctx, s); err != nil {
 			return err
 		}
@@ -166,6 +168,17 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
 	return cmp.Or(n.Creator.MovePinned(ctx), lostErr, surveyErr, strayErr)
+}
+
+// planAbsent returns the steps that free what displaced containers hold which the engine no longer has.
+func (n *Node) planAbsent(l *ledger.Ledger, list []engine.Container) (steps []Step) {
+	for _, d := range l.Displaced() {
+		if d.Node == n.Cfg.ID && !slices.ContainsFunc(list, func(c engine.Container) bool { return c.ID == d.Container }) {
+			shelve := &ledger.Shelve{Node: d.Node, Container: d.Container, Absent: true}
+			steps = append(steps, Step{why: "releasing the resources of a missing container", name: d.Name, Command: ledger.Command{Shelve: shelve}})
+		}
+	}
+	return steps
 }
 
 // madeElsewhere reports whether the placement has its container on another host.

@@ -98,6 +98,9 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
 			return
 		}
+		if answer.Status == http.StatusCreated {
+			a.finishCreate(c, order, answer.Body.Bytes())
+		}
 		answer.Headers.Del(wire.HeaderBusy)
 		for key, values := range answer.Headers {
 			w.Header()[key] = values
@@ -153,6 +156,8 @@ type Order struct {
 	tried []string // IDs of the hosts that were asked to make the container
 	// origin is the name of the host of the container from whose inspection this one is made, or empty.
 	origin string
+	// predecessor is the container of its compose service that was given up, or empty.
+	predecessor string
 
 	last     attempt
 	refusals fleet.Refusals
@@ -188,6 +193,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if host, copied := said.Labels[protocol.LabelUnreachable]; copied {
 		return nil, wire.Invalid("cannot copy a container that was inspected while its host %q did not answer: its settings are incomplete or outdated. "+
 			"Try again when \"ddocker nodes\" shows that the host is back, or create the container from its original command or compose file", host)
+	}
+	if o.predecessor, err = a.inheritVolumes(c, top, said.Labels); err != nil {
+		return nil, err
 	}
 	if err := a.objects.UseClusterVolumeNames(c, top); err != nil {
 		return nil, err

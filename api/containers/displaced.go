@@ -41,11 +41,7 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 	}
 	var commands []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		networks := t.Placement.Networks
-		if d := l.RecordOf(t); d != nil && l.Placement(d.Placement) != nil { // the ledger has its networks as the successor's
-			networks = l.Placement(d.Placement).Networks
-		}
-		for _, name := range networks {
+		for _, name := range t.Placement.Networks { // a container that its host has stopped has none
 			if o := l.Object(ledger.Network, name); o != nil && l.UsedOn(o, t.Node) {
 				commands = append(commands, `"docker network disconnect `+name+" "+t.Name+`"`)
 			}

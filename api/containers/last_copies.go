@@ -1,14 +1,11 @@
 package containers
 
 import (
-	"fmt"
 	"net/http"
-	"net/url"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
 )
 
 // The copy of a container that no host shows may be all that is left of its files. Only a request that says so removes it.
@@ -16,41 +13,49 @@ import (
 // forgetLost takes the lost container of a call off the lists. Its copy stays; "force" is no consent, because compose always
 // sends it.
 func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
-	var ref, restore string
-	var keeps bool
-	if lost := a.FindLost(c); lost != nil {
-		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			ref, restore, keeps = l.CopyRef(&lost.Placement), l.AdviseRestore(&lost.Placement), l.KeepsLastCopies()
-		})
+	lost := a.FindLost(c)
+	if lost == nil { // it is forgotten, or back
+		if a.ProposeOrReply(w, c, ledger.Command{Forget: &ledger.Forget{Placement: c.Lost}}) {
+			w.WriteHeader(http.StatusNoContent)
+		}
+		return
 	}
-	if restore != "" && !keeps {
+	p, query := &lost.Placement, c.URL.Query()
+	var ref, restore string
+	var keeps, mayGiveUp bool
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		ref, restore, keeps, mayGiveUp = l.CopyRef(p), l.AdviseRestore(p), l.KeepsLastCopies(), l.MayGiveUp()
+	})
+	var err error
+	switch isOnLeaver := lost.Left && !wire.ParseBool(query.Get("force")); {
+	case restore != "" && !keeps:
 		wire.Fail(w, http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
 			`see "ddocker nodes". To delete both, run "ddocker backup %s off --force"`, ref, restore, ref)
 		return
+	case !mayGiveUp, !p.IsMade(), lost.Missing, isOnLeaver: // nothing stops it if it comes back
+		_, err = a.Decide(c.Context(), ledger.Command{Forget: &ledger.Forget{Placement: p.ID}})
+	default:
+		_, err = a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))
 	}
-	if !a.ProposeOrReply(w, c, ledger.Command{Forget: &ledger.Forget{Placement: c.Lost}}) {
-		return
+	if err != nil {
+		wire.FailWith(w, err)
+	} else {
+		a.answerRemoved(w, p)
 	}
-	if restore != "" {
-		w.Header().Set(protocol.HeaderWarning, url.PathEscape(fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, ref, restore)))
-	}
-	w.WriteHeader(http.StatusNoContent)
 }
 
-// addVolumeBackup adds to the refusal of a create the backup of a volume whose host does not answer.
+// addVolumeBackup adds to the refusal of a create the ways to the files of a volume whose host does not answer.
 func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 	refusal := ledger.RefusalIn(err)
 	if refusal == nil {
 		return err
 	}
 	for _, name := range volumes {
-		var home, advice string
-		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if advice = l.AdviseVolumeRestore(name); advice != "" {
-				home = l.Object(ledger.Volume, name).Home
-			}
-		})
-		if advice != "" && !a.Hosts.Answers(home) {
+		o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, name) })
+		if o == nil || a.Hosts.Answers(o.Home) {
+			continue
+		}
+		if advice := a.objects.AdviseVolume(name); advice != "" {
 			return refusal.Between("", advice)
 		}
 	}

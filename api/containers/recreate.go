@@ -79,7 +79,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	if refusal != nil {
 		if lost := a.LostNamed(short); lost != nil && a.SeesOf(c, lost.Placement.Owner) {
 			return "", a.refuseRecreate(http.StatusConflict, lost.Placement.Name, "it was lost with its files on host "+lost.Host,
-				fmt.Sprintf(`after "ddocker rm %s", compose creates an empty one`, lost.Placement.Name))
+				fleet.NameGiveUp(&lost.Placement))
 		}
 		return "", nil
 	}
@@ -99,7 +99,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	var in struct{ Mounts []container.MountPoint }
 	if err := a.ReadInspection(c.Context(), old.Node, old.Container, &in); err != nil {
 		return "", a.refuseRecreate(http.StatusServiceUnavailable, old.Name, "its files are on host "+host+", which does not answer",
-			repeat+` when "ddocker nodes" shows that the host is back`)
+			repeat+` when "ddocker nodes" shows that the host is back`+a.AdviseGiveUp(old))
 	}
 	inherits, drops := false, false
 	for _, m := range in.Mounts {

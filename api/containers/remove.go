@@ -16,10 +16,16 @@ import (
 )
 
 // removeContainer asks the holder to remove a container. A container that was lost with its host
-// is only taken off the lists.
+// is only taken off the lists, and one on a silent machine is given up.
 func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 	if parent, alias, ok := linkNamed(c); ok {
 		a.removeLink(w, c, parent, alias)
+		return
+	}
+	if container, _ := a.FindGivenUp(c, c.Ref); container != "" {
+		if a.ProposeOrReply(w, c, ledger.Command{Displace: &ledger.Displace{Container: container, Volumes: true}}) {
+			w.WriteHeader(http.StatusNoContent)
+		}
 		return
 	}
 	if lost := a.FindLost(c); lost != nil {
@@ -29,6 +35,9 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		a.Cfg.Crash.At(crash.RemoveAsked)
 		var was ledger.Target
 		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = l.Resolve(c.Ref) })
+		if was.Placement != nil && a.MayGiveUpOn(c.Context(), was.Node) && a.giveUp(w, c) {
+			return
+		}
 		if err := a.leaveLine(c, was); err != nil {
 			wire.FailWith(w, err)
 			return

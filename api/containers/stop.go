@@ -24,12 +24,21 @@ func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	lost := a.LostNamed(c.Ref)
-	if c.Lost != "" || (lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil) { // it does not run
-		w.WriteHeader(http.StatusNotModified)
+	if c.Lost != "" || (lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil) {
+		a.stopLost(w, c, a.FindLost(c))
 		return
 	}
 	if t, ok := a.Lookup(w, c, c.Ref); ok {
 		a.stopTarget(w, c, t)
+	}
+}
+
+// stopLost answers the stop of a lost container, which may be nil. One on a removed host may still run, or fail over.
+func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost *ledger.Lost) {
+	if lost != nil && !lost.Missing && ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+		a.stopAbsent(w, c, &lost.Placement, http.StatusNotModified)
+	} else {
+		w.WriteHeader(http.StatusNotModified)
 	}
 }
 
@@ -39,6 +48,9 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	switch p := t.Placement; {
 	case a.isMereSignal(c, p):
 		a.signal(w, c, t)
+		return
+	case p != nil && a.MayGiveUpOn(c.Context(), p.Node):
+		a.stopAbsent(w, c, p, http.StatusNoContent)
 		return
 	case p.IsMigrating() && a.stopMoving(w, c, t):
 		return

@@ -112,11 +112,12 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 		json.Unmarshal(body, &unused) // after an error, those of the ledger are left
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		called := l.AdminVolumeNames()
 		for _, o := range l.SoleObjects(node) {
 			s := wish.SpecOf(o.Spec)
 			isRemote := s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
 			if o.Kind == ledger.Volume && !o.Cache && !isRemote && !l.UsedOn(o, node) {
-				volumes = append(volumes, protocol.Belonging{Name: o.Name, User: o.Owner})
+				volumes = append(volumes, protocol.Belonging{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner})
 			}
 		}
 		for _, v := range unused.Volumes {

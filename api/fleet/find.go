@@ -302,6 +302,9 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 		fate = "started its Docker Engine without it"
 	}
 	forget := ` ("ddocker rm ` + ref + `" forgets it)`
+	if ledger.ServiceOf(lost.Placement.Labels) != "" && !lost.Missing {
+		forget = "; " + NameGiveUp(&lost.Placement)
+	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { // compose shows only its first error
 		if mate := l.FindCopyInProject(&lost.Placement); mate != nil {
 			forget = "; container " + mate.Name + " of its project has a backup: " + l.AdviseRestore(mate) + `. This container has no backup: "ddocker rm ` + ref + `" forgets it`
@@ -317,6 +320,10 @@ func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
 func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	unknown := &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + ref}
 	t, refusal := a.Resolve(c.Context(), ref)
+	if container, owner := a.FindGivenUp(c, ref); container != "" {
+		c.Lost = container // so the verb looks for no other container of the name
+		return Thing{Name: "container " + ref, Owners: []string{owner}, Unknown: unknown}, nil
+	}
 	copied := a.findLastCopy(c, ref)
 	lost := cmp.Or(copied, a.LostNamed(ref))
 	switch {

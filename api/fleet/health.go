@@ -109,7 +109,7 @@ func (a *Fleet) refuseSilent(ctx context.Context, t ledger.Target) error {
 	host := a.Hosts.Name(t.Node)
 	if a.Gone(t.Node) || a.IsMachineSilent(t.Node) || a.Hosts.CheckAlive(ctx, t.Node) != nil {
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
-			"container %s is on host %s, which does not answer: see \"ddocker nodes\"%s", t.Name, host, a.AdviseCopy(t.Name))}
+			"container %s is on host %s, which does not answer: see \"ddocker nodes\"%s%s", t.Name, host, a.AdviseCopy(t.Name), a.AdviseGiveUp(t))}
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
 		"container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, host, a.AdviseCopy(t.Name))}

@@ -86,7 +86,10 @@ func (row *Route) isAboutBackups() bool {
 
 // Takes reports whether the route serves a lost container. Compose removes a container only after its stop has found it.
 func (row *Route) Takes(lost *ledger.Lost) bool {
-	return row.Method == wire.Del || row.isAboutBackups() || row.Path == PathStop && lost.Placement.Project != ""
+	if row.Path == PathStop {
+		return lost.Placement.Project != "" || !lost.Missing && !lost.Left
+	}
+	return row.Method == wire.Del || row.isAboutBackups()
 }
 
 // NetworkName reports whether a path can have this name of a network. Engines accept any name, but

@@ -114,7 +114,7 @@ func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, wire.Invalid("%s", err))
 		return
 	case set.Every > 0 && p.Displaced:
-		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it was replaced by a restored backup: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)
+		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it was given up or replaced: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)
 		return
 	case set.Every > 0 && p.AutoRemove:
 		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it runs with --rm and is deleted with its files when it exits: save them with "ddocker commit"`, p.Name)

@@ -62,7 +62,7 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		return nil
 	}
 	if m.p.Displaced {
-		m.addBar(`it was replaced by a restored backup (save its files with "ddocker cp %s:PATH .")`, m.Name)
+		m.addBar(`it was given up or replaced (save its files with "ddocker cp %s:PATH .")`, m.Name)
 		return nil
 	}
 	neighbours, err := m.listNeighbours(ctx)
@@ -289,7 +289,8 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 			return err
 		}
 		user := slices.IndexFunc(neighbours, func(c container.Summary) bool {
-			return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
+			mounts := slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
+			return mounts && (c.State == container.StateRunning || !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(c.ID) }))
 		})
 		const anew = "copy its files into a plain volume, and recreate the container with that volume"
 		switch device := v.Options["device"]; {

@@ -32,7 +32,8 @@ const maxPrivateTries = 64
 // belongs to someone else, it returns the name for the caller's new volume.
 func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	who := a.Who(c)
-	if known := a.ClusterVolumeName(c, name); known != name || who.Admin() || strings.HasPrefix(name, "/") || !wire.Reference.MatchString(name) {
+	isGivenUp := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasGivenUpName(name) })
+	if known := a.ClusterVolumeName(c, name); known != name || who.Admin() && !isGivenUp || strings.HasPrefix(name, "/") || !wire.Reference.MatchString(name) {
 		return known
 	}
 	f, err := a.FindObject(c.Context(), ledger.Volume, name)
@@ -48,12 +49,15 @@ func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	isReplaced := func(volume string) bool { return names[volume] != "" && names[volume] != name }
 	isFree := err != nil && !wire.IsInvalid(err) && !a.isAdminAlias(name)
 	isAnonymous := engine.AnonymousName.MatchString(name) // whoever names one wants its files: better a refusal than an empty one
-	if isFree || isAnonymous || owner == who.Name && !isReplaced(name) {
+	if !isGivenUp && (isFree || isAnonymous || owner == who.Name && !isReplaced(name)) {
 		return a.ClusterVolumeName(c, name) // the ledger may be newer by now
 	}
 	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.
 	for try := 1; ; try++ {
 		private := ledger.PrivateVolume(name, who.Name, try)
+		if try < maxPrivateTries && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.LeftVolume(private) != nil }) {
+			continue
+		}
 		has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) })
 		if has == nil || has.Owner == "" || try == maxPrivateTries {
 			return private
@@ -71,8 +75,5 @@ func (a *Objects) isAdminAlias(name string) bool {
 
 // UseClusterVolumeNames replaces the volume names in the body of a container's create by the cluster's names.
 func (a *Objects) UseClusterVolumeNames(c *fleet.Call, body map[string]json.RawMessage) error {
-	if a.Who(c).Admin() && len(a.CallVolumes(c)) == 0 {
-		return nil
-	}
 	return wish.RenameSources(body, func(source string) string { return a.volumeToCreate(c, source) })
 }

@@ -215,6 +215,10 @@ func rowOf(o *ledger.Object) wire.Row {
 // hosts.
 func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
 	f, err := a.FindObject(c.Context(), ledger.Network, c.Ref)
+	if err == nil && f.Object != nil && a.MayGiveUpOn(c.Context(), f.Node) {
+		a.inspectAbsent(w, c, f)
+		return
+	}
 	if err == nil {
 		err = a.checkAnswers(c.Context(), ledger.Network, c.Ref, f.Node)
 	}

@@ -158,7 +158,7 @@ func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node 
 	}
 	backup := ""
 	if kind == ledger.Volume {
-		backup = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(ref) })
+		backup = a.AdviseVolume(ref)
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("%s %s: %s%s", kind, ref, err, backup)}
 }
@@ -310,6 +310,9 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		if a.ProposeOrReply(w, c, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: c.Ref, Owner: lost.Object.Owner}}) {
 			w.WriteHeader(http.StatusNoContent)
 		}
+		return
+	}
+	if err == nil && a.giveUpObject(w, c, f) {
 		return
 	}
 	if err == nil {

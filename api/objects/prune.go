@@ -48,24 +48,31 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, func(h fleet.Host) bool {
-		return a.lacksContainers(h) || a.awaitsContainer(h) || a.hasUnlistedVolume(c.Context(), h)
+		return a.lacksContainers(h) || a.awaitsContainer(h) || a.hasOldVolume(c, h)
 	})
 }
 
-// hasUnlistedVolume reports whether a prune of the host's engine may delete an old volume that has no name of its own yet.
-func (a *Objects) hasUnlistedVolume(ctx context.Context, host fleet.Host) bool {
-	old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.LostObject { return l.SupersededVolumes(host.ID) })
+// hasOldVolume reports whether a prune of the host's engine may delete a volume that was left there. It may have the only copy
+// of what was written after a backup, so only a command that names it removes it.
+func (a *Objects) hasOldVolume(c *fleet.Call, host fleet.Host) bool {
+	var old []string
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, lost := range l.SupersededVolumes(host.ID) {
+			old = append(old, lost.Object.Name)
+		}
+		if prunesNamed(c) {
+			old = append(old, l.LeftVolumesOn(host.ID)...)
+		}
+	})
 	if len(old) == 0 {
 		return false
 	}
 	var unused struct{ Volumes []struct{ Name string } }
-	body, err := a.Hosts.Get(ctx, host.ID, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
+	body, err := a.Hosts.Get(c.Context(), host.ID, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
 	if err != nil || json.Unmarshal(body, &unused) != nil {
 		return true
 	}
-	return slices.ContainsFunc(unused.Volumes, func(v struct{ Name string }) bool {
-		return slices.ContainsFunc(old, func(lost *ledger.LostObject) bool { return lost.Object.Name == v.Name })
-	})
+	return slices.ContainsFunc(unused.Volumes, func(v struct{ Name string }) bool { return slices.Contains(old, v.Name) })
 }
 
 // pruneObjects lets every engine prune and deletes what is gone from the ledger. Deleted is
@@ -99,18 +106,23 @@ func (a *Objects) prunesNetworks(c *fleet.Call, needed map[string]bool) fleet.Ow
 	}
 }
 
-// prunesVolumes describes how to prune the caller's own volumes. Volumes with a name are pruned
-// only if the client asks for all, or if its API version is older than that distinction.
+// prunesNamed reports whether a prune also takes volumes with a name: the client asks for all, or its API version is older than
+// that distinction.
+func prunesNamed(c *fleet.Call) bool {
+	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
+	return c.Version != "" && versions.LessThan(c.Version, "1.42") || slices.ContainsFunc(f["all"], wire.ParseBool)
+}
+
+// prunesVolumes describes how to prune the caller's own volumes.
 func (a *Objects) prunesVolumes(c *fleet.Call) fleet.OwnPrune {
-	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // PruneOwn refuses filters that cannot be read
-	all := c.Version != "" && versions.LessThan(c.Version, "1.42") || slices.ContainsFunc(f["all"], wire.ParseBool)
+	all := prunesNamed(c)
 	sizes := map[string]map[string]int64{}
 	return fleet.OwnPrune{
 		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
 		List: func(c *fleet.Call) []fleet.OwnThing {
 			return slices.DeleteFunc(a.ownObjects(c, ledger.Volume), func(one fleet.OwnThing) bool {
 				_, nameless := one.Labels[labelAnonymous]
-				return !all && !nameless
+				return !all && !nameless || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Object(ledger.Volume, one.Ref).IsLeft() })
 			})
 		},
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {

@@ -122,7 +122,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 			return
 		}
 		list = slices.DeleteFunc(list, func(r wire.Row) bool {
-			return !a.MaySeeObject(c, ledger.Volume, r) || !a.labelOwner(ledger.Volume, r, owners)
+			return !a.MaySeeObject(c, ledger.Volume, r) || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
 		})
 		for _, r := range list {
 			a.AddOwner(r, a.RowObject(ledger.Volume, r))

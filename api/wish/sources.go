@@ -3,6 +3,8 @@ package wish
 import (
 	"encoding/json"
 	"errors"
+	"path"
+	"slices"
 	"strings"
 
 	"ddocker/api/wire"
@@ -45,6 +47,26 @@ func RenameSources(body map[string]json.RawMessage, rename func(source string) s
 	if mounts != nil {
 		host["Mounts"] = wire.Raw(mounts)
 	}
+	body["HostConfig"] = wire.Raw(host)
+	return nil
+}
+
+// MountVolume makes the body of a create mount a volume by its name, in place of a new anonymous one at the path.
+func MountVolume(body map[string]json.RawMessage, name, at string) error {
+	host := map[string]json.RawMessage{}
+	var mounts []map[string]json.RawMessage
+	if err := errors.Join(DecodeField(body, "HostConfig", &host), DecodeField(host, "Mounts", &mounts)); err != nil || host == nil {
+		return wire.Invalid("read the request's HostConfig: %v", err)
+	}
+	i := slices.IndexFunc(mounts, func(m map[string]json.RawMessage) bool {
+		target, _ := wire.StringField(m, "Target") // the engine refuses another type
+		return path.Clean(target) == at
+	})
+	if i < 0 {
+		i, mounts = len(mounts), append(mounts, map[string]json.RawMessage{"Type": wire.Raw("volume"), "Target": wire.Raw(at)})
+	}
+	mounts[i]["Source"] = wire.Raw(name)
+	host["Mounts"] = wire.Raw(mounts)
 	body["HostConfig"] = wire.Raw(host)
 	return nil
 }

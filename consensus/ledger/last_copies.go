@@ -65,7 +65,13 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 	if o == nil {
 		return ""
 	}
-	for _, p := range l.UsersOf(o) {
+	users := l.UsersOf(o)
+	for _, lost := range l.LastCopies() { // it may have been given up
+		if p := &lost.Placement; p.Node == o.Home && p.Backup.Copy.Index > o.Index {
+			users = append(users, p)
+		}
+	}
+	for _, p := range users {
 		c := l.CopyOf(p)
 		if c == nil || c.Node == o.Home || p.Owner != o.Owner {
 			continue

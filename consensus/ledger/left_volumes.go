@@ -27,6 +27,16 @@ func (l *Ledger) LeftVolume(name string) *Object {
 	return nil
 }
 
+// LeftVolumesOn returns the engines' names of such volumes on a node, in no order.
+func (l *Ledger) LeftVolumesOn(node string) (names []string) {
+	for _, o := range l.objects {
+		if o.IsLeft() && o.Home == node {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
 // HasGivenUpName reports whether the name is that of a volume on the engines, but no longer means that volume.
 func (l *Ledger) HasGivenUpName(name string) bool {
 	o := l.LeftVolume(name)
@@ -66,7 +76,7 @@ func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	switch isLost := l.LostVolume(c.Name) != nil; {
 	case isLost && !isMounted, !isLost && !c.Present:
 	case l.uses.count(o.key()) > 0 || l.isVolumeInTransit(c.Name):
-		return refuse(Conflict, `volume %s is in use: see "ddocker ps -a --filter volume=%[1]s"`, c.Name).Refusal
+		return refuse(Conflict, `volume %s is in use: see "ddocker ps -a --filter volume=%s"`, c.Name, c.Name).Refusal
 	default:
 		l.leaveVolume(c.Name, cmp.Or(l.volumeNamesFor(o.Owner)[c.Name], c.Name))
 	}

@@ -222,11 +222,17 @@ func (e *Engine) Connect(ctx context.Context, id, network string, endpoint json.
 
 // Reconnect is [Engine.Connect] for a container that does not run, and may have been on a network of that name.
 func (e *Engine) Reconnect(ctx context.Context, id, network string, endpoint json.RawMessage) error {
-	body := encoded(map[string]any{"Container": id, "Force": true})
-	if _, _, err := e.change(ctx, callTimeout, "", "/networks/"+url.PathEscape(network)+"/disconnect", body); err != nil { // it is refused if it was not
+	if err := e.Disconnect(ctx, id, network); err != nil {
 		return err
 	}
 	return e.Connect(ctx, id, network, endpoint)
+}
+
+// Disconnect takes a container off a network. The engine's refusal is no error: the container may not be on it.
+func (e *Engine) Disconnect(ctx context.Context, id, network string) error {
+	body := encoded(map[string]any{"Container": id, "Force": true})
+	_, _, err := e.change(ctx, callTimeout, "", "/networks/"+url.PathEscape(network)+"/disconnect", body)
+	return err
 }
 
 // IsNotFound reports whether err is the engine's reply that an object does not exist.

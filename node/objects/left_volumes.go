@@ -35,8 +35,11 @@ func (n *Objects) giveVolume(name, owner string) error {
 	return err
 }
 
-// KeepOldVolume gives a volume of a displaced container that is gone a name of its own.
+// KeepOldVolume gives a volume of a displaced container that is gone a name of its own, unless it has one.
 func (n *Objects) KeepOldVolume(ctx context.Context, name, owner string) error {
+	if o := n.Object(ledger.Volume, name); o.IsLeft() && o.Home == n.Cfg.ID {
+		return nil
+	}
 	if err := n.Furnishing.Acquire(ctx); err != nil {
 		return err
 	}

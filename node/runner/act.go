@@ -25,7 +25,7 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 		}
 	}
 	switch action {
-	case StopMember, StopPreempted, StopFrozen, Shelve:
+	case StopMember, StopPreempted, StopFrozen, StopOwed, Shelve:
 		n.beside(r, Stopping, try)
 	case CopyMost, CopyRest, Arrive:
 		n.beside(r, Moving, try)
@@ -48,6 +48,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.undoStop(p)
 	case Sight:
 		return n.sight(l)
+	case ConfirmStop:
+		return n.proposeStop(ledger.Stop{Placement: p.ID, Run: p.Run, Done: true})
 	case Inspect:
 		return n.inspectAgain(p)
 
@@ -99,6 +101,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.stopPreempted(r, p, c)
 	case StopFrozen:
 		return n.stopFrozen(p, c)
+	case StopOwed:
+		return n.stopOwed(r, p)
 	case Shelve:
 		return n.shelve(*l.Displaced)
 	case Sweep:

@@ -94,6 +94,11 @@ func (l *Look) lacksContainer() bool {
 	return p.Called() || p.IsStopping() || l.isRoundOver()
 }
 
+// owesStop reports whether a user has stopped the container while this host was away.
+func (l *Look) owesStop() bool {
+	return l.Placement != nil && l.Placement.StopOwed && l.Container != nil
+}
+
 // runsWithoutPlace reports whether the container was started with plain docker, or while there was no leader.
 func (l *Look) runsWithoutPlace() bool {
 	return l.runs() && l.Placement.Rests() && l.Memory.Stops == 0 && !l.Memory.RepairFailed

@@ -3,13 +3,14 @@ package runner
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/node/host"
 )
 
-// shelve stops a container whose copy has taken its place, and gives it another name. Its files stay as they are.
+// shelve stops a container that was given up or whose copy has taken its place, and gives it another name. Its files stay as they are.
 func (n *Runners) shelve(d ledger.Displaced) error {
 	defer n.Kick() // enlists it
 	if err := n.ReadLedger(); err != nil {
@@ -27,6 +28,7 @@ func (n *Runners) shelve(d ledger.Displaced) error {
 	if has.Restart != "" { // it is stopped also if this fails: its copy runs
 		err = n.withRoom(true, func() error { return n.setRestart(d.Container, "") })
 	}
+	err = errors.Join(err, n.disconnect(d.Container))
 	n.Cfg.Crash.At(crash.ShelveFound)
 	if has.Running || has.Restart != "" { // its policy may have started it since
 		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(n.allowanceOf(owner), &has)))
@@ -39,8 +41,23 @@ func (n *Runners) shelve(d ledger.Displaced) error {
 		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
 	}
 	n.Cfg.Crash.At(crash.ShelveRenamed)
-	n.Log.Warn("a container is back whose backup was started elsewhere: it stays, stopped and renamed", "container", name)
+	n.Log.Warn("a container is back that was given up or started elsewhere: it stays, stopped and renamed", "container", name)
 	_, err = n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}})
+	return err
+}
+
+// disconnect takes a container off the networks on which its successor may have its address and aliases. That precedes its
+// stop, whose grace may be long.
+func (n *Runners) disconnect(container string) error {
+	c, err := n.container(container)
+	if err != nil {
+		return err
+	}
+	for _, network := range c.Networks {
+		if !slices.Contains([]string{"bridge", "host", "none"}, network) {
+			err = errors.Join(err, n.Cfg.Engine.Disconnect(n.Life, container, network))
+		}
+	}
 	return err
 }
 

@@ -22,7 +22,7 @@ type Look struct {
 	Container *engine.Details
 	Memory    Memory
 
-	// Displaced is set for a container without a placement whose backup was started elsewhere, until it is shelved.
+	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is shelved.
 	Displaced *ledger.Displaced
 	// Remnants are what the placement's moves have left on this host.
 	Remnants []ledger.Remnant

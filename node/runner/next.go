@@ -16,6 +16,7 @@ const (
 	RecordStop  // propose a user's stop
 	UndoStop    // propose that the container runs in spite of its stop
 	Sight       // propose what has become of a container that fails over
+	ConfirmStop // propose that a stop from this host's absence is carried out
 	Inspect     // ask the engine again for a container that it has not shown
 
 	Rest  // give the place back
@@ -46,7 +47,8 @@ const (
 	StopMember    // stop a member whose round is over
 	StopPreempted // stop a container that must make room
 	StopFrozen    // stop a container for its move
-	Shelve        // stop and rename a container whose backup was started elsewhere
+	StopOwed      // stop a container that its user has stopped while this host was away
+	Shelve        // stop and rename a container that was given up or started elsewhere
 	Sweep         // remove what a move has left on this host
 	CopyMost      // copy the files while the container may run
 	CopyRest      // copy what has changed
@@ -92,6 +94,10 @@ func findDue(l *Look) Action {
 	// The container runs and must not. It loses its restart policy first, or the engine could start it again.
 	case l.Displaced != nil && l.Container != nil:
 		return Shelve
+	case l.owesStop() && l.runs():
+		return StopOwed
+	case l.owesStop():
+		return ConfirmStop
 	case l.runsWithoutPlace():
 		return Adopt
 	case l.isPreempted():

@@ -258,6 +258,13 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	})
 	counts[Next(&Look{Current: true, Displaced: &ledger.Displaced{}, Container: &engine.Details{}})]++
 	walkFailovers(t, counts[:])
+	for running, want := range map[bool]Action{true: StopOwed, false: ConfirmStop} {
+		l.Placement, l.Container = &ledger.Placement{Stopped: true, StopOwed: true}, &engine.Details{Running: running}
+		l.Memory, l.Current = Memory{}, true
+		if counts[want]++; Next(l) != want {
+			t.Errorf("action %d for a stop from the host's absence, want %d", Next(l), want)
+		}
+	}
 	if at := slices.Index(counts[:], 0); at >= 0 {
 		t.Errorf("action %d is never due", at)
 	}

@@ -173,6 +173,21 @@ func (n *Runners) forgetStop(r *runner) {
 	}
 }
 
+// stopOwed carries out a user's stop whose signal has never been sent.
+func (n *Runners) stopOwed(r *runner, p *ledger.Placement) error {
+	if err := n.ReadLedger(); err != nil { // after an absence the replica goes through earlier states
+		return err
+	}
+	if now := n.Placement(p.ID); now == nil || !now.StopOwed {
+		return nil
+	}
+	if err := n.Cfg.Engine.Stop(n.Life, p.Container, nil); err != nil {
+		return err
+	}
+	n.remember(r, func(m *Memory) { m.StoppedAt = time.Now() })
+	return nil
+}
+
 // undoStop begins a new run for a container that has kept its place.
 func (n *Runners) undoStop(p *ledger.Placement) error {
 	return n.proposeBriefly(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: n.Cfg.ID}})

@@ -92,7 +92,9 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
 		}
-		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); !e.Displaced { // otherwise networks and project are the successor's
+		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); e.Displaced {
+			e.Volumes = nil // as a user it would keep them out of another container's backup
+		} else { // otherwise networks and project are the successor's
 			e.Networks = slices.DeleteFunc(c.Networks, func(name string) bool { return l.Object(ledger.Network, name) == nil })
 			e.Project = c.Labels["com.docker.compose.project"]
 		}

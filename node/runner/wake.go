@@ -69,9 +69,9 @@ func (n *Runners) findUnconfirmed(name string) (p *ledger.Placement) {
 // needsRunner reports whether the ledger alone shows that something may be due for a placement of this host.
 func needsRunner(p *ledger.Placement) bool {
 	if p.Rests() {
-		return false
+		return p.StopOwed
 	}
-	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != ""
+	return p.StopOwed || p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != ""
 }
 
 // FollowLedger wakes the runners whose placements have changed, and watches the other hosts of their gangs, moves and
@@ -171,7 +171,7 @@ func (n *Runners) NoteLeftover(placement, container string) {
 	n.tell(placement, func(m *Memory) { m.Leftover = container })
 }
 
-// NoteDisplaced makes the runner of a container shelve it, because its backup was started elsewhere.
+// NoteDisplaced makes the runner of a container shelve it, because it was given up or started elsewhere.
 func (n *Runners) NoteDisplaced(container string) { n.tell(container, func(*Memory) {}) }
 
 // Changing returns the placements whose containers may have been recreated since they were read from the ledger, or are

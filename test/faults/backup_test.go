@@ -100,5 +100,5 @@ func (v *traveller) replaceByCopy(step crash.Step) {
 		v.t.Error("the old container has lost what it wrote after the backup")
 	}
 	v.Host(old).Docker(v.t, "rm", "-v", shelved)
-	v.Host(old).Docker(v.t, "volume", "rm", "named")
+	v.docker(asked, "volume", "rm", "named-on-"+v.Host(old).Name())
 }

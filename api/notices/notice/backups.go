@@ -32,14 +32,14 @@ func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []N
 func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, d := range l.Displaced() {
 		old, refusal := l.Resolve(d.Container)
-		restored := !d.Copied.IsZero()
+		isStopped := !d.Copied.IsZero() || d.GivenUp
 		isBack := !d.Shelved.IsZero() && refusal == nil && l.RecordOf(old) != nil
-		hasOldName := restored && old.Name == d.Name
+		hasOldName := isStopped && old.Name == d.Name
 		if !isBack || hasOldName || !r.Gets(old.Owner()) {
 			continue
 		}
 		text := say("host %s is back with the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
-		if !restored {
+		if !isStopped {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
 		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {

@@ -1,0 +1,71 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
+)
+
+// What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. That is refused while
+// only the agent is away, because the container then goes on serving.
+
+// MayGiveUpOn reports whether the node's machine is silent, and all nodes read the commands for that. It probes a machine
+// whose agent has failed to answer.
+func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
+	state := a.Cfg.Machines.Of(node).State
+	if state == silence.Answers && a.Hosts.Answers(node) || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+		return false
+	}
+	return state == silence.Silent || a.Cfg.Machines.Probe(ctx, node).State == silence.Silent
+}
+
+// GiveUp proposes a Displace for a placement, which may be lost. It returns the placement if that is on another host now.
+func (a *Fleet) GiveUp(ctx context.Context, p *ledger.Placement, volumes bool) (elsewhere *ledger.Placement, err error) {
+	return a.change(ctx, ledger.Command{Displace: &ledger.Displace{Placement: p.ID, Node: p.Node, Run: p.Run, Volumes: volumes}})
+}
+
+// AdviseGiveUp returns the words that name the way out for a container whose host does not answer, or "" if there are none.
+func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
+	switch state := a.Cfg.Machines.Of(t.Node).State; {
+	case t.Placement == nil, state == silence.Answers:
+		return ""
+	case state == silence.AgentAway:
+		return "; the machine still answers and only its agent is away, so the container may be running: try again when the agent is back"
+	case !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp):
+		return "; it can only be stopped or removed without its host when all hosts are upgraded"
+	}
+	return "; while the host is down, " + NameGiveUp(t.Placement)
+}
+
+// NameGiveUp returns the words that name the command which gives a container up.
+func NameGiveUp(p *ledger.Placement) string {
+	words := fmt.Sprintf(`"ddocker rm -f %s" gives the container up without deleting files`, p.Name)
+	if ledger.ServiceOf(p.Labels) != "" {
+		words += `, as does "docker compose down", and "docker compose up -d" then creates it on another host`
+	}
+	return words
+}
+
+// FindGivenUp returns the ID and the owner of the container that a removal with its volumes names, if that was given up and
+// its service still needs its anonymous volumes. Otherwise they are empty.
+func (a *Fleet) FindGivenUp(c *Call, ref string) (container, owner string) {
+	if c.Method != wire.Del || !wire.ParseBool(c.URL.Query().Get("v")) {
+		return "", ""
+	}
+	who := a.Who(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if _, unknown := l.Resolve(ref); unknown == nil || l.LostNamed(ref) != nil {
+			return
+		}
+		var d *ledger.Displaced
+		if d, owner = l.FindPredecessor(func(d *ledger.Displaced, owner string) bool {
+			return d.Name == ref && (who.Admin() || owner == who.Name)
+		}); d != nil {
+			container = d.Container
+		}
+	})
+	return container, owner
+}

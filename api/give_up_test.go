@@ -1,0 +1,279 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
+)
+
+const ofShop = `"com.docker.compose.project":"shop"`
+
+// shop is a cluster in which carol's compose service db runs on n2, and has a file in its volume.
+type shop struct {
+	*owned
+	h, far *apitest.Host
+	volume string // empty for an anonymous one
+	old    string
+}
+
+// service returns compose's create of db. A host with a tilde is only preferred.
+func (s *shop) service(host, more string) string {
+	return fmt.Sprintf(`{"Image":"busybox","Env":["constraint:node==%s"],
+		"Labels":{%s,"com.docker.compose.service":"db","com.docker.compose.container-number":"1"},
+		"HostConfig":{"NetworkMode":"front","RestartPolicy":{"Name":"always"},"PortBindings":{"80/tcp":[{"HostPort":"8080"}]},
+		"Mounts":[{"Type":"volume","Source":%q,"Target":"/data"}]%s}}`, host, ofShop, s.volume, more)
+}
+
+func withShop(t *testing.T, volume string, play func(s *shop)) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		s := &shop{owned: &owned{World: w, name: "db"}, h: w.Hosts[0], far: w.Hosts[1], volume: volume}
+		w.Raise()
+		w.Led.Store(true)
+		w.As("carol", ledger.Member)
+		s.do(wire.Post, "/networks/create", `{"Name":"front","Labels":{`+ofShop+`}}`)
+		if volume != "" {
+			s.do(wire.Post, "/volumes/create", `{"Name":"`+volume+`","Labels":{`+ofShop+`}}`)
+		}
+		w.RunAs("carol", "db", s.service("n2", `,"Memory":1073741824`))
+		w.CopyFile("db", "/data")
+		w.Settle()
+		s.old = w.Placement("db").Container
+		play(s)
+	})
+}
+
+// down sends the requests of "compose down".
+func (s *shop) down(query string) {
+	s.Helper()
+	if got := s.h.Ask(wire.Post, "/containers/db/stop", ""); got.Status >= http.StatusBadRequest {
+		s.Fatalf("stop: %d %s", got.Status, got.Body)
+	}
+	s.do(wire.Del, "/containers/db?force=1"+query, "")
+	if s.h.Ask(wire.Get, "/networks/front", "").Status != http.StatusNotFound {
+		s.h.Want(http.StatusOK, `"Containers":{}`, wire.Get, "/networks/front", "")
+		s.do(wire.Del, "/networks/front", "")
+	}
+}
+
+// up sends those of "compose up", and wants this answer to the create.
+func (s *shop) up(status int, words string) {
+	s.Helper()
+	s.h.Ask(wire.Post, "/networks/create", `{"Name":"front"}`) // it may exist
+	if s.h.Want(status, words, wire.Post, "/containers/create?name=db", s.service("~n3", "")); status == http.StatusCreated {
+		s.do(wire.Post, "/containers/db/start", "")
+	}
+}
+
+func (s *shop) hasFile(container string) bool {
+	return strings.Contains(s.h.Ask(wire.Get, "/containers/"+container+"/archive?path=/data", "").Body, "mine")
+}
+
+func (s *shop) heldOnFar() int64 {
+	return ledger.See(s.h.Replica, func(l *ledger.Ledger) int64 { return l.Host(s.far.ID).Held.Memory })
+}
+
+// comeBack lets n2 return, and checks what is left there.
+func (s *shop) comeBack() {
+	s.Helper()
+	s.far.Return()
+	time.Sleep(2 * time.Minute)
+	in := apitest.Read[struct {
+		ID              string
+		State           struct{ Running bool }
+		Config          struct{ Labels map[string]string }
+		HostConfig      struct{ RestartPolicy struct{ Name string } }
+		NetworkSettings struct{ Networks map[string]struct{} }
+	}](s.World, s.do(wire.Get, "/containers/db-on-n2/json", ""))
+	_, connected := in.NetworkSettings.Networks["front"]
+	if in.ID != s.old || in.State.Running || connected || in.HostConfig.RestartPolicy.Name == "always" || in.Config.Labels[wire.LabelProject] != "" {
+		s.Errorf("the old container is %+v", in)
+	}
+	if p := s.Placement("db-on-n2"); p == nil || p.Owner != "carol" || !s.hasFile("db-on-n2") || s.heldOnFar() > 0 {
+		s.Errorf("the old container is placed as %+v, and its host holds %d bytes", p, s.heldOnFar())
+	}
+}
+
+func TestNothingIsGivenUpWhileOnlyTheAgentIsAway(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.StopAgent()
+		s.Settle()
+		s.h.Want(http.StatusServiceUnavailable, "only its agent is away", wire.Post, "/containers/db/stop", "")
+		s.h.Want(http.StatusServiceUnavailable, "only its agent is away", wire.Del, "/containers/db?force=1", "")
+		s.far.FailAndSettle()
+		s.h.Want(http.StatusServiceUnavailable, `\"ddocker rm -f db\" gives the container up`, wire.Del, "/containers/db", "")
+		s.h.Want(http.StatusServiceUnavailable, `\"docker compose down\"`, wire.Post, "/containers/create?name="+s.old[:12]+"_db", s.service("~n3", ""))
+		s.As("bob", ledger.Member)
+		s.h.Want(http.StatusForbidden, "belongs to carol", wire.Del, "/containers/db?force=1", "")
+	})
+}
+
+func TestAStopOnASilentMachineIsCarriedOutWhenItIsBack(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.do(wire.Post, "/containers/db/stop", "")
+		s.far.Return()
+		time.Sleep(2 * time.Minute)
+		if p := s.Placement("db"); s.runs() || !p.Stopped || p.StopOwed {
+			s.Errorf("it runs: %t, and is placed as %+v", s.runs(), p)
+		}
+		s.do(wire.Post, "/containers/db/start", "")
+		if time.Sleep(2 * time.Minute); !s.runs() {
+			s.Error("its next run was stopped, too")
+		}
+	})
+}
+
+func TestAServiceThatWasGivenUpGetsItsFilesWhenItsHostIsBack(t *testing.T) {
+	for volume, advice := range map[string]string{"rows": `\"ddocker volume rm rows\"`, "": `\"ddocker rm -v db\"`} {
+		t.Run("volume "+volume, func(t *testing.T) {
+			withShop(t, volume, func(s *shop) {
+				s.far.FailAndSettle()
+				s.down("")
+				if rows := s.h.Ps("all=1"); len(rows) > 0 || s.heldOnFar() == 0 {
+					s.Errorf("%v are listed, and n2 holds %d bytes", rows, s.heldOnFar())
+				}
+				s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
+				if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, advice) {
+					s.Fatalf("the create is answered with %d %s", got.Status, got.Body)
+				}
+				s.comeBack()
+				if s.up(http.StatusCreated, ""); !s.hasFile("db") {
+					s.Error("the service has not got its files")
+				}
+				s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
+				if c := s.Placement("db").Backup.Copy; c == nil || len(c.Volumes) != 1 {
+					s.Errorf("its backup is %+v", c)
+				}
+			})
+		})
+	}
+}
+
+func TestTheOwnerMayGoOnWithAnEmptyVolume(t *testing.T) {
+	for volume, consent := range map[string]string{"rows": "/volumes/rows", "": "/containers/db?v=1"} {
+		for _, role := range []ledger.Role{ledger.Member, ledger.Admin} {
+			t.Run(fmt.Sprint("volume ", volume, " of a ", role), func(t *testing.T) {
+				withShop(t, volume, func(s *shop) {
+					s.far.FailAndSettle()
+					s.down("")
+					s.As("bob", ledger.Member)
+					if got := s.h.Ask(wire.Del, consent, ""); got.Status < http.StatusBadRequest {
+						s.Errorf("bob may agree for carol: %d", got.Status)
+					}
+					s.As("carol", role)
+					s.do(wire.Del, consent, "")
+					s.h.Want(http.StatusNotFound, "", wire.Del, consent, "")
+					s.up(http.StatusCreated, "")
+					if s.comeBack(); s.hasFile("db") {
+						s.Error("the new service has the old files")
+					}
+					if volume != "" {
+						s.wantOldVolume()
+					}
+				})
+			})
+		}
+	}
+}
+
+// wantOldVolume checks that the volume on n2 is an ordinary one under another name, and blocks nothing.
+func (s *shop) wantOldVolume() {
+	s.Helper()
+	apitest.WantList(s.T, "volumes", s.h.Volumes(), "rows", "rows-on-n2")
+	if got := s.do(wire.Get, "/volumes?filters="+url.QueryEscape(`{"label":["`+wire.LabelProject+`"]}`), "").Body; strings.Contains(got, "rows-on-n2") {
+		s.Errorf("compose finds it: %s", got)
+	}
+	s.wantFiles("rows-on-n2")
+	s.do(wire.Post, "/ddocker/containers/db/move", `{"host":"n2"}`)
+	if time.Sleep(time.Minute); s.Placement("db").Node != s.far.ID {
+		s.Errorf("db has not moved: %+v", s.Placement("db").Migrated)
+	}
+	s.do(wire.Del, "/containers/db-on-n2", "")
+	s.do(wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`), "")
+	s.wantFiles("rows-on-n2")
+	s.do(wire.Del, "/volumes/rows-on-n2", "")
+	apitest.WantList(s.T, "volumes", s.h.Volumes(), "rows")
+}
+
+func TestTheBackupOfAServiceThatWasGivenUpIsRestoredWithItsNetwork(t *testing.T) {
+	for _, volume := range []string{"rows", ""} {
+		t.Run("volume "+volume, func(t *testing.T) {
+			withShop(t, volume, func(s *shop) {
+				s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
+				s.far.FailAndSettle()
+				s.down("")
+				s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
+				if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, `ddocker start --from-backup db\"`) {
+					s.Fatalf("the create is answered with %d %s", got.Status, got.Body)
+				}
+				s.do(wire.Del, "/networks/front", "")
+				offer := apitest.Read[protocol.Revival](s.World, s.do(wire.Get, "/ddocker/containers/db/revive", ""))
+				s.do(wire.Post, fmt.Sprint("/ddocker/containers/db/revive?copy=", offer.Copy), "")
+				s.do(wire.Post, "/containers/db/start", "")
+				s.comeBack()
+				apitest.WantList(t, "compose's containers", apitest.FormatContainers(s.h.Ps("all=1&filters="+url.QueryEscape(`{"label":["`+wire.LabelProject+`=shop"]}`))), "db on "+offer.To)
+				if !s.hasFile("db") || !slices.Contains(s.h.Networks(), "front") || len(offer.Beside) > 0 {
+					s.Errorf("after %+v it has its file: %t, and the networks are %v", offer, s.hasFile("db"), s.h.Networks())
+				}
+				if volume != "" {
+					s.wantOldVolume()
+				}
+			})
+		})
+	}
+}
+
+func TestAVolumeThatOnlyAnOldContainerMountsGivesItsNameUp(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.comeBack()
+		s.do(wire.Del, "/volumes/rows", "")
+		apitest.WantList(t, "volumes", s.h.Volumes(), "rows-on-n2")
+		s.do(wire.Del, "/containers/db-on-n2?v=1", "")
+		apitest.WantList(t, "volumes", s.h.Volumes())
+	})
+}
+
+func TestAContainerThatIsGoneWhenItsHostReturnsHoldsNothing(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("&v=1")
+		s.up(http.StatusCreated, "")
+		s.must(s.far.Docker.Remove(s.Context(), s.old, true, false))
+		s.far.Return()
+		if time.Sleep(2 * time.Minute); s.heldOnFar() > 0 {
+			s.Errorf("n2 holds %d bytes", s.heldOnFar())
+		}
+	})
+}
+
+func TestARecreateThatComposeBreaksOffLeavesNoContainer(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		resume := s.far.PauseAt(crash.CreateMade)
+		ctx, cancel := context.WithTimeout(s.Context(), time.Second)
+		defer cancel()
+		r, err := http.NewRequestWithContext(ctx, wire.Post, "http://ddocker/containers/create?name="+s.old[:12]+"_db", strings.NewReader(s.service("n2", "")))
+		s.must(err)
+		r.Header.Set("Content-Type", "application/json")
+		if _, err := s.h.Client.RoundTrip(r); err == nil {
+			s.Fatal("the create has ended")
+		}
+		s.Settle()
+		apitest.WantList(t, "containers", s.far.ContainerNames(), s.old[:12]+"_db", "db")
+		resume()
+		s.Settle()
+		apitest.WantList(t, "containers", s.far.ContainerNames(), "db")
+	})
+}

@@ -1,0 +1,108 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
+)
+
+// A network on a silent machine is removed in the ledger, and its host removes it later. A volume is only given up: it stays
+// under another name, see [ledger.Object.IsLeft].
+
+// giveUpObject removes a network or volume that its engine cannot remove, and reports whether it has answered.
+func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (answered bool) {
+	ctx, o := c.Context(), f.Object
+	if o == nil || o.Cache || o.IsLeft() || !a.MayGiveUpOn(ctx, f.Node) && !a.isOnlyLeftMounted(ctx, f) {
+		return false
+	}
+	f.Node = "" // no engine checks the users on that host, or removes its instance
+	err := a.checkRemoteUsers(f, a.findIdleHosts(ctx, f))
+	if err == nil && o.Kind == ledger.Network {
+		err = a.undefine(context.WithoutCancel(ctx), f)
+	} else if err == nil {
+		_, err = a.Decide(ctx, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: o.Name, Owner: o.Owner, Present: true}})
+	}
+	if err != nil {
+		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+	} else {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return true
+}
+
+// isOnlyLeftMounted reports whether a displaced container mounts a volume, and no other does. It must not keep the name taken.
+func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
+	mayBe := func(l *ledger.Ledger) bool {
+		return l.MayGiveUp() && slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
+	}
+	if f.Object.Kind != ledger.Volume || !ledger.See(a.Cfg.Log, mayBe) {
+		return false
+	}
+	var users []struct{ ID string }
+	body, err := a.Hosts.Get(ctx, f.Node, wire.PathContainers, url.Values{"all": {"1"}, "filters": {wire.Filters{"volume": {f.ID}}.String()}})
+	if err != nil || json.Unmarshal(body, &users) != nil {
+		return false
+	}
+	displaced := ledger.See(a.Cfg.Log, (*ledger.Ledger).DisplacedIDs)
+	return len(users) > 0 && !slices.ContainsFunc(users, func(user struct{ ID string }) bool { return !displaced[user.ID] })
+}
+
+// inspectAbsent answers with a network on a silent machine, as the ledger knows it. Compose inspects a network before it removes it.
+func (a *Objects) inspectAbsent(w http.ResponseWriter, c *fleet.Call, f Found) {
+	r, containers := rowOf(f.Object), map[string]struct{ Name string }{}
+	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.UsersOf(f.Object) }) {
+		if p.IsMade() && !a.Hosts.Answers(p.Node) {
+			containers[p.Container] = struct{ Name string }{p.Name}
+		}
+	}
+	r["Containers"] = wire.Raw(containers)
+	a.addContainers(c, f, r)
+	a.labelOwner(ledger.Network, r, nil)
+	a.hideContainers(c, r)
+	a.AddOwner(r, f.Object)
+	wire.Reply(w, http.StatusOK, r)
+}
+
+// AdviseVolume returns the words that name the ways to the files of a volume whose host does not answer, or "".
+func (a *Objects) AdviseVolume(name string) (words string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		o := l.Object(ledger.Volume, name)
+		if o == nil {
+			return
+		}
+		words = l.AdviseVolumeRestore(name)
+		isFree := l.MayGiveUp() && !o.Cache && !o.IsLeft() && len(l.UsersOf(o)) == 0
+		if isFree && a.Cfg.Machines.Of(o.Home).State == silence.Silent {
+			words += "; the files of volume " + name + ` can be used again when its host is back. To go on with an empty volume, run "ddocker volume rm ` +
+				name + `" while the host is down, which deletes no files`
+		}
+	})
+	return words
+}
+
+// CheckNameKept returns Docker's refusal of an unknown volume if a request uses a name that a volume has given up, and no
+// other has got. The name would otherwise lead to the old volume. Ref is the cluster's name for what the request names.
+func (a *Objects) CheckNameKept(named, ref string) error {
+	if named == ref && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasGivenUpName(named) }) {
+		return &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, named)}
+	}
+	return nil
+}
+
+// hideFromCompose takes compose's labels from the row of a volume that has given its name up, and reports whether the filters
+// then miss it.
+func (a *Objects) hideFromCompose(c *fleet.Call, r wire.Row) (missed bool) {
+	if !a.RowObject(ledger.Volume, r).IsLeft() {
+		return false
+	}
+	r["Labels"] = wire.WithoutCompose(r["Labels"])
+	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // engines refuse what cannot be read
+	return f.NamesCompose()
+}
