@@ -14,14 +14,14 @@ func TestARuleLeavesHostsOutAndAPreferenceOrdersThem(t *testing.T) {
 		}
 		return text
 	}
-	odd, late := Rule{"odd", []string{"a", "c"}}, Rule{"late", []string{"b", "c"}}
+	odd, late := Rule{Words: "odd", Hosts: []string{"a", "c"}}, Rule{Words: "late", Hosts: []string{"b", "c"}}
 	for want, r := range map[string]Request{
 		"ac":  {Only: []Rule{odd}},
 		"c":   {Only: []Rule{odd, late}},
 		"bca": {Prefer: []Rule{late}},
 		"cab": {Prefer: []Rule{late, odd}},
 		"ca":  {Only: []Rule{odd}, Prefer: []Rule{late}},
-		"no host can take a container: a does not meet none, b does not meet none, c does not meet none":                    {Only: []Rule{{"none", nil}}},
+		"no host can take a container: a does not meet none, b does not meet none, c does not meet none":                    {Only: []Rule{{Words: "none"}}},
 		"no host has 2 cores free: a has only 1 core in all, c has only 1 core in all (only a host that meets odd will do)": {MilliCPU: 2 * Core, Only: []Rule{odd}},
 	} {
 		if got := names(r); got != want {
