@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -27,12 +28,13 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 				d.Copied = append(d.Copied, p.Name)
 			}
 		}
+		called := l.AdminVolumeNames()
 		for _, o := range l.SoleObjects(n.Node) {
 			switch o.Kind {
 			case ledger.Network:
 				d.Networks = append(d.Networks, o.Name)
 			case ledger.Volume:
-				d.Volumes = append(d.Volumes, o.Name)
+				d.Volumes = append(d.Volumes, cmp.Or(called[o.Name], o.Name))
 			}
 		}
 		d.Images = append(d.Images, l.OnlyImages(n.Node)...)

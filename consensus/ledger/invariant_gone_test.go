@@ -22,7 +22,9 @@ func consistentGone(t fataler, l *Ledger) {
 		}
 	}
 	for _, f := range l.leftovers {
-		known("a leftover of "+f.Name, f.Node)
+		if f.Kind != Network || l.GoneNode(f.Node) == nil || !l.MayGiveUp() {
+			known("a leftover of "+f.Name, f.Node)
+		}
 	}
 	for id, on := range l.holders {
 		for node := range on {

@@ -36,6 +36,9 @@ func (l *Ledger) register(c *Register) Result {
 	if n.Keep = false; c.Keep {
 		n.Capacity.Cards = had
 	}
+	if l.nodes[c.Node] == nil {
+		l.inheritLeftovers(&n)
+	}
 	l.putNode(&n)
 	return Result{}
 }

@@ -61,7 +61,12 @@ func (l *Ledger) deleteNode(n *Node) {
 	l.rememberImages(n, nil, 0)
 	l.setHoldings(n.Node, nil)
 	l.settleRemovals(n.Node, func(Removal) bool { return true })
-	l.leftovers = slices.DeleteFunc(slices.Clone(l.leftovers), func(f Leftover) bool { return f.Node == n.Node })
+	l.leftovers = slices.DeleteFunc(slices.Clone(l.leftovers), func(f Leftover) bool {
+		if f.Node == n.Node {
+			return f.Kind != Network || !l.MayGiveUp() // see inheritLeftovers
+		}
+		return l.nodes[f.Node] == nil && l.GoneNode(f.Node) == nil
+	})
 	for name, i := range l.images {
 		if i.Claim != "" && i.Node == n.Node {
 			delete(l.images, name)
@@ -81,6 +86,17 @@ func (l *Ledger) deleteNode(n *Node) {
 	l.updateClaims(&none)
 	delete(l.nodes, n.Node)
 	l.forgetLost(had)
+}
+
+// inheritLeftovers makes a new node remove the networks that a removed node of its name has not removed. They would keep
+// newer networks of their names off the machine.
+func (l *Ledger) inheritLeftovers(n *Node) {
+	l.leftovers = slices.Clone(l.leftovers)
+	for i, f := range l.leftovers {
+		if gone := l.GoneNode(f.Node); gone != nil && gone.Name == n.Name {
+			l.leftovers[i].Node = n.Node
+		}
+	}
 }
 
 // mayRemove refuses to remove the last node, and refuses to let a node leave while it holds
