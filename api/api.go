@@ -84,6 +84,7 @@ func (a *API) Run(ctx context.Context) error {
 	running.Go(func() { a.Containers.GuardRunning(ctx) })
 	running.Go(func() { a.Local.HangUpOrphans(ctx) })
 	running.Go(func() { a.Drains.Run(ctx) })
+	running.Go(func() { a.Images.WatchStalls(ctx) })
 	a.Hosts.Run(ctx, &running)
 	return nil
 }

@@ -44,7 +44,8 @@ func (n *Node) sweepFiles(ctx context.Context) {
 			n.InBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage) })
 		}
 	}
-	if err == nil && !arriving { // the image of an arrival has no container yet
+	// The image of an arrival has no container yet. During a build the sweep would list the images for each step.
+	if err == nil && !arriving && !n.Images.IsBuilding() {
 		err = n.Cfg.Engine.SweepFiles(ctx, kept...)
 	}
 	if err != nil {

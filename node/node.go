@@ -94,7 +94,7 @@ func (n *Node) watch(ctx context.Context) {
 		}
 		err := n.Cfg.Engine.Watch(ctx, func(e engine.Event) {
 			if e.Kind == "image" {
-				n.Images.Changed()
+				n.Images.NoteEvent(e.Action)
 			}
 			if n.Cfg.Event != nil {
 				n.Cfg.Event(e)

@@ -85,7 +85,7 @@ func (n *Node) unknown() (unknown bool) {
 // containers were created. Then it makes the names of images agree.
 func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, cards []sched.Card) error {
 	store := n.Cfg.Library.Name() // before Naming is taken, because it may take a while
-	have, err := n.Images.TakeNaming(ctx)
+	have, listed, err := n.Images.TakeNamingToObserve(ctx)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, 
 	if err := n.reportAll(ctx, outsiders, cards, have, store); err != nil {
 		return err
 	}
-	if err := n.recordSources(ctx, list, have); err != nil {
+	if err := n.recordSources(ctx, list, have); err != nil || !listed {
 		return err
 	}
 	return n.Images.SettleNames(ctx, have)

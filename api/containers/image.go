@@ -51,7 +51,7 @@ func (a *Containers) byWholeID(ctx context.Context, ref string, unknown *ledger.
 		return ""
 	}
 	if len(a.Holders(found.ID)) == 0 {
-		a.Settle(ctx, []string{found.Node}, 0) // makes the node report the image
+		a.images.SettleOn(ctx, found.Node)
 		if a.Cfg.Log.Read(ctx) != nil || len(a.Holders(found.ID)) == 0 {
 			return ""
 		}
@@ -62,6 +62,7 @@ func (a *Containers) byWholeID(ctx context.Context, ref string, unknown *ledger.
 // place reserves a place. A create that comes again after its client has pulled the image goes to
 // the host that got the image, if it fits there.
 func (a *Containers) place(ctx context.Context, o *Order) (*ledger.Placement, uint64, error) {
+	a.images.AwaitSource(ctx, o.Reserve.ImageID)
 	node, again := a.images.PullHints.Take(o.retry)
 	if node != "" && o.Reserve.Request.Host == "" {
 		there := o.Reserve

@@ -27,7 +27,7 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 	for _, ref := range refs {
 		found, err := a.images.FindPublished(c.Context(), ref)
 		if err == nil {
-			_, err = a.images.Copies(found, ref)
+			_, err = a.images.Copies(c.Context(), found, ref)
 		}
 		if err != nil {
 			return noMount(ref, err)

@@ -4,20 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"github.com/containerd/platforms"
 
-	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/wire"
 	"ddocker/sched"
 )
 
-// PreferPlatform makes the container prefer hosts that have its image for the requested platform,
-// and hosts whose processors match it. Other hosts need emulation, or cannot run it. Whether the
-// image exists for the platform at all is for the engine to say.
+// PreferPlatform chooses the image for the requested platform, and makes the container prefer hosts
+// whose processors match it. Other hosts need emulation, or cannot run it. Whether the image exists
+// for the platform at all is for the engine to say.
 func (a *Containers) PreferPlatform(ctx context.Context, o *Order) {
 	machines, all := a.Hosts.Machines(ctx), a.Hosts.All()
 	mixed := len(slices.Compact(slices.Sorted(maps.Values(machines)))) > 1
@@ -32,12 +30,8 @@ func (a *Containers) PreferPlatform(ctx context.Context, o *Order) {
 			return // the engine refuses it
 		}
 	}
-	if !images.PlatformSuits(is, wanted) {
-		on, found := a.variantOn(ctx, o.Reserve.Image, wanted)
-		prefer(o, on)
-		if !found {
-			return
-		}
+	if o.Platform != "" && !platforms.NewMatcher(wanted).Match(is) && !a.chooseVariant(ctx, o, wanted) {
+		return
 	}
 	if !mixed || wanted.Architecture == "" {
 		return
@@ -56,35 +50,35 @@ func prefer(o *Order, hosts []string) {
 	o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the platform of " + o.Reserve.Image, Hosts: hosts})
 }
 
-// variantOn returns the hosts that have the image for the wanted platform. That may differ from
-// the platform that the cluster knows, because containerd's image store can hold an image for
-// several. If no host has it, found is false, and the hosts are all those with the image: they
-// refuse the create without fetching anything.
-func (a *Containers) variantOn(ctx context.Context, ref string, wanted platforms.Platform) (on []string, found bool) {
-	image, err := a.images.FindImage(ctx, ref)
+// chooseVariant gives the order the image that its name has for the wanted platform, and reports whether there is
+// one. If not, the hosts with the name are preferred: they refuse the create without fetching anything.
+func (a *Containers) chooseVariant(ctx context.Context, o *Order, wanted platforms.Platform) bool {
+	image, err := a.images.FindImage(ctx, o.Reserve.Image)
 	if err != nil {
-		return nil, false
+		return false
 	}
-	list, err := a.images.Copies(image, ref)
-	if err != nil {
-		return nil, false
+	v, ok := a.images.FindVariant(ctx, image, wanted)
+	switch {
+	case !ok:
+		prefer(o, slices.Clone(a.Holders(image.ID)))
+	case v.ID == image.ID:
+	case !a.separate(ctx, v):
+		prefer(o, []string{v.Node})
+	default:
+		var top map[string]json.RawMessage
+		json.Unmarshal(o.body, &top) // it was encoded from such a map
+		top["Image"] = wire.Raw(v.ID)
+		o.body, o.Reserve.Image, o.Reserve.ImageID = wire.Raw(top), v.ID, v.ID
+		o.retry = "" // a pull would bring the image of the name
 	}
-	asked, err := json.Marshal(wanted)
-	if err != nil {
-		return nil, false
+	return ok
+}
+
+// separate makes a variant an image of its own, without a name, which any host can fetch. It reports whether
+// that worked: it does not on the hosts of older releases.
+func (a *Containers) separate(ctx context.Context, v images.Variant) bool {
+	if slices.Contains(a.Holders(v.ID), v.Node) {
+		return true
 	}
-	var have []string
-	for _, c := range list {
-		have = append(have, c.ID)
-		asking, cancel := context.WithTimeout(ctx, fleet.Patience)
-		said, err := a.Hosts.Do(asking, http.MethodGet, c.ID, "/images/"+c.Ref+"/json", url.Values{"platform": {string(asked)}})
-		cancel()
-		if is := images.PlatformOf(said); err == nil && is.Architecture != "" && images.PlatformSuits(is, wanted) {
-			on = append(on, c.ID)
-		}
-	}
-	if len(on) == 0 {
-		return have, false
-	}
-	return on, true
+	return a.images.CopyImage(ctx, v.Node, v.ID, "") == nil && a.Cfg.Log.Read(ctx) == nil && len(a.Holders(v.ID)) > 0
 }

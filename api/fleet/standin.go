@@ -31,6 +31,12 @@ const (
 // order of names, so the requests of one build get the same, and not all nodes choose the same.
 func (a *Fleet) StandIns() []string { return a.standIns(0) }
 
+// CanStandIn reports whether the node's release takes requests from [Fleet.HandOver].
+func (a *Fleet) CanStandIn(node string) bool {
+	n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(node) })
+	return n != nil && n.Speaks >= standInSince
+}
+
 // standIns leaves out nodes that do not read this version of the log.
 func (a *Fleet) standIns(speaks int) (ids []string) {
 	all := a.Hosts.All()

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/machine/image"
 )
 
@@ -34,7 +34,7 @@ func (a *Images) CopyImage(ctx context.Context, node, id, name string) error {
 
 // bring is CopyImage with reports of its progress.
 func (a *Images) bring(ctx context.Context, node, id, name string, report func(image.Progress)) error {
-	if err := a.Awake(ctx, node); err != nil {
+	if err := a.awaitEngine(ctx, node); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -70,20 +70,10 @@ func (a *Images) bringQuery(id, name string) url.Values {
 	return url.Values{"id": {id}, "name": {name}, wire.QueryIndex: {strconv.FormatUint(index, 10)}}
 }
 
-// watchEngine cancels a transfer to a node if the ledger says that the node accepts no containers
-// and its engine fails to answer twice in a row. It returns when ctx ends.
+// watchEngine cancels a transfer to a node whose engine is dead. It returns when ctx ends.
 func (a *Images) watchEngine(ctx context.Context, node string, cancel context.CancelCauseFunc) {
-	tick := time.NewTicker(local.Heartbeat)
-	defer tick.Stop()
-	for silent := 0; ; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-		if !a.Closed(node) || !a.Silent(ctx, node, fleet.Patience) {
-			silent = 0
-		} else if silent++; silent == 2 {
+	for clock.Sleep(ctx, local.Heartbeat) {
+		if a.Closed(node) && a.awaitEngine(ctx, node) != nil {
 			cancel(a.NoEngine(node))
 		}
 	}

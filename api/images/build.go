@@ -14,17 +14,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-)
-
-const (
-	// PublishTimeout bounds how long the end of a build waits until the cluster has the names of the
-	// new images.
-	PublishTimeout = 30 * time.Second
-	// namesTimeout bounds how long a build waits for the engine's list of images. An engine that is
-	// building may need some seconds.
-	namesTimeout = 10 * time.Second
-	// publishAgain is the pause before the next attempt.
-	publishAgain = time.Second
+	"ddocker/internal/clock"
 )
 
 // Builds are the builds that may be running on this node's engine. The engine tags the images that
@@ -38,6 +28,8 @@ type Builds struct {
 	// turn is a lock that can be waited for with a context: its holder compares the engine's names.
 	// The first build creates it.
 	turn chan struct{}
+	// looked is when the last comparison began that published all names. The turn guards it.
+	looked time.Time
 }
 
 // openBuild adds a build. For the first one it records the engine's names, to which later names
@@ -61,8 +53,6 @@ func (a *Images) openBuild(ctx context.Context, owner string) error {
 	b.mu.Unlock()
 	var names map[string]string
 	if first {
-		ctx, cancel := context.WithTimeout(ctx, namesTimeout)
-		defer cancel()
 		var err error
 		if names, err = a.namesHere(ctx); err != nil {
 			return fmt.Errorf("the Docker Engine of %s does not answer: %w", a.Cfg.Name, err)
@@ -78,18 +68,17 @@ func (a *Images) openBuild(ctx context.Context, owner string) error {
 }
 
 // closeBuild publishes the names of the new images and removes the build. If publishing fails, it
-// tries again until PublishTimeout is over.
+// tries again for StallLimit.
 func (a *Images) closeBuild(ctx context.Context, owner string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), PublishTimeout)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
-	for err := a.publishBuilt(ctx, namesTimeout); err != nil; err = a.publishBuilt(ctx, namesTimeout) {
-		select {
-		case <-time.After(publishAgain):
-			continue
-		case <-ctx.Done():
-			a.Log.Warn("cannot publish the names of built images", "err", err)
-		}
-		break
+	began := time.Now()
+	err := a.publishBuilt(ctx, PublishTimeout)
+	for err != nil && time.Since(began) < StallLimit && clock.Sleep(ctx, askAgain) {
+		err = a.publishBuilt(ctx, PublishTimeout)
+	}
+	if err != nil {
+		a.Log.Warn("cannot publish the names of built images", "err", err)
 	}
 	a.Builds.mu.Lock()
 	defer a.Builds.mu.Unlock()
@@ -100,7 +89,7 @@ func (a *Images) closeBuild(ctx context.Context, owner string) {
 
 // namesHere returns the cluster's IDs of the images of this node's engine, by name.
 func (a *Images) namesHere(ctx context.Context) (map[string]string, error) {
-	body, err := a.Hosts.Do(ctx, http.MethodGet, a.Cfg.Self, "/images/json", nil)
+	body, err := a.Hosts.GetOf(ctx, a.Cfg.Self, "/images/json", 0)
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +122,7 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 	if !open {
 		return nil
 	}
+	asked := time.Now()
 	looking, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	select {
@@ -141,6 +131,10 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 		return looking.Err()
 	}
 	defer func() { <-turn }()
+	if b.looked.After(asked) { // all who waited for the turn share one list
+		return nil
+	}
+	began := time.Now()
 	now, err := a.namesHere(looking)
 	if err != nil {
 		return fmt.Errorf("list the images of %s: %w", a.Cfg.Name, err)
@@ -170,6 +164,9 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 	b.mu.Lock()
 	b.names = now
 	b.mu.Unlock()
+	if len(failed) == 0 {
+		b.looked = began
+	}
 	return errors.Join(failed...)
 }
 
@@ -211,7 +208,7 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) {
 		node, c, err = a.buildsOn(c)
 	}
 	if err == nil {
-		err = a.Awake(c.Context(), node)
+		err = a.awaitEngine(c.Context(), node)
 	}
 	if err == nil && node == a.Cfg.Self {
 		err = a.openBuild(c.Context(), owner)
@@ -272,20 +269,21 @@ func (a *Images) buildNames(c *fleet.Call, owner string) (names []string, err er
 // publishTags gives the cluster the names that a build was asked to give. publishBuilt misses a
 // name if this engine already had it for the same image, while the cluster has it for another.
 func (a *Images) publishTags(ctx context.Context, names []string, owner string) error {
-	if len(names) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), PublishTimeout)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
-	now, err := a.namesHere(ctx)
-	if err != nil {
-		return err
-	}
 	var failed []error
 	for _, name := range names {
-		if id := now[name]; id != "" {
-			failed = append(failed, a.publishName(ctx, name, id, "", []string{owner}))
+		id, err := a.imageOn(ctx, a.Cfg.Self, name)
+		if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status == http.StatusNotFound {
+			continue // the build has failed
 		}
+		if err == nil {
+			err = a.publishName(ctx, name, id, "", []string{owner})
+		}
+		if ledger.ExceptRefusal(err) != nil {
+			return fmt.Errorf(`the build on host %s has ended, but the cluster could not record the name %s: see "ddocker nodes", and build again: %w`, a.Cfg.Name, name, err)
+		}
+		failed = append(failed, err)
 	}
 	return errors.Join(failed...)
 }

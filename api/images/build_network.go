@@ -73,7 +73,7 @@ func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, n
 // nameBuilt gives names to an image that a node has built. The caller has checked that the names
 // are free or belong to the user.
 func (a *Images) nameBuilt(c *fleet.Call, node, built string, names []string) error {
-	a.Settle(c.Context(), []string{node}, 0) // so that the ledger knows the image
+	a.SettleOn(c.Context(), node) // so that the ledger knows the image
 	id, err := a.imageOn(c.Context(), node, built)
 	if err != nil {
 		return fmt.Errorf("cannot find the new image on host %s: %w", a.Hosts.Name(node), err)

@@ -14,10 +14,6 @@ import (
 	"ddocker/trust/identity"
 )
 
-// settleClaim bounds how long it may take to fulfil or release a claim after the work is done. The
-// client need not wait for it.
-const settleClaim = 30 * time.Second
-
 // claim reserves a name for an image that a node is about to make, and returns the claim's index in
 // the log. If the name is taken, the error is a *ledger.Refusal.
 func (a *Images) claim(c *fleet.Call, claim ledger.Claim) (_ ledger.Claim, index uint64, err error) {
@@ -110,7 +106,7 @@ func (a *Images) freeClaim(ctx context.Context, ref string, force bool) (freed s
 // fulfil gives the claimed name to an image of this engine. If made is an error, the image could not
 // be made, and fulfil releases the claim.
 func (a *Images) fulfil(ctx context.Context, claim ledger.Claim, i ledger.Image, made error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleClaim)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
 	if made == nil {
 		i.Name, i.Owner = claim.Name, claim.Owner
@@ -127,7 +123,7 @@ func (a *Images) giveUp(ctx context.Context, claim ledger.Claim) {
 	if claim.Claim == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleClaim)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
 	_, _, err := a.Cfg.Log.Propose(ctx, ledger.Command{Unclaim: &ledger.Unclaim{Claim: claim.Claim}})
 	if err := ledger.ExceptRefusal(err); err != nil {
@@ -146,7 +142,7 @@ func claimPatience(i *ledger.Image) time.Duration {
 }
 
 // awaitClaim waits until the image with the name is made or its claim is released. It returns a
-// refusal if the claim's host does not answer or the claim lasts too long.
+// refusal if the claim's host is dead or the claim lasts too long.
 func (a *Images) awaitClaim(ctx context.Context, ref named.NamedTagged, out *wire.Messages) error {
 	name := named.FamiliarString(ref)
 	tick := time.NewTicker(time.Second)
@@ -161,7 +157,7 @@ func (a *Images) awaitClaim(ctx context.Context, ref named.NamedTagged, out *wir
 		switch {
 		case i == nil || i.ID != "":
 			return nil
-		case !a.Hosts.Answers(i.Node):
+		case a.awaitEngine(ctx, i.Node) != nil:
 			return a.abandoned(i)
 		case time.Since(since) >= claimPatience(i):
 			return a.claimStays(i)

@@ -106,7 +106,7 @@ func (a *Images) hasCode(c *fleet.Call, name string) bool {
 // chooseCodeHost returns a node that has the base and can add a layer to it: this one, if possible.
 func (a *Images) chooseCodeHost(c *fleet.Call, base ledger.FoundImage) (string, error) {
 	ref := c.URL.Query().Get("fromImage")
-	list, err := a.awaitCopies(c.Context(), base, ref)
+	list, err := a.Copies(c.Context(), base, ref)
 	if err != nil {
 		return "", err
 	}
@@ -130,7 +130,7 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) {
 		node, err = a.chooseCodeHost(c, code.base)
 	}
 	if err == nil {
-		err = a.Awake(c.Context(), node)
+		err = a.awaitEngine(c.Context(), node)
 	}
 	if err == nil && node != a.Cfg.Self {
 		a.HandOver(w, c, node)

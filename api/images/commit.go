@@ -27,7 +27,11 @@ import (
 // is claimed first, because an engine would simply take it from another image.
 func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 	query := c.URL.Query()
-	t, ok := a.Locate(w, c, query.Get("container"))
+	t, ok := a.Lookup(w, c, query.Get("container"))
+	if ok {
+		a.awaitEngine(c.Context(), t.Node) // Reach reports a dead host
+		t, ok = a.Reach(w, c, t)
+	}
 	if !ok {
 		return
 	}

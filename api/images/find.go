@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	named "github.com/distribution/reference"
 
@@ -36,7 +38,7 @@ func (a *Images) FindInLedger(ctx context.Context, ref string) (ledger.FoundImag
 }
 
 func (a *Images) findInLedger(ctx context.Context, ref string) (ledger.FoundImage, error) {
-	a.publishBuilt(ctx, fleet.Patience)
+	a.publishBuilt(ctx, max(fleet.Patience, a.patienceLeft(a.Cfg.Self, time.Now())))
 	name, _, _ := ledger.CutHost(ref)
 	if _, err := named.ParseAnyReference(name); err != nil {
 		return ledger.FoundImage{}, wire.Invalid("%s", err)
@@ -64,6 +66,9 @@ func hasName(n *ledger.Node, id, name string) bool {
 	return h != nil && slices.Contains(h.Names, name)
 }
 
+// builtID matches the forms in which builders report the ID of an image.
+var builtID = regexp.MustCompile(`^(sha256:)?[0-9a-f]{12,64}$`)
+
 // FindOnHosts asks all hosts for an image that the ledger does not know. It returns refusal if no host
 // has it.
 func (a *Images) FindOnHosts(ctx context.Context, ref string, refusal *ledger.Refusal) (found ledger.FoundImage, err error) {
@@ -76,6 +81,12 @@ func (a *Images) FindOnHosts(ctx context.Context, ref string, refusal *ledger.Re
 		removed := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Removing(one.ID, name, image.ID) })
 		if !removed {
 			return ledger.FoundImage{ID: image.ID, Node: one.ID}, nil
+		}
+	}
+	// An image that was just built here without a name is known to no other host.
+	if builtID.MatchString(ref) && !a.Hosts.Answers(a.Cfg.Self) && a.awaitEngine(ctx, a.Cfg.Self) == nil {
+		if id, err := a.imageOn(ctx, a.Cfg.Self, ref); err == nil {
+			return ledger.FoundImage{ID: id, Node: a.Cfg.Self}, nil
 		}
 	}
 	return found, refusal
@@ -92,7 +103,7 @@ func (a *Images) FindPublished(ctx context.Context, ref string) (ledger.FoundIma
 	if node == "" {
 		return found, nil
 	}
-	a.Settle(ctx, []string{node}, 0)
+	a.SettleOn(ctx, node)
 	if err := a.Cfg.Log.Read(ctx); err != nil {
 		return found, err
 	}
@@ -119,51 +130,43 @@ func (a *Images) publisher(found ledger.FoundImage, ref string) (node string) {
 	return node
 }
 
-// imageCopy is an image on a host that answers, with the name or ID by which its engine knows it.
+// imageCopy is an image on a host, with the name or ID by which its engine knows it.
 type imageCopy struct {
 	fleet.Host
 	Ref string
 }
 
-// Copies returns the hosts that answer and have the image. Those that have it by its name come
-// first, and among them this host. If there is none, the error says why.
-func (a *Images) Copies(found ledger.FoundImage, ref string) ([]imageCopy, error) {
-	var list []imageCopy
-	var away []fleet.Host
+// allCopies returns the hosts that have the image. Those that have it by its name come first, and among
+// them this host.
+func (a *Images) allCopies(found ledger.FoundImage) (list []imageCopy) {
 	for _, one := range a.Hosts.All() {
-		c := imageCopy{Host: one}
-		a.Cfg.Log.View(func(l *ledger.Ledger) { c.Ref = refOn(l.Node(one.ID), one.ID, found) })
-		switch {
-		case c.Ref == "":
-		case a.Hosts.Answers(one.ID):
-			list = append(list, c)
-		default:
-			away = append(away, one)
+		if ref := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return refOn(l.Node(one.ID), one.ID, found) }); ref != "" {
+			list = append(list, imageCopy{one, ref})
 		}
 	}
 	slices.SortStableFunc(list, func(x, y imageCopy) int { return copyRank(found, x, a.Cfg.Self) - copyRank(found, y, a.Cfg.Self) })
-	switch {
-	case len(list) > 0:
-		return list, nil
-	case len(away) > 0:
-		return nil, fmt.Errorf("image %s is on host %s, which does not answer: see \"ddocker nodes\"", ref, hostNames(away))
-	}
-	return nil, ledger.NoImage(ref)
+	return list
 }
 
-// awaitCopies is Copies, but gives hosts that were late with an earlier answer another chance.
-func (a *Images) awaitCopies(ctx context.Context, found ledger.FoundImage, ref string) ([]imageCopy, error) {
-	list, err := a.Copies(found, ref)
-	if err == nil {
-		return list, nil
+// Copies returns those of [Images.allCopies] whose hosts answer. It waits if all of them have stalled. If there
+// is none, the error says why.
+func (a *Images) Copies(ctx context.Context, found ledger.FoundImage, ref string) ([]imageCopy, error) {
+	list := a.allCopies(found)
+	if len(list) == 0 {
+		return nil, ledger.NoImage(ref)
 	}
-	for _, one := range a.Hosts.All() {
-		has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return refOn(l.Node(one.ID), one.ID, found) != "" })
-		if has && !a.Gone(one.ID) && !a.Silent(ctx, one.ID, fleet.PingLateness) {
-			return a.Copies(found, ref)
-		}
+	var nodes, names []string
+	for _, c := range list {
+		nodes, names = append(nodes, c.ID), append(names, c.Name)
 	}
-	return nil, err
+	if !slices.ContainsFunc(nodes, a.Hosts.Answers) {
+		a.awaitEngine(ctx, nodes...) // after an error they still do not answer
+	}
+	if list = slices.DeleteFunc(list, func(c imageCopy) bool { return !a.Hosts.Answers(c.ID) }); len(list) == 0 {
+		slices.Sort(names)
+		return nil, fmt.Errorf("image %s is on host %s, which does not answer: see \"ddocker nodes\"", ref, strings.Join(names, ", "))
+	}
+	return list, nil
 }
 
 // refOn returns the name or ID by which a node's engine knows the image, or "" if the node does not
@@ -194,7 +197,7 @@ func copyRank(found ledger.FoundImage, c imageCopy, preferred string) (rank int)
 // some seconds old. All nodes choose the same copy, since engines differ in sizes and digests. They prefer
 // the host that made or pulled the image, which knows the registry's digest.
 func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string) (imageCopy, error) {
-	list, err := a.awaitCopies(ctx, found, ref)
+	list, err := a.Copies(ctx, found, ref)
 	if err != nil {
 		return imageCopy{}, err
 	}
@@ -219,15 +222,6 @@ func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string
 		}
 	}
 	return imageCopy{}, fmt.Errorf("image %s was on host %s, which no longer lists it: try again in a moment", ref, list[0].Name)
-}
-
-// hostNames returns the names of the hosts, separated by commas.
-func hostNames(list []fleet.Host) string {
-	names := make([]string, len(list))
-	for i, h := range list {
-		names[i] = h.Name
-	}
-	return strings.Join(names, ", ")
 }
 
 // ResolveAncestorFilter replaces references to images in a filter by the cluster's IDs. Those that the ledger

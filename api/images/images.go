@@ -95,7 +95,7 @@ func (a *Images) inspectImage(ctx context.Context, ref string) (body []byte, err
 	if err != nil {
 		return nil, err
 	}
-	list, err := a.awaitCopies(ctx, found, ref)
+	list, err := a.Copies(ctx, found, ref)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (a *Images) save(w http.ResponseWriter, c *fleet.Call) {
 	for _, ref := range query["names"] {
 		f, err := a.FindPublished(c.Context(), ref)
 		if err == nil {
-			_, err = a.Copies(f, ref)
+			_, err = a.Copies(c.Context(), f, ref)
 		}
 		if err != nil {
 			wire.FailWith(w, err)
@@ -196,10 +196,8 @@ func (a *Images) nodeWithAll(ctx context.Context, found []ledger.FoundImage) (st
 
 // hasCopy reports whether the node answers and has the image by its name.
 func (a *Images) hasCopy(found ledger.FoundImage, node string) bool {
-	list, err := a.Copies(found, found.Name)
-	return err == nil && slices.ContainsFunc(list, func(c imageCopy) bool {
-		return c.ID == node && (found.Name == "" || c.Ref == found.Name)
-	})
+	ref := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return refOn(l.Node(node), node, found) })
+	return ref != "" && (found.Name == "" || ref == found.Name) && a.Hosts.Answers(node)
 }
 
 // push passes the request to a host that has the image by that name. Without a tag, all images of
@@ -223,7 +221,7 @@ func (a *Images) push(w http.ResponseWriter, c *fleet.Call) {
 		}
 		f, err := a.FindPublished(c.Context(), name)
 		if err == nil {
-			_, err = a.Copies(f, name)
+			_, err = a.Copies(c.Context(), f, name)
 		}
 		if wire.IsUnknown(err) {
 			nothingToPush(w, ref)

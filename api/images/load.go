@@ -25,7 +25,7 @@ func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusBadRequest, "%s", err)
 		return
 	}
-	if err := a.Awake(c.Context(), a.Cfg.Self); err != nil {
+	if err := a.awaitEngine(c.Context(), a.Cfg.Self); err != nil {
 		wire.FailWith(w, err)
 		return
 	}
@@ -86,7 +86,7 @@ func (a *Images) wanted(id string) bool {
 
 // idsHere returns the IDs of the images of this node's engine.
 func (a *Images) idsHere(ctx context.Context) (map[string]bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, settleClaim)
+	ctx, cancel := context.WithTimeout(ctx, StallLimit)
 	defer cancel()
 	body, err := a.Hosts.Do(ctx, http.MethodGet, a.Cfg.Self, "/images/json", nil)
 	var list []struct{ ID string }
@@ -105,7 +105,7 @@ func (a *Images) idsHere(ctx context.Context) (map[string]bool, error) {
 // are free, belong to the caller, or already stand for the same image.
 func (a *Images) load(w http.ResponseWriter, c *fleet.Call) {
 	out := &wire.Messages{W: wire.Duplex(w)}
-	err := a.Awake(c.Context(), a.Cfg.Self)
+	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	var before map[string]bool
 	if err == nil {
 		before, err = a.idsHere(c.Context())
@@ -167,7 +167,7 @@ func (a *Images) nameLoaded(c *fleet.Call, names []store.NamedImage, loaded []st
 	var failed []error
 	for _, n := range names {
 		was := a.imageToReplace(n.Name, owner)
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), settleClaim)
+		ctx, cancel := publishing(c.Context())
 		err := a.Cfg.Images.NameImage(ctx, "", ledger.Image{ID: n.ID, Name: n.Name, Owner: owner})
 		cancel()
 		given[n.ID] = given[n.ID] || err == nil

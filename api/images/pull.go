@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/containerd/platforms"
 	named "github.com/distribution/reference"
@@ -35,7 +36,7 @@ func (a *Images) createImage(w http.ResponseWriter, c *fleet.Call) {
 
 // hereAwake passes the request to this node's engine if the engine answers.
 func (a *Images) hereAwake(w http.ResponseWriter, c *fleet.Call) {
-	if err := a.Awake(c.Context(), a.Cfg.Self); err != nil {
+	if err := a.awaitEngine(c.Context(), a.Cfg.Self); err != nil {
 		wire.FailWith(w, err)
 		return
 	}
@@ -84,7 +85,7 @@ func pullReference(name, tag string) (named.Named, error) {
 // pullName pulls one name. If another node is making the image at the moment, it waits for that.
 func (a *Images) pullName(c *fleet.Call, ref named.NamedTagged, out *wire.Messages) error {
 	name := named.FamiliarString(ref)
-	if err := a.Awake(c.Context(), a.pullTarget(name)); err != nil {
+	if err := a.awaitEngine(c.Context(), a.pullTarget(name)); err != nil {
 		return err
 	}
 	for {
@@ -114,7 +115,7 @@ func (a *Images) pullName(c *fleet.Call, ref named.NamedTagged, out *wire.Messag
 // pullTarget returns the node to which a pull of the name copies the image: the host that a create has
 // chosen for it, or this node.
 func (a *Images) pullTarget(name string) string {
-	if asked, _ := a.PullHints.Get(PullKey(name)); asked != "" && a.Hosts.Answers(asked) {
+	if asked, _ := a.PullHints.Get(PullKey(name)); asked != "" && (a.Hosts.Answers(asked) || a.patienceLeft(asked, time.Now()) > 0) {
 		return asked
 	}
 	return a.Cfg.Self
@@ -178,27 +179,6 @@ func (a *Images) imageOn(ctx context.Context, node, ref string) (string, error) 
 	return is.ID, err
 }
 
-// samePlatform returns an error if the client asks for another platform than the image has, or if no
-// host with the image answers.
-func (a *Images) samePlatform(c *fleet.Call, found ledger.FoundImage) error {
-	list, err := a.Copies(found, found.Name)
-	asked := c.URL.Query().Get("platform")
-	if err != nil || asked == "" {
-		return err
-	}
-	want, err := platforms.Parse(asked)
-	if err != nil {
-		return wire.Invalid("%s", err)
-	}
-	body, _ := a.Hosts.Get(c.Context(), list[0].ID, "/images/"+list[0].Ref+"/json", nil) // without an answer the platform is unknown, which suits
-	if is := PlatformOf(body); !PlatformSuits(is, want) {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`image %s already exists for %s, not for %s: if no registry has that image, save it under another name with "ddocker tag"; `+
-				`then run "ddocker rmi %s" and pull again`, found.Name, platforms.Format(is), asked, found.Name)}
-	}
-	return nil
-}
-
 // pullUpstream lets this node's engine pull a name that the cluster does not have, with the client's
 // credentials. Claimed is false if the name is taken, or if another node is making the image.
 func (a *Images) pullUpstream(c *fleet.Call, name string, out *wire.Messages) (claimed bool, err error) {
@@ -206,21 +186,7 @@ func (a *Images) pullUpstream(c *fleet.Call, name string, out *wire.Messages) (c
 	if err != nil {
 		return false, err
 	}
+	defer a.Cfg.Images.HoldClaim(claim.Claim)()
 	before, _ := a.engineImageOf(c.Context(), name) // an image whose name the engine must still remove
 	return true, a.endPull(c.Context(), claim, before, a.relay(c, c.URL.Query(), http.NoBody, out, nil))
-}
-
-// PlatformSuits reports whether an image for one platform can be used where another is wanted. An unknown
-// platform suits. Finer differences are left to the engine.
-func PlatformSuits(is, wanted platforms.Platform) bool {
-	return is.Architecture == "" || is.OS == wanted.OS && is.Architecture == wanted.Architecture || platforms.Only(wanted).Match(is)
-}
-
-// PlatformOf returns the platform from an engine's description of an image.
-func PlatformOf(said []byte) (is platforms.Platform) {
-	var image struct{ Os, Architecture, Variant string }
-	if json.Unmarshal(said, &image) == nil && image.Architecture != "" {
-		is = platforms.Normalize(platforms.Platform{OS: image.Os, Architecture: image.Architecture, Variant: image.Variant})
-	}
-	return is
 }

@@ -52,8 +52,12 @@ func (a *Images) pullNewer(c *fleet.Call, ref named.NamedTagged, found ledger.Fo
 		return false, "its registry does not have it", nil
 	case err != nil && !CredentialError.MatchString(err.Error()):
 		return false, "its registry did not provide it: " + err.Error(), nil
-	case err == nil && slices.Contains(from.digests, newest) && a.samePlatform(c, found) == nil:
+	case err != nil || !slices.Contains(from.digests, newest):
+	case a.hasPlatform(c, found):
 		return false, "", nil
+	case from.index != "" && from.index != a.Cfg.Self && !c.HandedOver && !out.Begun:
+		a.HandOver(out.W, c, from.index) // there the platform joins the others; here it would take the name from them
+		return true, "", nil
 	}
 	return true, "", a.pullOver(c, found, owner, out) // with wrong credentials the engine reports the error in its own words
 }
@@ -81,7 +85,14 @@ func (a *Images) movable(c *fleet.Call, name string) (owner string, may bool) {
 type origin struct {
 	registry bool     // the image was pulled by its name, or pushed
 	digests  []string // the image's digests in the repository, as engines know them
+	index    string   // a node that has the image in an index of platforms: this one if possible
 }
+
+// The media types of an index, in OCI's form and in Docker's.
+const (
+	typeIndex = "application/vnd.oci.image.index.v1+json"
+	typeList  = "application/vnd.docker.distribution.manifest.list.v2+json"
+)
 
 // dockerHub is the registry of names that do not include one.
 const dockerHub = "docker.io"
@@ -99,11 +110,15 @@ func (a *Images) origin(ctx context.Context, ref named.Named, found ledger.Found
 	for _, one := range a.Hosts.Each(ctx, "/v"+originVersion+"/images/"+found.ID+"/json", nil) {
 		var is struct {
 			RepoDigests []string
-			Descriptor  *struct{} // only set by a containerd store
+			Descriptor  *struct{ MediaType string } // only set by a containerd store
 			Identity    struct{ Pull []struct{ Repository string } }
 		}
 		if one.Err != nil || json.Unmarshal(one.Body, &is) != nil {
 			continue
+		}
+		isIndex := is.Descriptor != nil && (is.Descriptor.MediaType == typeIndex || is.Descriptor.MediaType == typeList)
+		if isIndex && from.index != a.Cfg.Self && a.CanStandIn(one.ID) {
+			from.index = one.ID
 		}
 		for _, text := range is.RepoDigests {
 			d, err := named.ParseNormalizedNamed(text)
@@ -122,7 +137,7 @@ func (a *Images) origin(ctx context.Context, ref named.Named, found ledger.Found
 // notePushed records in the ledger that the registry has these images. The host that pushed them may
 // forget it together with its copy.
 func (a *Images) notePushed(ctx context.Context, repo named.Named, images []ledger.FoundImage) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleClaim)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
 	for _, f := range images {
 		i := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(f.Name) })
@@ -173,7 +188,7 @@ func (a *Images) pullOver(c *fleet.Call, found ledger.FoundImage, owner string, 
 	pulled := a.relay(c, c.URL.Query(), http.NoBody, out, func(m jsonmessage.JSONMessage) bool {
 		return strings.HasPrefix(m.Status, "Status: ") // hide the engine's result: it is about this host only
 	})
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), settleClaim)
+	ctx, cancel := publishing(c.Context())
 	defer cancel()
 	now, _, _, err := a.Cfg.Engine.ImageLayers(ctx, found.Name)
 	if pulled != nil && (err != nil || now == before) {

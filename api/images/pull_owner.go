@@ -39,7 +39,7 @@ func (a *Images) engineImageOf(ctx context.Context, name string) (string, error)
 // endPull settles the claim of a pull and returns the pull's result. Before is the engine's image that had
 // the name before, and pulled the error of the request to the engine.
 func (a *Images) endPull(ctx context.Context, claim ledger.Claim, before string, pulled error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleClaim)
+	ctx, cancel := publishing(ctx)
 	defer cancel()
 	now, err := a.engineImageOf(ctx, claim.Name)
 	if err == nil && now == before && pulled != nil && !fromEngine(pulled) && clock.Sleep(ctx, lateTag) {
@@ -58,6 +58,9 @@ func (a *Images) endPull(ctx context.Context, claim ledger.Claim, before string,
 		a.giveUp(ctx, claim)
 	default:
 		a.Cfg.Images.DoubtClaim(claim.Claim)
+		if errors.Is(err, context.DeadlineExceeded) {
+			return pulled // the claim keeps the name until the node has recorded it
+		}
 	}
 	return cmp.Or(pulled, err)
 }
@@ -79,7 +82,7 @@ func (a *Images) untagHere(ctx context.Context, name, own string) error {
 // publishes no new name of the repository. The cluster gets names that it has already like those of built images.
 func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named) {
 	owner := a.Who(c).Name
-	err := a.Awake(c.Context(), a.Cfg.Self)
+	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	if err == nil {
 		err = a.openBuild(c.Context(), owner)
 	}
@@ -89,10 +92,8 @@ func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named)
 	}
 	defer a.closeBuild(c.Context(), owner)
 	defer a.Cfg.Images.WithholdNames(named.FamiliarName(repo))()
-	listing, cancel := context.WithTimeout(c.Context(), namesTimeout)
-	defer cancel()
 	out := &wire.Messages{W: w}
-	before, err := a.namesHere(listing)
+	before, err := a.namesHere(c.Context())
 	if err == nil {
 		err = a.pullTags(c, repo, out)
 		err = cmp.Or(err, a.claimMissed(c, repo, before, err))
@@ -128,7 +129,7 @@ func (a *Images) pullTags(c *fleet.Call, repo named.Named, out *wire.Messages) e
 // has broken off before their announcement was read. Before has the engine's names before the pull, and pulled
 // is its error.
 func (a *Images) claimMissed(c *fleet.Call, repo named.Named, before map[string]string, pulled error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), settleClaim)
+	ctx, cancel := publishing(c.Context())
 	defer cancel()
 	if pulled != nil && !fromEngine(pulled) {
 		clock.Sleep(ctx, lateTag)
@@ -199,7 +200,7 @@ func (a *Images) endClaimsOn(ctx context.Context, node string, claims []ledger.C
 	if ctx.Err() != nil {
 		clock.Sleep(detached, lateTag)
 	}
-	if _, settled := a.Settle(detached, []string{node}, 0)[node]; settled {
+	if a.SettleOn(detached, node) {
 		for _, claim := range claims {
 			a.giveUp(ctx, claim) // has no effect on a fulfilled one
 		}
@@ -217,7 +218,7 @@ func (a *Images) pullDigest(w http.ResponseWriter, c *fleet.Call, ref named.Cano
 		return
 	}
 	out := &wire.Messages{W: w}
-	err := a.Awake(c.Context(), a.Cfg.Self)
+	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	if err == nil {
 		err = a.relay(c, c.URL.Query(), http.NoBody, out, nil)
 	}
@@ -235,7 +236,7 @@ func (a *Images) tagDigest(c *fleet.Call, ref named.Canonical, out *wire.Message
 	if err != nil {
 		return err
 	}
-	a.Settle(c.Context(), []string{a.Cfg.Self}, 0) // so that the ledger knows the image and its digest
+	a.SettleOn(c.Context(), a.Cfg.Self) // so that the ledger knows the image and its digest
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return err
 	}

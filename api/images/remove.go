@@ -131,7 +131,7 @@ func (a *Images) removeByID(c *fleet.Call, found ledger.FoundImage, force bool, 
 
 // removeCopies removes the image that ref means from every host that has it and answers.
 func (a *Images) removeCopies(c *fleet.Call, found ledger.FoundImage, ref string, done *fleet.Steps) error {
-	list, err := a.Copies(found, c.Ref)
+	list, err := a.Copies(c.Context(), found, c.Ref)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
 	found, err := a.FindPublished(c.Context(), c.Ref)
 	if err == nil {
-		_, err = a.Copies(found, c.Ref)
+		_, err = a.Copies(c.Context(), found, c.Ref)
 	}
 	var targets []fleet.Host
 	if err == nil {
@@ -61,7 +61,7 @@ func hostCount(n int, more string) string {
 
 // replicateTo copies an image to one host and reports the progress to the client.
 func (a *Images) replicateTo(c *fleet.Call, found ledger.FoundImage, to fleet.Host, out *wire.Messages) error {
-	if !a.Hosts.Answers(to.ID) {
+	if !a.Hosts.Answers(to.ID) && a.awaitEngine(c.Context(), to.ID) != nil {
 		return errors.New("it does not answer: see \"ddocker nodes\"")
 	}
 	return wire.Follow(func(report func(image.Progress)) error {

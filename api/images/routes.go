@@ -14,6 +14,7 @@ type Images struct {
 	PullHints PullHints // what clients were told to pull
 	Builds    Builds    // builds on this node's engine
 	builders  builders
+	stalls    stalls
 }
 
 // New returns Images that find the networks for builds in o.

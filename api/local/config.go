@@ -88,12 +88,16 @@ type Images interface {
 	// engine's or the cluster's. Without a claim, the name is taken away from the owner's image
 	// that had it.
 	NameImage(ctx context.Context, claim string, i ledger.Image) error
+	// HoldClaim keeps the node from settling the claim of a running pull until release is called.
+	HoldClaim(claim string) (release func())
 	// DoubtClaim lets the node fulfil the claim if its engine gets the name, and else give it up soon.
 	DoubtClaim(claim string)
 	// WithholdNames keeps the node from publishing new names of the repository until release is called.
 	// Withholds reports whether the name is such a one.
 	WithholdNames(repo string) (release func())
 	Withholds(name string) bool
+	// NoteBuild says that the engine builds an image until end is called.
+	NoteBuild() (end func())
 	// SettleImages waits until this node knows the log up to the index, and makes the engine's
 	// names of images agree with the ledger's. It returns the images that it removed for that.
 	SettleImages(ctx context.Context, index uint64) ([]engine.RemovedImage, error)

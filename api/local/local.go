@@ -255,6 +255,9 @@ func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path strin
 	if wire.IsArchive(path) {
 		w = wire.NoFlush{ResponseWriter: w}
 	}
+	if path == wire.PathBuild {
+		defer l.Cfg.Images.NoteBuild()()
+	}
 	if reportsImages(r.Method, path) && l.ownIDs() {
 		translated := &idWriter{ResponseWriter: w, local: l, ctx: r.Context()}
 		defer translated.end()

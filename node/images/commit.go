@@ -258,6 +258,7 @@ func (n *Images) moveName(ctx context.Context, i ledger.Image) error {
 // outline completes i for the ledger: it sets the cluster's ID, the node and the layers. The image
 // must be on this engine. outline returns the engine's ID.
 func (n *Images) outline(ctx context.Context, i *ledger.Image) (own string, err error) {
+	n.additions.Add(1) // the engine's event may still be on its way
 	if i.ID, own, err = n.clusterImage(ctx, i.ID); err == nil {
 		i.Node, i.Layers = n.Cfg.ID, n.layers(ctx, i.ID)
 	}

@@ -14,6 +14,8 @@ type identity struct {
 	id  string
 	err error
 	at  time.Time
+	// additions is [Images.additions] at that time.
+	additions int64
 	// incomplete is when the image was last found to be partial and could not be completed.
 	incomplete time.Time
 }
@@ -27,17 +29,23 @@ const (
 )
 
 // Identify returns the cluster's ID of an image, given the engine's. Finding it out may take
-// minutes. The ID never changes, so it is remembered.
+// minutes, so it is remembered. After a pull or a load the library is asked again, which remembers it
+// too: an index of containerd's store may have got another platform.
 func (n *Images) Identify(ctx context.Context, own string) (string, error) {
-	if known, ok := n.identity(own); ok {
+	additions := n.additions.Load()
+	known, ok := n.identity(own)
+	if ok && (known.err != nil || known.additions == additions) {
 		return known.id, known.err
 	}
 	began := time.Now()
 	id, err := n.Cfg.Library.ConfigID(ctx, own)
+	if ok && err != nil {
+		return known.id, nil
+	}
 	now := time.Now()
 	if ctx.Err() == nil && (err == nil || now.Sub(began) >= slowLook) {
 		n.Mu.Lock()
-		n.identities[own] = identity{id: id, err: err, at: now}
+		n.identities[own] = identity{id: id, err: err, at: now, additions: additions, incomplete: known.incomplete}
 		n.Mu.Unlock()
 	}
 	return id, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/image"
@@ -26,10 +27,15 @@ type Images struct {
 	LeftOut   int
 	// removed are the latest removals by SettleNames. Naming guards them.
 	removed []removal
+	// last is the stock of the latest list, or nil if that did not end. Naming guards it.
+	last *Stock
+	// builds counts the running builds, and additions the pulls and loads so far.
+	builds, additions atomic.Int64
 
 	// Host.Mu guards the fields below.
 	listed     listed
 	committing map[string]*host.Call    // running commits by claim
+	pulling    map[string]bool          // the claims of running pulls
 	claims     map[string]claimSighting // claims of this node by ID; nil before the first look
 	Fetching   map[string]errand        // by placement: reservations made by this node whose hosts lacked the image
 	identities map[string]identity      // of this engine's images, by the engine's IDs
@@ -40,7 +46,7 @@ type Images struct {
 // New returns Images that have not been listed yet.
 func New(h *host.Host) *Images {
 	return &Images{
-		Host: h, copying: make(chan struct{}, 1), Naming: make(host.Mutex, 1),
+		Host: h, copying: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
 		committing: map[string]*host.Call{}, Fetching: map[string]errand{}, identities: map[string]identity{}, evicting: map[string]chan struct{}{},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/node/host"
 )
 
 // listed remembers what the names of images meant when the engine last listed them. To inspect an image
@@ -15,7 +16,7 @@ type listed struct {
 	ids     map[string]string // the cluster's IDs by name; nil after a change
 }
 
-// SetWatched says whether Changed is called for each of the engine's events about images.
+// SetWatched says whether NoteEvent is called for each of the engine's events about images.
 func (n *Images) SetWatched(watched bool) {
 	n.Cfg.Library.Recheck() // events break off when the engine restarts
 	n.Mu.Lock()
@@ -29,6 +30,49 @@ func (n *Images) Changed() {
 	defer n.Mu.Unlock()
 	n.listed.changes++
 	n.listed.ids = nil
+}
+
+// NoteEvent takes one of the engine's events about images.
+func (n *Images) NoteEvent(action string) {
+	if action == "pull" || action == "load" {
+		n.additions.Add(1)
+	}
+	if action != "create" || !n.IsBuilding() { // the image of a build's step has no name
+		n.Changed()
+	}
+}
+
+// NoteBuild says that the engine builds an image until end is called.
+func (n *Images) NoteBuild() (end func()) {
+	n.builds.Add(1)
+	return func() {
+		n.builds.Add(-1)
+		n.Changed()
+		n.Kick()
+	}
+}
+
+// IsBuilding reports whether the engine builds an image. A reconciliation follows the end of the build.
+func (n *Images) IsBuilding() bool { return n.builds.Load() > 0 }
+
+// TakeNamingToObserve is TakeNaming for a reconciliation. Each step of a build causes one, and a list takes time for
+// each image. So during a build the last stock serves until a name changes, for a minute at most. Listed is false
+// then: that stock may be reported again, but no name may be settled by it.
+func (n *Images) TakeNamingToObserve(ctx context.Context) (s *Stock, listed bool, err error) {
+	if n.IsBuilding() && !n.NamesUnsettled() {
+		if err := n.Naming.Acquire(ctx); err != nil {
+			return nil, false, err
+		}
+		n.Mu.Lock()
+		unchanged := n.listed.ids != nil
+		n.Mu.Unlock()
+		if unchanged && n.last != nil && time.Since(n.last.at) < host.ReconcileEvery {
+			return n.last, false, nil
+		}
+		n.Naming.Release()
+	}
+	s, err = n.TakeNaming(ctx)
+	return s, true, err
 }
 
 // beginList is called before the engine lists its images, and remember with the list.

@@ -35,7 +35,7 @@ type LocalNames struct {
 	Node   string
 	Images []ledger.Holding // of this engine, by ID
 	Used   map[string]bool  // IDs of images that containers here are made from
-	Making map[string]bool  // claims to leave alone: a commit is making their images
+	Making map[string]bool  // claims to leave alone: a commit or a pull is making their images
 	// Overdue are the claims whose grace is over. The ledger may have newer claims than this knows.
 	Overdue map[string]bool
 	// Withheld are repositories whose names are not published.

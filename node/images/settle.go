@@ -231,14 +231,14 @@ type claimSighting struct {
 	grace time.Duration
 }
 
-// openClaims returns the claims whose commit is running, and those whose grace is over.
+// openClaims returns the claims whose commit or pull is running, and those whose grace is over.
 func (n *Images) openClaims(claims []*ledger.Image, now time.Time) (making, overdue map[string]bool) {
 	making, overdue = map[string]bool{}, map[string]bool{}
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	seen := map[string]claimSighting{}
 	for _, c := range claims {
-		making[c.Claim] = n.committing[c.Claim] != nil
+		making[c.Claim] = n.committing[c.Claim] != nil || n.pulling[c.Claim]
 		s, known := n.claims[c.Claim]
 		switch {
 		case making[c.Claim]:
@@ -263,6 +263,19 @@ func (n *Images) doubt(claim string) {
 	defer n.Mu.Unlock()
 	if n.claims != nil { // otherwise the grace starts with the first look
 		n.claims[claim] = claimSighting{time.Now(), ClaimGrace}
+	}
+}
+
+// HoldClaim leaves a claim to its pull until release is called. Reconcile would fulfil it as soon as the engine
+// has the tag, without the mark that the image is a registry's.
+func (n *Images) HoldClaim(claim string) (release func()) {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.pulling[claim] = true
+	return func() {
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
+		delete(n.pulling, claim)
 	}
 }
 

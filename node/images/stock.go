@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -22,6 +23,7 @@ type Stock struct {
 	Cluster, engine map[string]string
 	fresh           []string       // engine's IDs of images that are not identified yet
 	partial         []engine.Image // partial images that have names
+	at              time.Time      // when the list began
 }
 
 // ID returns the cluster's ID of an image, given the engine's.
@@ -72,7 +74,8 @@ func (n *Images) takeStock(ctx context.Context) (*Stock, error) { return n.list(
 // early if there are any, with their IDs in fresh. For images that the engine cannot identify now,
 // it uses what the cluster knows, so that their names are not lost.
 func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
-	s := &Stock{Cluster: map[string]string{}, engine: map[string]string{}}
+	s := &Stock{Cluster: map[string]string{}, engine: map[string]string{}, at: time.Now()}
+	n.last = nil
 	var known []ledger.Holding
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		s.Index = l.Index()
@@ -117,7 +120,11 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 	}
 	n.forgetIdentities(list)
 	n.LimitReported(s)
-	return s, ctx.Err()
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	n.last = s
+	return s, nil
 }
 
 // add adds an image to the stock. Two images of the engine may be one for the cluster.

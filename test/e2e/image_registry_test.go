@@ -67,6 +67,31 @@ func (r *registry) store(mediaType string, blob []byte) map[string]any {
 func (r *registry) publish(t *testing.T, ref string, level int, indexed bool, layers ...[]byte) (top string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	root, top := r.storeImage(t, ref, runtime.GOARCH, level, layers)
+	if indexed {
+		root["platform"] = map[string]string{"os": "linux", "architecture": runtime.GOARCH}
+		root = r.store(ociIndex, []byte(marshal(t, map[string]any{"schemaVersion": 2, "mediaType": ociIndex, "manifests": []any{root}})))
+	}
+	r.manifests[ref] = root["digest"].(string)
+	return top
+}
+
+// publishPlatforms adds an index with an image of these layers for each architecture.
+func (r *registry) publishPlatforms(t *testing.T, ref string, layers map[string][][]byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var manifests []any
+	for arch := range layers {
+		one, _ := r.storeImage(t, ref, arch, 1, layers[arch])
+		one["platform"] = map[string]string{"os": "linux", "architecture": arch}
+		manifests = append(manifests, one)
+	}
+	root := r.store(ociIndex, []byte(marshal(t, map[string]any{"schemaVersion": 2, "mediaType": ociIndex, "manifests": manifests})))
+	r.manifests[ref] = root["digest"].(string)
+}
+
+// storeImage returns the descriptor of the new manifest, and the digest of the top blob.
+func (r *registry) storeImage(t *testing.T, ref, arch string, level int, layers [][]byte) (manifest map[string]any, top string) {
 	var diffIDs []digest.Digest
 	var blobs []map[string]any
 	for _, layer := range layers {
@@ -81,16 +106,10 @@ func (r *registry) publish(t *testing.T, ref string, level int, indexed bool, la
 		diffIDs, blobs = append(diffIDs, digest.FromBytes(layer)), append(blobs, r.store("application/vnd.oci.image.layer.v1.tar+gzip", packed.Bytes()))
 	}
 	config := r.store("application/vnd.oci.image.config.v1+json", []byte(marshal(t, map[string]any{
-		"architecture": runtime.GOARCH, "os": "linux", "created": "2024-01-01T00:00:00Z",
+		"architecture": arch, "os": "linux", "created": "2024-01-01T00:00:00Z",
 		"config": map[string]any{"Labels": map[string]string{"ref": ref}}, "rootfs": map[string]any{"type": "layers", "diff_ids": diffIDs},
 	})))
-	root := r.store(ociManifest, []byte(marshal(t, map[string]any{"schemaVersion": 2, "mediaType": ociManifest, "config": config, "layers": blobs})))
-	if indexed {
-		root["platform"] = map[string]string{"os": "linux", "architecture": runtime.GOARCH}
-		root = r.store(ociIndex, []byte(marshal(t, map[string]any{"schemaVersion": 2, "mediaType": ociIndex, "manifests": []any{root}})))
-	}
-	r.manifests[ref] = root["digest"].(string)
-	return top
+	return r.store(ociManifest, []byte(marshal(t, map[string]any{"schemaVersion": 2, "mediaType": ociManifest, "config": config, "layers": blobs}))), top
 }
 
 var registryPath = regexp.MustCompile(`^/v2/(.+?)/(manifests|blobs/uploads|blobs|tags)/(.*)$`)

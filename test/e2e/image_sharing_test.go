@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,6 +98,37 @@ func TestImagesThatShareLayers(t *testing.T) {
 		p.run(app, 1)
 	})
 	playSeeds("overlay2", 2)
+	w.play(t, "two platforms under one name", rand.NewPCG(0, 0), (*imagePlay).playPlatforms)
+}
+
+// playPlatforms pulls a name for a foreign platform and for this one, in both orders, and runs both on every
+// host. The foreign image has this machine's busybox.
+func (p *imagePlay) playPlatforms() {
+	const foreign = "s390x"
+	u, name, layers := p.users[0], p.fullName("both:1"), map[string][][]byte{}
+	for _, arch := range []string{runtime.GOARCH, foreign} {
+		layers[arch] = [][]byte{archive(p.t, entry{"busybox", p.busybox}, entry{name: "marks/"}, entry{"marks/" + arch, ""})}
+	}
+	p.registry.publishPlatforms(p.t, p.repo+"both:1", layers)
+	run := func(arch string, hosts ...int) {
+		p.platform = "linux/" + arch
+		for _, host := range hosts {
+			p.run(p.adopt(name, u, arch), host)
+		}
+	}
+	pull := func(host int, platform string) {
+		p.ask(u, host, http.MethodPost, "/images/create?fromImage="+name+"&platform="+platform, nil)
+	}
+	pull(0, "")
+	pull(1, "linux/"+foreign) // on a host without the index
+	run(foreign, 0, 1, 2)
+	run(runtime.GOARCH, 0, 2)
+	p.remove(name)
+	pull(0, "linux/"+foreign)
+	run(foreign, 0)
+	pull(0, "")
+	run(runtime.GOARCH, 1)
+	run(foreign, 2)
 }
 
 // imageWorld is a cluster with a registry, and two users who do not see each other's images.
@@ -150,6 +182,8 @@ type imagePlay struct {
 	offers  map[string]offer
 	names   map[string]ownedImage
 	counter int
+	// platform is that of the next containers, or empty.
+	platform string
 }
 
 // offer is an image of the registry.
@@ -318,7 +352,7 @@ func (p *imagePlay) adopt(name string, u *apiUser, marks ...string) string {
 
 // create makes a container on the host and returns its ID.
 func (p *imagePlay) create(u *apiUser, name string, host int, command ...string) (string, error) {
-	answer, err := u.try(p.t.Context(), p.addresses[host], http.MethodPost, "/containers/create", []byte(marshal(p.t, map[string]any{
+	answer, err := u.try(p.t.Context(), p.addresses[host], http.MethodPost, "/containers/create?platform="+p.platform, []byte(marshal(p.t, map[string]any{
 		"Image": name, "Cmd": append([]string{"/busybox"}, command...), "Tty": true,
 		"Labels": map[string]string{"ddocker.node": fmt.Sprint("h", host+1)}, "HostConfig": map[string]any{"NetworkMode": "none"},
 	})))

@@ -40,13 +40,19 @@ func (l *Library) IsPartial(ctx context.Context, engineID string) bool {
 // Complete implements image.Completer. For a partial image it loads a second manifest, without a name,
 // which names the blobs under which the engine holds the same layers. Both manifests have the same
 // configuration, so they are one image for the cluster. The new one keeps its blobs when the images
-// that brought them are removed.
+// that brought them are removed. A further platform of an index gets a manifest of its own likewise.
 func (l *Library) Complete(ctx context.Context, configID string) (engineID string, err error) {
 	s, err := l.translator(ctx)
 	if err != nil {
 		return "", err
 	}
-	if engineID, err = s.EngineID(ctx, configID); err != nil || !s.isPartial(ctx, engineID) {
+	engineID, err = s.EngineID(ctx, configID)
+	if c, direct := s.(*Containerd); direct && errors.Is(err, image.ErrNotFound) {
+		if its, ok := c.findVariant(configID); ok {
+			return c.separate(ctx, its)
+		}
+	}
+	if err != nil || !s.isPartial(ctx, engineID) {
 		return engineID, err
 	}
 	select {

@@ -59,6 +59,10 @@ const readAgain = 10 * time.Second
 type contents struct {
 	image *image.Image
 	blobs []descriptor
+	// member is the manifest that an index stands for; it is empty for other images. Foreign says that the
+	// manifest is for another platform than this machine's.
+	member  string
+	foreign bool
 }
 
 // NewContainerd returns the backend for an engine with containerd's store. content is the
@@ -111,14 +115,23 @@ func (c *Containerd) manifest(digest string) (manifest, error) {
 	return m, nil
 }
 
-// contents returns the configuration and the blobs of one of the engine's images.
+// contents returns the configuration and the blobs of one of the engine's images, also of one that was removed
+// since it was last read. An index is read again if a pull may have changed what it stands for.
 func (c *Containerd) contents(ctx context.Context, engineID string) (contents, error) {
 	c.mu.Lock()
 	known, ok := c.images[engineID]
 	c.mu.Unlock()
-	if ok {
+	if ok && (known.member == "" || !known.foreign && c.has(known.member)) {
 		return known, nil
 	}
+	found, err := c.readContents(ctx, engineID)
+	if ok && err != nil {
+		return known, nil
+	}
+	return found, err
+}
+
+func (c *Containerd) readContents(ctx context.Context, engineID string) (contents, error) {
 	m, err := c.manifest(engineID)
 	if err != nil {
 		return contents{}, err
@@ -150,18 +163,22 @@ func (c *Containerd) ofManifest(m manifest) (contents, error) {
 	if im.ID != m.Config.Digest || len(im.Layers) != len(m.Layers) {
 		return contents{}, fmt.Errorf("the manifest of image %s does not match its configuration", m.Config.Digest)
 	}
-	return contents{im, m.Layers}, nil
+	return contents{image: im, blobs: m.Layers}, nil
 }
 
 // ofIndex returns the image of an index that the engine uses: the one with the layers that the
 // engine reports. If images for several platforms have these layers, one for this machine comes
-// first.
+// first. The engine reports no layers if only other platforms were pulled: then the first of those counts.
 func (c *Containerd) ofIndex(ctx context.Context, engineID string, index manifest, depth int) (contents, error) {
 	_, diffIDs, _, err := c.engine.Layers(ctx, engineID)
 	if err != nil {
 		return contents{}, err
 	}
+	var other contents
 	for _, d := range index.hereFirst() {
+		if d.Platform.isAttestation() {
+			continue
+		}
 		m, err := c.manifest(d.Digest)
 		if err != nil {
 			continue // of a platform that was not pulled
@@ -172,9 +189,21 @@ func (c *Containerd) ofIndex(ctx context.Context, engineID string, index manifes
 		} else if depth < 2 {
 			found, err = c.ofIndex(ctx, engineID, m, depth+1)
 		}
-		if err == nil && found.image != nil && image.HasLayers(found.image, diffIDs) {
+		if err != nil || found.image == nil {
+			continue
+		}
+		if found.member == "" {
+			found.member, found.foreign = d.Digest, d.Platform != nil && !d.Platform.here()
+		}
+		if image.HasLayers(found.image, diffIDs) {
 			return found, nil
 		}
+		if other.image == nil && found.foreign && len(diffIDs) == 0 {
+			other = found
+		}
+	}
+	if other.image != nil {
+		return other, nil
 	}
 	return contents{}, fmt.Errorf("%w: index %s has no image for this machine", image.ErrNotFound, engineID)
 }
@@ -205,6 +234,9 @@ func (c *Containerd) find(ctx context.Context, configID string) (engineID string
 			return last.engineID, its, nil
 		}
 	}
+	if id, its, ok := c.onlyKnown(ctx, configID); ok {
+		return id, its, nil
+	}
 	images, err := c.engine.List(ctx)
 	if err != nil {
 		return "", contents{}, err
@@ -225,6 +257,31 @@ func (c *Containerd) find(ctx context.Context, configID string) (engineID string
 		return "", contents{}, fmt.Errorf("%w: %s", image.ErrNotFound, configID)
 	}
 	return engineID, found, nil
+}
+
+// onlyKnown finds an image among those that were read before, which spares a list. It does not choose among
+// several: only the list has their tags.
+func (c *Containerd) onlyKnown(ctx context.Context, configID string) (engineID string, found contents, ok bool) {
+	matches := 0
+	for _, id := range c.known(func(its contents) bool { return its.image.ID == configID }) {
+		if its, there := c.confirm(ctx, id); there && its.image.ID == configID {
+			engineID, found = id, its
+			matches++
+		}
+	}
+	return engineID, found, matches == 1
+}
+
+// known returns the manifests and indexes that were read, are still in the store, and have such contents.
+func (c *Containerd) known(such func(contents) bool) (ids []string) {
+	c.mu.Lock()
+	for id, its := range c.images {
+		if such(its) {
+			ids = append(ids, id)
+		}
+	}
+	c.mu.Unlock()
+	return slices.DeleteFunc(ids, func(id string) bool { return !c.has(id) })
 }
 
 // confirm returns one of the engine's images if the engine has it now, and has it whole.
@@ -256,7 +313,7 @@ func (c *Containerd) reading(ctx context.Context, configID string) (contents, er
 	if engineID != "" {
 		its, there = c.confirm(ctx, engineID)
 	}
-	if !there {
+	if !there || its.image.ID != configID {
 		var err error
 		if engineID, its, err = c.find(ctx, configID); err != nil {
 			return contents{}, err
@@ -273,6 +330,15 @@ func (c *Containerd) reading(ctx context.Context, configID string) (contents, er
 
 func (c *Containerd) whole(its contents) bool {
 	return !slices.ContainsFunc(its.blobs, func(d descriptor) bool { return !c.holds(d) })
+}
+
+// has reports whether the store has a blob of any size.
+func (c *Containerd) has(digest string) bool {
+	path, err := c.blob(digest)
+	if err == nil {
+		_, err = os.Stat(path)
+	}
+	return err == nil
 }
 
 // holds reports whether the store has a blob completely.

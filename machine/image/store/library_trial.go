@@ -166,7 +166,7 @@ func tryImage(ctx context.Context, store image.Backend, configID func(context.Co
 	if err != nil {
 		return false, err
 	}
-	if !image.HasLayers(im, tried.diffIDs) {
+	if len(tried.diffIDs) > 0 && !image.HasLayers(im, tried.diffIDs) { // it reports none for an index that lacks its platform
 		return false, fmt.Errorf("the store has other layers of image %s than the engine reports", id)
 	}
 	layers := slices.Clone(im.Layers)

@@ -42,6 +42,9 @@ func (p *platform) here() bool {
 	return p != nil && p.OS == runtime.GOOS && p.Architecture == runtime.GOARCH
 }
 
+// isAttestation reports whether a manifest with this platform describes another one, and is no image.
+func (p *platform) isAttestation() bool { return p != nil && p.OS == "unknown" }
+
 // manifest is the manifest of an image. With Manifests, it is an index of several.
 type manifest struct {
 	SchemaVersion int          `json:"schemaVersion"`
@@ -130,7 +133,7 @@ func (d *documents) config(id string) string {
 		}
 		there := slices.DeleteFunc(slices.Clone(doc.manifests), func(m pointer) bool {
 			_, kept := d.by[m.Digest]
-			return !kept || m.Platform != nil && m.Platform.OS == "unknown" // an attestation
+			return !kept || m.Platform.isAttestation()
 		})
 		if len(there) == 0 {
 			return ""
