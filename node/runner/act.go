@@ -84,7 +84,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.giveBack(p, c.Restart, nil)
 
 	case FailOver:
-		return n.failOver(l)
+		return n.failOver(l.Takeover)
 
 	case Freeze:
 		return n.freeze(r, p, c)

@@ -150,8 +150,7 @@ func (n *Runners) checkConnected() error {
 }
 
 // failOver proposes a failover, unless the machine answers a last probe. That runs during the end of the delay.
-func (n *Runners) failOver(l *Look) error {
-	t := l.Takeover
+func (n *Runners) failOver(t *Takeover) error {
 	if err := n.checkConnected(); err != nil {
 		return err
 	}
@@ -161,8 +160,7 @@ func (n *Runners) failOver(l *Look) error {
 	if t.Holder != "" && n.Cfg.Machines.Probe(n.Life, t.Holder).State != silence.Silent {
 		return nil
 	}
-	clock.Sleep(n.Life, time.Until(l.Now.Add(t.In)))
-	if now := n.findTakeover(t.Placement); now == nil || now.In > 0 || now.Revive != t.Revive {
+	if !n.awaitEndOfDelay(t) {
 		return nil
 	}
 	if err := n.proposeBriefly(ledger.Command{Revive: &t.Revive}); err != nil { // a late proposal would rest on an old probe
@@ -175,6 +173,22 @@ func (n *Runners) failOver(l *Look) error {
 		}
 	}
 	return nil
+}
+
+// awaitEndOfDelay reports whether a failover is still due when its delay is over. On a busy host the silence that counts grows a
+// little slower than the clock, and that must not cost another probe.
+func (n *Runners) awaitEndOfDelay(t *Takeover) bool {
+	for {
+		now := n.findTakeover(t.Placement)
+		switch {
+		case now == nil, now.Revive != t.Revive, now.In > silence.ProbeTakes:
+			return false
+		case now.In <= 0:
+			return true
+		case !clock.Sleep(n.Life, now.In+10*time.Millisecond):
+			return false
+		}
+	}
 }
 
 // announceSuccessors makes neighbours learn the addresses of this host's containers again while the host of an old container
