@@ -315,7 +315,8 @@ func TestAContainerWithABackupFailsOverOnlyToRoom(t *testing.T) {
 
 func TestAStandbyIsReplacedSoonAndTakesOverFromARemovedHost(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
-		o.protect(wanted{name: "web"})
+		o.make(wanted{name: "web", labels: protocol.LabelJob + "=web"})
+		o.wantGap(protectedWithin, "web", ledger.GapNone)
 		first, second := o.standby("web")
 		wantStandby := func(after time.Duration, want *member) {
 			t.Helper()
@@ -334,6 +335,10 @@ func TestAStandbyIsReplacedSoonAndTakesOverFromARemovedHost(t *testing.T) {
 		o.entry = first
 		o.split(o.doomed)
 		o.eventually("the host is removed", func() bool { return o.entry.ask(http.MethodDelete, "/ddocker/nodes/"+o.doomed.name, nil) == nil })
+		var job protocol.Job
+		if o.check(o.entry.ask(http.MethodGet, protocol.PathJobs+"/web", &job)); job.Members[0].State != protocol.JobWaits {
+			t.Errorf("before its start the job is %+v", job.Members[0])
+		}
 		o.wantSuccessor(time.Second, "web")
 	})
 }

@@ -34,8 +34,18 @@ func (a *Fleet) AwaitResumed(ctx context.Context, t ledger.Target) ledger.Target
 	return t
 }
 
+// failoverPatience is how long a call waits while a standby creates its container. No user has asked for that, or could know of it.
+const failoverPatience = 10 * time.Second
+
 // reachFrozen returns the container that serves a call while a move has it frozen. Only calls that read get one.
 func (a *Fleet) reachFrozen(c *Call, t ledger.Target) (ledger.Target, error) {
+	if t.Placement.IsFailingOver() && a.Hosts.Answers(t.Node) {
+		ctx, cancel := context.WithTimeout(c.Context(), failoverPatience)
+		defer cancel()
+		if p, _ := a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !p.IsFailingOver() }); p != nil && !p.IsFrozen() {
+			return a.followMove(c, targetOf(p))
+		}
+	}
 	switch p, reads := t.Placement, c.Method == wire.Get || c.Method == wire.Head || c.Row.Path == PathWait; {
 	case reads && p.IsMade():
 	case reads && !p.IsReviving():

@@ -173,6 +173,8 @@ func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
 		return v.stateInGang(p)
 	case p.Succeeded():
 		return protocol.JobDone
+	case lost && v.ledger.ProtectionOf(p, time.Now()).Gap == ledger.GapNone: // its standby is about to take it over
+		return protocol.JobWaits
 	case lost && p.State() != ledger.StateResting:
 		return protocol.JobFailed
 	case p.Waits():
