@@ -21,10 +21,12 @@ import (
 // stopAbsent records the stop of a container whose machine is silent, or that is lost. Its host carries the stop out when it
 // is back. Status is the answer.
 func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement, status int) {
-	if a.ProposeOrReply(w, c, ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run, Owed: true}}) {
-		a.noteStop(c.Context(), ledger.Target{Name: p.Name, Placement: p})
-		w.WriteHeader(status)
+	if err := a.OweStop(c.Context(), p); err != nil {
+		wire.FailWith(w, err)
+		return
 	}
+	a.noteStop(c.Context(), ledger.Target{Name: p.Name, Placement: p})
+	w.WriteHeader(status)
 }
 
 // giveUp removes a container whose machine is silent, and reports whether it has answered. One that may run needs force.
@@ -37,6 +39,13 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool
 	mayRun := !p.Rests() && p.ShouldRun()
 	if p == nil || mayRun && !wire.ParseBool(query.Get("force")) {
 		return false
+	}
+	if p.FailsOver() && mayRun { // from then on it stays where it is
+		if err := a.OweStop(c.Context(), p); err != nil {
+			wire.FailWith(w, err)
+			return true
+		}
+		p = a.Refresh(t).Placement
 	}
 	for a.MayGiveUpOn(c.Context(), p.Node) {
 		elsewhere, err := a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))

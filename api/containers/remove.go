@@ -93,6 +93,10 @@ const leaveTimeout = 3 * time.Second
 // leaveLine takes a container out of the line before it is removed. Otherwise it could be called to another
 // host at that moment, and live on there. One that a move has paused needs force. Its host may not know that yet.
 func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
+	if t.Placement.IsFailingOver() && wire.ParseBool(c.URL.Query().Get("force")) {
+		_, err := a.RecordStop(c.Context(), t.Placement, nil)
+		return err
+	}
 	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() {
 		return nil
 	}

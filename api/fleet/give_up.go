@@ -22,6 +22,22 @@ func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 	return state == silence.Silent || a.Cfg.Machines.Probe(ctx, node).State == silence.Silent
 }
 
+// OweStop records a stop that the holder carries out later. P may be lost. If a failover has begun another run meanwhile, the
+// user means that run.
+func (a *Fleet) OweStop(ctx context.Context, p *ledger.Placement) error {
+	for {
+		_, err := a.change(ctx, ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run, Owed: true}})
+		if ledger.RefusalIn(err) == nil || !p.FailsOver() || a.Cfg.Log.Read(ctx) != nil {
+			return err
+		}
+		now := a.Refresh(targetOf(p)).Placement
+		if now.Run == p.Run {
+			return err
+		}
+		p = now
+	}
+}
+
 // GiveUp proposes a Displace for a placement, which may be lost. It returns the placement if that is on another host now.
 func (a *Fleet) GiveUp(ctx context.Context, p *ledger.Placement, volumes bool) (elsewhere *ledger.Placement, err error) {
 	return a.change(ctx, ledger.Command{Displace: &ledger.Displace{Placement: p.ID, Node: p.Node, Run: p.Run, Volumes: volumes}})
