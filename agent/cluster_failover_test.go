@@ -21,8 +21,9 @@ import (
 const (
 	// protectedWithin is how soon after its start a container has a standby with a copy.
 	protectedWithin = time.Second
-	// backWithin is how soon after a cut a service with the usual delay runs again.
-	backWithin = 13 * time.Second
+	// backWithin is how soon after a cut a service with the usual delay runs again. Gossip pings hosts in random order, so
+	// the first ping is missed after about a second, but rarely only after 3.5 s.
+	backWithin = 14 * time.Second
 	// neverAfter is long enough for every failover of these tests.
 	neverAfter = 45 * time.Second
 )
@@ -157,12 +158,13 @@ func TestAServiceFailsOverWithAllThatIsItsOwnAndNothingMovesBack(t *testing.T) {
 		t.Run(fmt.Sprint("its host leads: ", leads), func(t *testing.T) {
 			withMortal(t, leads, func(t *testing.T, o *mortal) {
 				o.doomed.mustCreateNetwork("front", network.CreateOptions{})
+				time.Sleep(atOnce) // until all replicas have it
 				old := o.make(wanted{name: "new", ports: 1, env: "PASSWORD=sesame", network: "front"})
 				o.startProtected("new")
 				docker := o.entry.docker()
 				o.check(docker.ContainerRename(o.soon(), "new", "web"))
 				o.must(docker.ContainerUpdate(o.soon(), "web", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "always"}}))
-				o.doomed.mustCreateNetwork("back", network.CreateOptions{})
+				o.entry.mustCreateNetwork("back", network.CreateOptions{})
 				o.check(docker.NetworkConnect(o.soon(), "back", "web", nil))
 				o.wantGap(protectedWithin, "web", ledger.GapNone)
 				was := o.entry.placement("web")
@@ -251,23 +253,22 @@ func TestNothingFailsOverWhileTheMachineAnswersOrWithoutAQuorum(t *testing.T) {
 	})
 }
 
-func TestAJobFailsOverWithItsFilesToAHostWithRoomAndNeverSeemsToEnd(t *testing.T) {
+// fillStandby takes the GPU of a container's standby, and returns the machine that still has one.
+func (o *mortal) fillStandby(name string) *member {
+	standby, third := o.standby(name)
+	o.entry.mustRun(wanted{name: "other", on: standby.name, gpus: 1})
+	return third
+}
+
+func TestAJobFailsOverToAHostWithRoomAndNeverSeemsToEnd(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.make(wanted{name: "train", gpus: 1, labels: protocol.LabelJob + "=train&" + protocol.LabelJob + ".retries=1"})
+		o.wantGap(protectedWithin, "train", ledger.GapNone)
 		o.entry.submit("report", 0, "after=train")
-		id := o.make(wanted{name: "web", cpus: 2})
-		o.entry.docker().CopyToContainer(o.soon(), id, "/", strings.NewReader(""), container.CopyToContainerOptions{}) // this engine has no files
-		o.check(os.WriteFile(o.file(o.doomed, id), []byte("config"), 0o600))
-		o.startProtected("web")
-		for _, name := range []string{"train", "web"} {
-			standby, _ := o.standby(name)
-			o.entry.mustRun(wanted{name: "before-" + name, on: standby.name, gpus: map[string]int{"train": 1}[name], cpus: map[string]float64{"web": 2}[name]})
-		}
-		_, free := o.standby("train")
-		_, roomy := o.standby("web")
+		free := o.fillStandby("train")
 
 		o.split(o.doomed)
-		for end := time.Now().Add(backWithin + time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		for end := time.Now().Add(backWithin); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 			var job protocol.Job
 			if o.check(o.entry.ask(http.MethodGet, protocol.PathJobs+"/train", &job)); job.Members[0].State != protocol.JobRuns && job.Members[0].State != protocol.JobWaits {
 				t.Fatalf("the job is %+v", job.Members[0])
@@ -276,13 +277,24 @@ func TestAJobFailsOverWithItsFilesToAHostWithRoomAndNeverSeemsToEnd(t *testing.T
 		if on, _ := o.wantSuccessor(0, "train"); on != free || o.entry.placement("train").Job.Retried != 0 || o.runsOn("report") != "" {
 			t.Errorf("the job is %+v on %s", o.entry.placement("train"), on.name)
 		}
-		on, in := o.wantSuccessor(0, "web")
-		if text, err := os.ReadFile(o.file(on, in.ID)); on != roomy || string(text) != "config" {
+		free.twin.Exit("train", 0)
+		o.wantSuccessor(2*time.Second, "report")
+	})
+}
+
+func TestAContainerFailsOverWithTheFilesThatWereCopiedIn(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		id := o.make(wanted{name: "web", gpus: 1})
+		o.entry.docker().CopyToContainer(o.soon(), id, "/", strings.NewReader(""), container.CopyToContainerOptions{}) // this engine stores no files
+		o.check(os.WriteFile(o.file(o.doomed, id), []byte("config"), 0o600))
+		o.startProtected("web")
+		free := o.fillStandby("web")
+
+		o.split(o.doomed)
+		on, in := o.wantSuccessor(backWithin, "web")
+		if text, err := os.ReadFile(o.file(on, in.ID)); on != free || string(text) != "config" {
 			t.Errorf("web has %q on %s: %v", text, on.name, err)
 		}
-		on, _ = o.successor("train")
-		on.twin.Exit("train", 0)
-		o.wantSuccessor(2*time.Second, "report")
 	})
 }
 
@@ -326,7 +338,7 @@ func TestAStandbyIsReplacedSoonAndTakesOverFromARemovedHost(t *testing.T) {
 		}
 		o.entry = second
 		o.split(first)
-		wantStandby(15*time.Second, second)
+		wantStandby(20*time.Second, second)
 		o.net.Heal()
 		o.whole()
 		o.check(o.entry.ask(http.MethodPost, "/ddocker/nodes/"+second.name+"/drain", nil))

@@ -226,7 +226,7 @@ func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
 		return l.WhyTied(&p)
 	}
 	if plan.Newer != nil || plan.Name != p.Name || l.FindComposeTwin(&p) != nil {
-		return "another container has taken its place"
+		return "another container has replaced it"
 	}
 	return ""
 }
