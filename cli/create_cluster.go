@@ -28,7 +28,7 @@ func (a *app) addClusterFlags(c *cobra.Command, o *createOptions) {
 	f.BoolVar(&o.code.yes, "yes", false, "Send the directory even if it is over "+formatCodeSize(largeCode))
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backupUsage)
-	f.StringVar(&o.failover, "failover", "", "Start it on another host when its machine has been unreachable for `DELAY` (default: 10s; 2m for a job; 10m with --backup)")
+	f.StringVar(&o.failover, "failover", "", "Start it on another host when its machine has been unreachable for a while, or with --failover=`DELAY` for that long (default: 10s; 2m for a job; 10m with --backup)")
 	f.Lookup("failover").NoOptDefVal = "true"
 	o.patienceFlags(c)
 	c.MarkFlagDirname("code")

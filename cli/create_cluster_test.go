@@ -183,6 +183,9 @@ func TestFailoverTakesItsDelayAfterAnEqualsSign(t *testing.T) {
 			t.Errorf("%s asked:\n%s", start, asked)
 		}
 	}
+	if help := newStartCluster(t).types(t, "run --help").stdout; !strings.Contains(help, "--failover[=DELAY]") {
+		t.Errorf("the help says:\n%s", help)
+	}
 	newStartCluster(t).types(t, "submit --dry-run --failover 5m img").wants(t, 125, "", "write --failover=5m")
 	newStartCluster(t).types(t, "submit --dry-run --nodes 2 --failover img").wants(t, 125, "", "--failover cannot be combined with --nodes")
 }

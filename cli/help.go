@@ -205,6 +205,9 @@ func flagName(f *pflag.Flag) string {
 	if kind == "stringArray" || kind == "strings" {
 		kind = "list"
 	}
+	if f.NoOptDefVal != "" && f.Value.Type() == "string" { // a value after a blank would be read as an argument
+		return name + "[=" + kind + "]"
+	}
 	return strings.TrimRight(name+" "+kind, " ")
 }
 
