@@ -45,7 +45,8 @@ func newPs(a *app) *cobra.Command {
 			"busy they are. NOTE says until when a container runs, since when it is idle, when it is\n" +
 			"preempted and for whom, or why it failed.\n\n" +
 			"A container is \"unreachable\" while its host does not answer. It is \"lost\" if that host was\n" +
-			"removed from the cluster, or if Docker there has lost its data.\n\n" +
+			"removed from the cluster, or if Docker there has lost its data. \"ddocker why NAME\" says\n" +
+			"what you can do, and whether the container fails over.\n\n" +
 			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use docker's fields, and all that --format json shows, such as\n" +
 			".Host .User .GPU .Note .IsRunning .ExitCode.",

@@ -7,6 +7,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
+	"ddocker/protocol"
 )
 
 // What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. That is refused while
@@ -52,6 +53,10 @@ func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 		return "; the machine still answers and only its agent is away, so the container may be running: try again when the agent is back"
 	case !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp):
 		return "; it can only be stopped or removed without its host when all hosts are upgraded"
+	}
+	view := a.ViewStandbys()
+	if is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) }); is != nil && !is.Due.IsZero() {
+		return "; it will fail over by itself, or " + NameGiveUp(t.Placement)
 	}
 	return "; while the host is down, " + NameGiveUp(t.Placement)
 }
