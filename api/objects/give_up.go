@@ -19,7 +19,10 @@ import (
 // giveUpObject removes a network or volume that its engine cannot remove, and reports whether it has answered.
 func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (answered bool) {
 	ctx, o := c.Context(), f.Object
-	if o == nil || o.Cache || o.IsLeft() || !a.MayGiveUpOn(ctx, f.Node) && !a.isOnlyLeftMounted(ctx, f) {
+	if o == nil || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayGiveUp(l, o) }) {
+		return false
+	}
+	if !a.MayGiveUpOn(ctx, f.Node) && !a.isOnlyLeftMounted(ctx, f) {
 		return false
 	}
 	f.Node = "" // no engine checks the users on that host, or removes its instance
@@ -37,10 +40,16 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 	return true
 }
 
+// mayGiveUp reports whether nothing in the ledger keeps an object from being removed without its engine.
+func mayGiveUp(l *ledger.Ledger, o *ledger.Object) bool {
+	isFree := !o.Cache && !o.IsLeft() && len(l.UsersOf(o)) == 0
+	return l.MayGiveUp() && (o.Kind == ledger.Network || isFree)
+}
+
 // isOnlyLeftMounted reports whether a displaced container mounts a volume, and no other does. It must not keep the name taken.
 func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
 	mayBe := func(l *ledger.Ledger) bool {
-		return l.MayGiveUp() && slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
+		return slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
 	}
 	if f.Object.Kind != ledger.Volume || !ledger.See(a.Cfg.Log, mayBe) {
 		return false
@@ -78,8 +87,7 @@ func (a *Objects) AdviseVolume(name string) (words string) {
 			return
 		}
 		words = l.AdviseVolumeRestore(name)
-		isFree := l.MayGiveUp() && !o.Cache && !o.IsLeft() && len(l.UsersOf(o)) == 0
-		if isFree && a.Cfg.Machines.Of(o.Home).State == silence.Silent {
+		if mayGiveUp(l, o) && a.Cfg.Machines.Of(o.Home).State == silence.Silent {
 			words += "; the files of volume " + name + ` can be used again when its host is back. To go on with an empty volume, run "ddocker volume rm ` +
 				name + `" while the host is down, which deletes no files`
 		}
