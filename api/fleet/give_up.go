@@ -27,7 +27,7 @@ func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 // user means that run.
 func (a *Fleet) OweStop(ctx context.Context, p *ledger.Placement) error {
 	for {
-		_, err := a.change(ctx, ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run, Owed: true}})
+		_, err := a.changeAbsent(ctx, p, ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run, Owed: true}})
 		if ledger.RefusalIn(err) == nil || !p.FailsOver() || a.Cfg.Log.Read(ctx) != nil {
 			return err
 		}
@@ -41,7 +41,16 @@ func (a *Fleet) OweStop(ctx context.Context, p *ledger.Placement) error {
 
 // GiveUp proposes a Displace for a placement, which may be lost. It returns the placement if that is on another host now.
 func (a *Fleet) GiveUp(ctx context.Context, p *ledger.Placement, volumes bool) (elsewhere *ledger.Placement, err error) {
-	return a.change(ctx, ledger.Command{Displace: &ledger.Displace{Placement: p.ID, Node: p.Node, Run: p.Run, Volumes: volumes}})
+	return a.changeAbsent(ctx, p, ledger.Command{Displace: &ledger.Displace{Placement: p.ID, Node: p.Node, Run: p.Run, Volumes: volumes}})
+}
+
+// changeAbsent is [Fleet.change] for a container that no host shows. Without a leader, this host may be the one that is cut off.
+func (a *Fleet) changeAbsent(ctx context.Context, p *ledger.Placement, c ledger.Command) (*ledger.Placement, error) {
+	now, err := a.change(ctx, c)
+	if ledger.ExceptRefusal(err) != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil }) {
+		err = fmt.Errorf("container %s is on host %s, which does not answer, and the cluster has not confirmed the change: %w", p.Name, a.Hosts.Name(p.Node), err)
+	}
+	return now, err
 }
 
 // AdviseGiveUp returns the words that name the way out for a container whose host does not answer, or "" if there are none.

@@ -35,7 +35,7 @@ func TestTheLeaderIsCutOff(t *testing.T) {
 	w.refused(10*time.Second, alone, []string{"leader", others[0].Name(), others[1].Name()},
 		"ddocker", "create", "--cpus", "0.1", "--ports", "0", "--name", "never", "busybox")
 	w.refused(10*time.Second, alone, []string{others[0].Name()}, "ddocker", "stop", "pinned-"+others[0].Name())
-	w.refused(10*time.Second, others[0], []string{alone.Name()}, "ddocker", "stop", "pinned-"+alone.Name())
+	w.refused(10*time.Second, others[0], []string{alone.Name()}, "ddocker", "restart", "pinned-"+alone.Name())
 	alone.Mend(t)
 	w.over(before)
 }
