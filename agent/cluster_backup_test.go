@@ -14,8 +14,8 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/network"
 
-	"ddocker/consensus"
 	"ddocker/api/fleet"
+	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
