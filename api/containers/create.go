@@ -278,7 +278,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.chooseHosts(c, rules, w, overlay, o); err != nil {
 		return nil, err
 	}
-	if err := a.checkFailover(c.Context(), rules, w, overlay, o); err != nil {
+	if err := a.checkFailover(c.Context(), w, overlay, o); err != nil {
 		return nil, err
 	}
 	if volumesHost != "" { // if that host is late now, another one would create empty volumes

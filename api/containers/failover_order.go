@@ -27,11 +27,11 @@ func (list *obstacles) add(format string, args ...any) {
 
 // checkFailover refuses failover for a container that could not leave its host, or that would start elsewhere without its
 // files. The order has its hosts, networks and volumes.
-func (a *Containers) checkFailover(ctx context.Context, rules []wish.Rule, w *wish.Wish, overlay *options.Overlay, o *Order) error {
+func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *options.Overlay, o *Order) error {
 	if o.Reserve.Failover == 0 {
 		return nil
 	}
-	found := findTies(rules, w, &o.Reserve.Request)
+	found := findTies(w, &o.Reserve.Request)
 	shared, err := wish.FromOptions(overlay)
 	if err != nil {
 		return err
@@ -72,11 +72,9 @@ func (a *Containers) checkFailover(ctx context.Context, rules []wish.Rule, w *wi
 	return wire.Invalid("the container cannot fail over: %s. Change that, or leave out --failover (the label ddocker.failover)", strings.Join(found, "; "))
 }
 
-// findTies returns what the create itself says that would keep the container on one host.
-func findTies(rules []wish.Rule, w *wish.Wish, r *sched.Request) (found obstacles) {
-	if at := slices.IndexFunc(rules, func(one wish.Rule) bool { return one.NamesHost() }); at >= 0 {
-		found.add("it must run on host %s (allow several with --node HOST1,HOST2, or only prefer that host with -e constraint:node==~%[1]s)", rules[at].Value)
-	}
+// findTies returns what the create itself says that would keep the container on one host. A host that it names is only where
+// the container begins, as for a move.
+func findTies(w *wish.Wish, r *sched.Request) (found obstacles) {
 	if len(w.Companions()) > 0 {
 		found.add("it shares a namespace, volumes or a link with another container (connect the two by a network instead)")
 	}

@@ -23,7 +23,6 @@ func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.
 		h.Want(http.StatusCreated, "", wire.Post, "/networks/create", `{"Name":"near","Labels":{"ddocker.spread":"false"}}`)
 		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"nfs","DriverOpts":{"type":"nfs","o":"addr=nas","device":":/sets"}}`)
 		for body, want := range map[string]string{
-			failingOver(`,"ddocker.node":"n2"`, ""):                                        "it must run on host n2",
 			failingOver("", `"AutoRemove":true`):                                           "with --rm",
 			failingOver(backup, `"Binds":["/srv/site:/www"]`):                              "it mounts /srv/site",
 			failingOver("", `"NetworkMode":"container:other"`):                             "with another container",
@@ -39,7 +38,7 @@ func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.
 			h.Want(http.StatusBadRequest, want, wire.Post, "/containers/create", body)
 		}
 		for i, body := range []string{
-			failingOver(`,"ddocker.node":"=~n2"`, ""), failingOver(`,"ddocker.node":"/^(n1|n2)$/"`, ""), failingOver(backup, `"Binds":["data:/d"]`),
+			failingOver(`,"ddocker.node":"n2"`, ""), failingOver(`,"ddocker.node":"/^(n1|n2)$/"`, ""), failingOver(backup, `"Binds":["data:/d"]`),
 			failingOver("", `"Binds":["nfs:/sets","/etc/localtime:/etc/localtime:ro"],"Tmpfs":{"/d":""}`),
 		} {
 			name := fmt.Sprint("fine", i)
