@@ -42,14 +42,14 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/wish test/docs test/week)
 # The build tags of the suites that have a target of their own.
-TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training moves
+TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services moves
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
 CI_SUITES := test check test-timed -- test-race-short sim -- test-release test-web test-lab
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
 SUITES    := test check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
-  -- test-metrics test-doctor test-editors test-training test-sshd test-systemd \
+  -- test-metrics test-doctor test-editors test-training test-services test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-wine \
   -- test-docker test-moves mutants
 
@@ -153,6 +153,10 @@ test-training: engines build
 	test/training/build.sh bin/training
 	@$(call gotest,-count=1 -tags training,./test/training)
 
+test-services: engines build
+	test/services/build.sh bin/services
+	@$(call gotest,-count=1 -tags services,./test/services)
+
 test-sshd: engines build
 	test/lab/install.sh mmdebstrap python3-paramiko dropbear-bin rclone sshfs
 	test/sshd/build.sh bin/sshd
@@ -235,6 +239,7 @@ mutants:
 
 bench: engines
 	@test/lab/install.sh docker-compose iperf3
+	test/services/build.sh bin/services || echo "bench: the row failover needs Traefik" >&2
 	go run ./test/bench $(BENCH)
 
 demo: tools build

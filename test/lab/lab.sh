@@ -22,6 +22,8 @@
 #   lab.sh move I N        give host I the address 10.88.0.N
 #   lab.sh engine I SIG    send SIG to host I's engine (STOP hangs it, CONT wakes it)
 #   lab.sh restart I [SIG] end host I's engine with SIG (TERM), and start it again
+#   lab.sh poweroff I      shut host I down as systemd would: agent, engine, then its network
+#   lab.sh poweron I       start it again: network, engine, then its agent
 #   lab.sh live I          let host I's containers outlive its engine (live-restore)
 #   lab.sh small I SIZE    put the data of host I's agent on a disk of SIZE (8m), in
 #                          memory; only before the agent's first start
@@ -289,6 +291,13 @@ restart() {
 }
 no_containerd() { ! in_box "h$1" sh -c "kill -0 \$(cat $lab/h$1/exec/containerd/containerd.pid)" 2>/dev/null; }
 
+poweroff() {
+  halt "$1"
+  signal "$1" dockerd TERM && await "the end of h$1's engine" gone "$1" dockerd
+  in_net switch ip link set "v$1" down
+}
+poweron() { mend "$1"; restart "$1"; agent "$1"; }
+
 live() {
   sed -i 's/^{"live-restore": true, /{/; s/^{/{"live-restore": true, /; s/, }$/}/' "$lab/h$1/daemon.json"
   signal "$1" dockerd HUP
@@ -427,7 +436,7 @@ case "${1:-}" in
   deafen) deafen "$2" "$3" -I ;;
   hear) deafen "$2" "$3" -D ;;
   restart) restart "$2" "${3:-TERM}" ;;
-  live) live "$2" ;;
+  live | poweroff | poweron) "$1" "$2" ;;
   small) small "$2" "$3" ;;
   fill) fill "$2" ;;
   empty) in_box "h$2" rm -f "$lab/h$2/state/ballast" ;;
