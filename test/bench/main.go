@@ -69,51 +69,52 @@ func main() {
 
 // These are the names of the rows for -rows.
 const (
-	rowRest   = "rest"
-	rowCreate = "create"
-	rowStop   = "stop"
-	rowMany   = "many"
-	rowList   = "list"
-	rowDoctor = "doctor"
-	rowConfig = "config"
-	rowBurst  = "burst"
-	rowImage  = "image"
-	rowHop    = "hop"
-	rowFlow   = "flow"
-	rowRelay  = "relay"
-	rowLink   = "link"
-	rowFan    = "fan"
-	rowWayIn  = "forward"
-	rowSpread = "spread"
-	rowSpans  = "spans"
-	rowUp     = "up"
-	rowSwarm  = "swarm"
-	rowJoin   = "join"
-	rowCut    = "cut"
-	rowRotate = "rotate"
-	rowLeave  = "leave"
-	rowStart  = "start"
-	rowCrowd  = "crowd"
-	rowPlace  = "place"
-	rowScrape = "scrape"
-	rowPick   = "pick"
-	rowScale  = "scale"
-	rowPage   = "page"
-	rowGPU    = "gpu"
-	rowGPUPs  = "gpups"
-	rowLine   = "line"
-	rowJobs   = "jobs"
-	rowMoves  = "moves"
-	rowEnded  = "ended"
-	rowWeek   = "week"
-	rowTurns  = "turns"
+	rowRest     = "rest"
+	rowCreate   = "create"
+	rowStop     = "stop"
+	rowMany     = "many"
+	rowList     = "list"
+	rowDoctor   = "doctor"
+	rowConfig   = "config"
+	rowBurst    = "burst"
+	rowImage    = "image"
+	rowHop      = "hop"
+	rowFlow     = "flow"
+	rowRelay    = "relay"
+	rowLink     = "link"
+	rowFan      = "fan"
+	rowWayIn    = "forward"
+	rowSpread   = "spread"
+	rowSpans    = "spans"
+	rowUp       = "up"
+	rowSwarm    = "swarm"
+	rowJoin     = "join"
+	rowCut      = "cut"
+	rowRotate   = "rotate"
+	rowLeave    = "leave"
+	rowStart    = "start"
+	rowCrowd    = "crowd"
+	rowPlace    = "place"
+	rowScrape   = "scrape"
+	rowPick     = "pick"
+	rowScale    = "scale"
+	rowPage     = "page"
+	rowGPU      = "gpu"
+	rowGPUPs    = "gpups"
+	rowLine     = "line"
+	rowJobs     = "jobs"
+	rowMoves    = "moves"
+	rowFailover = "failover"
+	rowEnded    = "ended"
+	rowWeek     = "week"
+	rowTurns    = "turns"
 )
 
 var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowMoves, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowJobs, rowMoves, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -223,6 +224,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowScrape, 1, b.scrape),
 		alone(rowJobs, 3, b.jobs),
 		alone(rowMoves, 5, b.migrations),
+		alone(rowFailover, 6, b.failover),
 	}, func(u use) bool { return !slices.ContainsFunc(u.rows, b.wants) })
 	if len(uses) == 0 {
 		return nil
