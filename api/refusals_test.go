@@ -232,6 +232,11 @@ var plays = map[string]func(s *stage) refusal{
 		s.n1.Want(http.StatusOK, "", wire.Post, "/networks/diary/connect", `{"Container":"web"}`)
 		return s.asks(wire.Post, "/containers/web/start", "")
 	},
+	"create in the compose project of another user": func(s *stage) refusal {
+		s.as("carol")
+		s.n2.Network("shop_default")
+		return s.asks(wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"NetworkMode":"shop_default"}}`)
+	},
 	"the beginning of several containers' IDs": func(s *stage) refusal {
 		s.as("carol")
 		for seen := map[string]bool{}; ; {
