@@ -112,7 +112,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			if !c.Running && l.InTransit(n.Cfg.ID, c.Placement, c.ID, c.Fresh) {
 				return true
 			}
-			p := host.PlacementOrLost(l, c.Placement)
+			p := l.PlacementOrLost(c.Placement) // its new host may be removed before this one has removed the old container
 			expired[c.Placement] = c.Placement != "" && l.Expired(c.Placement) && !n.kept[c.ID]
 			expired[c.ID] = (n.leftBehind(p, &c) || n.madeInVain(l, p, &c) || l.Expired(c.ID)) && !n.kept[c.ID]
 			return p != nil && p.Node == n.Cfg.ID && !known[p.ID] && l.Placement(p.ID) != nil // placed since the ledger was read: left to the next call

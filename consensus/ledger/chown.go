@@ -230,6 +230,13 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 		if p := &l.lost[i].Placement; given(KindContainer, p.ID, p.Owner) {
 			p.Owner, p.Given = c.To, at.UTC()
 		}
+		networks := slices.Clone(l.lost[i].Networks)
+		for j, o := range networks {
+			if given(Network, o.Name, o.Owner) {
+				networks[j].Owner = c.To
+			}
+		}
+		l.lost[i].Networks = networks
 	}
 	for i := range l.lostObjects {
 		o := &l.lostObjects[i].Object

@@ -203,7 +203,7 @@ func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
 	q := &kept.Placement
 	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
 	b.Unused = true
-	q.Backup, q.Failover = &b, 0
+	q.Backup = &b
 	kept.At, kept.Quiet = l.at.UTC(), true
 	l.addLost(kept)
 }

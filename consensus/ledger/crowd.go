@@ -94,17 +94,18 @@ func (p *Placement) predecessor() string { return cmp.Or(p.Replaces, p.Recreates
 // KeepsApart reports whether all nodes read anti-affinities.
 func (l *Ledger) KeepsApart() bool { return l.level >= level20 }
 
-// ofReplicas reports whether the command has anti-affinities, or a placement that recreates another.
-func (c *Command) ofReplicas() bool {
-	has := func(lost Lost) bool { return len(lost.Placement.Avoids) > 0 || lost.Placement.Recreates != "" }
-	return c.Reserve != nil && len(c.Reserve.Avoids) > 0 || c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, has)
-}
-
 // StaysApart reports whether the placement itself asks to be away from others.
 func (p *Placement) StaysApart() bool { return len(p.Avoids) > 0 || p.isReplica() }
 
 // isReplica reports whether the placement belongs to a compose service that fails over.
 func (p *Placement) isReplica() bool { return p.Failover != 0 && p.Labels[labelService] != "" }
+
+// IsSameService reports whether two placements belong to one compose service of one owner. A container of "compose run" has
+// another command than the replicas.
+func (p *Placement) IsSameService(q *Placement) bool {
+	differs := func(label string) bool { return p.Labels[label] != q.Labels[label] }
+	return p.Labels[labelService] != "" && p.Owner == q.Owner && !slices.ContainsFunc([]string{labelProject, labelService, protocol.LabelOneOff}, differs)
+}
 
 // isSettled reports whether the placement counts on its host. A job that has ended does not, nor a container in line
 // that may still be called anywhere. A stopped container does, because its owner can start it there.
@@ -130,12 +131,6 @@ func (l *Ledger) noteSettled(id string) {
 // see them, and never against a container that fails over.
 func (l *Ledger) minds(p, q *Placement) bool {
 	return q.Owner == p.Owner || l.settings.Visibility != "own" && p.Failover == 0
-}
-
-// areReplicas reports whether two placements belong to one compose service that fails over.
-func areReplicas(p, q *Placement) bool {
-	differs := func(label string) bool { return p.Labels[label] != q.Labels[label] }
-	return p.isReplica() && q.isReplica() && p.Owner == q.Owner && !slices.ContainsFunc([]string{labelProject, labelService, protocol.LabelOneOff}, differs)
 }
 
 // Crowd says on which hosts the containers are that one container must avoid, or should. It is valid as long as its
@@ -181,8 +176,9 @@ func (l *Ledger) CrowdOf(p *Placement) *Crowd {
 // add notes that q is on the node, or is about to get there.
 func (c *Crowd) add(q *Placement, node string) {
 	p := c.of
+	areReplicas := p.isReplica() && q.isReplica() && p.IsSameService(q)
 	// The rules of q are only a preference for p, whose owner has not asked for them.
-	counts := areReplicas(p, q) || q.Owner == p.Owner && slices.ContainsFunc(q.Avoids, func(a Avoid) bool { return a.Matches(p) })
+	counts := areReplicas || q.Owner == p.Owner && slices.ContainsFunc(q.Avoids, func(a Avoid) bool { return a.Matches(p) })
 	for i, a := range p.Avoids {
 		if !c.l.minds(p, q) || !a.Matches(q) {
 			continue

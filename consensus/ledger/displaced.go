@@ -103,7 +103,8 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 	for _, name := range mounted {
 		o := l.Object(Volume, name)
 		wasRemoved := o == nil && d != nil && slices.Contains(d.Volumes, name)
-		if wasRemoved || o.IsLeft() || o != nil && o.Home != t.Node && !o.Cache {
+		isElsewhere := o != nil && o.Home != t.Node && !o.Cache
+		if wasRemoved || isElsewhere || o.IsLeft() {
 			owners[name] = l.VolumeOwner(t.Node, name, t.Owner())
 		}
 	}

@@ -75,12 +75,8 @@ func addressKey(network string, a netip.Addr) objectKey {
 	return objectKey{"address", network + string(b[:])}
 }
 
-// addressHome returns a node on which a container has the address, or "".
-func (l *Ledger) addressHome(network string, a netip.Addr) string {
-	return l.findAddressHome(network, a, "", nil)
-}
-
-// findAddressHome is addressHome without one node, and without the placement but, which may be nil.
+// findAddressHome returns a node other than skipped on which a container has the address, or "". The placement but, which may
+// be nil, does not count.
 func (l *Ledger) findAddressHome(network string, a netip.Addr, skipped string, but *Placement) (home string) {
 	for node, users := range l.uses[addressKey(network, a)] {
 		if but != nil && but.Node == node && but.hasAddress(network, a) {
@@ -145,7 +141,7 @@ func (l *Ledger) heldAddresses(network string) func(netip.Addr) bool {
 			}
 		}
 	}
-	return func(a netip.Addr) bool { return lost[a] || l.addressHome(network, a) != "" }
+	return func(a netip.Addr) bool { return lost[a] || l.uses.count(addressKey(network, a)) > 0 }
 }
 
 // isElsewhere reports whether a container on another node has the address, besides but, which may be nil.
@@ -165,7 +161,7 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 		if old := cmp.Or(donor, l.placements[replaces]); old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
 			wish.Addresses = old.Endpoint(name).Chosen()
 		}
-		e, refusal := l.inheritEndpoint(wish, node, donor)
+		e, refusal := l.grantEndpoint(wish, node, donor)
 		if refusal != nil {
 			return nil, refusal
 		}
@@ -174,13 +170,9 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 	return list, nil
 }
 
-// grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span.
-func (l *Ledger) grantEndpoint(wish Endpoint, node string) ([]Endpoint, *Refusal) {
-	return l.inheritEndpoint(wish, node, nil)
-}
-
-// inheritEndpoint is grantEndpoint for a placement that may have the addresses of the donor, which may be nil.
-func (l *Ledger) inheritEndpoint(wish Endpoint, node string, donor *Placement) ([]Endpoint, *Refusal) {
+// grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span. The placement may have
+// the addresses of the donor, which may be nil.
+func (l *Ledger) grantEndpoint(wish Endpoint, node string, donor *Placement) ([]Endpoint, *Refusal) {
 	o := l.Object(Network, wish.Network)
 	if o == nil || o.Span == nil {
 		return nil, nil

@@ -75,6 +75,7 @@ const (
 	GapMoving    Gap = "moving"    // it is moving, or failing over already
 	GapUnstarted Gap = "unstarted" // this container has never run
 	GapEnded     Gap = "ended"
+	GapPaused    Gap = "paused"
 	GapTooOften  Gap = "too-often"  // see MaxFailovers
 	GapFailed    Gap = "failed"     // it has no usable copy, and the last try to make one has failed
 	GapNoStandby Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
@@ -109,7 +110,7 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 
 // planFailover returns a plan unless there is a Gap.
 func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *RevivalPlan) {
-	is := Protection{Gap: l.findGapOfState(p)}
+	is := Protection{Gap: l.GapOfState(p)}
 	if is.Gap != GapNone {
 		return is, nil
 	}
@@ -134,8 +135,8 @@ func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *Revival
 	return is, nil
 }
 
-// findGapOfState returns the gap that the life of the container itself causes, if any.
-func (l *Ledger) findGapOfState(p *Placement) Gap {
+// GapOfState returns the gap that the life of the container itself causes, if any. That is cheaper than [Ledger.ProtectionOf].
+func (l *Ledger) GapOfState(p *Placement) Gap {
 	if p.Failover == 0 {
 		return GapOff
 	}
@@ -153,6 +154,8 @@ func (l *Ledger) findGapOfState(p *Placement) Gap {
 		return GapUnstarted
 	case !p.HasTurn() && (p.Rests() || !p.Seen.Runs):
 		return GapEnded
+	case p.Seen.Paused && !p.HasTurn():
+		return GapPaused
 	}
 	return GapNone
 }

@@ -65,6 +65,8 @@ func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
 		copiedWeb + "stop p":                    GapStopped,
 		copiedWeb + "remove n1; stop p":         GapStopped,
 		copiedWeb + "sight p ended":             GapEnded,
+		copiedWeb + "sight p paused":            GapPaused,
+		copiedWeb + "sight p paused; sight p":   GapNone,
 		copiedWeb + "rest p c on=n1":            GapEnded,
 		copiedJob + "rest p c on=n1 exit=0":     GapEnded,
 		copiedWeb + "migrate p to=n3":           GapMoving,
@@ -134,7 +136,7 @@ func TestAStopDuringAFailoverWins(t *testing.T) {
 	for _, steps := range []string{copiedWeb, copiedDB} {
 		for _, end := range []string{"advanceto p done new=d", "abort p"} {
 			s := playFailover(t, steps)
-			if p := s.all("failover p; stop p;" + end); !p.Stopped || p.HasTurn() {
+			if p := s.all("failover p; stop p;" + end); !p.Stopped || p.HasTurn() || p.StopOwed != (p.Node == "n1") {
 				t.Errorf("%s %s: it is %+v", steps, end, p)
 			}
 		}
@@ -150,5 +152,52 @@ func TestAFailoverWithABackupHoldsItsRoomAndPrefersAConsistentCopy(t *testing.T)
 	p := s.all("advanceto p done new=d")
 	if !p.Called() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {
 		t.Errorf("it is %+v, and %d other copies stay", p, len(s.ledger.LastCopies()))
+	}
+}
+
+func TestAFailoverEndsAlthoughARestoreDisplacesItsContainer(t *testing.T) {
+	for _, end := range []string{"advanceto p done", "remove n2"} {
+		s := playFailover(t, copiedWeb+"failover p; advanceto p arrived new=d")
+		twin := *s.ledger.Placement("p")
+		twin.Displaced = true
+		s.ledger.replace(&twin)
+		if p := s.all(end); p.IsMigrating() {
+			t.Errorf("%s: it is %+v", end, p)
+		}
+	}
+}
+
+func TestABackupThatWasSetAsideFailsOverOnceItIsRestored(t *testing.T) {
+	s := playFailover(t, copiedDB+"displace p; shelve c on=n1")
+	aside := s.ledger.LastCopies()[0].Placement.ID
+	if gap := s.ledger.GapOfState(s.ledger.PlacementOrLost(aside)); gap != GapGivenUp {
+		t.Errorf("before its restore it has the gap %q", gap)
+	}
+	if s.all("revive " + aside + "; advanceto " + aside + " done new=d"); !s.ledger.Placement(aside).FailsOver() {
+		t.Errorf("it is %+v", s.ledger.Placement(aside))
+	}
+}
+
+func TestTheNetworksOfAContainerThatWasGivenUpFollowTheirOwner(t *testing.T) {
+	s := playFailover(t, "define network front home=n1 owner=kim; reserve p db on=n1 net=front owner=kim; confirm p c;"+
+		"backup p 60; entrust p to=n2; deposit p; displace p")
+	s.ledger.chownLost(&Chown{From: "kim", To: "lee"}, gift{}, s.at)
+	if networks := s.ledger.LastCopies()[0].Networks; networks[0].Owner != "lee" {
+		t.Errorf("they are %+v", networks)
+	}
+}
+
+func TestOlderHostsInheritNothingThatTheyWouldDrop(t *testing.T) {
+	for steps, want := range map[string]bool{
+		"reserve p web on=n1 vol=data; confirm p c; made volume data data on=n1": false,
+		copiedWeb: true,
+		"reserve p web on=n1; confirm p c; stop p owed": true,
+		"reserve p web on=n1 vol=data owner=kim; confirm p c; made volume data data on=n1; displace p; giveup data owner=kim present":  true,
+		"define network front home=n1; reserve p db on=n1 net=front; confirm p c; backup p 60; entrust p to=n2; deposit p; displace p": true,
+	} {
+		c := Command{Inherit: &Inherit{Things: playFailover(t, steps).ledger.AllAsLost()}}
+		if (c.Since() == level20) != want {
+			t.Errorf("%s: its snapshot needs level %d", steps, c.Since())
+		}
 	}
 }

@@ -22,6 +22,16 @@ func (t *Things) hasSpans() bool {
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
 }
 
+// ofLevel20 reports whether the records have something that only level 20 can store.
+func (t *Things) ofLevel20() bool {
+	return slices.ContainsFunc(t.Containers, func(c Lost) bool {
+		p := &c.Placement
+		wasGivenUp := p.StopOwed || len(c.Networks) > 0
+		return wasGivenUp || p.Failover != 0 || len(p.Avoids) > 0 || p.Recreates != ""
+	}) ||
+		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.IsLeft() || o.Object.Public })
+}
+
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby

@@ -147,9 +147,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofFailover():
-		return level20
-	case c.ofReplicas(), c.ofGivingUp():
+	case c.ofLevel20(), c.ofGivingUp():
 		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:
 		return level19
@@ -312,4 +310,19 @@ func (l *Ledger) raise(c *Raise) Result {
 		}
 	}
 	return Result{}
+}
+
+// ofLevel20 reports whether the command has something of failovers, of giving up or of anti-affinities.
+func (c *Command) ofLevel20() bool {
+	switch {
+	case c.Reserve != nil:
+		return c.Reserve.Failover != 0 || c.Reserve.UsualDelay || len(c.Reserve.Avoids) > 0
+	case c.Revive != nil:
+		return c.Revive.Standby != ""
+	case c.Deposit != nil:
+		return c.Deposit.Copy != nil && c.Deposit.Copy.Setup != ""
+	case c.Inherit != nil:
+		return c.Inherit.ofLevel20()
+	}
+	return c.Sight != nil
 }

@@ -227,7 +227,7 @@ func (l *Ledger) attach(c *Attach) Result {
 		if c.Endpoint != nil {
 			wish := *c.Endpoint
 			wish.Network = c.Network
-			granted, refusal := l.grantEndpoint(wish, p.Node)
+			granted, refusal := l.grantEndpoint(wish, p.Node, nil)
 			if refusal != nil {
 				return Result{Refusal: refusal}
 			}

@@ -79,5 +79,6 @@ func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own ma
 // MayBeRunning reports whether the placement, which may be nil, has a container of which the ledger does not know that it
 // is stopped.
 func (p *Placement) MayBeRunning() bool {
-	return p.IsMade() && !p.Rests() && !p.Stopped && !p.Muted && !p.IsFrozen()
+	hasPlace := p.IsMade() && !p.Rests()
+	return hasPlace && !p.Stopped && !p.Muted && !p.IsFrozen()
 }

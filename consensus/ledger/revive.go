@@ -275,8 +275,8 @@ func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
 func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 	for _, name := range p.Networks {
 		wish := *cmp.Or(p.Endpoint(name), &Endpoint{Network: name})
-		wish.Addresses = except(wish.Addresses, func(a *netip.Addr) bool { return l.addressHome(name, *a) != "" })
-		granted, _ := l.grantEndpoint(wish, p.Node) // after a refusal its engine chooses, and its files matter more
+		wish.Addresses = except(wish.Addresses, func(a *netip.Addr) bool { return l.uses.count(addressKey(name, *a)) > 0 })
+		granted, _ := l.grantEndpoint(wish, p.Node, nil) // after a refusal its engine chooses, and its files matter more
 		list = append(list, granted...)
 	}
 	return list
@@ -339,6 +339,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
 	if m.Revival.Failover {
 		p.changeLastFailover(func(f *Failover) { f.Why = why })
+		p.StopOwed = now.Stopped && !p.Rests() // its signal has not reached the old container
 	}
 	if m.Halted {
 		p.Turn, p.Stopped = nil, now.Stopped

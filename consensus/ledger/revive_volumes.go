@@ -45,7 +45,8 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 		plan.Aliases[o.Name] = l.findAlias(called+"-restored", names)
 		plan.Beside[called] = plan.Aliases[o.Name]
 	}
-	if holder := l.VolumeNamed(called); o.Name != v.Name && holder != nil && holder.Owner != owner && l.RoleOf(owner) == Admin && !o.Public {
+	holder := l.VolumeNamed(called)
+	if isOthers := holder != nil && holder.Owner != owner; isOthers && o.Name != v.Name && l.RoleOf(owner) == Admin && !o.Public {
 		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
 	}
 	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{o.Name, v.At}), append(plan.volumes, o)

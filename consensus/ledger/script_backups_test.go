@@ -42,7 +42,7 @@ func (s *script) runBackup(verb string, a args) string {
 	case "revive":
 		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "sight":
-		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), cmp.Or(a.key("setup"), "first")}}
+		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
 	case "failover":
 		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
 		c.Revive = &Revive{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}

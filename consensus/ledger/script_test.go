@@ -266,7 +266,7 @@ func (a args) command(verb string) Command {
 		}
 		c.Rest.Run = a.run()
 	case "stop":
-		c.Stop = &Stop{Placement: a.word(0), Run: a.run()}
+		c.Stop = &Stop{Placement: a.word(0), Run: a.run(), Owed: a.has("owed")}
 	case "policy":
 		c.Policy = &Policy{Placement: a.word(0), Container: a.word(1), Node: a.key("on"), Restart: a.key("restart"), Returned: a.has("returned"), Run: a.run()}
 	case "takestart":

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"iter"
-	"slices"
 	"time"
 )
 
@@ -11,7 +10,9 @@ import (
 
 // Sighting is what the holder has last seen of a container that fails over.
 type Sighting struct {
-	Runs bool `json:"runs,omitempty"`
+	// Runs is also true while it is Paused.
+	Runs   bool `json:"runs,omitempty"`
+	Paused bool `json:"paused,omitempty"`
 	// Setup names the container with its limits, restart policy and networks, when it last ran. It is empty if the container
 	// has never run. A copy is outdated unless it has the same.
 	Setup string `json:"setup,omitempty"`
@@ -26,27 +27,12 @@ type Sight struct {
 	Sighting
 }
 
-// ofFailover reports whether the command has something of failovers.
-func (c *Command) ofFailover() bool {
-	switch {
-	case c.Reserve != nil:
-		return c.Reserve.Failover != 0 || c.Reserve.UsualDelay
-	case c.Revive != nil:
-		return c.Revive.Standby != ""
-	case c.Deposit != nil:
-		return c.Deposit.Copy != nil && c.Deposit.Copy.Setup != ""
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Failover != 0 })
-	}
-	return c.Sight != nil
-}
-
 // FailsOver reports whether the user has asked for the failover of a placement, which may be nil, and has not given it up.
 func (p *Placement) FailsOver() bool { return p != nil && p.Failover != 0 && !p.Displaced }
 
 // Copying returns the record of the copies that keepers make of a placement: its backup, its bare copy, or nil.
 func (p *Placement) Copying() *Backup {
-	if p.Backup == nil && p.FailsOver() {
+	if p.Backup == nil && (p.FailsOver() || p.IsFailingOver()) { // a restore may displace it during its failover
 		return p.Bare
 	}
 	return p.Backup

@@ -127,10 +127,13 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 	var list []*Node
 	home, _, refusal := l.requiredHome(c)
+	if refusal != nil {
+		return ""
+	}
 	crowd := l.CrowdOf(c.Draft())
 	for _, id := range slices.SortedStableFunc(slices.Values(nodes), crowd.Compare) {
 		_, isOut := crowd.RulesOut(id)
-		if n := l.nodes[id]; n != nil && !isOut && refusal == nil && (home == "" || home == id) {
+		if n := l.nodes[id]; n != nil && !isOut && (home == "" || home == id) {
 			list = append(list, n)
 		}
 	}

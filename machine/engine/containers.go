@@ -144,6 +144,7 @@ type Details struct {
 	// Started is when it was last started, as the engine writes it; "" if never.
 	Started string
 	Running bool
+	Paused  bool
 	Layout  string // label LabelLayout
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
@@ -196,6 +197,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 		return f, err
 	}
 	f.Running, f.Failure, f.ExitCode, f.OutOfMemory = in.State.Running, in.State.Error, in.State.ExitCode, in.State.OOMKilled
+	f.Paused = in.State.Paused
 	f.Finished, _ = time.Parse(time.RFC3339Nano, in.State.FinishedAt) // zero if it has never ended
 	if !strings.HasPrefix(in.State.StartedAt, "0001-") {
 		f.Started = in.State.StartedAt

@@ -137,14 +137,12 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 			continue
 		}
 		b := p.Copying()
-		keeper := l.Node(b.Keeper.Node)
 		since, away := silent[b.Keeper.Node]
-		usable := keeper != nil && keeper.Node != holder && (!away || now.Sub(since) < patienceOf(p) && b.Asked == 0 && len(l.KeptCopies(p)) > 0)
-		if usable && keeper.Closed() == "" && isFit(l, p, keeper) || b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now) {
+		isAwaited := now.Sub(since) < patienceOf(p) && b.Asked == 0 && len(l.KeptCopies(p)) > 0
+		usable := l.Node(b.Keeper.Node) != nil && b.Keeper.Node != holder && (!away || isAwaited)
+		isPausing := b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now)
+		if isPausing || usable && mayRemainKeeper(l, p, l.Node(b.Keeper.Node)) {
 			continue
-		}
-		if usable && keeper.Drained == "" && keeper.Closed() != "" && b.Failure == nil && !p.FailsOver() {
-			continue // its trouble may pass before the next copy is due
 		}
 		change := ledger.Entrust{Placement: p.ID, Node: holder, Keeper: chooseKeeper(l, p, alive, kept)}
 		switch {
@@ -164,10 +162,13 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 	return list
 }
 
-// isFit reports whether a node could start the copy of a placement, by a failover if that is asked for.
-func isFit(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
-	if p.FailsOver() {
-		return l.WhyNoStandby(p, n, l.CrowdOf(p)) == ""
+// mayRemainKeeper reports whether a node could start the copy of a placement, by a failover if that is asked for.
+func mayRemainKeeper(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
+	switch {
+	case p.FailsOver():
+		return n.Closed() == "" && l.WhyNoStandby(p, n, l.CrowdOf(p)) == ""
+	case n.Closed() != "":
+		return n.Drained == "" && p.Backup.Failure == nil // its trouble may pass before the next copy is due
 	}
 	_, isAvoided := l.CrowdOf(p).RulesOut(n.Node)
 	return !isAvoided && l.CouldRunCopy(p, n)
@@ -180,7 +181,8 @@ func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool
 	rules.Host = ""
 	var least []int
 	for _, n := range l.Nodes() {
-		if n.Node == p.Node || !alive(n.Node) || n.Closed() != "" || slices.Contains(b.Unfit, n.Node) || !l.CouldRunCopy(p, n) {
+		isOpen := alive(n.Node) && n.Closed() == ""
+		if n.Node == p.Node || !isOpen || slices.Contains(b.Unfit, n.Node) || !l.CouldRunCopy(p, n) {
 			continue
 		}
 		_, admitted := rules.Admits(l.Host(n.Node))

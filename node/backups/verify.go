@@ -26,11 +26,7 @@ func (n *Backups) VerifyCopies() (err error) {
 			continue
 		}
 		began := time.Now()
-		if c.of.Backup == nil && began.Before(before[c.Stage]) {
-			checks[c.Stage] = before[c.Stage]
-			continue
-		}
-		if _, gone := n.Cfg.Files.Staged(c.Stage); gone == nil && began.Before(before[c.Stage]) {
+		if began.Before(before[c.Stage]) && (c.of.Backup == nil || n.isStaged(c.Stage)) {
 			checks[c.Stage] = before[c.Stage]
 			continue
 		}
@@ -97,4 +93,9 @@ func (n *Backups) AdoptCopies(stages []string) {
 			return
 		}
 	}
+}
+
+func (n *Backups) isStaged(stage string) bool {
+	_, err := n.Cfg.Files.Staged(stage)
+	return err == nil
 }

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -87,19 +86,6 @@ func Belongs(p *ledger.Placement, c *engine.Container) bool {
 		return c.Name == p.Name
 	}
 	return p.Container == c.ID
-}
-
-// PlacementOrLost returns the placement with this ID, or nil. It also finds one whose host was removed:
-// that may happen before the former host of a container that moved has removed it.
-func PlacementOrLost(l *ledger.Ledger, id string) *ledger.Placement {
-	if p := l.Placement(id); p != nil || id == "" {
-		return p
-	}
-	lost := l.RememberedPlacements()
-	if at := slices.IndexFunc(lost, func(p ledger.Lost) bool { return p.Placement.ID == id }); at >= 0 {
-		return &lost[at].Placement
-	}
-	return nil
 }
 
 // Mismatch is since when a placement has differed from its container. Of is the placement as it was

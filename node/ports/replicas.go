@@ -6,18 +6,10 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/network/relay"
-	"ddocker/protocol"
 )
 
 // A port leads to one container for as long as that has it, because two containers with one port may have nothing else in
 // common. Only the replicas of a service stand in for each other.
-
-// areReplicas reports whether two placements belong to one compose service of one owner.
-func areReplicas(p, q *ledger.Placement) bool {
-	same := func(label string) bool { return p.Labels[label] != "" && p.Labels[label] == q.Labels[label] }
-	isOneOff := p.Labels[protocol.LabelOneOff] != q.Labels[protocol.LabelOneOff] // "compose run" has another command
-	return p.Owner == q.Owner && !isOneOff && same("com.docker.compose.project") && same("com.docker.compose.service")
-}
 
 // liveness judges replicas, and remembers what it has said.
 type liveness struct {
@@ -46,8 +38,11 @@ func (v liveness) isOutdated(l *ledger.Ledger) bool {
 
 // mayStandIn reports whether a target is a replica that lives, of a container that does not.
 func (v liveness) mayStandIn(l *ledger.Ledger, other, to relay.Target) bool {
+	if other.Port != to.Port || other.At != to.At {
+		return false
+	}
 	p, q := l.Placement(other.Placement), l.Placement(to.Placement)
-	return other.Port == to.Port && other.At == to.At && areReplicas(p, q) && !v.lives(q) && v.lives(p)
+	return p.IsSameService(q) && !v.lives(q) && v.lives(p)
 }
 
 // isSooner reports whether self answers for p rather than for q: for a container that was requested through self, or else

@@ -87,7 +87,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 	e.Placement, e.Container, e.Name, e.Running = identity.NewID(), c.ID, c.Name, c.Running
 	e.Successor = c.Placement
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		successor := host.PlacementOrLost(l, c.Placement)
+		successor := l.PlacementOrLost(c.Placement)
 		e.Request, e.Place = planStray(c, &has, successor)
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)

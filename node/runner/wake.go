@@ -14,8 +14,8 @@ import (
 
 // NoteEvent tells a runner what has happened to its container.
 func (n *Runners) NoteEvent(e engine.Event) {
-	if e.Container != "" || e.Kind == "container" && e.Action == "update" {
-		if p := n.PlacementOf(cmp.Or(e.Container, e.ID)); p.FailsOver() { // its standby may need a new copy
+	if e.Container != "" || e.Kind == "container" && slices.Contains([]string{"update", "pause", "unpause"}, e.Action) {
+		if p := n.PlacementOf(cmp.Or(e.Container, e.ID)); p.FailsOver() { // its sighting may have changed
 			n.tell(p.ID, func(*Memory) {})
 		}
 	}
@@ -68,10 +68,10 @@ func (n *Runners) findUnconfirmed(name string) (p *ledger.Placement) {
 
 // needsRunner reports whether the ledger alone shows that something may be due for a placement of this host.
 func needsRunner(p *ledger.Placement) bool {
-	if p.Rests() {
+	if p.StopOwed || p.Rests() {
 		return p.StopOwed
 	}
-	return p.StopOwed || p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != ""
+	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != ""
 }
 
 // FollowLedger wakes the runners whose placements have changed, and watches the other hosts of their gangs, moves and
