@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,7 +112,7 @@ func TestNothingIsGivenUpWhileOnlyTheAgentIsAway(t *testing.T) {
 		s.h.Want(http.StatusServiceUnavailable, "only its agent is away", wire.Post, "/containers/db/stop", "")
 		s.h.Want(http.StatusServiceUnavailable, "only its agent is away", wire.Del, "/containers/db?force=1", "")
 		s.far.FailAndSettle()
-		s.h.Want(http.StatusServiceUnavailable, `\"ddocker rm -f db\" gives the container up`, wire.Del, "/containers/db", "")
+		s.h.Want(http.StatusServiceUnavailable, `\"ddocker rm -f db\" or \"docker compose down\" gives it up`, wire.Del, "/containers/db", "")
 		s.h.Want(http.StatusServiceUnavailable, `\"docker compose down\"`, wire.Post, "/containers/create?name="+s.old[:12]+"_db", s.service("~n3", ""))
 		s.As("bob", ledger.Member)
 		s.h.Want(http.StatusForbidden, "belongs to carol", wire.Del, "/containers/db?force=1", "")
@@ -200,6 +201,8 @@ func (s *shop) wantOldVolume() {
 		s.Errorf("db has not moved: %+v", s.Placement("db").Migrated)
 	}
 	s.do(wire.Del, "/containers/db-on-n2", "")
+	s.do(wire.Post, "/containers/create?name=brief", `{"Image":"busybox","Env":["constraint:node==n2"],"HostConfig":{"Binds":["unused:/d"]}}`)
+	s.do(wire.Del, "/containers/brief", "")
 	s.do(wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`), "")
 	s.wantFiles("rows-on-n2")
 	s.do(wire.Del, "/volumes/rows-on-n2", "")
@@ -275,5 +278,81 @@ func TestARecreateThatComposeBreaksOffLeavesNoContainer(t *testing.T) {
 		resume()
 		s.Settle()
 		apitest.WantList(t, "containers", s.far.ContainerNames(), "db")
+	})
+}
+
+func TestAnImageThatNoHostDescribesMayHaveVolumes(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
+		for _, h := range s.Hosts {
+			h.Twin.RefuseWith(http.StatusInternalServerError, func(r *http.Request) string {
+				if strings.HasSuffix(r.URL.Path, "/json") && strings.Contains(r.URL.Path, "busybox") {
+					return "disk trouble"
+				}
+				return ""
+			})
+		}
+		withoutMounts := strings.Replace(s.service("~n3", ""), `"Mounts"`, `"Unread"`, 1)
+		s.h.Want(http.StatusInternalServerError, "disk trouble", wire.Post, "/containers/create?name=db", withoutMounts)
+		s.h.Want(http.StatusInternalServerError, "disk trouble", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.failover":"true"}}`)
+	})
+}
+
+func TestOneReplicaWithAnotherNumberInheritsTheAnonymousVolumes(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		replica := func(number string) string {
+			return strings.NewReplacer(`number":"1"`, `number":"`+number+`"`, "8080", "808"+number).Replace(s.service("~n3", ""))
+		}
+		s.far.FailAndSettle()
+		s.do(wire.Del, "/containers/db?force=1", "")
+		s.h.Want(http.StatusConflict, "would get an empty volume", wire.Post, "/containers/create?name=db-2", replica("2"))
+		s.comeBack()
+		resume := s.far.PauseAt(crash.CreateMade)
+		var creates sync.WaitGroup
+		for _, number := range []string{"2", "3"} {
+			creates.Go(func() {
+				s.h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=db-"+number, replica(number))
+			})
+		}
+		s.Settle()
+		resume()
+		if creates.Wait(); s.hasFile("db-2") == s.hasFile("db-3") {
+			t.Errorf("both or neither have the file: %t", s.hasFile("db-2"))
+		}
+	})
+}
+
+func TestWhatIsOnASilentMachineIsExplainedAndInspected(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.h.Want(http.StatusOK, `because host n2 does not answer (see \"ddocker nodes\"). \"ddocker rm -f db\"`, wire.Get, protocol.FillPath(protocol.PathWhy, "db"), "")
+		s.h.Want(http.StatusOK, "host n2 does not answer", wire.Get, "/volumes/rows", "")
+		s.down("")
+		s.As("root", ledger.Admin)
+		s.h.Want(http.StatusOK, "db-on-n2", wire.Del, "/ddocker/nodes/n2", "")
+	})
+}
+
+func TestWhatIsLeftOnAHostIsExplainedAndShowsInADrain(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.do(wire.Del, "/volumes/rows", "")
+		s.up(http.StatusCreated, "")
+		s.comeBack()
+		s.h.Want(http.StatusOK, "It is the old db, which was given up", wire.Get, protocol.FillPath(protocol.PathWhy, "db-on-n2"), "")
+		s.As("root", ledger.Admin)
+		const drain = "/ddocker/nodes/n2/evacuation"
+		s.do(wire.Post, drain+"?by="+time.Now().UTC().Format(time.RFC3339), "")
+		time.Sleep(time.Minute)
+		e := apitest.Read[protocol.Evacuation](s.World, s.do(wire.Get, drain, ""))
+		if len(e.Containers) != 1 || e.Containers[0].Name != "db-on-n2" || e.Containers[0].State != protocol.EvacueeStays {
+			t.Errorf("the drain shows %+v", e.Containers)
+		}
+		if want := []protocol.Belonging{{Name: "rows-on-n2", User: "carol"}}; !slices.Equal(e.Volumes, want) {
+			t.Errorf("the drain shows the volumes %+v", e.Volumes)
+		}
 	})
 }

@@ -23,6 +23,11 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		d.Containers = append(placementRows(l, n), outsiderRows(l, n)...)
+		for _, old := range l.Displaced() {
+			if old.Host == n.Name && old.Shelved.IsZero() { // no list has it, but its files are there
+				d.Containers = append(d.Containers, protocol.PlacedContainer{Name: ledger.NameWithHost(old.Name, old.Host)})
+			}
+		}
 		for _, p := range l.Placed(n.Node) {
 			if c := l.CopyOf(p); c != nil && c.Node != n.Node {
 				d.Copied = append(d.Copied, p.Name)

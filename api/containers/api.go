@@ -1,6 +1,8 @@
 package containers
 
 import (
+	"sync"
+
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
@@ -17,6 +19,7 @@ type Containers struct {
 	Relocating chan struct{}
 	guard      guard
 	guesses    guesses
+	heirs      sync.Map // names of the containers being created, by the IDs of their predecessors
 
 	lastRows, lastInspections lastAnswers
 }

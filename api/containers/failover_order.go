@@ -55,9 +55,12 @@ func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *o
 			found.add("network %s is limited to one host (%s)", ref, f.Object.WhyConfined())
 		}
 	}
-	volumes := w.MountedVolumes(a.images.ImageConfig(ctx, w.Image).Volumes)
+	ofImage, err := a.images.ImageVolumes(ctx, w.Image)
+	if err != nil {
+		return err
+	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, v := range volumes {
+		for _, v := range w.MountedVolumes(ofImage) {
 			if why := judgeVolume(l, v, &o.Reserve); why != "" {
 				found.add("the volume at %s %s", v.At, why)
 			}

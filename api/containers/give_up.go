@@ -6,15 +6,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
-
-	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -86,61 +81,6 @@ func (a *Containers) answerRemoved(w http.ResponseWriter, p *ledger.Placement) {
 		w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
 	}
 	w.WriteHeader(http.StatusNoContent)
-}
-
-// inheritVolumes gives the body of a compose service's create the anonymous volumes of the container that was given up before
-// it, or refuses the create. The ledger does not know such volumes, and the engine would create empty ones. It returns that
-// container's ID, or "" if there is none.
-func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessage, labels map[string]string) (predecessor string, err error) {
-	service, who := ledger.ServiceOf(labels), a.Who(c)
-	if service == "" {
-		return "", nil
-	}
-	var d *ledger.Displaced
-	var old ledger.Target
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d, _ = l.FindPredecessor(func(d *ledger.Displaced, owner string) bool { return d.Service == service && owner == who.Name }); d != nil {
-			old, _ = l.Resolve(d.Container) // its host may be out of the cluster
-		}
-	})
-	if d == nil {
-		return "", nil
-	}
-	w, err := wish.Read(wire.Raw(top))
-	if err != nil {
-		return "", wire.Invalid("%s", err)
-	}
-	anonymous := slices.DeleteFunc(w.MountedVolumes(a.images.ImageConfig(c.Context(), w.Image).Volumes), func(v wish.VolumeWish) bool {
-		return v.Name != "" || v.Options["device"] != ""
-	})
-	if len(anonymous) == 0 {
-		return d.Container, nil
-	}
-	var in struct{ Mounts []container.MountPoint }
-	if d.Shelved.IsZero() || old.Container == "" || a.ReadInspection(c.Context(), old.Node, old.Container, &in) != nil {
-		return "", a.refuseEmptyVolume(d, anonymous[0].At)
-	}
-	for _, m := range in.Mounts {
-		if engine.AnonymousName.MatchString(m.Name) && slices.ContainsFunc(anonymous, func(v wish.VolumeWish) bool { return v.At == m.Destination }) {
-			if err := wish.MountVolume(top, m.Name, m.Destination); err != nil {
-				return "", err
-			}
-		}
-	}
-	return d.Container, nil
-}
-
-// refuseEmptyVolume names the ways to the files of a container that was given up.
-func (a *Containers) refuseEmptyVolume(d *ledger.Displaced, at string) error {
-	backup := ""
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if copies := l.LastCopiesNamed(d.Container); len(copies) > 0 && l.CopyOf(&copies[0].Placement) != nil {
-			backup = l.AdviseRestore(&copies[0].Placement) + ". Otherwise "
-		}
-	})
-	return &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
-		`container %s would get an empty volume at %s, because its files are on host %s, which is down: %srepeat this when the host is back, `+
-			`or go on with an empty volume after "ddocker rm -v %s", which deletes no files`, d.Name, at, d.Host, backup, d.Name)}
 }
 
 // finishCreate follows the create of an order's container.

@@ -59,7 +59,7 @@ func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 	case t.Placement == nil, state == silence.Answers:
 		return ""
 	case state == silence.AgentAway:
-		return "; the machine still answers and only its agent is away, so the container may be running: try again when the agent is back"
+		return "; only its agent is away, so the container may be running: try again when the agent is back"
 	case !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp):
 		return "; it can only be stopped or removed without its host when all hosts are upgraded"
 	}
@@ -67,16 +67,15 @@ func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 	if is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) }); is != nil && !is.Due.IsZero() {
 		return "; it will fail over by itself, or " + NameGiveUp(t.Placement)
 	}
-	return "; while the host is down, " + NameGiveUp(t.Placement)
+	return "; " + NameGiveUp(t.Placement)
 }
 
 // NameGiveUp returns the words that name the command which gives a container up.
 func NameGiveUp(p *ledger.Placement) string {
-	words := fmt.Sprintf(`"ddocker rm -f %s" gives the container up without deleting files`, p.Name)
-	if ledger.ServiceOf(p.Labels) != "" {
-		words += `, as does "docker compose down", and "docker compose up -d" then creates it on another host`
+	if ledger.ServiceOf(p.Labels) == "" || p.Displaced {
+		return fmt.Sprintf(`"ddocker rm -f %s" gives it up without deleting files`, p.Name)
 	}
-	return words
+	return fmt.Sprintf(`"ddocker rm -f %s" or "docker compose down" gives it up without deleting files, and "docker compose up -d" can then replace it unless it has a local volume`, p.Name)
 }
 
 // FindGivenUp returns the ID and the owner of the container that a removal with its volumes names, if that was given up and
@@ -90,11 +89,11 @@ func (a *Fleet) FindGivenUp(c *Call, ref string) (container, owner string) {
 		if _, unknown := l.Resolve(ref); unknown == nil || l.LostNamed(ref) != nil {
 			return
 		}
-		var d *ledger.Displaced
-		if d, owner = l.FindPredecessor(func(d *ledger.Displaced, owner string) bool {
-			return d.Name == ref && (who.Admin() || owner == who.Name)
-		}); d != nil {
-			container = d.Container
+		for d, of := range l.Predecessors {
+			if d.Name == ref && (who.Admin() || of == who.Name) {
+				container, owner = d.Container, of
+				return
+			}
 		}
 	})
 	return container, owner

@@ -75,7 +75,17 @@ type imageConfig struct {
 	Volumes      map[string]struct{} // by path
 }
 
-// ImageConfig returns the configuration of an image, which is empty if no host has the image.
+// ImageVolumes returns the paths of an image's VOLUMEs. Files depend on them, so a host that does not answer is an error.
+func (a *Images) ImageVolumes(ctx context.Context, ref string) (map[string]struct{}, error) {
+	var image struct{ Config imageConfig }
+	body, err := a.inspectImage(ctx, ref)
+	if err == nil {
+		err = json.Unmarshal(body, &image)
+	}
+	return image.Config.Volumes, err
+}
+
+// ImageConfig returns the configuration of an image, which is empty if no host has the image or answers.
 func (a *Images) ImageConfig(ctx context.Context, ref string) imageConfig {
 	var image struct{ Config imageConfig }
 	json.Unmarshal(a.InspectImage(ctx, ref), &image) // without an image the configuration stays empty
@@ -85,12 +95,16 @@ func (a *Images) ImageConfig(ctx context.Context, ref string) imageConfig {
 // InspectImage returns Docker's JSON description of an image from a host that has it, or nil if there is
 // none.
 func (a *Images) InspectImage(ctx context.Context, ref string) []byte {
-	type key struct{ ref string }
-	body, _ := fleet.Once(ctx, key{ref}, func() ([]byte, error) { return a.inspectImage(ctx, ref) })
+	body, _ := a.inspectImage(ctx, ref)
 	return body
 }
 
-func (a *Images) inspectImage(ctx context.Context, ref string) (body []byte, err error) {
+func (a *Images) inspectImage(ctx context.Context, ref string) ([]byte, error) {
+	type key struct{ ref string }
+	return fleet.Once(ctx, key{ref}, func() ([]byte, error) { return a.askImage(ctx, ref) })
+}
+
+func (a *Images) askImage(ctx context.Context, ref string) (body []byte, err error) {
 	found, err := a.FindImage(ctx, ref)
 	if err != nil {
 		return nil, err

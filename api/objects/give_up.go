@@ -79,6 +79,15 @@ func (a *Objects) inspectAbsent(w http.ResponseWriter, c *fleet.Call, f Found) {
 	wire.Reply(w, http.StatusOK, r)
 }
 
+// describeAbsentVolume returns an engine's answer about a volume on a silent machine, as the ledger knows it.
+func (a *Objects) describeAbsentVolume(f Found) *wire.Recorder {
+	r := rowOf(f.Object)
+	r["Status"] = wire.Raw(map[string]string{"Unreachable": "host " + a.Hosts.Name(f.Node) + " does not answer"})
+	answer := &wire.Recorder{Headers: http.Header{}}
+	wire.Reply(answer, http.StatusOK, r)
+	return answer
+}
+
 // AdviseVolume returns the words that name the ways to the files of a volume whose host does not answer, or "".
 func (a *Objects) AdviseVolume(name string) (words string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

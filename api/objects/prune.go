@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/versions"
+	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -47,32 +48,62 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 		a.PruneOwn(w, c, a.prunesVolumes(c))
 		return
 	}
-	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, func(h fleet.Host) bool {
-		return a.lacksContainers(h) || a.awaitsContainer(h) || a.hasOldVolume(c, h)
-	})
+	isUnsure := func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) }
+	if old := a.findOldVolumes(c); len(old) > 0 {
+		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
+		return
+	}
+	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, isUnsure)
 }
 
-// hasOldVolume reports whether a prune of the host's engine may delete a volume that was left there. It may have the only copy
-// of what was written after a backup, so only a command that names it removes it.
-func (a *Objects) hasOldVolume(c *fleet.Call, host fleet.Host) bool {
-	var old []string
+// findOldVolumes returns the names of the volumes that were left on hosts, and that their engines' prunes would delete, by node.
+// Such a volume may have the only copy of what was written after a backup, so only a command that names it removes it.
+func (a *Objects) findOldVolumes(c *fleet.Call) map[string][]string {
+	old, named := map[string][]string{}, prunesNamed(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, lost := range l.SupersededVolumes(host.ID) {
-			old = append(old, lost.Object.Name)
+		for _, o := range l.Objects(ledger.Volume) {
+			if named && o.IsLeft() {
+				old[o.Home] = append(old[o.Home], o.Name)
+			}
 		}
-		if prunesNamed(c) {
-			old = append(old, l.LeftVolumesOn(host.ID)...)
+		for _, node := range l.NodeIDs() {
+			for _, lost := range l.SupersededVolumes(node) {
+				old[node] = append(old[node], lost.Object.Name)
+			}
 		}
 	})
-	if len(old) == 0 {
-		return false
+	return old
+}
+
+// prunesAround describes how to remove one by one what the engines would prune, except the old volumes and the skipped hosts.
+func (a *Objects) prunesAround(c *fleet.Call, old map[string][]string, skip func(fleet.Host) bool) fleet.OwnPrune {
+	p, named := a.prunesVolumes(c), prunesNamed(c)
+	p.List = func(c *fleet.Call) (unused []fleet.OwnThing) {
+		for _, one := range a.Hosts.Each(c.Context(), "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}}) {
+			var list volume.ListResponse
+			if one.Err != nil || skip(one.Host) || json.Unmarshal(one.Body, &list) != nil {
+				continue
+			}
+			for _, v := range list.Volumes {
+				_, nameless := v.Labels[labelAnonymous]
+				isPrunable := (named || nameless) && v.Driver == "local" && len(v.Options) == 0
+				if isPrunable && !slices.Contains(old[one.ID], v.Name) && !a.hidden(ledger.Volume, v.Name, one.ID) {
+					unused = append(unused, fleet.OwnThing{Host: one.Host, Ref: v.Name, Labels: v.Labels})
+				}
+			}
+		}
+		return unused
 	}
-	var unused struct{ Volumes []struct{ Name string } }
-	body, err := a.Hosts.Get(c.Context(), host.ID, "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}})
-	if err != nil || json.Unmarshal(body, &unused) != nil {
-		return true
+	sizeOf := a.measureVolumes()
+	p.Remove = func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
+		size := sizeOf(ctx, one)
+		_, err := a.Hosts.Do(ctx, wire.Del, one.ID, "/volumes/"+one.Ref, nil)
+		if err == nil {
+			a.forgetPruned(ctx, ledger.Volume, one.Ref, one.ID)
+		}
+		return size, err
 	}
-	return slices.ContainsFunc(unused.Volumes, func(v struct{ Name string }) bool { return slices.Contains(old, v.Name) })
+	return p
 }
 
 // pruneObjects lets every engine prune and deletes what is gone from the ledger. Deleted is
@@ -115,8 +146,7 @@ func prunesNamed(c *fleet.Call) bool {
 
 // prunesVolumes describes how to prune the caller's own volumes.
 func (a *Objects) prunesVolumes(c *fleet.Call) fleet.OwnPrune {
-	all := prunesNamed(c)
-	sizes := map[string]map[string]int64{}
+	all, sizeOf := prunesNamed(c), a.measureVolumes()
 	return fleet.OwnPrune{
 		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
 		List: func(c *fleet.Call) []fleet.OwnThing {
@@ -126,11 +156,19 @@ func (a *Objects) prunesVolumes(c *fleet.Call) fleet.OwnPrune {
 			})
 		},
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
-			if sizes[one.ID] == nil {
-				sizes[one.ID] = a.volumeSizes(ctx, one.ID)
-			}
-			return sizes[one.ID][one.Ref], a.pruneObject(ctx, c, ledger.Volume, one)
+			return sizeOf(ctx, one), a.pruneObject(ctx, c, ledger.Volume, one)
 		},
+	}
+}
+
+// measureVolumes returns a function that tells the size of a volume, and asks each host once.
+func (a *Objects) measureVolumes() func(context.Context, *fleet.OwnThing) int64 {
+	sizes := map[string]map[string]int64{}
+	return func(ctx context.Context, one *fleet.OwnThing) int64 {
+		if sizes[one.ID] == nil {
+			sizes[one.ID] = a.volumeSizes(ctx, one.ID)
+		}
+		return sizes[one.ID][one.Ref]
 	}
 }
 

@@ -173,7 +173,9 @@ func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) {
 		err = a.checkAnswers(c.Context(), ledger.Volume, c.Ref, f.Node)
 	}
 	var answer *wire.Recorder
-	if err == nil {
+	if err != nil && f.Object != nil && a.IsMachineSilent(f.Node) {
+		answer, err = a.describeAbsentVolume(f), nil
+	} else if err == nil {
 		answer, err = a.Request(c.Context(), wire.Get, f.Node, c.EnginePath(f.ID), c.URL.Query(), nil)
 	}
 	a.answerVolume(w, c, answer, err)

@@ -34,6 +34,9 @@ func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 		is.Standby = n.Name
 	}
 	is.State, is.Why = explainGap(p, protection, is.Standby)
+	if protection.Gap == ledger.GapNoStandby && !hasPossibleStandby(l, p) {
+		is.State, is.Why = protocol.FailoverUnprotected, noPossibleStandby
+	}
 	machine := v.Machines.Of(p.Node)
 	if l.Node(p.Node) == nil { // the removal of a host ends the delay
 		machine = silence.Verdict{State: silence.Silent, For: p.Failover}
@@ -122,14 +125,21 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 		}
 		return p.Name + ` gets no backup for now, because no other host has the size and GPU model for it (see "ddocker nodes")`
 	}
-	crowd, why := l.CrowdOf(p), v.WhyNoQuorum(p)
-	if !slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.WhyNoStandby(p, n, crowd) == "" }) {
-		why = `no other host has the size and GPU model for it and meets its rules (see "ddocker nodes")`
+	why := v.WhyNoQuorum(p)
+	if !hasPossibleStandby(l, p) {
+		why = noPossibleStandby
 	}
 	if why == "" {
 		return ""
 	}
 	return p.Name + " cannot fail over for now, because " + why
+}
+
+const noPossibleStandby = `no other host has the size and GPU model for it and meets its rules (see "ddocker nodes")`
+
+func hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
+	crowd := l.CrowdOf(p)
+	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.WhyNoStandby(p, n, crowd) == "" })
 }
 
 // FormatTime writes a time for a reader whose time zone is not known.

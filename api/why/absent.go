@@ -2,10 +2,12 @@ package why
 
 import (
 	"net/http"
+	"strings"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/protocol"
 )
 
@@ -20,10 +22,39 @@ func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *prot
 	case away.IsLost:
 		x.Verdict, x.Says = protocol.VerdictNever, "It cannot run, because "+away.Says+"."
 	case p.Rests():
-		x.Says = a.explainEnd(c.Context(), p) + "It is not running, and is unreachable: " + away.Says + "." + a.explainGang(c, p) + a.explainBackup(p)
+		x.Says = a.explainEnd(c.Context(), p) + "It is not running, and is unreachable" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
 	default:
-		x.Says = "It is unreachable, and may still be running: " + away.Says + "." + a.explainGang(c, p) + a.explainBackup(p)
+		x.Says = "It is unreachable, and may still be running" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
 	}
 	a.explainFailover(c, x, t)
 	wire.Reply(w, http.StatusOK, x)
+}
+
+// explainSilence ends a sentence with the reason why no engine answers for a container, and adds one for each way out.
+func (a *Explainer) explainSilence(t ledger.Target, away *fleet.Absence) string {
+	if t.Container == "" {
+		return ": " + away.Says + "."
+	}
+	what := "host "
+	if a.Cfg.Machines.Of(t.Node).State == silence.Answers && a.Hosts.AgentAnswers(t.Node) {
+		what = "the Docker Engine of host "
+	}
+	says := ", because " + what + away.Host + ` does not answer (see "ddocker nodes").`
+	for _, advice := range []string{a.AdviseCopy(t.Name), a.AdviseGiveUp(t)} {
+		if words, has := strings.CutPrefix(advice, "; "); has {
+			says += " " + strings.ToUpper(words[:1]) + words[1:] + "."
+		}
+	}
+	return says
+}
+
+// explainLeftover says why a displaced container is kept.
+func explainLeftover(l *ledger.Ledger, p *ledger.Placement) string {
+	what := "Another container has replaced it"
+	if d := l.RecordOf(ledger.Target{Container: p.Container, Placement: p}); d != nil && d.GivenUp {
+		what = "It is the old " + d.Name + ", which was given up"
+	} else if d != nil {
+		what = "It is the old " + d.Name + ", which was replaced"
+	}
+	return what + `. Compose ignores it, and it is only kept for its files: "ddocker cp ` + p.Name + `:PATH ." copies them.`
 }

@@ -226,6 +226,8 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 		h := l.Host(p.Node)
 		where := "It is not running, and its files are on host " + h.Name
 		switch {
+		case p.Displaced:
+			return where + ". " + explainLeftover(l, p)
 		case !l.CouldHold(p.Node, reservationOf(p)), h.Closed == "" && !l.CouldWake(p):
 			return where + ", which could not take it even if it were empty."
 		case !a.Hosts.Answers(p.Node):

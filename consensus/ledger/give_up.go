@@ -126,23 +126,39 @@ func ServiceOf(labels map[string]string) string {
 	return strings.Join([]string{labels[labelProject], labels[labelService], labels[labelNumber]}, " ")
 }
 
-// FindPredecessor returns the newest container that was given up, whose anonymous volumes its service still needs, and for
-// which wanted is true. It is nil if there is none.
-func (l *Ledger) FindPredecessor(wanted func(d *Displaced, owner string) bool) (found *Displaced, owner string) {
+// Predecessors yields the containers that were given up and whose anonymous volumes their services still need, newest first,
+// with their owners.
+func (l *Ledger) Predecessors(yield func(d *Displaced, owner string) bool) {
 	for i := range slices.Backward(l.displaced) {
 		d := &l.displaced[i]
 		if d.Service == "" {
 			continue
 		}
-		owner = l.given[d.Container]
+		owner := l.given[d.Container]
 		if p := l.PlacementOf(d.Container); p != nil {
 			owner = p.Owner
 		} else if lost := l.LostNamed(d.Container); lost != nil {
 			owner = lost.Placement.Owner
 		}
-		if owner != "" && wanted(d, owner) { // without an owner it was removed
-			return d, owner
+		if owner != "" && !yield(d, owner) { // without an owner it was removed
+			return
 		}
 	}
-	return nil, ""
+}
+
+// ListPredecessors returns an owner's [Ledger.Predecessors] for all replicas of a service, which is a result of [ServiceOf].
+// Those with the same number come first.
+func (l *Ledger) ListPredecessors(service, owner string) []*Displaced {
+	var same, others []*Displaced
+	anyReplica := service[:strings.LastIndexByte(service, ' ')+1]
+	for d, of := range l.Predecessors {
+		switch {
+		case of != owner:
+		case d.Service == service:
+			same = append(same, d)
+		case strings.HasPrefix(d.Service, anyReplica):
+			others = append(others, d)
+		}
+	}
+	return append(same, others...)
 }

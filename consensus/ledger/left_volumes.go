@@ -27,16 +27,6 @@ func (l *Ledger) LeftVolume(name string) *Object {
 	return nil
 }
 
-// LeftVolumesOn returns the engines' names of such volumes on a node, in no order.
-func (l *Ledger) LeftVolumesOn(node string) (names []string) {
-	for _, o := range l.objects {
-		if o.IsLeft() && o.Home == node {
-			names = append(names, o.Name)
-		}
-	}
-	return names
-}
-
 // HasGivenUpName reports whether the name is that of a volume on the engines, but no longer means that volume.
 func (l *Ledger) HasGivenUpName(name string) bool {
 	o := l.LeftVolume(name)

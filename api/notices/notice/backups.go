@@ -49,6 +49,9 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 			}
 			text = text.then(". %s on %s %s", p.Name, l.Node(p.Node).Name, origin)
 		}
+		if d.GivenUp {
+			text = text.then(". It was given up, so its files may exist nowhere else")
+		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
 			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + d.Container, Event: protocol.NoticeBoth, At: d.Shelved, User: old.Owner(), Container: old.Name, Text: text})

@@ -1,0 +1,97 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+)
+
+// The ledger does not know anonymous volumes, and an engine would create empty ones for the next container of a compose service.
+// So that container inherits those of its predecessor, the container that was given up. Compose numbers a new replica after the
+// highest one that it finds, so any replica of the service may be the heir.
+
+// inheritVolumes gives the body of a compose service's create the anonymous volumes of a predecessor, or refuses the create. It
+// returns the predecessor's ID, or "" if there is none.
+func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessage, labels map[string]string) (predecessor string, err error) {
+	ctx, service, owner := c.Context(), ledger.ServiceOf(labels), a.Who(c).Name
+	list := func(l *ledger.Ledger) []*ledger.Displaced { return l.ListPredecessors(service, owner) }
+	isRecreate := recreatedID(c.URL.Query().Get("name")) != "" // it inherits from the container that it replaces
+	if service == "" || isRecreate || len(ledger.See(a.Cfg.Log, list)) == 0 {
+		return "", nil
+	}
+	w, err := wish.Read(wire.Raw(top))
+	if err != nil {
+		return "", wire.Invalid("%s", err)
+	}
+	ofImage, err := a.images.ImageVolumes(ctx, w.Image)
+	if err != nil {
+		return "", err
+	}
+	anonymous := slices.DeleteFunc(w.MountedVolumes(ofImage), func(v wish.VolumeWish) bool { return v.Name != "" || v.Options["device"] != "" })
+	mounts := map[string][]container.MountPoint{}
+	for _, d := range ledger.See(a.Cfg.Log, list) {
+		if len(anonymous) == 0 {
+			break
+		}
+		if mounts[d.Container], err = a.readOldMounts(ctx, d, anonymous[0].At); err != nil {
+			return "", err
+		}
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) { predecessor = a.claimPredecessor(c, list(l)) })
+	for _, m := range mounts[predecessor] {
+		if engine.AnonymousName.MatchString(m.Name) && slices.ContainsFunc(anonymous, func(v wish.VolumeWish) bool { return v.At == m.Destination }) {
+			if err := wish.MountVolume(top, m.Name, m.Destination); err != nil {
+				return "", err
+			}
+		}
+	}
+	return predecessor, nil
+}
+
+// claimPredecessor returns the ID of the first one that no other create has claimed, or "". Compose creates replicas at the same
+// time, and they must not share a volume. The claim ends with the request.
+func (a *Containers) claimPredecessor(c *fleet.Call, list []*ledger.Displaced) string {
+	name := c.URL.Query().Get("name")
+	for _, d := range list {
+		heir, isClaimed := a.heirs.LoadOrStore(d.Container, name)
+		if !isClaimed {
+			context.AfterFunc(c.Context(), func() { a.heirs.Delete(d.Container) })
+		}
+		if heir == name {
+			return d.Container
+		}
+	}
+	return ""
+}
+
+// readOldMounts returns the mounts of a predecessor, or a refusal that names the ways to its files at a path.
+func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at string) ([]container.MountPoint, error) {
+	var old ledger.Target
+	backup, fate, wait := "", "is not in the cluster", "has joined again"
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		old, _ = l.Resolve(d.Container) // its host may be out of the cluster
+		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Name == d.Host }) {
+			fate, wait = "is down", "is back"
+		}
+		if copies := l.LastCopiesNamed(d.Container); len(copies) > 0 && l.CopyOf(&copies[0].Placement) != nil {
+			backup = l.AdviseRestore(&copies[0].Placement) + ". Otherwise "
+		}
+	})
+	var in struct{ Mounts []container.MountPoint }
+	if !d.Shelved.IsZero() && old.Container != "" && a.ReadInspection(ctx, old.Node, old.Container, &in) == nil {
+		return in.Mounts, nil
+	}
+	return nil, &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
+		`the service would get an empty volume at %s, because the files of %s are on host %s, which %s: %srepeat this when the host %s, `+
+			`or go on with an empty volume after "ddocker rm -v %s", which deletes no files`, at, d.Name, d.Host, fate, backup, wait, d.Name)}
+}
