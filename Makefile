@@ -25,9 +25,10 @@ LAB     := test/lab/lab.sh
 FUZZTIME ?= 60s
 CLIENTS ?= $(CURDIR)/bin/docker-clients
 SYSTEMS ?= darwin-arm64 darwin-amd64 windows-amd64 linux-amd64 linux-arm64
-N       ?= 150
+N       ?= 120
 TURNS   ?= 100
 MOVES   ?= 50
+FAILOVERS ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
@@ -227,7 +228,7 @@ soak: engines
 
 # The seeds are fixed and decide everything, so a commit that passes once passes always.
 sim:
-	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -twice 5
+	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -failovers $(FAILOVERS) -twice 5
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:

@@ -83,6 +83,11 @@ func (u *mover) request(method, path string, body, into any) answer {
 			patience = oneOf(u.rng, 5*time.Second, 5*time.Second, 5*time.Second, 5*time.Second, 5*time.Second, 100*time.Millisecond)
 		}
 	})
+	return u.requestAt(by, patience, method, path, body, into)
+}
+
+// requestAt is request for a certain machine.
+func (u *mover) requestAt(by *simHost, patience time.Duration, method, path string, body, into any) answer {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	content, isReader := body.(io.Reader)
@@ -156,9 +161,9 @@ func (u *mover) drawKit() kit {
 func networkOf(user string) string { return "net-of-" + user }
 
 // createNetworks gives each user a network.
-func (c *caravan) createNetworks() {
+func (s *simulation) createNetworks() {
 	for _, user := range simUsers()[:movers] {
-		c.must(c.machines[0].dockerOf(user).NetworkCreate(c.soon(), networkOf(user), network.CreateOptions{}))
+		s.must(s.machines[0].dockerOf(user).NetworkCreate(s.soon(), networkOf(user), network.CreateOptions{}))
 	}
 }
 

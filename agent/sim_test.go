@@ -50,6 +50,7 @@ type simulation struct {
 	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
 	rivalry  *rivalry             // nil unless the schedule is one of turns
 	caravan  *caravan             // nil unless it is one of moves
+	siege    *siege               // nil unless it is one of failovers
 
 	mu       sync.Mutex // guards the fields below
 	works    []*work
@@ -86,7 +87,7 @@ type outcome struct {
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule of turns or moves
+	Counts      map[string]int // of what has happened in a schedule of turns, moves or failovers
 	Wrong       []string
 }
 
@@ -107,6 +108,8 @@ func (s *simulation) more() *simHost {
 		s.rivalry.equip(m, s.plan.Cards[len(s.machines)])
 	case s.caravan != nil:
 		s.caravan.equip(m, s.plan.Cards[len(s.machines)])
+	case s.siege != nil:
+		s.siege.equip(m, s.plan.Cards[len(s.machines)])
 	default:
 		m.twin.Watch(s.program(m))
 	}
@@ -378,8 +381,8 @@ func (s *simulation) found() {
 		keys := slices.DeleteFunc(slices.Clone(s.machines), func(m *simHost) bool { return !link.FileExists(m.data, membership.FileCAKey) })
 		return len(keys) == votersOf(len(s.machines))
 	})
-	if s.caravan != nil {
-		s.caravan.createNetworks()
+	if s.caravan != nil || s.siege != nil {
+		s.createNetworks()
 	} else if s.rivalry == nil {
 		s.machines[0].mustCreateNetwork(simNetwork, network.CreateOptions{})
 	}

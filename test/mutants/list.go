@@ -33,10 +33,11 @@ const (
 	simulator = "sim"
 	turns     = "turns"
 	moves     = "moves"
+	failovers = "failovers"
 )
 
 func (c *catcher) isSimulator() bool {
-	return c.where == simulator || c.where == turns || c.where == moves
+	return c.where == simulator || c.where == turns || c.where == moves || c.where == failovers
 }
 
 // edit replaces lines of a file.

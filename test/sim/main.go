@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -33,10 +34,11 @@ func main() {
 
 // runner runs schedules and tests.
 type runner struct {
-	general, turns, moves, first, twice, jobs int
-	tests, overlay, traces                    string
-	short, keep                               bool
-	until                                     *regexp.Regexp
+	general, turns, moves, failovers int
+	first, twice, jobs               int
+	tests, overlay, traces           string
+	short, keep                      bool
+	until                            *regexp.Regexp
 
 	root, dir string // of the module, and for temporary files
 	total     int    // number of schedules to play
@@ -52,6 +54,7 @@ func (r *runner) parse(args []string) {
 	f.IntVar(&r.general, "n", 0, "run this many general schedules, one seed each (500 if nothing else is asked for)")
 	f.IntVar(&r.turns, "turns", 0, "run this many schedules of turns")
 	f.IntVar(&r.moves, "moves", 0, "run this many schedules of moves")
+	f.IntVar(&r.failovers, "failovers", 0, "run this many schedules of failovers")
 	f.IntVar(&r.first, "seed", 1, "the first seed; without a count, run this seed of each kind")
 	f.IntVar(&r.twice, "twice", 0, "at the end, play the first `n` seeds of each kind again, alone, and compare the traces")
 	f.StringVar(&r.tests, "tests", "", "run the tests of package agent that match this `regexp`; the seed decides their interleaving")
@@ -68,9 +71,9 @@ func (r *runner) parse(args []string) {
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	switch {
-	case given["n"] || given["turns"] || given["moves"] || given["tests"]:
+	case given["n"], given["turns"], given["moves"], given["failovers"], given["tests"]:
 	case given["seed"]:
-		r.general, r.turns, r.moves = 1, 1, 1
+		r.general, r.turns, r.moves, r.failovers = 1, 1, 1, 1
 	default:
 		r.general = 500
 	}
@@ -95,14 +98,14 @@ func (r *runner) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, b := range r.listBatches(r.general, r.turns, r.moves) {
+	for _, b := range r.listBatches(math.MaxInt) {
 		r.total += b.count
 		work = append(work, func(ctx context.Context) error { return r.play(ctx, b) })
 	}
 	began := time.Now()
 	err = r.each(ctx, work)
 	took := time.Since(began)
-	for _, b := range r.listBatches(min(r.twice, r.general), min(r.twice, r.turns), min(r.twice, r.moves)) {
+	for _, b := range r.listBatches(r.twice) {
 		if err == nil && !r.found {
 			err = r.replay(ctx, b)
 		}
@@ -114,7 +117,7 @@ func (r *runner) run(ctx context.Context) (err error) {
 	if n := len(r.sum.failures); n > 0 {
 		return fmt.Errorf("failures: %d; their traces are in %s", n, r.traces)
 	}
-	return r.sum.slow()
+	return errors.Join(r.sum.slow(), r.sum.unreached())
 }
 
 // each does the work, some jobs at a time, until a violation matches -until or an error occurs.

@@ -30,15 +30,16 @@ type batch struct {
 	first, count int
 }
 
-// listBatches returns so many schedules of each kind from the first seed, and those before it in its group.
-func (r *runner) listBatches(general, turns, moves int) (batches []batch) {
+// listBatches returns the schedules from the first seed, at most so many of each kind, and those before it in its group.
+func (r *runner) listBatches(most int) (batches []batch) {
 	for _, all := range []batch{
-		{family{"general", "-n", "TestSimulation", "", 1}, r.first, general},
-		{family{"turns", "-turns", "TestSimulationOfTurns", " of turns", 10}, r.first, turns},
-		{family{"moves", "-moves", "TestSimulationOfMoves", " of moves", 20}, r.first, moves},
+		{family{"general", "-n", "TestSimulation", "", 1}, r.first, r.general},
+		{family{"turns", "-turns", "TestSimulationOfTurns", " of turns", 10}, r.first, r.turns},
+		{family{"moves", "-moves", "TestSimulationOfMoves", " of moves", 20}, r.first, r.moves},
+		{family{"failovers", "-failovers", "TestSimulationOfFailovers", " of failovers", 1}, r.first, r.failovers},
 	} {
-		end := all.first + all.count
-		for at := all.first - (all.first-1)%all.group; all.count > 0 && at < end; at += all.group {
+		end := all.first + min(all.count, most)
+		for at := all.first - (all.first-1)%all.group; end > all.first && at < end; at += all.group {
 			batches = append(batches, batch{all.family, at, min(all.group, end-at)})
 		}
 	}

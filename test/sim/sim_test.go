@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +21,7 @@ func must[T any](value T, err error) T {
 
 func TestASeedIsPlayedFromTheFirstOfItsGroup(t *testing.T) {
 	for args, want := range map[string]string{
-		"-seed 57":                "general 57+1 turns 51+7 moves 41+17",
+		"-seed 57":                "general 57+1 turns 51+7 moves 41+17 failovers 57+1",
 		"-seed 60 -n 0 -turns 1":  "turns 51+10",
 		"-seed 61 -moves 1":       "moves 61+1",
 		"-seed 18 -n 2 -turns 15": "general 18+1 general 19+1 turns 11+10 turns 21+10 turns 31+2",
@@ -29,12 +30,22 @@ func TestASeedIsPlayedFromTheFirstOfItsGroup(t *testing.T) {
 		var r runner
 		var got []string
 		r.parse(strings.Fields(args))
-		for _, b := range r.listBatches(r.general, r.turns, r.moves) {
+		for _, b := range r.listBatches(math.MaxInt) {
 			got = append(got, fmt.Sprintf("%s %d+%d", b.name, b.first, b.count))
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s plays %q, want %s", args, got, want)
 		}
+	}
+}
+
+func TestSchedulesOfFailoversMustReachTheirEvents(t *testing.T) {
+	s := sum{played: map[string]int{"failovers": enoughFailovers}, counts: map[string]int{"failovers from the image": 9}}
+	if err := s.unreached(); err == nil || !strings.Contains(err.Error(), "containers given up") || strings.Contains(err.Error(), "the image") {
+		t.Errorf("without a container that was given up: %v", err)
+	}
+	if s.played["failovers"]--; s.unreached() != nil {
+		t.Errorf("a few schedules must reach everything: %v", s.unreached())
 	}
 }
 

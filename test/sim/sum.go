@@ -95,6 +95,21 @@ func (s *sum) slow() error {
 	return nil
 }
 
+// enoughFailovers is how many schedules of failovers must reach each of the events that they are for.
+const enoughFailovers = 40
+
+// unreached returns an error if the schedules of failovers have passed because too little has happened in them.
+func (s *sum) unreached() error {
+	missing := slices.DeleteFunc([]string{
+		"failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
+		"containers that ran twice for a while", "old containers on hosts that came back",
+	}, func(event string) bool { return s.counts[event] > 0 })
+	if n := s.played["failovers"]; n >= enoughFailovers && len(missing) > 0 {
+		return fmt.Errorf("%d schedules of failovers had no %s", n, strings.Join(missing, ", and no "))
+	}
+	return nil
+}
+
 // write prints the results.
 func (s *sum) write(w io.Writer, took time.Duration) {
 	if s.schedules > 0 {

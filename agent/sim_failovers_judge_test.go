@@ -1,0 +1,208 @@
+package agent
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/consensus/ledger"
+)
+
+// The judges of failovers take runs and containers from the engines, files from the disks, requests from the users, and silence
+// and quorum from the cables. The ledger tells them only who is queued.
+
+// judgeStart judges a run that begins. The caller must hold the lock.
+func (w *ward) judgeStart(run *wardRun) {
+	g, last := w.siege, w.lastRun()
+	if run.booted {
+		g.count("containers that an engine restarted before its agent ran")
+		wasStopped := slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r == last && r.id == run.id && !r.crashed })
+		if wasStopped && !w.removed { // Docker starts a stopped container with the policy "always"
+			w.starts = append(w.starts, &span{run.from, run.from})
+		}
+		return
+	}
+	if why := w.whyHalted(); why != "" {
+		g.wrong("%s starts on %s, although %s", w.name, run.host.name, why)
+	}
+	if last == nil || last.host == run.host {
+		return
+	}
+	if last.isOpen() {
+		g.count("containers that ran twice for a while")
+	}
+	switch overdue := g.overdue[last.host]; {
+	case w.relocations > 0:
+		w.relocations--
+	case !w.Failover:
+		g.wrong("%s has no failover, and has gone unasked from %s to %s", w.name, last.host.name, run.host.name)
+	case last.host == g.expelled: // an administrator has said that it is dead
+		w.failovers++
+		g.count("failovers from a removed host")
+	case len(overdue) == 0 || overdue[len(overdue)-1] < last.from:
+		g.wrong("%s has failed over to %s, although %s was not silent to a quorum for its delay", w.name, run.host.name, last.host.name)
+	case w.Job:
+		w.failovers++
+		g.count("failovers of a job")
+	case w.Backup:
+		w.failovers++
+		g.count("failovers from a backup")
+	default:
+		w.failovers++
+		g.count("failovers from the image")
+	}
+}
+
+// judgeProgress reports the containers that should have failed over by now. The caller must hold the lock.
+func (g *siege) judgeProgress() {
+	if len(g.breaks) != 1 {
+		return
+	}
+	b := g.breaks[0]
+	if !b.alone || !slices.Contains([]string{cutOff, powerLost, shutDown}, b.kind) || g.now()-b.from < failoverDelay+failoverWithin {
+		return
+	}
+	b.alone = false // once is enough
+	settled := b.from - 2*time.Second
+	for _, w := range g.wards {
+		last := w.lastRun()
+		switch {
+		case !w.Failover || last == nil || last.host != b.host || last.exited:
+		case last.from > settled || last.to < b.from || w.asked > settled || w.failovers >= 3:
+		case hasAny(w.stops, last.from) || w.relocations > 0:
+		case w.GPU && (w.Backup || g.isQueued(w)): // with files, it goes only where there is room
+		default:
+			g.wrong("%s does not run again, although %s has been silent to a quorum since %v: %s", w.name, b.host.name, b.from, g.explain(w))
+		}
+	}
+}
+
+// viewPlacement calls see with the ward's placement in the newest ledger, if that has one.
+func (g *siege) viewPlacement(w *ward, see func(*ledger.Ledger, *ledger.Placement)) {
+	var newest *agent
+	for _, m := range g.machines {
+		if a := m.inside(); a != nil && (newest == nil || a.Log.Applied() > newest.Log.Applied()) {
+			newest = a
+		}
+	}
+	newest.Log.View(func(l *ledger.Ledger) {
+		if t, _ := l.Resolve(w.name); t.Placement != nil {
+			see(l, t.Placement)
+		}
+	})
+}
+
+func (g *siege) isQueued(w *ward) (queued bool) {
+	g.viewPlacement(w, func(_ *ledger.Ledger, p *ledger.Placement) { queued = p.Waits() })
+	return queued
+}
+
+// explain returns why the cluster does not fail a ward over, for a message.
+func (g *siege) explain(w *ward) (why string) {
+	g.viewPlacement(w, func(l *ledger.Ledger, p *ledger.Placement) {
+		is := l.ProtectionOf(p, time.Now())
+		why = fmt.Sprintf("gap %q %s %s", is.Gap, is.Detail, p.Why)
+	})
+	return why
+}
+
+// mustRun reports whether nothing but the cluster can have ended the ward's last run. The caller must hold the lock.
+func (w *ward) mustRun() bool {
+	last := w.lastRun()
+	if last == nil || last.exited || last.crashed || w.siege.expelled != nil && w.Failover {
+		return false
+	}
+	var started time.Duration
+	for _, s := range w.starts {
+		if s.from <= last.from {
+			started = max(started, s.from)
+		}
+	}
+	return !hasAny(w.stops, started) && !slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r.exited && r.to >= started })
+}
+
+// listUnsettled returns what must not last when the cluster is whole.
+func (g *siege) listUnsettled() (wrong []string) {
+	all, replicas := g.listCopies(nil), map[*simHost]string{}
+	g.change(func() {
+		for _, w := range g.wards {
+			running := slices.DeleteFunc(w.listContainers(all), func(e exemplar) bool { return !e.State.Running })
+			switch {
+			case len(running) > 1:
+				wrong = append(wrong, fmt.Sprintf("%s runs more than once: %v", w.name, running))
+			case len(running) == 0 && w.mustRun() && !g.isQueued(w):
+				wrong = append(wrong, fmt.Sprintf("%s ran, was stopped by no user, and is %v", w.name, w.listContainers(all)))
+			case len(running) == 0:
+			case w.whyHalted() != "":
+				wrong = append(wrong, fmt.Sprintf("%v runs, although %s", running[0], w.whyHalted()))
+			case running[0].Name != "/"+w.name:
+				wrong = append(wrong, fmt.Sprintf("%v runs under another name", running[0]))
+			case w.Replica && replicas[running[0].host] != "" && g.expelled == nil: // a lost container comes back where it was
+				wrong = append(wrong, fmt.Sprintf("%v runs beside the replica %s", running[0], replicas[running[0].host]))
+			case w.Replica:
+				replicas[running[0].host] = w.name
+			}
+		}
+	})
+	return wrong
+}
+
+// judgeWards waits until all is quiet, and reports what is wrong.
+func (g *siege) judgeWards() {
+	began := time.Now()
+	for _, wrong := range g.await(func() []string {
+		if open := g.listUnderWay(); len(open) > 0 {
+			return open
+		}
+		return slices.Concat(g.listUnsettled(), g.left(), g.idle(), g.listUnderWay())
+	}) {
+		g.wrong("when all is quiet, %s", wrong)
+	}
+	g.outcome.Orphans, g.outcome.Created = time.Since(began).Seconds(), len(g.wards)
+	for _, e := range g.listCopies(nil) {
+		if strings.Contains(e.Name, "-on-") {
+			g.count("old containers on hosts that came back")
+		}
+	}
+	disks := g.findFiles()
+	g.change(func() {
+		for _, w := range g.wards {
+			for _, file := range w.writes {
+				if len(disks[file.name]) == 0 && (file.lasting || !file.void && !w.doomed) {
+					g.wrong("no disk has %s, which %s wrote on %s", file.name, w.name, file.host.name)
+				}
+			}
+		}
+	})
+}
+
+// judgeCopies reports the backups that are gone. While a machine is away, nobody knows whether its disk still works, so its
+// files must be on a second one.
+func (g *siege) judgeCopies() {
+	disks := g.findFiles()
+	g.change(func() {
+		for _, w := range g.wards {
+			if has := disks[w.firstFile()]; w.backedUp && len(has) < 2 {
+				w.backedUp = false
+				g.wrong("the backup of %s was deleted: only %v has its files", w.name, has)
+			}
+		}
+	})
+}
+
+// findFiles returns by a file's name the machines that have it, in a container, a volume or a backup.
+func (g *siege) findFiles() map[string][]string {
+	disks := map[string][]string{}
+	for _, m := range g.machines {
+		filepath.WalkDir(must(m.disks.Storage(g.on)).Data, func(_ string, e fs.DirEntry, err error) error {
+			if err == nil && !slices.Contains(disks[e.Name()], m.name) {
+				disks[e.Name()] = append(disks[e.Name()], m.name)
+			}
+			return nil // an agent may have removed it meanwhile
+		})
+	}
+	return disks
+}
