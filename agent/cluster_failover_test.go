@@ -428,3 +428,45 @@ func TestAStopOrRemovalWinsAtAnyMomentOfAFailover(t *testing.T) {
 		o.wantNoSuccessor(neverAfter, names...)
 	})
 }
+
+func TestAHostThatIsCutOffAcknowledgesNoStopOrRemovalOfAContainerThatFailsOver(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		o.protect(wanted{name: "stopped"})
+		o.protect(wanted{name: "removed"})
+		o.split(o.doomed)
+		for _, err := range []error{
+			o.doomed.docker().ContainerRemove(o.soon(), "removed", container.RemoveOptions{Force: true}),
+			o.doomed.docker().ContainerStop(o.soon(), "stopped", container.StopOptions{}),
+			o.doomed.docker().ContainerRemove(o.soon(), "stopped", container.RemoveOptions{}),
+		} {
+			if err == nil || !strings.Contains(err.Error(), "may start it again") {
+				t.Errorf("the host that is cut off says: %v", err)
+			}
+		}
+		if on, _ := o.wantSuccessor(backWithin, "stopped"); o.runsOn("stopped") != on.name {
+			t.Errorf("the stop has not ended the old container: it runs on %s", o.runsOn("stopped"))
+		}
+	})
+}
+
+func TestAHostThatWasCutOffDoesNotTakeAContainerForItsRemovedNamesake(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		want := wanted{name: "web", on: o.entry.name}
+		o.entry.mustRun(want)
+		o.alike()
+		o.split(o.doomed)
+		o.check(o.entry.docker().ContainerRemove(o.soon(), "web", container.RemoveOptions{Force: true}))
+		o.entry.mustRun(want)
+		time.Sleep(10 * time.Second)
+		time.AfterFunc(time.Second/2, o.net.Heal)
+		removal := make(chan error)
+		go func() {
+			removal <- o.doomed.docker().ContainerRemove(o.soon(), "web", container.RemoveOptions{Force: true})
+		}()
+		for _, err := range []error{o.doomed.docker().ContainerStop(o.soon(), "web", container.StopOptions{}), <-removal} {
+			if err == nil || !strings.Contains(err.Error(), "was removed meanwhile") {
+				t.Errorf("web runs on %q, and the answer is: %v", o.runsOn("web"), err)
+			}
+		}
+	})
+}

@@ -24,6 +24,20 @@ func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.
 	w.WriteHeader(status)
 }
 
+// confirmPresent reports whether the newest ledger still has a container, and answers the client if not. A host that was cut off
+// finds all others silent, and may take a name for a container that has been removed and created again since.
+func (a *Containers) confirmPresent(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement) bool {
+	if err := a.Cfg.Log.Read(c.Context()); err != nil {
+		wire.FailWith(w, err)
+		return false
+	}
+	isPresent := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(p.ID) != nil || l.LostNamed(p.Container) != nil })
+	if !isPresent {
+		wire.Fail(w, http.StatusConflict, "container %s was removed meanwhile: repeat this if you mean a newer container of that name", p.Name)
+	}
+	return isPresent
+}
+
 // giveUp removes a container whose machine is silent, and reports whether it has answered. One that may run needs force.
 func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool) {
 	t, ok := a.Lookup(w, c, c.Ref)
@@ -34,6 +48,9 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool
 	mayRun := !p.Rests() && p.ShouldRun()
 	if p == nil || mayRun && !wire.ParseBool(query.Get("force")) {
 		return false
+	}
+	if !a.confirmPresent(w, c, p) {
+		return true
 	}
 	if p.FailsOver() && mayRun { // from then on it stays where it is
 		if err := a.OweStop(c.Context(), p); err != nil {

@@ -50,7 +50,9 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		a.signal(w, c, t)
 		return
 	case p != nil && a.MayGiveUpOn(c.Context(), p.Node):
-		a.stopAbsent(w, c, p, http.StatusNoContent)
+		if a.confirmPresent(w, c, p) {
+			a.stopAbsent(w, c, p, http.StatusNoContent)
+		}
 		return
 	case p.IsMigrating() && a.stopMoving(w, c, t):
 		return
@@ -185,7 +187,7 @@ func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledge
 	return next, !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(t.Container) }), behind
 }
 
-// stopUnrecorded ends the program of a job or a spare container although the cluster may not know of the stop, and answers with an error.
+// stopUnrecorded ends a program that the cluster may start again although the cluster may not know of the stop, and answers with an error.
 func (a *Containers) stopUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledger.Target, why error) {
 	mayRun := t.Placement.IsMade() && !t.Placement.Rests() && a.Hosts.Answers(t.Node)
 	if !mayRun || a.askRun(c, t).Status != http.StatusNoContent {

@@ -108,13 +108,13 @@ func (l *Ledger) MayUndoStop(p *Placement) bool {
 	return p.Job == nil || (p.Gang() == nil && l.level >= level18)
 }
 
-// MayRequeue reports whether the cluster may put a placement in line again when its container has ended. A user's
-// stop must then be recorded. P may be nil.
+// MayRequeue reports whether the cluster may put a placement in line again when its container has ended or its machine
+// is silent. A user's stop must then be recorded. P may be nil.
 func (l *Ledger) MayRequeue(p *Placement) bool {
 	switch {
 	case p == nil:
 		return false
-	case p.Job != nil, p.IsStopping(), p.WasPreempted():
+	case p.Job != nil, p.IsStopping(), p.WasPreempted(), p.FailsOver() && !p.Rests():
 		return true
 	}
 	return p.Spare && p.State() != StateResting && l.settings.Limits != nil

@@ -51,6 +51,26 @@ func (n *Runners) sight(l *Look) error {
 	return n.proposeBriefly(ledger.Command{Sight: &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting()}})
 }
 
+// preventFailover records a stop before the removal of a container that fails over. A host that is cut off must not acknowledge
+// the removal, because the standby starts the container again, or has done so.
+func (n *Runners) preventFailover(container string, force bool) error {
+	p := n.PlacementOf(container)
+	if !p.FailsOver() || p.Rests() || p.Stopped {
+		return nil
+	}
+	if has, err := n.Cfg.Engine.Details(n.Life, container); err == nil && has.Running && !force {
+		return nil // the engine refuses the removal
+	}
+	err := n.proposeStop(ledger.Stop{Placement: p.ID, Run: p.Run})
+	if err == nil {
+		return n.checkUnmoved(container)
+	}
+	if ledger.RefusalIn(err) != nil {
+		return err
+	}
+	return fmt.Errorf("container %s was not removed, because its standby host may start it again, so repeat this later or on another host: %w", p.Name, err)
+}
+
 // mayFailOverHere reports whether this host has a copy of a placement, which may be nil, whose machine is silent or removed.
 func (n *Runners) mayFailOverHere(l *ledger.Ledger, p *ledger.Placement) bool {
 	if !p.FailsOver() || p.Copying() == nil || p.Node == n.Cfg.ID {

@@ -171,6 +171,9 @@ func (n *Runners) RemoveContainer(ctx context.Context, container string, force b
 	if err := n.checkEndRecorded(r, id); err != nil {
 		return err
 	}
+	if err := n.preventFailover(id, force); err != nil {
+		return err
+	}
 	send(id)
 	return nil
 }
