@@ -64,7 +64,7 @@ func TestTheClusterAnswersForASilentHost(t *testing.T) {
 			t.Errorf("the inspection is %s", wire.Raw(in))
 		}
 		h.Want(http.StatusOK, `"PrivatePort":80,"PublicPort":8080`, wire.Get, "/containers/json", "")
-		h.Want(http.StatusOK, "may still be running: "+noAnswer, wire.Get, "/ddocker/why/web", "")
+		h.Want(http.StatusOK, "may still be running, because host n2 does not answer", wire.Get, "/ddocker/why/web", "")
 		h.Want(http.StatusServiceUnavailable, noAnswer, wire.Post, "/containers/web/wait", "")
 		getAs(w, composeUA, pathOfLogs+"&follow=1", http.StatusNotImplemented, noAnswer)
 		getAs(w, composeUA, "/containers/web/top", http.StatusOK, noAnswer)
