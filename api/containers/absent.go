@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -38,8 +39,7 @@ func findEnd(p *ledger.Placement) *ledger.End {
 	return p.End
 }
 
-// absentRows returns the containers that the ledger knows on a host that does not answer. A filter
-// that the ledger cannot judge, such as health, hides none of them.
+// absentRows returns the containers that the ledger knows on a host that does not answer.
 func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters) []containerRow {
 	var rows []containerRow
 	mayServe, ip := a.MayServe(on.ID, on.Err), a.onlyAddress(on.ID)
@@ -50,7 +50,7 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 			is.Labels = nil
 			json.Unmarshal(wire.Field(last, "Labels"), &is.Labels) // CompleteRow wrote them
 		}
-		if !f.MayMatch(is) {
+		if !f.MayMatch(is) || !r.idle && !admitsServing(f) {
 			return
 		}
 		x.Node, x.Unreachable = on.Name, true
@@ -82,6 +82,14 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 		add(nil, &wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
 	}
 	return rows
+}
+
+// admitsServing reports whether a list has a container that may be serving, as far as only its engine could judge the filters.
+// Scripts pass lists such as that of status=exited to "rm -f", which gives a container up.
+func admitsServing(f wire.Filters) bool {
+	mayRun := (len(f["status"]) == 0 || slices.Contains(f["status"], container.StateRunning)) && len(f["exited"]) == 0
+	needsEngine := len(f["expose"]) > 0 || slices.ContainsFunc(f["volume"], path.IsAbs)
+	return mayRun && !needsEngine && !slices.Contains(f["health"], container.Unhealthy)
 }
 
 // admitsIdle reports whether a list has a container that the ledger knows not to run. End is nil if its state is not known.

@@ -105,7 +105,8 @@ func TestDeadHostsContainersStayListed(t *testing.T) {
 			t.Errorf("got %+v", r)
 		}
 		apitest.WantList(t, "by name", apitest.FormatContainers(h.Ps(filtered(`{"name":["web"]}`))), "web on n2, unreachable")
-		apitest.WantList(t, "by what only the host knows", apitest.FormatContainers(h.Ps(filtered(`{"status":["created"]}`))), "db on n2, unreachable", "web on n2, unreachable", "here on n1")
+		apitest.WantList(t, "running", apitest.FormatContainers(h.Ps(filtered(`{"status":["running"]}`))), "db on n2, unreachable", "web on n2, unreachable")
+		apitest.WantList(t, "created", apitest.FormatContainers(h.Ps(filtered(`{"status":["created"]}`))), "here on n1")
 	})
 }
 

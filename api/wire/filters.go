@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,7 +96,8 @@ func (f Filters) MayMatch(is *Facts) bool {
 func (is *Facts) may(key, wanted string) bool {
 	switch key {
 	case "name":
-		return strings.Contains(is.Name, strings.Trim(wanted, "^/$"))
+		pattern, err := regexp.Compile(wanted)
+		return err == nil && (pattern.MatchString(is.Name) || pattern.MatchString("/"+is.Name))
 	case "id":
 		return strings.HasPrefix(is.ID, wanted)
 	case "ancestor":

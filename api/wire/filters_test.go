@@ -54,6 +54,8 @@ func TestFiltersMeanWhatTheLedgerCannotJudge(t *testing.T) {
 		``:                               true,
 		`{"name":["we"]}`:                true,
 		`{"name":["^/web$"]}`:            true,
+		`{"name":["^we$"]}`:              false,
+		`{"name":["^(db|web)$"]}`:        true,
 		`{"name":["db","web"]}`:          true,
 		`{"name":["db"]}`:                false,
 		`{"id":["c1"]}`:                  true,
