@@ -23,7 +23,7 @@ func (v *jobsView) stateInGang(p *ledger.Placement) protocol.JobState {
 		return protocol.JobWaits
 	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
 		return protocol.JobFailed // it keeps its place until its host is back
-	case !p.Rests():
+	case v.runs(p):
 		return protocol.JobRuns
 	case o != nil && o.Kind == ledger.OutcomePreempted && g.Phase != "" && !p.Stopped:
 		return protocol.JobWaits // it stands in line again when its mates have ended

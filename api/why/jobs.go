@@ -99,6 +99,7 @@ type jobsView struct {
 	gate      *ledger.Gate
 	sees      func(owner string) bool
 	answers   func(node string) bool
+	isSilent  func(node string) bool
 	members   map[string][]*ledger.Placement // by job, sorted by index
 	lost      map[*ledger.Placement]*ledger.Lost
 	fates     map[string]map[int]string // by job: see fatesOf
@@ -106,7 +107,7 @@ type jobsView struct {
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
-	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(),
+	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, isSilent: a.IsMachineSilent, members: l.Jobs(),
 		lost: map[*ledger.Placement]*ledger.Lost{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
 	for i := range lost {
@@ -179,12 +180,18 @@ func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
 		return protocol.JobFailed
 	case p.Waits():
 		return protocol.JobWaits
-	case !p.Rests():
+	case v.runs(p):
 		return protocol.JobRuns
 	case p.Stopped, p.LacksEnd(), p.WasPreempted() && p.Why == "":
 		return protocol.JobStopped
 	}
 	return protocol.JobFailed
+}
+
+// runs reports whether a member has its place, unless it was stopped on a silent machine. That may never report the end.
+func (v *jobsView) runs(p *ledger.Placement) bool {
+	isStopped := p.Stopped && v.ledger.MayGiveUp() && v.isSilent(p.Node)
+	return !p.Rests() && !isStopped
 }
 
 func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {

@@ -1,0 +1,86 @@
+package why_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/protocol"
+)
+
+// withTraining plays with the job train, whose members run on n1 and n2, and the job eval, which runs after it. The machine
+// of the member named far has gone silent.
+func withTraining(t *testing.T, play func(t *testing.T, w *apitest.World, near, far string)) {
+	for kind, nodes := range map[string]string{"sweep": "", "multi-node": `,"ddocker.job.nodes":"2"`} {
+		t.Run(kind, func(t *testing.T) {
+			apitest.InWorld(t, 2, func(w *apitest.World) {
+				w.Newest()
+				w.Led.Store(true)
+				h, on := w.Hosts[0], map[string]string{}
+				var names []string
+				for i := 1; i <= 2; i++ {
+					name, labels := protocol.RankName("train", i-1), nodes
+					if nodes == "" {
+						name, labels = protocol.MemberName("train", i), fmt.Sprintf(`,"ddocker.node":"n%d"`, i)
+					}
+					h.Create(name, member("train", fmt.Sprintf(`,"ddocker.job.index":"%d"%s`, i, labels), `,"HostConfig":{"NetworkMode":"host"}`))
+					names = append(names, name)
+				}
+				h.Create("eval", member("eval", `,"ddocker.job.after":"train","ddocker.node":"n1"`, ""))
+				time.Sleep(time.Minute)
+				for _, name := range names {
+					on[w.Placement(name).Node] = name
+				}
+				if job := readJob(w, "train"); job.Runs != 2 || len(on) != 2 {
+					t.Fatalf("the job is %+v", job)
+				}
+				w.Hosts[1].Replica.Cut(true)
+				w.Hosts[1].FailAndSettle()
+				play(t, w, on[h.ID], on[w.Hosts[1].ID])
+			})
+		})
+	}
+}
+
+func readJob(w *apitest.World, name string) protocol.Job {
+	w.Helper()
+	return apitest.Read[protocol.Job](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, protocol.PathJobs+"/"+name, ""))
+}
+
+// wantEnded checks that a wait for train ends, and that eval says why it does not start.
+func wantEnded(w *apitest.World) {
+	w.Helper()
+	time.Sleep(time.Minute)
+	train, eval := readJob(w, "train"), readJob(w, "eval")
+	if !train.HasEnded() || eval.Waits != 1 || !strings.Contains(eval.Note, ", which was ") {
+		w.Errorf("the jobs are %+v and %+v", train, eval)
+	}
+}
+
+func TestAJobEndsWhenItsMemberOnASilentMachineIsGivenUp(t *testing.T) {
+	withTraining(t, func(t *testing.T, w *apitest.World, near, far string) {
+		h := w.Hosts[0]
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+far+"?force=1", "")
+		if w.Placement(near).Gang() == nil {
+			h.Twin.Exit(w.Placement(near).Container, 0)
+		}
+		wantEnded(w)
+	})
+}
+
+func TestAJobEndsWhenItsMemberOnASilentMachineIsStopped(t *testing.T) {
+	withTraining(t, func(t *testing.T, w *apitest.World, near, far string) {
+		h := w.Hosts[0]
+		for _, name := range []string{far, near} {
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/"+name+"/stop", "")
+		}
+		wantEnded(w)
+		for _, name := range []string{far, near} {
+			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
+		}
+	})
+}
