@@ -10,13 +10,13 @@ import (
 	"strings"
 	"text/template"
 
-	"ddocker/protocol"
-
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/templates"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/image"
 	"github.com/spf13/cobra"
+
+	"ddocker/protocol"
 )
 
 // object is a container, an image or a node: as a struct for templates, and as the JSON that the

@@ -67,7 +67,7 @@ func newRm(a *app) *cobra.Command {
 		Long: "Remove one or more containers.\n\n" +
 			"A running container is stopped first; with --force it is killed. Its backup is removed\n" +
 			"too, unless the container is lost: then \"ddocker backup\" still lists the backup.\n\n" +
-			"If its machine is down, --force gives the container up: its name and ports are free at once,\n" +
+			"If its machine is down, the container is given up: its name and ports are free at once,\n" +
 			"and its backup is kept. When the host is back, the container is there as NAME-on-HOST,\n" +
 			"stopped and with its files.\n\n" +
 			"To remove a sweep with all its members, use \"ddocker jobs rm\".",

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -198,5 +199,111 @@ func TestTheQueueSaysThatAHostIsDown(t *testing.T) {
 		h.Create("next", apitest.BodyWithGPUs(2, `,"ddocker.wait":"true"`, ""))
 		h.Fail()
 		w.Hosts[1].Want(http.StatusOK, "n1 is down", wire.Get, protocol.PathQueue, "")
+	})
+}
+
+// Such a list goes to "rm -f" or "stop".
+func TestAListForACleanupHasNoContainerThatMayServe(t *testing.T) {
+	withBackend(t, func(w *apitest.World, h, holder *apitest.Host) {
+		holder.Fail()
+		for _, filter := range []string{
+			`{"status":["exited","created"]}`, `{"exited":["0"]}`, `{"health":["unhealthy"]}`, `{"name":["^we$"]}`, `{"volume":["/data"]}`, `{"expose":["81"]}`,
+		} {
+			apitest.WantList(t, filter, apitest.FormatContainers(h.Ps(filtered(filter))))
+		}
+		for _, filter := range []string{`{"status":["running"]}`, `{"health":["healthy"]}`, `{"name":["^/?web$"]}`} {
+			apitest.WantList(t, filter, apitest.FormatContainers(h.Ps(filtered(filter))), "web on n2, unreachable")
+		}
+	})
+}
+
+func TestAnUnconfirmedRowOfASilentMachineIsRemovedByItsID(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
+		h, far := w.Hosts[0], w.Hosts[1]
+		defer w.Settle()
+		defer far.PauseAt(crash.CreateMade)()
+		go h.Ask(wire.Post, "/containers/create?name=web", apitest.BodyOn("n2"))
+		synctest.Wait()
+		far.Fail()
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+h.Ps("all=1")[0].ID+"?force=1", "")
+		apitest.WantList(t, "containers", apitest.FormatContainers(h.Ps("all=1")))
+	})
+}
+
+func TestFailoverAndGivingUpNeedAllHostsUpgraded(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 19}})
+		h := w.Hosts[0]
+		h.Start("web", "n2")
+		var needs atomic.Int64 // a real log refuses a command that some host cannot read
+		h.Replica.Before(func(c ledger.Command) { needs.Store(max(needs.Load(), int64(c.Since()))) })
+		w.Hosts[1].FailAndSettle()
+		const upgrade = "when all hosts are upgraded"
+		h.Want(http.StatusServiceUnavailable, upgrade, wire.Post, "/containers/web/stop", "")
+		h.Want(http.StatusServiceUnavailable, upgrade, wire.Del, "/containers/web?force=1", "")
+		if p := w.Placement("web"); p == nil || p.Stopped || needs.Load() > 19 {
+			t.Errorf("it is placed as %+v, after a command of version %d", p, needs.Load())
+		}
+		if h.Ask(wire.Post, "/containers/create", failingOver("", "")); needs.Load() != 20 {
+			t.Errorf("a create with failover has version %d", needs.Load())
+		}
+	})
+}
+
+func TestAnAbsentContainerIsHiddenFromOtherUsers(t *testing.T) {
+	for fate, befall := range map[string]func(w *apitest.World, holder *apitest.Host){
+		"its agent is away":     func(_ *apitest.World, holder *apitest.Host) { holder.StopAgent() },
+		"its machine is silent": func(_ *apitest.World, holder *apitest.Host) { holder.Fail() },
+		"its host was removed": func(w *apitest.World, holder *apitest.Host) {
+			holder.Fail()
+			w.Hosts[0].Want(http.StatusOK, "", wire.Del, "/ddocker/nodes/n2", "")
+		},
+	} {
+		t.Run(fate, func(t *testing.T) {
+			withBackend(t, func(w *apitest.World, h, holder *apitest.Host) {
+				h.Ps("")
+				h.Inspect("web")
+				w.SetVisibility("own")
+				owners := h.Watch("")
+				w.As("bob", ledger.Member)
+				others := h.Watch("")
+				defer owners.Close()
+				defer others.Close()
+				w.As("alice", ledger.Admin)
+				befall(w, holder)
+				w.As("bob", ledger.Member)
+				w.Settle()
+				for _, request := range []string{
+					"GET " + pathOfWeb, "GET " + pathOfLogs, "GET /containers/web/top", "GET /ddocker/why/web",
+					"POST /containers/web/stop", "POST /containers/web/kill", "DELETE /containers/web?force=1&v=1",
+				} {
+					method, path, _ := strings.Cut(request, " ")
+					if got := h.Ask(method, path, ""); got.Status != http.StatusNotFound || strings.Contains(got.Body, "n2") {
+						t.Errorf("bob gets %d %s for %s", got.Status, got.Body, request)
+					}
+				}
+				apitest.WantList(t, "bob's containers", apitest.FormatContainers(h.Ps("all=1")))
+				apitest.WantList(t, "bob's events", others.NewEvents())
+				if told := owners.NewEvents(); (len(told) > 0) != (w.Machines.Of(holder.ID).State == silence.Silent) {
+					t.Errorf("the owner's events are %q", told)
+				}
+			})
+		})
+	}
+}
+
+func TestARememberedInspectionGoesToTheNewOwner(t *testing.T) {
+	withBackend(t, func(w *apitest.World, h, holder *apitest.Host) {
+		w.Propose(ledger.Command{Chown: &ledger.Chown{From: "alice", To: "bob"}})
+		h.Inspect("web")
+		holder.StopAgent()
+		w.Propose(ledger.Command{Chown: &ledger.Chown{From: "bob", To: "carol"}})
+		for user, reads := range map[string]bool{"bob": false, "carol": true} {
+			got := w.AsCaller(fleet.Caller{Name: user, Role: ledger.Member}, wire.Get, pathOfWeb, "").Body.String()
+			if strings.Contains(got, "hush") != reads || !strings.Contains(got, `"`+protocol.LabelOwner+`":"carol"`) {
+				t.Errorf("%s gets %s", user, got)
+			}
+		}
 	})
 }

@@ -34,7 +34,7 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 	if c.Lost == "" {
 		a.Cfg.Crash.At(crash.RemoveAsked)
 		var was ledger.Target
-		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = l.Resolve(c.Ref) })
+		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = fleet.ResolveListed(l, c.Ref) })
 		if was.Placement != nil && a.MayGiveUpOn(c.Context(), was.Node) && a.giveUp(w, c) {
 			return
 		}

@@ -57,7 +57,7 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	case p.IsMigrating() && a.stopMoving(w, c, t):
 		return
 	case p.Presence() == ledger.PresenceReserved: // its create may go on elsewhere, and would know of no stop
-		a.RefuseUnmade(w, t)
+		wire.FailWith(w, a.RefuseUnmade(t))
 		return
 	case p.Gang() != nil:
 		a.stopMember(w, c, t)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"ddocker/api/fleet"
@@ -30,7 +29,7 @@ type turnFigures struct {
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
 // limits there is seldom anything to say. The returned function waits for the figures of all placements.
 func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
-	if !strings.HasPrefix(c.UserAgent(), "ddocker/") {
+	if !c.IsFromDdocker() {
 		return func() *turnFigures { return nil }
 	}
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {

@@ -30,8 +30,11 @@ type Absence struct {
 // AcceptsAbsence reports whether the client takes the cluster's answer in place of an engine's. Most of ddocker's own
 // commands would draw wrong conclusions from that, and released ones know nothing of it.
 func (c *Call) AcceptsAbsence() bool {
-	return !strings.HasPrefix(c.UserAgent(), "ddocker/") || c.URL.Query().Has(protocol.QueryUnreachable)
+	return !c.IsFromDdocker() || c.URL.Query().Has(protocol.QueryUnreachable)
 }
+
+// IsFromDdocker reports whether the client is ddocker's own command line.
+func (c *Call) IsFromDdocker() bool { return strings.HasPrefix(c.UserAgent(), "ddocker/") }
 
 // IsFromCompose reports whether the client is Docker Compose.
 func (c *Call) IsFromCompose() bool { return strings.HasPrefix(c.UserAgent(), "compose/") }
@@ -44,14 +47,18 @@ func (row *Route) readsAbsent() bool {
 // LookupToRead is [Fleet.Lookup], but also finds a lost container, which comes with its absence.
 func (a *Fleet) LookupToRead(w http.ResponseWriter, c *Call) (t ledger.Target, away *Absence, ok bool) {
 	lost := a.findLostToRead(c)
+	unknown := &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + c.Ref}
+	if lost == nil && c.Lost != "" { // the caller's right was not checked for another container of that name
+		wire.FailWith(w, unknown)
+		return t, nil, false
+	}
 	if lost == nil {
 		t, ok = a.Lookup(w, c, c.Ref)
 		return t, nil, ok
 	}
 	p := new(lost.Placement)
 	c.Audit.On(p.Name)
-	away = &Absence{Host: lost.Host, IsLost: true}
-	away.Refusal = a.explain(&ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + c.Ref}, c.Ref)
+	away = &Absence{Host: lost.Host, IsLost: true, Refusal: a.explain(unknown, c.Ref)}
 	away.Says = a.explain(&ledger.Refusal{Code: ledger.Unknown, Message: "container " + p.Name + " is lost"}, ledger.Short(lost.ID())).Message
 	return ledger.Target{Node: p.Node, Container: lost.ID(), Name: p.Name, Placement: p}, away, true
 }
@@ -115,9 +122,9 @@ func (a *Fleet) read(c *Call, t ledger.Target, pings bool) (Reading, error) {
 	case t.Container != "":
 		return r, nil
 	case t.Placement != nil && strings.HasPrefix(t.Placement.ID, c.Ref): // a list has shown it under this ID
-		return absent(a.refuseUnmade(t), false)
+		return absent(a.RefuseUnmade(t), false)
 	}
-	return r, a.refuseUnmade(t)
+	return r, a.RefuseUnmade(t)
 }
 
 // askHolder sends a GET request to a node's engine. It waits for an engine that is merely late, but not for a silent machine.

@@ -45,13 +45,7 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.GangNamed(ref) != nil }) { // a name such as e2e may begin an ID
 		return t, &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + ref}
 	}
-	look := func(l *ledger.Ledger) {
-		if t, refusal = l.Resolve(ref); refusal != nil && refusal.Code == ledger.Unknown {
-			if p := findByListedID(l, ref); p != nil {
-				t, refusal = targetOf(p), nil
-			}
-		}
-	}
+	look := func(l *ledger.Ledger) { t, refusal = ResolveListed(l, ref) }
 	a.Cfg.Log.View(look)
 	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.IsMigrating() || p.Rests() && len(p.Last.GPUs) > 0) {
 		// It may be another container by now, also on another host.
@@ -77,20 +71,21 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 // listedID matches the ID of a placement, whole or as short as docker prints it.
 var listedID = regexp.MustCompile(`^[0-9a-f]{12,32}$`)
 
-// findByListedID returns the placement whose own ID begins with ref, or nil. Lists show that ID for a container that a late
-// host has not confirmed yet.
-func findByListedID(l *ledger.Ledger, ref string) *ledger.Placement {
-	if !listedID.MatchString(ref) {
-		return nil
+// ResolveListed is [ledger.Ledger.Resolve], but also takes the ID of a placement. Lists show that ID for a container that its
+// host has not confirmed.
+func ResolveListed(l *ledger.Ledger, ref string) (ledger.Target, *ledger.Refusal) {
+	t, refusal := l.Resolve(ref)
+	if refusal == nil || refusal.Code != ledger.Unknown || !listedID.MatchString(ref) {
+		return t, refusal
 	}
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {
 			if strings.HasPrefix(p.ID, ref) {
-				return p
+				return targetOf(p), nil
 			}
 		}
 	}
-	return nil
+	return t, refusal
 }
 
 // searchHosts asks all hosts for a container that the ledger does not know yet, or cannot know
@@ -154,7 +149,7 @@ func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.T
 	case a.Gone(t.Node) || a.IsMachineSilent(t.Node) || a.Silent(c.Context(), t.Node, PingLateness):
 		err = a.refuseSilent(c.Context(), t)
 	case t.Container == "":
-		err = a.refuseUnmade(t)
+		err = a.RefuseUnmade(t)
 	}
 	if err != nil {
 		wire.FailWith(w, err)
@@ -173,12 +168,8 @@ func (a *Fleet) followMove(c *Call, t ledger.Target) (ledger.Target, error) {
 	return t, nil
 }
 
-// RefuseUnmade answers a request about a container whose create is under way.
-func (a *Fleet) RefuseUnmade(w http.ResponseWriter, t ledger.Target) {
-	wire.FailWith(w, a.refuseUnmade(t))
-}
-
-func (a *Fleet) refuseUnmade(t ledger.Target) error {
+// RefuseUnmade returns the refusal of a request about a container whose create is under way.
+func (a *Fleet) RefuseUnmade(t ledger.Target) error {
 	return &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
 		"container %s is still being created on host %s: try again in a moment", t.Name, a.Hosts.Name(t.Node))}
 }
@@ -326,11 +317,12 @@ func (a *Fleet) FindContainer(c *Call, ref string) (Thing, error) {
 	}
 	copied := a.findLastCopy(c, ref)
 	lost := cmp.Or(copied, a.LostNamed(ref))
+	isLost := refusal != nil && refusal.Code == ledger.Unknown && lost != nil
 	switch {
-	case copied != nil, refusal != nil && refusal.Code == ledger.Unknown && lost != nil && (c.Row.Takes(lost) || c.Row.readsAbsent()):
+	case copied != nil, isLost && (c.Row.Takes(lost) || c.Row.readsAbsent()):
 		c.Lost = lost.Placement.ID // the verb works on this one, even if another container has the name by then
 		return Thing{Name: "container " + lost.Placement.Name, Owners: []string{lost.Placement.Owner}, Unknown: unknown}, nil
-	case refusal != nil && refusal.Code == ledger.Unknown && lost != nil && a.SeesOf(c, lost.Placement.Owner):
+	case isLost && a.SeesOf(c, lost.Placement.Owner):
 		return Thing{}, cannotKill(c, ref, a.explain(refusal, ref))
 	case refusal != nil && refusal.Code == ledger.Invalid && a.OnlyOwn(c):
 		return Thing{}, unknown // the refusal would name containers of other users

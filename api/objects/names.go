@@ -33,7 +33,8 @@ const maxPrivateTries = 64
 func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	who := a.Who(c)
 	isGivenUp := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasGivenUpName(name) })
-	if known := a.ClusterVolumeName(c, name); known != name || who.Admin() && !isGivenUp || strings.HasPrefix(name, "/") || !wire.Reference.MatchString(name) {
+	isName := !strings.HasPrefix(name, "/") && wire.Reference.MatchString(name)
+	if known := a.ClusterVolumeName(c, name); known != name || !isName || who.Admin() && !isGivenUp {
 		return known
 	}
 	f, err := a.FindObject(c.Context(), ledger.Volume, name)
@@ -49,7 +50,8 @@ func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
 	isReplaced := func(volume string) bool { return names[volume] != "" && names[volume] != name }
 	isFree := err != nil && !wire.IsInvalid(err) && !a.isAdminAlias(name)
 	isAnonymous := engine.AnonymousName.MatchString(name) // whoever names one wants its files: better a refusal than an empty one
-	if !isGivenUp && (isFree || isAnonymous || owner == who.Name && !isReplaced(name)) {
+	isOwn := owner == who.Name && !isReplaced(name)
+	if !isGivenUp && (isFree || isAnonymous || isOwn) {
 		return a.ClusterVolumeName(c, name) // the ledger may be newer by now
 	}
 	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.
