@@ -73,6 +73,8 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 		return idle, "it has not started yet"
 	case ledger.GapEnded:
 		return idle, "it has ended"
+	case ledger.GapPaused:
+		return idle, "it is paused"
 	case ledger.GapMoving:
 		return preparing, "it is moving"
 	case ledger.GapNoStandby:

@@ -40,7 +40,7 @@ type Takeover struct {
 func (l *Look) sighting() ledger.Sighting {
 	seen, c := l.Placement.Seen, l.Container
 	// The cluster changes a container that does not run, and changes it back before a start.
-	if seen.Runs = c.Running; c.Running || c.Started != "" && seen.Setup == "" {
+	if seen.Runs, seen.Paused = c.Running, c.Paused; c.Running || c.Started != "" && seen.Setup == "" {
 		seen.Setup = c.Setup
 	}
 	return seen
@@ -71,7 +71,8 @@ func (n *Runners) preventFailover(container string, force bool) error {
 	return fmt.Errorf("container %s was not removed, because its standby host may start it again, so repeat this later or on another host: %w", p.Name, err)
 }
 
-// mayFailOverHere reports whether this host has a copy of a placement, which may be nil, whose machine is silent or removed.
+// mayFailOverHere reports whether this host has a copy of a placement, which may be nil, that should run, and whose
+// machine is silent or removed.
 func (n *Runners) mayFailOverHere(l *ledger.Ledger, p *ledger.Placement) bool {
 	if !p.FailsOver() || p.Copying() == nil || p.Node == n.Cfg.ID {
 		return false
@@ -80,7 +81,8 @@ func (n *Runners) mayFailOverHere(l *ledger.Ledger, p *ledger.Placement) bool {
 	if b := p.Copying(); !isHere(b.Copy) && !isHere(b.Sound) {
 		return false
 	}
-	return l.Node(p.Node) == nil || n.Cfg.Machines.Of(p.Node).State == silence.Silent
+	isDead := l.Node(p.Node) == nil || n.Cfg.Machines.Of(p.Node).State == silence.Silent
+	return isDead && l.GapOfState(p) == ledger.GapNone
 }
 
 // findTakeover returns the failover of a placement that this host should propose, now or later, or nil.
