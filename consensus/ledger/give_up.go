@@ -27,19 +27,6 @@ type Displace struct {
 // MayGiveUp reports whether all nodes read [Displace], [Stop.Owed] and [ForgetVolume.Present].
 func (l *Ledger) MayGiveUp() bool { return l.level >= level20 }
 
-// ofGivingUp reports whether the command needs [Ledger.MayGiveUp].
-func (c *Command) ofGivingUp() bool {
-	switch {
-	case c.Stop != nil:
-		return c.Stop.Owed || c.Stop.Done
-	case c.Shelve != nil:
-		return c.Shelve.Absent
-	case c.ForgetVolume != nil:
-		return c.ForgetVolume.Present
-	}
-	return c.Displace != nil
-}
-
 func (l *Ledger) giveUp(c *Displace) Result {
 	if c.Placement == "" {
 		l.changeDisplaced(c.Container, func(d *Displaced) { d.Service = "" })
@@ -56,10 +43,9 @@ func (l *Ledger) giveUp(c *Displace) Result {
 			return Result{}
 		}
 	}
-	if at := slices.IndexFunc(l.lost, func(lost Lost) bool { return lost.Placement.ID == c.Placement }); at >= 0 && !l.lost[at].Quiet {
-		lost := l.lost[at]
+	if lost := l.findLost(c.Placement); lost != nil && !lost.Quiet {
 		l.dropLost(func(other *Lost) bool { return other.Placement.ID == c.Placement })
-		l.leaveContainer(lost, c.Volumes)
+		l.leaveContainer(*lost, c.Volumes)
 	}
 	return Result{}
 }

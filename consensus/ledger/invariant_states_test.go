@@ -39,6 +39,9 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 		if was.IsMigrating() && is != nil && !is.IsMigrating() && is.Migrated.Why != "" {
 			verbs = append([]string{"Abort"}, verbs...)
 		}
+		if was.IsMigrating() && c.Displace != nil { // it stops the container before it calls the move off
+			verbs = append(verbs, "Stop")
+		}
 		if was.IsReviving() && was.Migration.Revival.Lost && is == nil {
 			verbs = append([]string{"Abort"}, verbs...)
 		}

@@ -59,7 +59,8 @@ func (l *Ledger) leaveVolume(name, called string) {
 // giveUpVolume is what a ForgetVolume does to a volume that a host may still have. It leaves the others alone.
 func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	o := l.VolumeNamed(c.Name)
-	if !l.MayGiveUp() || o == nil || o.Owner != c.Owner || o.Cache || o.IsLeft() {
+	isOwn := o != nil && o.Owner == c.Owner
+	if !l.MayGiveUp() || !isOwn || o.Cache || o.IsLeft() {
 		return nil
 	}
 	isMounted := slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Shelved.IsZero() && slices.Contains(d.Volumes, c.Name) })

@@ -147,7 +147,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofLevel20(), c.ofGivingUp():
+	case c.ofLevel20():
 		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:
 		return level19
@@ -323,6 +323,12 @@ func (c *Command) ofLevel20() bool {
 		return c.Deposit.Copy != nil && c.Deposit.Copy.Setup != ""
 	case c.Inherit != nil:
 		return c.Inherit.ofLevel20()
+	case c.Stop != nil:
+		return c.Stop.Owed || c.Stop.Done
+	case c.Shelve != nil:
+		return c.Shelve.Absent
+	case c.ForgetVolume != nil:
+		return c.ForgetVolume.Present
 	}
-	return c.Sight != nil
+	return c.Sight != nil || c.Displace != nil
 }

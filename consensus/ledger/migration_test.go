@@ -124,7 +124,8 @@ func keepsPromise(t *rapid.T, l *Ledger, was *Placement, c *Command) {
 	}
 	switch {
 	case is == nil:
-		if was.HasReached(MigrationSwitched) && l.nodes[was.Source()] != nil {
+		isGivenUp := c.Displace != nil && c.Displace.Node == was.Source()
+		if was.HasReached(MigrationSwitched) && l.nodes[was.Source()] != nil && !isGivenUp {
 			t.Fatalf("%s is gone, although its source has it", was.ID)
 		}
 	case !is.IsMigrating() && is.Migrated.Why != "" && c.Confirm == nil && (is.Node != was.Source() || is.Container != old):
