@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -26,4 +27,14 @@ func TestListsMentionFailoverOnlyIfThereIsNews(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+func TestTheEndOfABackupSaysWhatThatMeansForFailover(t *testing.T) {
+	g := newAgent(t)
+	for name, is := range map[string]*protocol.Failover{"db": {Delay: "10s"}, "nb": nil} {
+		g.answers("DELETE "+protocol.FillPath(protocol.PathBackup, name), http.StatusNoContent, "")
+		g.answers("GET "+protocol.FillPath(protocol.PathWhy, name), http.StatusOK, asJSON(protocol.Explanation{Failover: is}))
+	}
+	g.runs(t, "", "backup", "db", "off").wants(t, 0, "db has no backup now.\n", `not at all if it has a local volume: see "ddocker why db"`)
+	g.runs(t, "", "backup", "nb", "off").wants(t, 0, "nb has no backup now.\n")
 }

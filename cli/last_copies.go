@@ -113,5 +113,9 @@ func (a *app) endBackup(ctx context.Context, cluster *connection, name string, f
 	if err == nil && l.isPlain() {
 		fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
 	}
+	var x protocol.Explanation
+	if err == nil && cluster.get(ctx, protocol.FillPath(protocol.PathWhy, name), nil, &x) == nil && x.Failover != nil {
+		fmt.Fprintf(a.Stderr, "Without a backup, %s fails over without the files that it has written, and not at all if it has a local volume: see \"ddocker why %[1]s\".\n", name)
+	}
 	return err
 }

@@ -18,8 +18,11 @@ func tellFailover(p *ledger.Placement) []Notice {
 		return nil
 	}
 	text := say("%s has failed over to %s, because %s stopped answering", p.Name, last.To, last.From)
-	if p.Waits() && p.LastFailover().Started.IsZero() {
+	switch {
+	case p.Waits() && p.LastFailover().Started.IsZero():
 		text = say("%s has failed over and is queued, because %s stopped answering", p.Name, last.From)
+	case last.To == last.From:
+		text = say("%s has failed over, because %s stopped answering, and was started there again when that host was back", p.Name, last.From)
 	}
 	if last.Backup.IsZero() {
 		text = text.then(". It was recreated from its image")
