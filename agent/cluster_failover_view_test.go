@@ -53,7 +53,7 @@ func TestTheOwnerIsToldOfAFailoverBeforeAndAfter(t *testing.T) {
 		s.whole()
 		s.split(s.far)
 		s.awaitWhy("unless its machine answers again")
-		s.wantSaid(s.explain("kim").Says, `it will fail over by itself, or "ddocker rm -f nb"`)
+		s.wantSaid(s.explain("kim").Says, `It will fail over by itself, or "ddocker rm -f nb"`)
 		s.awaitWhy("and was recreated from its image. The old container stays on n3")
 		s.wantSaid(s.notices("kim", protocol.NoticeFailedOver), "because n3 stopped answering. It was recreated from its image")
 		s.wantSaid(append(s.hosts[0].preemptions(), s.hosts[1].preemptions()...), protocol.FromFailover, "from=n3&user=kim")
@@ -81,9 +81,21 @@ func TestAContainerThatWouldLoseAVolumeIsShownAsUnprotected(t *testing.T) {
 		s.wantSaid(s.entry.checks("").Notes, reason)
 		s.split(s.far)
 		s.awaitWhy("It does not fail over, because " + reason)
-		s.wantSaid(s.explain("kim").Says, `while the host is down, "ddocker rm -f nb"`)
+		s.wantSaid(s.explain("kim").Says, `(see "ddocker nodes"). "ddocker rm -f nb" gives it up`)
 		time.Sleep(3 * time.Minute)
 		s.wantSaid(s.notices("kim", protocol.NoticeNoFailover), "host n3 is unreachable, and nb has not failed over, because "+reason)
+	})
+}
+
+func TestAContainerIsShownAsUnprotectedWhileNoHostCanBeItsStandby(t *testing.T) {
+	withProtected(t, map[string]string{protocol.LabelFailover: "30s"}, nil, func(s *saved) {
+		s.must(s.entry.dockerOf("kim").ContainerStop(s.soon(), "nb", container.StopOptions{}))
+		s.awaitWhy("because it was stopped")
+		for _, h := range s.hosts[:2] {
+			s.must(s.entry.ask(http.MethodPost, "/ddocker/nodes/"+h.name+"/drain", nil))
+		}
+		s.must(s.start())
+		s.awaitWhy("It would not fail over now, because no other host")
 	})
 }
 

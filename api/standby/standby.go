@@ -34,7 +34,7 @@ func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 		is.Standby = n.Name
 	}
 	is.State, is.Why = explainGap(p, protection, is.Standby)
-	if protection.Gap == ledger.GapNoStandby && !hasPossibleStandby(l, p) {
+	if protection.Gap == ledger.GapNoStandby && !v.hasPossibleStandby(l, p) {
 		is.State, is.Why = protocol.FailoverUnprotected, noPossibleStandby
 	}
 	machine := v.Machines.Of(p.Node)
@@ -128,7 +128,7 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 		return p.Name + ` gets no backup for now, because no other host has the size and GPU model for it (see "ddocker nodes")`
 	}
 	why := v.WhyNoQuorum(p)
-	if !hasPossibleStandby(l, p) {
+	if !v.hasPossibleStandby(l, p) {
 		why = noPossibleStandby
 	}
 	if why == "" {
@@ -137,11 +137,14 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 	return p.Name + " cannot fail over for now, because " + why
 }
 
-const noPossibleStandby = `no other host has the size and GPU model for it and meets its rules (see "ddocker nodes")`
+const noPossibleStandby = `no other host has the size and GPU model for it, meets its rules and is available (see "ddocker nodes")`
 
-func hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
+func (v View) hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
 	crowd := l.CrowdOf(p)
-	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.WhyNoStandby(p, n, crowd) == "" })
+	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool {
+		isAvailable := v.Alive(n.Node) && n.Closed() == ""
+		return n.Node != p.Node && isAvailable && l.WhyNoStandby(p, n, crowd) == ""
+	})
 }
 
 // FormatTime writes a time for a reader whose time zone is not known.

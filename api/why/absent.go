@@ -56,5 +56,5 @@ func explainLeftover(l *ledger.Ledger, p *ledger.Placement) string {
 	} else if d != nil {
 		what = "It is the old " + d.Name + ", which was replaced"
 	}
-	return what + `. Compose ignores it, and it is only kept for its files: "ddocker cp ` + p.Name + `:PATH ." copies them.`
+	return what + `. Compose ignores it, and it stays only because of its files: "ddocker cp ` + p.Name + `:PATH ." copies them.`
 }
