@@ -10,6 +10,7 @@ import (
 	"ddocker/api/notices/notice"
 	"ddocker/api/why"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -106,7 +107,7 @@ func (s *site) yield(name string) {
 // list returns bob's notices.
 func (s *site) list() []notice.Notice {
 	r := notice.Reader{Gets: func(owner string) bool { return owner == "bob" }, Sees: s.sees}
-	jobs := &why.Explainer{Fleet: &fleet.Fleet{Cfg: fleet.Config{Alive: func(string) bool { return true }}}}
+	jobs := &why.Explainer{Fleet: &fleet.Fleet{Cfg: fleet.Config{Alive: func(string) bool { return true }, Machines: silence.Unwatched{}}}}
 	list := notice.List(s.Ledger, jobs.EndedJobs(s.Ledger, r.Gets), r, s.now)
 	notice.Sort(list)
 	return list
