@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
+	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
@@ -226,7 +228,7 @@ func TestTheBackupOfAServiceThatWasGivenUpIsRestoredWithItsNetwork(t *testing.T)
 				s.do(wire.Post, "/containers/db/start", "")
 				s.comeBack()
 				apitest.WantList(t, "compose's containers", apitest.FormatContainers(s.h.Ps("all=1&filters="+url.QueryEscape(`{"label":["`+wire.LabelProject+`=shop"]}`))), "db on "+offer.To)
-				if !s.hasFile("db") || !slices.Contains(s.h.Networks(), "front") || len(offer.Beside) > 0 {
+				if !s.hasFile("db") || !slices.Contains(s.h.Networks(), "front") || !offer.Removed || len(offer.Beside) > 0 {
 					s.Errorf("after %+v it has its file: %t, and the networks are %v", offer, s.hasFile("db"), s.h.Networks())
 				}
 				if volume != "" {
@@ -330,8 +332,21 @@ func TestWhatIsOnASilentMachineIsExplainedAndInspected(t *testing.T) {
 		s.h.Want(http.StatusOK, `because host n2 does not answer (see \"ddocker nodes\"). \"ddocker rm -f db\"`, wire.Get, protocol.FillPath(protocol.PathWhy, "db"), "")
 		s.h.Want(http.StatusOK, "host n2 does not answer", wire.Get, "/volumes/rows", "")
 		s.down("")
+		s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
+		if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, `"volume rows is on host n2, which does not answer; `) {
+			s.Errorf("the create is answered with %s", got.Body)
+		}
+		s.do(wire.Del, "/volumes/rows", "")
+		s.up(http.StatusCreated, "")
 		s.As("root", ledger.Admin)
-		s.h.Want(http.StatusOK, "db-on-n2", wire.Del, "/ddocker/nodes/n2", "")
+		given := apitest.Read[protocol.Things](s.World, s.do(wire.Post, protocol.PathChown+"?from=carol&to=root&kind=volume", ""))
+		if len(given.Things) != 2 || slices.ContainsFunc(given.Things, func(one protocol.Thing) bool { return strings.Contains(one.Name, "--") }) {
+			s.Errorf("chown names %+v", given.Things)
+		}
+		gone := apitest.Read[protocol.Departure](s.World, s.do(wire.Del, "/ddocker/nodes/n2", ""))
+		if len(gone.Containers) != 1 || gone.Containers[0].Name != "db-on-n2" || !slices.Equal(gone.Volumes, []string{"rows-on-n2"}) {
+			s.Errorf("the host takes along %+v", gone)
+		}
 	})
 }
 
@@ -353,6 +368,94 @@ func TestWhatIsLeftOnAHostIsExplainedAndShowsInADrain(t *testing.T) {
 		}
 		if want := []protocol.Belonging{{Name: "rows-on-n2", User: "carol"}}; !slices.Equal(e.Volumes, want) {
 			t.Errorf("the drain shows the volumes %+v", e.Volumes)
+		}
+	})
+}
+
+func TestAnUnfinishedRecreateIsGivenUpWithTheOldContainer(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.do(wire.Post, "/containers/create?name="+s.old[:12]+"_db", strings.Replace(s.service("n2", ""), "8080", "8081", 1))
+		s.far.FailAndSettle()
+		s.down("")
+		apitest.WantList(t, "containers", apitest.FormatContainers(s.h.Ps("all=1")))
+	})
+}
+
+func TestNoGivingUpIsAdvisedWithoutAQuorum(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.h.API.Cfg.Raft = votedBy{s.h.API.Cfg.Raft, []string{s.h.ID, s.far.ID}}
+		s.h.Want(http.StatusOK, "while most voters are up", wire.Get, protocol.FillPath(protocol.PathWhy, "db"), "")
+	})
+}
+
+// votedBy is a raft with other voters.
+type votedBy struct {
+	fleet.Raft
+	voters []string
+}
+
+func (r votedBy) Status() consensus.Status { return consensus.Status{Voters: r.voters} }
+
+func TestAQueuedContainerThatLeavesASilentMachineIsListedOnce(t *testing.T) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.Raise()
+		w.Led.Store(true)
+		h := w.Hosts[0]
+		for _, host := range []string{"n2", "n3"} {
+			h.Create("on-"+host, `{"Image":"busybox","Env":["constraint:node==`+host+`"],"HostConfig":{"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/on-"+host+"/start", "")
+		}
+		h.Create("next", `{"Image":"busybox","Env":["constraint:node!=n1"],"Labels":{"ddocker.wait":"true"},"HostConfig":{"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
+		if w.Placement("next").Node != w.Hosts[1].ID {
+			t.Fatalf("next is placed as %+v", w.Placement("next"))
+		}
+		w.Hosts[1].FailAndSettle()
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/on-n3?force=1", "")
+		time.Sleep(time.Minute)
+		apitest.WantList(t, "containers", apitest.FormatContainers(h.Ps("all=1")), "next on n3", "on-n2 on n2, unreachable")
+		if gone := h.Want(http.StatusOK, "on-n2", wire.Del, "/ddocker/nodes/n2", ""); strings.Contains(gone.Body, "next") {
+			t.Errorf("the host takes along %s", gone.Body)
+		}
+	})
+}
+
+func TestTheOwnerCanGoOnIfTheFilesAreOnADrainedHost(t *testing.T) {
+	for volume, way := range map[string]struct{ advice, path string }{"rows": {"volume rm rows", "/volumes/rows"}, "": {"rm db-on-n2", "/containers/db-on-n2"}} {
+		t.Run("volume "+volume, func(t *testing.T) {
+			withShop(t, volume, func(s *shop) {
+				s.far.FailAndSettle()
+				s.down("")
+				s.Propose(ledger.Command{Drain: &ledger.Drain{Node: s.far.ID, By: "root"}})
+				s.comeBack()
+				s.h.Want(http.StatusOK, "which takes its volumes over", wire.Get, protocol.PathNotices, "")
+				s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
+				if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, `after \"ddocker `+way.advice+`\"`) {
+					s.Fatalf("the create is answered with %d %s", got.Status, got.Body)
+				}
+				s.do(wire.Del, way.path, "")
+				s.up(http.StatusCreated, "")
+			})
+		})
+	}
+}
+
+func TestAServiceMovesBackWhenTheOldContainerThatSharesItsVolumeIsRemoved(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		move := func(host string) (why string) {
+			s.do(wire.Post, "/ddocker/containers/db/move", `{"host":"`+host+`"}`)
+			time.Sleep(2 * time.Minute)
+			return s.Placement("db").Migrated.Why
+		}
+		s.far.FailAndSettle()
+		s.down("")
+		s.comeBack()
+		s.up(http.StatusCreated, "")
+		move("n3")
+		s.WantWords(move("n2"), `"ddocker rm db-on-n2"`)
+		s.do(wire.Del, "/containers/db-on-n2", "")
+		if why := move("n2"); why != "" || !s.hasFile("db") {
+			s.Errorf("db has not moved with its file: %s", why)
 		}
 	})
 }

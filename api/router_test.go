@@ -50,15 +50,21 @@ func (forgetful) RemoveContainer(_ context.Context, id string, _ bool, send func
 	return nil
 }
 
+// uncounted is a node that ignores builds, and has no other part in images.
+type uncounted struct{ local.Images }
+
+func (uncounted) NoteBuild() func() { return func() {} }
+
 // beforeWire returns an API of one host that can pass requests on to the engine e.
 func beforeWire(t testing.TB, e *engineWire) *api.API {
 	quiet := slog.New(slog.DiscardHandler)
 	a := apitest.Idle(t)
 	a.Local = &local.Local{
 		Cfg: local.Config{
-			Node: forgetful{},
-			Log:  nodetest.NewLog().Replica(),
-			GPUs: func() gpu.State { return gpu.State{} },
+			Node:   forgetful{},
+			Images: uncounted{},
+			Log:    nodetest.NewLog().Replica(),
+			GPUs:   func() gpu.State { return gpu.State{} },
 		},
 		Proxy:  wire.Forward(e, "the engine", quiet, new(wire.Buffers)),
 		Ranges: func(context.Context) (string, string, error) { return "1.24", "1.41", nil },

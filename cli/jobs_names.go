@@ -100,7 +100,7 @@ func (a *app) hintAtJob(text string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), hintTime)
 	defer cancel()
 	job, err := cluster.job(ctx, missing[1])
-	if err != nil || len(job.Members) == 0 {
+	if err != nil || len(job.Members) == 0 || job.Members[0].Name == missing[1] { // that member is lost
 		return ""
 	}
 	next := fmt.Sprintf(`"ddocker jobs %s" lists them`, job.Name)

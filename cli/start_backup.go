@@ -74,7 +74,11 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		if offer.Formerly != "" {
 			name = offer.Name
 		}
-		fmt.Fprintf(a.Stderr, "%s is on %s now. If %s comes back, the old container is stopped and kept under another name.\n", offer.Name, offer.To, offer.From)
+		fate := " If " + offer.From + " comes back, the old container is stopped and kept under another name."
+		if offer.Removed {
+			fate = ""
+		}
+		fmt.Fprintf(a.Stderr, "%s is on %s now.%s\n", offer.Name, offer.To, fate)
 		a.tellLastCopies(ctx, cluster, offer.Name)
 		return start(name)
 	}
@@ -137,6 +141,9 @@ func (a *app) agreeToCopy(ctx context.Context, p *prompt, o *startOptions, offer
 }
 
 func describeFate(offer *protocol.Revival, now time.Time) string {
+	if offer.Removed {
+		return offer.Name + " on " + offer.From + " was removed"
+	}
 	fate := offer.From + " does not answer"
 	if offer.Lost {
 		fate = offer.Name + " was lost with host " + offer.From

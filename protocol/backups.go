@@ -126,6 +126,8 @@ type Revival struct {
 	From  string
 	Since time.Time `json:",omitzero"`
 	Lost  bool      `json:",omitempty"`
+	// Removed says, with Lost, that a user has removed the container.
+	Removed bool `json:",omitempty"`
 	// Copy identifies the copy, which host To has made at the time At.
 	Copy uint64
 	To   string

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -26,15 +27,18 @@ func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) {
 func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.Thing {
 	rows, shared := []protocol.Thing{}, a.sharedWish()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		names, lastCopies := l.VolumeNames(owner), map[string]bool{}
+		names, forAdmins, lastCopies := l.VolumeNames(owner), l.AdminVolumeNames(), map[string]bool{}
 		for _, lost := range l.LastCopies() {
 			lastCopies[lost.Placement.ID] = true
 		}
 		for _, b := range things {
 			row := protocol.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
 			switch p := l.Placement(b.Key); {
-			case b.Kind == ledger.Volume && l.RoleOf(owner) != ledger.Admin:
-				row.Called = names[b.Name]
+			case b.Kind == ledger.Volume:
+				row.Name = cmp.Or(forAdmins[b.Name], b.Name)
+				if called := cmp.Or(names[b.Name], b.Name); called != row.Name && l.RoleOf(owner) != ledger.Admin {
+					row.Called = called
+				}
 			case b.Kind == ledger.KindContainer:
 				row.Ref, row.Waits = b.Container, p.Waits()
 				row.Backup = lastCopies[b.Key] || l.HasLastCopyOfVolume(p)

@@ -181,7 +181,9 @@ func outsiderRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
 	rows := []protocol.PlacedContainer{}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
-		rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: wish.TypeWords(&o.Grant, nil)})
+		if !l.IsFormer(o.ID) {
+			rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: wish.TypeWords(&o.Grant, nil)})
+		}
 	}
 	return rows
 }

@@ -79,6 +79,9 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 	}
 	for i := range known.outsiders {
 		o := &known.outsiders[i]
+		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsFormer(o.ID) }) {
+			continue
+		}
 		add(nil, &wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
 	}
 	return rows

@@ -324,7 +324,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	a.Cfg.Crash.At(crash.CreateAsked)
 	p, index, err := a.place(ctx, o)
 	if err != nil {
-		return nil, a.addVolumeBackup(err, o.Reserve.Volumes)
+		return nil, a.addPredecessor(a.addVolumeBackup(err, o.Reserve.Volumes), o)
 	}
 	a.Cfg.Crash.At(crash.CreateReserved)
 	o.tried = append(o.tried, p.Node)

@@ -60,6 +60,10 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool
 		p = a.Refresh(t).Placement
 	}
 	for a.MayGiveUpOn(c.Context(), p.Node) {
+		if err := a.giveUpRecreate(c.Context(), p); err != nil {
+			wire.FailWith(w, err)
+			return true
+		}
 		elsewhere, err := a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))
 		if err != nil {
 			wire.FailWith(w, err)
@@ -78,6 +82,18 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool
 		a.Send(w, c, t.Node, t.Container)
 	}
 	return true
+}
+
+// giveUpRecreate gives up the container that compose had begun to put in place of another when their machine fell silent.
+// Compose does not see it while the old one is there, see [hideEmptyLeftovers], and would stumble over it afterwards.
+func (a *Containers) giveUpRecreate(ctx context.Context, old *ledger.Placement) error {
+	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(old.Node) }) {
+		if old.IsMade() && recreatedID(p.Name) == ledger.Short(old.Container) && p.Owner == old.Owner {
+			_, err := a.GiveUp(ctx, p, true) // the service's files are those of the old container
+			return err
+		}
+	}
+	return nil
 }
 
 // answerRemoved acknowledges the removal of a container that no host has shown, and says what stays of it.

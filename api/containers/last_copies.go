@@ -5,6 +5,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -55,9 +56,16 @@ func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 		if o == nil || a.Hosts.Answers(o.Home) {
 			continue
 		}
-		if advice := a.objects.AdviseVolume(name); advice != "" {
-			return refusal.Between("", advice)
+		advice := a.objects.AdviseVolume(name)
+		if advice == "" {
+			continue
 		}
+		if refusal.Code == ledger.Full && o.Users > 0 && len(wish.SpecOf(o.Spec).DriverOpts) == 0 { // that rules out every other host
+			short := *refusal
+			short.Message, short.Sentence = "volume "+name+" is on host "+a.Hosts.Name(o.Home)+", which does not answer", nil
+			refusal = &short
+		}
+		return refusal.Between("", advice)
 	}
 	return err
 }

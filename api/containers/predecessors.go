@@ -95,3 +95,29 @@ func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at 
 		`the service would get an empty volume at %s, because the files of %s are on host %s, which %s: %srepeat this when the host %s, `+
 			`or go on with an empty volume after "ddocker rm -v %s", which deletes no files`, at, d.Name, d.Host, fate, backup, wait, d.Name)}
 }
+
+// addPredecessor adds to the refusal of a create the ways to the files of its predecessor, if their host takes no containers.
+func (a *Containers) addPredecessor(err error, o *Order) error {
+	refusal := ledger.RefusalIn(err)
+	if refusal == nil || refusal.Code != ledger.Full || o.predecessor == "" {
+		return err
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		old, unknown := l.Resolve(o.predecessor)
+		if unknown != nil || l.Node(old.Node).Drained == "" {
+			return
+		}
+		for _, name := range o.Reserve.Volumes {
+			consent := "rm " + old.Name
+			if v := l.Object(ledger.Volume, name); !engine.AnonymousName.MatchString(name) {
+				if v == nil || v.Home != old.Node {
+					continue
+				}
+				consent = "volume rm " + name
+			}
+			err = refusal.Between("", `; the service's files are in its old container: repeat this when an admin has activated the host, or save them with "ddocker cp `+
+				old.Name+`:PATH ." and go on with an empty volume after "ddocker `+consent+`"`)
+		}
+	})
+	return err
+}

@@ -64,6 +64,9 @@ func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 		return "; it can only be stopped or removed without its host when all hosts are upgraded"
 	}
 	view := a.ViewStandbys()
+	if view.WhyNoQuorum(t.Placement) != "" {
+		return "; it can only be stopped or removed without its host while most voters are up"
+	}
 	if is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) }); is != nil && !is.Due.IsZero() {
 		return "; it will fail over by itself, or " + NameGiveUp(t.Placement)
 	}

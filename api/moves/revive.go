@@ -78,7 +78,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 			}
 		}
 	})
-	offer.Done = p.IsDoneJob()
+	offer.Done, offer.Removed = p.IsDoneJob(), plan.Lost && plan.Before.Quiet
 	if plan.Name != p.Name {
 		offer.Formerly = p.Name
 	}

@@ -215,15 +215,18 @@ func (l *Ledger) outsiders(node string) iter.Seq[Target] {
 			}
 			for i := range n.Observed.Containers {
 				o := &n.Observed.Containers[i]
-				if p := l.placements[l.containers[o.ID]]; p != nil && p.Container != o.ID {
-					continue // the old container of a placement that has moved
-				}
-				if !yield(Target{n.Node, o.ID, o.Name, nil, l.given[o.ID]}) {
+				if !l.IsFormer(o.ID) && !yield(Target{n.Node, o.ID, o.Name, nil, l.given[o.ID]}) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// IsFormer reports whether the container with this full ID is the old one of a placement that has moved.
+func (l *Ledger) IsFormer(container string) bool {
+	p := l.placements[l.containers[container]]
+	return p != nil && p.Container != container
 }
 
 // NodeCount returns the number of nodes.
