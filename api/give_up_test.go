@@ -406,15 +406,16 @@ func TestAQueuedContainerThatLeavesASilentMachineIsListedOnce(t *testing.T) {
 			h.Create("on-"+host, `{"Image":"busybox","Env":["constraint:node==`+host+`"],"HostConfig":{"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
 			h.Want(http.StatusNoContent, "", wire.Post, "/containers/on-"+host+"/start", "")
 		}
-		h.Create("next", `{"Image":"busybox","Env":["constraint:node!=n1"],"Labels":{"ddocker.wait":"true"},"HostConfig":{"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
-		if w.Placement("next").Node != w.Hosts[1].ID {
-			t.Fatalf("next is placed as %+v", w.Placement("next"))
+		h.Create("next", `{"Image":"busybox","Env":["constraint:node!=n1"],"Labels":{"ddocker.job":"next"},"HostConfig":{"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
+		dead, other := "n2", "n3"
+		if w.Placement("next").Node != "id-n2" {
+			dead, other = other, dead
 		}
-		w.Hosts[1].FailAndSettle()
-		h.Want(http.StatusNoContent, "", wire.Del, "/containers/on-n3?force=1", "")
+		w.Host("id-" + dead).FailAndSettle()
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/on-"+other+"?force=1", "")
 		time.Sleep(time.Minute)
-		apitest.WantList(t, "containers", apitest.FormatContainers(h.Ps("all=1")), "next on n3", "on-n2 on n2, unreachable")
-		if gone := h.Want(http.StatusOK, "on-n2", wire.Del, "/ddocker/nodes/n2", ""); strings.Contains(gone.Body, "next") {
+		apitest.WantList(t, "containers", apitest.FormatContainers(h.Ps("all=1")), "next on "+other, "on-"+dead+" on "+dead+", unreachable")
+		if gone := h.Want(http.StatusOK, "on-"+dead, wire.Del, "/ddocker/nodes/"+dead, ""); strings.Contains(gone.Body, "next") {
 			t.Errorf("the host takes along %s", gone.Body)
 		}
 	})
@@ -440,7 +441,7 @@ func TestTheOwnerCanGoOnIfTheFilesAreOnADrainedHost(t *testing.T) {
 	}
 }
 
-func TestAServiceMovesBackWhenTheOldContainerThatSharesItsVolumeIsRemoved(t *testing.T) {
+func TestAServiceThatHasInheritedAnAnonymousVolumeMovesAwayAndBack(t *testing.T) {
 	withShop(t, "", func(s *shop) {
 		move := func(host string) (why string) {
 			s.do(wire.Post, "/ddocker/containers/db/move", `{"host":"`+host+`"}`)
@@ -452,8 +453,6 @@ func TestAServiceMovesBackWhenTheOldContainerThatSharesItsVolumeIsRemoved(t *tes
 		s.comeBack()
 		s.up(http.StatusCreated, "")
 		move("n3")
-		s.WantWords(move("n2"), `"ddocker rm db-on-n2"`)
-		s.do(wire.Del, "/containers/db-on-n2", "")
 		if why := move("n2"); why != "" || !s.hasFile("db") {
 			s.Errorf("db has not moved with its file: %s", why)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"ddocker/protocol"
 )
@@ -157,4 +158,10 @@ func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
 	}))
 	wantWords(t, g.runs(t, "", "backup", "db").stdout, "The backup is damaged", "The backup is inconsistent: bank.db in /data changed", "gpu2 also keeps the backup",
 		"db is on the same host", "Not in the backup: /hf (a cache")
+}
+
+func TestARemovedContainerIsNotCalledLost(t *testing.T) {
+	if got := describeFate(&protocol.Revival{Name: "db", From: "gpu2", Lost: true, Removed: true}, time.Now()); got != "db on gpu2 was removed" {
+		t.Error(got)
+	}
 }

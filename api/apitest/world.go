@@ -161,7 +161,7 @@ func (w *World) Add(name string) {
 		},
 		Leads:     func() bool { return name == "n1" && w.Led.Load() },
 		Preempted: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
-		Peers: gossiped{w}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
+		Peers: gossiped{w}, Formers: silentFormers{}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
 		Config: local.Config{
@@ -245,6 +245,11 @@ func serve(ctx context.Context, running *sync.WaitGroup, handler http.Handler) *
 func dialer(pipe *enginetest.Pipe) func(ctx context.Context, _, _ string) (net.Conn, error) {
 	return func(ctx context.Context, _, _ string) (net.Conn, error) { return pipe.Dial(ctx) }
 }
+
+// silentFormers lets only a job leave its host before its first run, which needs no answer from there.
+type silentFormers struct{ host.Formers }
+
+func (silentFormers) Answers(string) bool { return false }
 
 // gossiped is what the nodes know of one another apart from the ledger.
 type gossiped struct{ w *World }

@@ -107,14 +107,16 @@ func (a *Containers) addPredecessor(err error, o *Order) error {
 		if unknown != nil || l.Node(old.Node).Drained == "" {
 			return
 		}
+		consent := ""
+		if o.Reserve.Request.Host == l.Node(old.Node).Name { // as for an anonymous volume
+			consent = "rm " + old.Name
+		}
 		for _, name := range o.Reserve.Volumes {
-			consent := "rm " + old.Name
-			if v := l.Object(ledger.Volume, name); !engine.AnonymousName.MatchString(name) {
-				if v == nil || v.Home != old.Node {
-					continue
-				}
+			if v := l.Object(ledger.Volume, name); v != nil && v.Home == old.Node {
 				consent = "volume rm " + name
 			}
+		}
+		if consent != "" {
 			err = refusal.Between("", `; the service's files are in its old container: repeat this when an admin has activated the host, or save them with "ddocker cp `+
 				old.Name+`:PATH ." and go on with an empty volume after "ddocker `+consent+`"`)
 		}

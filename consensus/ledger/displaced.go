@@ -135,12 +135,7 @@ func (l *Ledger) IsLeftBehind(o *Object, node string) bool {
 func (l *Ledger) NameOldUser(node, volume string) string {
 	o := l.Object(Volume, volume)
 	for t := range l.targets(node) {
-		d := l.RecordOf(t)
-		if d == nil || o == nil || o.Owner != t.Owner() {
-			continue
-		}
-		isHeir := func(p *Placement) bool { return d.GivenUp && p.Name == d.Name } // the record lacks anonymous volumes
-		if slices.Contains(d.Volumes, volume) || anonymous.MatchString(volume) && slices.ContainsFunc(l.UsersOf(o), isHeir) {
+		if d := l.RecordOf(t); d != nil && slices.Contains(d.Volumes, volume) && o != nil && o.Owner == t.Owner() {
 			return t.Name
 		}
 	}

@@ -1,11 +1,16 @@
 package runner
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
@@ -214,6 +219,8 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	body, err := create.ArrivalBody(described.Inspection, p)
 	if err == nil && p.IsReviving() {
 		body, err = engine.ReplaceVolumes(body, p.Migration.Revival.Renamed, p.Volumes)
+	} else if err == nil && p.Source() != n.Cfg.ID {
+		body, err = renewInherited(body, described.Inspection, p)
 	}
 	if err == nil && p.IsReviving() { // its networks may have been recreated; CompleteBody writes the present addresses
 		body, err = engine.DropAddresses(body, p.Migration.Revival.Before.Placement.ChosenAddresses())
@@ -231,6 +238,30 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	as := *p // a container that rests is made with what it may get
 	as.Grant = *p.Place()
 	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, image, body, cards), image)
+}
+
+// renewInherited lets the anonymous volumes that a container has taken over by their names get new ones on another host, like
+// all anonymous volumes. An old container may keep such a volume on the source, which would then block the way back.
+func renewInherited(body, inspection []byte, p *ledger.Placement) ([]byte, error) {
+	var in struct{ Mounts []container.MountPoint }
+	if err := json.Unmarshal(inspection, &in); err != nil {
+		return nil, err
+	}
+	var kept []string
+	inherits := false
+	for _, m := range in.Mounts {
+		travels := slices.ContainsFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return v.Name == m.Name })
+		isAnonymous := engine.AnonymousName.MatchString(m.Name) && !slices.Contains(p.Volumes, m.Name)
+		if travels && isAnonymous && m.RW && bytes.Count(body, []byte(m.Name)) == 1 { // two mounts of a volume need its name
+			inherits = true
+		} else {
+			kept = append(kept, m.Name)
+		}
+	}
+	if !inherits {
+		return body, nil
+	}
+	return engine.ReplaceVolumes(body, nil, kept)
 }
 
 // finishMigration lets the old container go, if the new one is still there now that the ledger protects it.
