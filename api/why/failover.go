@@ -44,7 +44,7 @@ func explainProtection(is *protocol.Failover, machine silence.State) string {
 	case left > 0:
 		return fmt.Sprintf(" It fails over to host %s in %s, unless its machine answers again.", is.Standby, left)
 	}
-	return fmt.Sprintf(" Its failover to host %s is due. That host waits while it reaches the machine, or most other hosts are unreachable.", is.Standby)
+	return fmt.Sprintf(" Its failover to host %s is due. That host waits while some host reaches the machine, or most other hosts are unreachable.", is.Standby)
 }
 
 // explainLastFailover returns sentences about a failover, which may be nil, and about the container that it has left behind.
