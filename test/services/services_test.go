@@ -177,5 +177,6 @@ func (s *shop) remove(t *testing.T) {
 	s.alice.want(t, "docker compose up -d", "")
 	s.wantOrder(t, "second")
 	s.wantReplicas(t)
+	s.alice.follow(t, "ddocker backup shop-redis-1 off")
 	s.alice.want(t, "docker compose down -v; docker ps -aq | wc -l", `(?m)^0$`)
 }
