@@ -470,3 +470,16 @@ func TestAHostThatWasCutOffDoesNotTakeAContainerForItsRemovedNamesake(t *testing
 		}
 	})
 }
+
+func TestAContainerIsNotGivenUpOnAMachineThatHasJustComeBack(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		id := o.entry.mustRun(wanted{name: "web", on: o.doomed.name})
+		o.split(o.doomed)
+		time.Sleep(20 * time.Second)
+		o.net.Heal()
+		o.entry.docker().ContainerRemove(o.soon(), "web", container.RemoveOptions{Force: true}) // it may be refused until gossip has the host
+		if ledger.See(o.entry.inside().Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(id) }) {
+			t.Error("web was given up, although its machine answers")
+		}
+	})
+}

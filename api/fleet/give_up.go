@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -13,6 +14,9 @@ import (
 // What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. That is refused while
 // only the agent is away, because the container then goes on serving.
 
+// lastKnock is how long a request waits for a machine that is known to be silent.
+const lastKnock = 100 * time.Millisecond
+
 // MayGiveUpOn reports whether the node's machine is silent, and all nodes read the commands for that. It probes a machine
 // whose agent has failed to answer.
 func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
@@ -20,7 +24,13 @@ func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 	if state == silence.Answers && a.Hosts.Answers(node) || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
 		return false
 	}
-	return state == silence.Silent || a.Cfg.Machines.Probe(ctx, node).State == silence.Silent
+	if state == silence.Silent { // the machine may be back since the last probe, or this host's own cable
+		brief, cancel := context.WithTimeout(ctx, lastKnock)
+		defer cancel()
+		a.Cfg.Machines.Probe(brief, node)
+		return a.Cfg.Machines.Of(node).State == silence.Silent
+	}
+	return a.Cfg.Machines.Probe(ctx, node).State == silence.Silent
 }
 
 // OweStop records a stop that the holder carries out later. P may be lost. If a failover has begun another run meanwhile, the
