@@ -17,7 +17,7 @@ import (
 // judgeStart judges a run that begins. The caller must hold the lock.
 func (w *ward) judgeStart(run *wardRun) {
 	g, last := w.siege, w.lastRun()
-	if run.booted {
+	if run.local {
 		g.count("containers that an engine restarted before its agent ran")
 		wasStopped := slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r == last && r.id == run.id && !r.crashed })
 		if wasStopped && !w.removed { // Docker starts a stopped container with the policy "always"
@@ -29,6 +29,10 @@ func (w *ward) judgeStart(run *wardRun) {
 		g.wrong("%s starts on %s, although %s", w.name, run.host.name, why)
 	}
 	if last == nil || last.host == run.host {
+		return
+	}
+	if g.now()-g.isolated[run.host] <= 2*tick && slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r.id == run.id }) {
+		run.local = true // its owner has started the old container on a host that is cut off
 		return
 	}
 	if last.isOpen() {

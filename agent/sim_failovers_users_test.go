@@ -45,8 +45,8 @@ type wardRun struct {
 	span
 	host *simHost
 	id   string
-	// booted says that the engine has started it by its restart policy.
-	booted bool
+	// local says that it has started without the cluster: by its restart policy, or on a host that does not know of its successor.
+	local bool
 	// It has ended by itself, or with its machine.
 	exited, crashed bool
 }
@@ -62,7 +62,7 @@ type write struct {
 // lastRun returns the latest run that the cluster has started, or nil. The caller must hold the lock.
 func (w *ward) lastRun() *wardRun {
 	for _, r := range slices.Backward(w.runs) {
-		if !r.booted {
+		if !r.local {
 			return r
 		}
 	}
@@ -90,7 +90,7 @@ func (g *siege) equip(m *simHost, gpus int) {
 			case w == nil:
 			case e.Running:
 				g.note(-3, "%s (%.12s) starts on %s", e.Name, e.ID, m.name)
-				run := &wardRun{span: span{g.now(), never}, host: m, id: e.ID, booted: g.booting == m}
+				run := &wardRun{span: span{g.now(), never}, host: m, id: e.ID, local: g.booting == m}
 				w.judgeStart(run)
 				w.runs = append(w.runs, run)
 				go w.runProgram(run)

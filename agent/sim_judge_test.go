@@ -281,9 +281,9 @@ func (s *simulation) wrongCores() (wrong []string) {
 
 // judgeWorks compares the answers that clients got with the state of the cluster.
 func (s *simulation) judgeWorks() (wrong []string) {
-	held, lost := map[string]string{}, s.losts()
+	held, givenUp, lost := map[string]string{}, map[string]bool{}, s.losts()
 	for _, p := range s.hosts[0].placements() {
-		held[p.Container] = p.Name
+		held[p.Container], givenUp[p.Container] = p.Name, p.Displaced && p.Rests()
 		for _, was := range p.Was { // it was made anew
 			held[was.ID] = p.Name
 		}
@@ -291,6 +291,7 @@ func (s *simulation) judgeWorks() (wrong []string) {
 	for _, w := range s.works {
 		name, there := held[w.id]
 		switch {
+		case w.gone && givenUp[w.id]: // its machine was silent
 		case w.gone && there && !w.out: // otherwise only its record as a lost one was removed
 			wrong = append(wrong, fmt.Sprintf("%s (%.12s) was removed, and is held", w.name, w.id))
 		case w.going || w.gone || s.wasDiscarded(w):
