@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
-
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
@@ -243,7 +241,12 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 // renewInherited lets the anonymous volumes that a container has taken over by their names get new ones on another host, like
 // all anonymous volumes. An old container may keep such a volume on the source, which would then block the way back.
 func renewInherited(body, inspection []byte, p *ledger.Placement) ([]byte, error) {
-	var in struct{ Mounts []container.MountPoint }
+	var in struct {
+		Mounts []struct {
+			Name string
+			RW   bool
+		}
+	}
 	if err := json.Unmarshal(inspection, &in); err != nil {
 		return nil, err
 	}
