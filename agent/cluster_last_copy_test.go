@@ -177,14 +177,14 @@ func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
 		s.far.kill()
 		time.Sleep(time.Minute)
 		_, err := kim.VolumeInspect(s.soon(), "data")
-		s.wantError(err, advice)
+		s.must(err)
 		_, err = kim.VolumeCreate(s.soon(), volume.CreateOptions{Name: "data"})
 		s.wantError(err, advice)
 		s.wantError(kim.VolumeRemove(s.soon(), "data", true), advice)
 		_, err = kim.ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, "")
 		s.wantError(err, advice)
-		if _, err := kim.VolumeInspect(s.soon(), "sets"); err == nil || strings.Contains(err.Error(), "backup") {
-			t.Errorf("the shared volume is in no copy, and its inspection got: %v", err)
+		if _, err := kim.VolumeCreate(s.soon(), volume.CreateOptions{Name: "sets"}); err == nil || strings.Contains(err.Error(), "backup") {
+			t.Errorf("the shared volume is in no copy, and its create got: %v", err)
 		}
 	})
 }
