@@ -173,15 +173,15 @@ func describePlacement(p *ledger.Placement, away *fleet.Absence) container.Inspe
 	for _, name := range p.Volumes {
 		mounts = append(mounts, container.MountPoint{Type: "volume", Name: name})
 	}
+	settings := &container.NetworkSettings{Networks: map[string]*network.EndpointSettings{}}
+	settings.Ports = ports
 	return container.InspectResponse{
 		ContainerJSONBase: &container.ContainerJSONBase{
 			ID: cmp.Or(p.Container, p.ID), Name: "/" + p.Name, Created: stamp(p.Created), Args: []string{}, Image: p.ImageID, State: state,
 			HostConfig: &container.HostConfig{AutoRemove: p.AutoRemove, PortBindings: ports},
 		},
-		Config: &container.Config{Image: p.Image, Labels: labels, Env: []string{}},
-		Mounts: mounts,
-		NetworkSettings: &container.NetworkSettings{
-			NetworkSettingsBase: container.NetworkSettingsBase{Ports: ports}, Networks: map[string]*network.EndpointSettings{},
-		},
+		Config:          &container.Config{Image: p.Image, Labels: labels, Env: []string{}},
+		Mounts:          mounts,
+		NetworkSettings: settings,
 	}
 }
