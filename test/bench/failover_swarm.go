@@ -121,7 +121,13 @@ func (s *swarmContender) deploy(ctx context.Context, host, clientHost string) er
 	if err != nil {
 		return err
 	}
-	return s.engine[clientHost].run(ctx, "client", askScript, container.Config{}, container.HostConfig{})
+	client := s.engine[clientHost]
+	return lab.Poll(ctx, func() error { // after an election, Swarm may not find its network at once
+		if err := client.run(ctx, "client", askScript, container.Config{}, container.HostConfig{}); err != nil {
+			return errors.Join(err, client.remove(ctx, "client"))
+		}
+		return nil
+	})
 }
 
 func (s *swarmContender) clear(ctx context.Context) error {
