@@ -153,6 +153,8 @@ func TestAMachineWithoutItsAgentIsSilentOnlyWhenItIsOff(t *testing.T) {
 		l.await(by, of, AgentAway, 10*time.Second)
 		l.loss.Store(10)
 		l.never(by, of, 5*time.Minute)
+		l.loss.Store(0)
+		time.Sleep(ProbeTakes) // a probe that has lost a knock began before the poweroff
 		off := time.Now()
 		l.net.Kill(of.machine)
 		if v := l.await(by, of, Silent, 2*ProbeTakes+minPause); v.Since.Before(off) || !v.Gone || !v.Witnessed {
