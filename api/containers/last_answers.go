@@ -33,7 +33,7 @@ func runOf(p *ledger.Placement) uint64 {
 	return p.Run
 }
 
-// note keeps an answer about a running container. Nobody may change the text afterwards.
+// note keeps an answer about a running container. The caller must not change the text afterwards.
 func (m *lastAnswers) note(id string, p *ledger.Placement, text []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -146,7 +146,7 @@ type Crowd struct {
 	broken   map[string]int  // by node, the index of the first hard rule that rules it out
 }
 
-// CrowdOf returns the crowd of a placement, which may be lost or a [Reserve.Draft]. Whoever chooses a host for a container
+// CrowdOf returns the crowd of a placement, which may be lost or a [Reserve.Draft]. Code that chooses a host for a container
 // skips the hosts that the crowd [Crowd.RulesOut], and prefers those with the lowest [Crowd.Count]. [Ledger.MayTake] has done both.
 func (l *Ledger) CrowdOf(p *Placement) *Crowd {
 	c := &Crowd{l: l, of: p, replaced: map[string]bool{p.predecessor(): true}, counts: map[string]int{}, broken: map[string]int{}}

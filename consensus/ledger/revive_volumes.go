@@ -46,7 +46,9 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 		plan.Beside[called] = plan.Aliases[o.Name]
 	}
 	holder := l.VolumeNamed(called)
-	if isOthers := holder != nil && holder.Owner != owner; isOthers && o.Name != v.Name && l.RoleOf(owner) == Admin && !o.Public {
+	isOthers := holder != nil && holder.Owner != owner
+	hasPrivateName := o.Name != v.Name && !o.Public
+	if isOthers && hasPrivateName && l.RoleOf(owner) == Admin {
 		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
 	}
 	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{o.Name, v.At}), append(plan.volumes, o)

@@ -14,7 +14,7 @@ const (
 	// A keeper spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
 	verifyShare = 1000
 	verifyEvery = 24 * time.Hour
-	// verifyBare is how often a bare copy is looked at. It is nobody's only one, and there may be many.
+	// verifyBare is how often a bare copy is looked at. It is never a last copy, and there may be many.
 	verifyBare = time.Hour
 )
 
