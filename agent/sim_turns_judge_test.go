@@ -43,6 +43,9 @@ func (r *rivalry) judge() {
 	r.change(func() {
 		r.follow()
 		for _, t := range r.tenants {
+			if slices.ContainsFunc(r.placeOf(t).owed, span.isOpen) {
+				r.wrong("the host of %s is back, and has not carried out its stop", t.name)
+			}
 			for i, run := range t.stays {
 				for _, wrong := range slices.Concat(r.judgeSignals(t, run), r.judgeRun(t, i)) {
 					r.wrong("%s %s (run %d, from %v)", t.name, wrong, i+1, run.from)
@@ -241,7 +244,7 @@ func (r *rivalry) judgeRun(t *tenant, i int) (wrong []string) {
 		wrong = append(wrong, "ran more often than it was asked to")
 	}
 	for _, stop := range t.stops {
-		if stop.to < run.to && !t.hasRequest((*tenant).listStarts, func(s span) bool { return s.overlaps(stop.from, run.from) }) {
+		if r.findDeadline(t, stop) < run.to && !t.hasRequest((*tenant).listStarts, func(s span) bool { return s.overlaps(stop.from, run.from) }) {
 			wrong = append(wrong, "ran after its stop was acknowledged")
 		}
 	}
@@ -253,8 +256,22 @@ func (r *rivalry) judgeRun(t *tenant, i int) (wrong []string) {
 	return wrong
 }
 
+// findDeadline returns by when a user's stop must have ended the program: by its answer, or, if the machine was silent, by the
+// holder's report.
+func (r *rivalry) findDeadline(t *tenant, stop span) time.Duration {
+	for _, owed := range r.placeOf(t).owed {
+		if owed.overlaps(stop.from, stop.to) {
+			return max(stop.to, owed.to)
+		}
+	}
+	return stop.to
+}
+
 // isAskedFor reports whether a signal follows from a user's request, or from the end of a gang's round.
 func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
+	if slices.ContainsFunc(r.placeOf(t).owed, func(owed span) bool { return owed.overlaps(s.from, s.to) }) {
+		return true
+	}
 	if len(t.gang) == 1 {
 		return s.given && s.grace <= userGrace && slices.ContainsFunc(t.stops, func(stop span) bool { return stop.overlaps(s.from, s.to) })
 	}

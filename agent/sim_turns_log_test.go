@@ -12,6 +12,9 @@ import (
 // The log says when a notice was given and a stop decided, and who held and waited for what at that moment. Whether
 // that was right is worked out here, with none of the ledger's own rules for shares and earmarks.
 
+// gossipLag is how long after a fault a host may still seem down.
+const gossipLag = 10 * time.Second
+
 // replay is the log as far as it has been repeated.
 type replay struct {
 	book     *ledger.Ledger
@@ -30,6 +33,7 @@ type place struct {
 	waited            bool          // it has stood in line
 	verdicts          []*verdict
 	halts             []time.Duration // when its gang's round ended for another reason than to make way
+	owed              []span          // from a user's stop that has not reached the holder, until the holder has carried it out
 }
 
 // verdict is a decision to stop a container. Its span lasts until the container rests or the stop is called off.
@@ -159,6 +163,16 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	if g := now.Gang(); now == nil || g != nil && g.Outcome != nil && g.Outcome.Kind != ledger.OutcomePreempted {
 		p.halts = append(p.halts, r.log.at)
 	}
+	switch owed, owes := was != nil && was.StopOwed, now != nil && now.StopOwed; {
+	case owes && !owed:
+		p.owed = append(p.owed, span{r.log.at, never})
+		r.count("stops for a silent host")
+		if r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(r.log.at-gossipLag, r.log.at) }) == nil {
+			r.wrong("the stop of %s was left to its host at %v, although all machines answered", t.name, r.log.at)
+		}
+	case owed && !owes:
+		p.owed[len(p.owed)-1].to = r.log.at
+	}
 	switch {
 	case now.IsNoticed() && (!was.IsNoticed() || was.Preemption.Reason != now.Preemption.Reason):
 		p.noticed, p.notice, p.grace = r.log.at, rules.Notice, rules.Grace
@@ -214,7 +228,6 @@ func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
 	if json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs {
 		return true
 	}
-	const gossipLag = 10 * time.Second
 	return !slices.Equal(r.placeOf(w).Turn.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
 		r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(p.since-gossipLag, r.log.at) }) != nil)
 }
