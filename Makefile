@@ -32,8 +32,11 @@ FAILOVERS ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
-# Tests that let days pass. The race detector makes them five times slower, and the other tests run the same code.
+# The slowest tests, which let much time pass or repeat a story in many variants. The race detector makes them five times
+# slower, and the other tests run the same code.
 LONG    := TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|RenewedInTimeForEver|ManyLivesOfCertificates|CertificateThatIsNotRenewed|OffForAWeek
+LONG    := $(LONG)|AtAnyMoment|WhateverDiesAtAStep|HungEnginesReservation|StartsOnceWithoutItsDisk|DoctorLooksByItself
+LONG    := $(LONG)|AHostThatLeavesKeepsOnly|WithoutItsDataTakesNoCopy|TheCopyOutlivesTheRemoval|AKeeperNoticesWhat|ADrainHeedsACancel
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
@@ -45,7 +48,7 @@ SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/q
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services moves
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-CI_SUITES := test check test-timed -- test-race-short sim -- test-release test-web test-lab
+CI_SUITES := test check test-timed -- test-race-short sim test-web -- test-release test-lab
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
