@@ -12,6 +12,10 @@ import (
 // until a host is kept for it in any case.
 const keepWithin = 24 * time.Hour
 
+// callPause is how long after a call that has failed on a host no container is called there. Another container may be running
+// on the same GPUs without a place, and must find them free in the ledger to get it.
+const callPause = 5 * time.Second
+
 // Facts is what the leader knows apart from the ledger.
 type Facts struct {
 	// Alive reports whether a node is believed to answer.
@@ -22,10 +26,16 @@ type Facts struct {
 
 // Plan returns what the leader should propose for the containers in line, in this order.
 func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Command) {
-	line, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return hosts.mayCall(l, p, node) })
+	paused := map[string]bool{}
+	for _, p := range l.Line(now) {
+		if p.Why != "" && p.Gang() == nil && now.Sub(p.Woke).Abs() < callPause { // a gang avoids that host by itself
+			paused[p.Node] = true
+		}
+	}
+	line, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return !paused[node] && hosts.mayCall(l, p, node) })
 	wanted := nodes
 	if slices.Contains(nodes, "") {
-		_, wanted = l.Next(now, func(*ledger.Placement, string) bool { return true })
+		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
 	gate := l.Gate()
 	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })

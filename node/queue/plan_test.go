@@ -144,3 +144,17 @@ func TestNoHostsAreKeptForAGangThatMustSkipOne(t *testing.T) {
 		}
 	}
 }
+
+func TestNobodyIsCalledToAHostForAWhileAfterAStartHasFailedThere(t *testing.T) {
+	waiter := func(name string) ledger.Reserve { return ledger.Reserve{Name: name, Candidates: []string{"a"}} }
+	l := build(t, waiter("fills"), waiter("first"), waiter("second"))
+	data, _ := ledger.Encode(ledger.Command{Release: &ledger.Release{Placement: "fills"}}) // plain values always encode
+	l.Apply(l.Index()+1, noon, data)
+	l.Placement("first").Why, l.Placement("first").Woke = "its GPU is in use", noon
+	facts := queue.Facts{Alive: func(string) bool { return true }, CanMove: func(*ledger.Ledger, string) bool { return true }}
+	for after, want := range map[time.Duration]string{time.Second: "call first to [b]", 5 * time.Second: "call first to [a], call second to [b]"} {
+		if got := describe(queue.Plan(l, noon.Add(after), facts)); got != want {
+			t.Errorf("after %v: got %q, want %q", after, got, want)
+		}
+	}
+}
