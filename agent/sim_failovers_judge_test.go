@@ -28,10 +28,10 @@ func (w *ward) judgeStart(run *wardRun) {
 	if why := w.whyHalted(); why != "" {
 		g.wrong("%s starts on %s, although %s", w.name, run.host.name, why)
 	}
-	if last == nil || last.host == run.host {
+	if run.unsure = w.bypassed && g.wasIsolated(run.host); last == nil || last.host == run.host {
 		return
 	}
-	if g.now()-g.isolated[run.host] <= 2*tick && slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r.id == run.id }) {
+	if g.wasIsolated(run.host) && slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r.id == run.id }) {
 		run.local = true // its owner has started the old container on a host that is cut off
 		return
 	}
@@ -116,7 +116,7 @@ func (g *siege) explain(w *ward) (why string) {
 // mustRun reports whether nothing but the cluster can have ended the ward's last run. The caller must hold the lock.
 func (w *ward) mustRun() bool {
 	last := w.lastRun()
-	if last == nil || last.exited || last.crashed || w.siege.expelled != nil && w.Failover {
+	if last == nil || last.exited || last.crashed || last.unsure || w.siege.expelled != nil && w.Failover {
 		return false
 	}
 	var started time.Duration

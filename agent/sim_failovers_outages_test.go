@@ -347,6 +347,12 @@ func (g *siege) hasQuorum(m *simHost) bool {
 	})
 }
 
+// wasIsolated reports whether a machine has lacked a quorum so recently that it may not have caught up.
+func (g *siege) wasIsolated(m *simHost) bool {
+	at, was := g.isolated[m]
+	return was && g.now()-at < 2*time.Second
+}
+
 // noteOverdue records the machines that a host with a quorum has not reached for the delay of a failover, and those
 // without a quorum.
 func (g *siege) noteOverdue() {

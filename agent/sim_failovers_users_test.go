@@ -37,6 +37,7 @@ type ward struct {
 	// moved says that its files may have left the hosts on which they were written. A removal without an answer makes it doomed.
 	moved, doomed bool
 	replaced      bool // its owner may have created, restored or moved it since its first start
+	bypassed      bool // its owner has changed it through a quorum that did not reach all machines
 	removed       bool // its last acknowledged start or removal is a removal
 }
 
@@ -47,6 +48,8 @@ type wardRun struct {
 	id   string
 	// local says that it has started without the cluster: by its restart policy, or on a host that does not know of its successor.
 	local bool
+	// unsure says that it has started on a host without a quorum, which cannot know that its owner has bypassed it.
+	unsure bool
 	// It has ended by itself, or with its machine.
 	exited, crashed bool
 }
@@ -209,14 +212,17 @@ func (w *ward) chooseHost() *simHost {
 }
 
 func (w *ward) sendTo(by *simHost, method, path string, body, into any) answer {
-	g := w.siege
+	g, sent := w.siege, w.siege.now()
 	g.change(func() { w.asked = never })
 	got := w.user.requestAt(by, 12*time.Second, method, path, body, into)
 	g.change(func() {
 		w.asked = g.now()
 		// A host without a quorum serves the container that it knows, and cannot know that the owner has replaced it.
-		if at, was := g.isolated[by]; was && w.replaced && g.now()-at < 2*time.Second && got == answerYes && into == nil {
+		if g.wasIsolated(by) && w.replaced && got == answerYes && into == nil {
 			got = answerNone
+		}
+		if got == answerYes && method != http.MethodGet && g.hasQuorum(by) {
+			w.bypassed = w.bypassed || slices.ContainsFunc(g.machines, func(m *simHost) bool { return g.isApartSince(by, m, sent) })
 		}
 	})
 	return got

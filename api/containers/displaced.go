@@ -3,14 +3,12 @@ package containers
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
 )
 
 // A displaced container has the labels of its successor, and the only copy of what was written after the backup. Only a
@@ -50,11 +48,7 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 	if len(commands) == 0 {
 		return
 	}
-	warning := fmt.Sprintf("container %s may have the same network aliases as the container that replaced it, so clients could reach either one: run %s", t.Name, strings.Join(commands, " and "))
-	if other, _ := url.PathUnescape(h.Get(protocol.HeaderWarning)); other != "" {
-		warning += "; " + other
-	}
-	h.Set(protocol.HeaderWarning, url.PathEscape(warning))
+	wire.Warn(h, fmt.Sprintf("container %s may have the same network aliases as the container that replaced it, so clients could reach either one: run %s", t.Name, strings.Join(commands, " and ")))
 }
 
 // checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means

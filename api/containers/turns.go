@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"ddocker/api/fleet"
@@ -125,7 +124,7 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning st
 		}
 	})
 	if warning != "" {
-		h.Set(protocol.HeaderWarning, url.PathEscape(warning))
+		wire.Warn(h, warning)
 	}
 	return warning
 }

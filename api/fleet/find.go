@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -140,9 +141,16 @@ func (a *Fleet) Lookup(w http.ResponseWriter, c *Call, ref string) (ledger.Targe
 	return t, refusal == nil
 }
 
+// changesState matches the routes that work without a leader, although the other hosts may have given the container up. A
+// host cannot tell whether it is cut off, or most voters are down.
+var changesState = regexp.MustCompile(`/(start|restart|stop|kill|pause|unpause|update)$`)
+
 // Reach is the second half of Locate. It waits for a container that is being carried from the line, and refuses to change
 // one that a move has frozen.
 func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.Target, bool) {
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return t.Placement != nil && !l.IsDisplaced(t.Container) }) {
+		c.Header.Set(local.HeaderInService, "1")
+	}
 	t, err := a.followMove(c, t)
 	switch {
 	case err != nil:
@@ -150,6 +158,8 @@ func (a *Fleet) Reach(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.T
 		err = a.refuseSilent(c.Context(), t)
 	case t.Container == "":
 		err = a.RefuseUnmade(t)
+	case changesState.MatchString(c.Row.Path) && a.Cfg.Raft.Status().Leader == "":
+		wire.Warn(w.Header(), fmt.Sprintf(`host %s reaches no leader, so it does not know whether container %s was stopped, removed or replaced meanwhile: check "ddocker ps -a" when the leader is back`, a.Hosts.Name(a.Cfg.Self), t.Name))
 	}
 	if err != nil {
 		wire.FailWith(w, err)

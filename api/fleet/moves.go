@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -60,12 +61,19 @@ func (a *Fleet) refuseMoving(p *ledger.Placement) error {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseMigrating(p) })
 }
 
-// LocateSettled is [Fleet.Locate] for a change that a move would lose or stumble over at any of its stages.
+// LocateSettled is [Fleet.Locate] for a change that a move would lose or stumble over at any of its stages. A
+// failover would lose it, too, if this host is cut off.
 func (a *Fleet) LocateSettled(w http.ResponseWriter, c *Call, ref string) (ledger.Target, bool) {
 	t, ok := a.Locate(w, c, ref)
 	if ok && t.Placement.IsMigrating() {
 		wire.FailWith(w, a.refuseMoving(t.Placement))
 		return t, false
+	}
+	if ok && t.Placement.FailsOver() {
+		if err := a.Cfg.Log.Read(c.Context()); err != nil {
+			wire.FailWith(w, fmt.Errorf("container %s was not changed, because its standby host may start it again as it was, so repeat this later or on another host: %w", t.Name, err))
+			return t, false
+		}
 	}
 	return t, ok
 }

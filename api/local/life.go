@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"regexp"
@@ -24,6 +25,8 @@ const (
 	QueryRun = "ddocker.run"
 	// QueryReadied marks a start that has begun with a request to PathReady. A stop between the two wins.
 	QueryReadied = "ddocker.readied"
+	// HeaderInService says that the asked node does not know the container as displaced. Its replica may be behind.
+	HeaderInService = "Ddocker-In-Service"
 	// PathReady makes a container ready that rests or was called from the queue, and returns the ID of the container that will run.
 	PathReady = "/ddocker/local/ready"
 	// PathFree makes a node free the places of its containers that have ended.
@@ -72,6 +75,20 @@ func (l *Local) serveLife(w http.ResponseWriter, r *http.Request, version, path 
 	return true
 }
 
+// checkInService refuses a change to a displaced container if the client means its successor, or does not know that it was given up.
+func (l *Local) checkInService(r *http.Request, container string) (err error) {
+	if r.Header.Get(HeaderInService) == "" || r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return nil
+	}
+	l.Cfg.Log.View(func(lg *ledger.Ledger) {
+		if d := lg.DisplacedAs(container); d != nil {
+			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+				`container %s was removed or replaced while host %s was unreachable: see "ddocker ps -a", and repeat this if you mean a newer container of that name`, d.Name, d.Host)}
+		}
+	})
+	return err
+}
+
 // sender passes a request to the engine, for the container with this ID.
 type sender func(w http.ResponseWriter, r *http.Request, id string)
 
@@ -79,6 +96,9 @@ func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, 
 	done := func() {}
 	defer func() { done() }()
 	admit := func() error {
+		if err := l.checkInService(r, container); err != nil { // the start may have waited for a leader, or for the container's stop
+			return err
+		}
 		if r.URL.Query().Has(QueryReadied) {
 			if err := l.Cfg.Node.CheckUnstopped(container); err != nil {
 				return err

@@ -192,7 +192,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, http.StatusBadGateway, "the Docker Engine does not answer: %s", err)
 		return
 	}
-	if err := l.checkUnfrozen(r, path); err != nil {
+	container, _, _ := strings.Cut(strings.TrimPrefix(path, "/containers/"), "/")
+	if err := cmp.Or(l.checkInService(r, container), l.checkUnfrozen(r, path)); err != nil {
 		wire.FailWith(w, err)
 		return
 	}

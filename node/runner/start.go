@@ -141,8 +141,9 @@ func (n *Runners) resumeAndEquip(r *runner, p *ledger.Placement) (id string, err
 	isHalted := p.IsMigrating() && !p.ShouldRun()
 	isStopped := isHalted || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayUndoStop(p) })
 	if isStopped && n.recall(r).Stops == 0 { // during a stop's grace the engine starts nothing, and the stop goes on
-		// A start needs no leader: the runner repeats this. But a move would leave the container stopped.
-		if err := n.undoStop(p); err != nil && isHalted {
+		// A start needs no leader: the runner repeats this. But a move would leave the container stopped, and after a
+		// refusal this replica may be too old to show that the container was given up.
+		if err := n.undoStop(p); err != nil && (isHalted || ledger.RefusalIn(err) != nil) {
 			return "", err
 		}
 	}
