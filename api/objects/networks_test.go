@@ -21,6 +21,18 @@ func withNetwork(name string) string {
 	return `{"Image":"busybox","HostConfig":{"NetworkMode":"` + name + `"}}`
 }
 
+func TestAReplicaThatIsBehindTakesNoNetworkForUnfinished(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Hosts[0].Replica.Before(func(c ledger.Command) {
+			if c.Made != nil {
+				w.Hosts[1].Replica.Lag()
+			}
+		})
+		w.Hosts[0].Network("shop")
+		w.Hosts[1].Create("web", withNetwork("shop"))
+	})
+}
+
 func TestContainersOfANetworkAreOnOneHost(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		id := w.Hosts[0].Network("shop")

@@ -56,7 +56,7 @@ func (a *Objects) findObject(ctx context.Context, kind ledger.Kind, ref string) 
 		return Found{Node: a.WorkingHost(ctx), ID: ref}, nil
 	}
 	f, err := a.lookUp(kind, ref)
-	if err == nil && f.Object == nil && a.Cfg.Log.Read(ctx) == nil {
+	if f.ID == "" && a.Cfg.Log.Read(ctx) == nil {
 		f, err = a.lookUp(kind, ref) // it may just have been created through another node
 	}
 	if err != nil || f.Object != nil {
