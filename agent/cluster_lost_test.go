@@ -230,6 +230,56 @@ func TestAHostThatJoinsAgainBringsAllBackToItsOwner(t *testing.T) {
 	}
 }
 
+// awayFor lets the host of alice's container leave the cluster, and join again after a while.
+func (l *lab) awayFor(meanwhile func()) {
+	l.must(l.far.post("/ddocker/leave?force=1", nil))
+	l.awaitEnd(l.far)
+	l.whole()
+	meanwhile()
+	l.rejoin(l.far, l.root, l.root.token())
+	time.Sleep(time.Minute)
+}
+
+func TestOnlyItsOwnersNamesakeStopsAContainerThatComesBack(t *testing.T) {
+	for whose, isOwn := range map[string]bool{"hers": true, "another user's": false} {
+		t.Run(whose, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				by, name := l.root, "job-"+l.job[:12]
+				if isOwn {
+					by, name = l.alice, "job-on-n4"
+				}
+				l.awayFor(func() { by.mustRun(wanted{name: "job", on: "n1"}) })
+				old, err := l.alice.docker().ContainerInspect(l.soon(), name)
+				l.must(err)
+				next, err := l.root.docker().ContainerInspect(l.soon(), "job")
+				l.must(err)
+				if old.ID != l.job || old.State.Running == isOwn || !next.State.Running || !strings.Contains(l.has(), "container "+name) {
+					t.Errorf("%s is %s, the newer one is %s, and alice has %s", name, old.State.Status, next.State.Status, l.has())
+				}
+			})
+		})
+	}
+}
+
+func TestAnUnfinishedRecreateComesBackAsItWas(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		labels := map[string]string{"ddocker.node": l.far.name, wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1"}
+		create := func(name string) string {
+			made, err := l.alice.docker().ContainerCreate(l.soon(), &container.Config{Image: busybox, Labels: labels}, nil, nil, nil, name)
+			l.must(err)
+			return made.ID
+		}
+		old := create("db")
+		l.must(l.alice.docker().ContainerStart(l.soon(), old, container.StartOptions{}))
+		create(old[:12] + "_db")
+		l.awayFor(func() {})
+		rows, err := l.alice.docker().ContainerList(l.soon(), container.ListOptions{All: true, Filters: filters.NewArgs(filters.Arg("label", wire.LabelProject+"=shop"))})
+		if err != nil || len(rows) != 2 || rows[1].ID != old || rows[1].State != container.StateRunning {
+			t.Errorf("compose finds %+v, %v", rows, err)
+		}
+	})
+}
+
 func TestWhatIsGivenUpFreesItsNameAndIsNotLostIfItComesBack(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		disk := l.far.twin.SwapDisk(nil)

@@ -44,10 +44,18 @@ func (l *Ledger) giveUp(c *Displace) Result {
 		}
 	}
 	if lost := l.findLost(c.Placement); lost != nil && !lost.Quiet {
-		l.dropLost(func(other *Lost) bool { return other.Placement.ID == c.Placement })
-		l.leaveContainer(*lost, c.Volumes)
+		l.giveUpLost(*lost, c.Volumes)
 	}
 	return Result{}
+}
+
+func (l *Ledger) giveUpLost(lost Lost, volumes bool) {
+	l.dropLost(func(other *Lost) bool { return other.Placement.ID == lost.Placement.ID })
+	if lost.Placement.IsMade() {
+		l.leaveContainer(lost, volumes)
+	} else { // its host removes it, unless it was used
+		l.expired = newest(append(l.expired, lost.Placement.ID))
+	}
 }
 
 // callOffMove stops a placement that is on its way to another host, and returns it on the host that has its container. The

@@ -174,7 +174,13 @@ func (l *Ledger) adopt(c *Adopt) Result {
 	}
 	adopted := map[string]bool{}
 	for _, r := range c.Containers {
-		if was := lost[r.Placement]; was != nil && l.MayAdopt(&was.Placement, r.Container) && r.Name != "" && !l.NameHeld(r.Name) {
+		switch was := lost[r.Placement]; {
+		case was == nil, !l.MayAdopt(&was.Placement, r.Container), r.Name == "", l.NameHeld(r.Name):
+		case l.wouldRunTwice(was, r):
+			old := *was
+			old.Placement.Container = r.Container // it may not have been confirmed
+			l.giveUpLost(old, true)
+		default:
 			l.adoptContainer(c.Node, l.displaceReturned(was, c.Node, r), r)
 			adopted[r.Placement] = true
 		}

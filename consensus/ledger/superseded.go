@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"slices"
+	"strings"
 )
 
 // What was given up while it was lost may come back after a newer container or volume has taken its place. The newer one keeps
@@ -53,6 +54,29 @@ func (l *Ledger) SupersededVolumes(node string) (list []*LostObject) {
 	return list
 }
 
+// findReplacement is [Ledger.FindComposeTwin] without the other container of an unfinished recreate, which compose settles itself.
+func (l *Ledger) findReplacement(p *Placement) *Placement {
+	recreates := func(next, old *Placement) bool { return strings.HasPrefix(next.Name, Short(old.Container)+"_") }
+	twin := l.FindComposeTwin(p)
+	if twin != nil && l.MayGiveUp() && (recreates(twin, p) || recreates(p, twin)) {
+		return nil
+	}
+	return twin
+}
+
+// wouldRunTwice reports whether a lost container that is back runs, or would start by itself, although its owner has put
+// another in its place. That counts as giving it up. Another user's namesake proves nothing.
+func (l *Ledger) wouldRunTwice(lost *Lost, r Returned) bool {
+	p := &lost.Placement
+	mayStart := p.HasTurn() || p.Job != nil && !p.Rests() // a job that has failed meanwhile may be retried
+	mayRun := r.Running || mayStart && p.Gang() == nil    // a member that was replaced has left its gang
+	if !l.MayGiveUp() || !mayRun || p.Displaced {
+		return false
+	}
+	namesake := l.placements[l.names[p.Name]]
+	return namesake != nil && namesake.Owner == p.Owner || l.findReplacement(p) != nil
+}
+
 // displaceReturned returns the placement with which a lost container comes back on the node. It is displaced if it was removed
 // and has lost its name, or if compose has created its service again: compose would remove either of the two.
 func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placement {
@@ -60,7 +84,7 @@ func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placemen
 	if l.level < level16 || p.Displaced || !p.IsMade() {
 		return &p
 	}
-	if lostName := lost.Quiet && r.Name != p.Name; !lostName && l.FindComposeTwin(&p) == nil {
+	if lostName := lost.Quiet && r.Name != p.Name; !lostName && l.findReplacement(&p) == nil {
 		return &p
 	}
 	l.setBackupAside(lost)
