@@ -33,7 +33,7 @@ type shop struct {
 // service returns compose's create of db. A host with a tilde is only preferred.
 func (s *shop) service(host, more string) string {
 	return fmt.Sprintf(`{"Image":"busybox","Env":["constraint:node==%s"],
-		"Labels":{%s,"com.docker.compose.service":"db","com.docker.compose.container-number":"1"},
+		"Labels":{%s,"com.docker.compose.service":"db","com.docker.compose.container-number":"1","com.docker.compose.config-hash":"1"},
 		"HostConfig":{"NetworkMode":"front","RestartPolicy":{"Name":"always"},"PortBindings":{"80/tcp":[{"HostPort":"8080"}]},
 		"Mounts":[{"Type":"volume","Source":%q,"Target":"/data"}]%s}}`, host, ofShop, s.volume, more)
 }
@@ -372,12 +372,62 @@ func TestWhatIsLeftOnAHostIsExplainedAndShowsInADrain(t *testing.T) {
 	})
 }
 
+// listAsCompose returns the containers on which compose acts.
+func (s *shop) listAsCompose() []apitest.Listed {
+	return s.h.Ps("all=1&filters=" + url.QueryEscape(`{"label":["`+wire.LabelProject+`=shop","com.docker.compose.config-hash"]}`))
+}
+
 func TestAnUnfinishedRecreateIsGivenUpWithTheOldContainer(t *testing.T) {
-	withShop(t, "rows", func(s *shop) {
-		s.do(wire.Post, "/containers/create?name="+s.old[:12]+"_db", strings.Replace(s.service("n2", ""), "8080", "8081", 1))
+	for _, isOldGone := range []bool{false, true} {
+		withShop(t, "", func(s *shop) {
+			in := apitest.Read[struct{ Mounts []struct{ Name string } }](s.World, s.do(wire.Get, "/containers/db/json", ""))
+			inherits := strings.NewReplacer("8080", "8081", `"Source":""`, `"Source":"`+in.Mounts[0].Name+`"`)
+			s.do(wire.Post, "/containers/create?name="+s.old[:12]+"_db", inherits.Replace(s.service("n2", "")))
+			s.far.FailAndSettle()
+			if s.far.Replica.Cut(true); isOldGone {
+				s.must(s.far.Docker.Remove(s.Context(), s.old, true, false))
+			}
+			s.down("")
+			apitest.WantList(t, "containers", apitest.FormatContainers(s.h.Ps("all=1")))
+			s.up(http.StatusConflict, "would get an empty volume")
+			s.far.Replica.Cut(false)
+			s.far.Return()
+			time.Sleep(2 * time.Minute)
+			if s.up(http.StatusCreated, ""); !s.hasFile("db") {
+				t.Errorf("the service has not got its files; the old container was gone: %t", isOldGone)
+			}
+			apitest.WantList(t, "compose's containers", apitest.FormatContainers(s.listAsCompose()), "db on n2")
+		})
+	}
+}
+
+func TestComposeDownLeavesNothingOfAnUnfinishedRecreate(t *testing.T) {
+	for _, to := range []string{"n2", "n3"} {
+		for _, dead := range []string{"n2", "n3"} {
+			for _, isRemoved := range []bool{false, true} {
+				t.Run(fmt.Sprintf("to %s, %s is down, removed %t", to, dead, isRemoved), func(t *testing.T) {
+					withShop(t, "rows", func(s *shop) {
+						body := `{"Image":"busybox","Env":["constraint:node==` + to + `"],"Labels":{` + ofShop + `,"com.docker.compose.config-hash":"2"}}`
+						s.do(wire.Post, "/containers/create?name="+s.old[:12]+"_db", body)
+						if s.Host("id-" + dead).FailAndSettle(); isRemoved {
+							s.Propose(ledger.Command{Remove: &ledger.Remove{Node: "id-" + dead}})
+						}
+						for _, c := range s.listAsCompose() {
+							s.do(wire.Del, "/containers"+c.Names[0]+"?force=1", "")
+						}
+						apitest.WantList(t, "containers", apitest.FormatContainers(s.h.Ps("all=1")))
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestARecreateOfAContainerThatWasGivenUpMeanwhileGetsNoEmptyVolume(t *testing.T) {
+	withShop(t, "", func(s *shop) {
 		s.far.FailAndSettle()
-		s.down("")
-		apitest.WantList(t, "containers", apitest.FormatContainers(s.h.Ps("all=1")))
+		s.do(wire.Del, "/containers/db?force=1", "")
+		s.h.Want(http.StatusConflict, "would get an empty volume", wire.Post, "/containers/create?name="+s.old[:12]+"_db", s.service("~n3", ""))
 	})
 }
 

@@ -18,7 +18,7 @@ type Containers struct {
 	// Relocating is a lock: it is full while this node moves a project to another host.
 	Relocating chan struct{}
 	guard      guard
-	guesses    guesses
+	listings   listings
 	heirs      sync.Map // names of the containers being created, by the IDs of their predecessors
 
 	lastRows, lastInspections lastAnswers
@@ -28,6 +28,6 @@ type Containers struct {
 func New(f *fleet.Fleet, c *cards.Cards, i *images.Images, o *objects.Objects) *Containers {
 	return &Containers{
 		Fleet: f, cards: c, images: i, objects: o, Relocating: make(chan struct{}, 1),
-		guard: guard{again: make(chan struct{}, 1)}, guesses: guesses{byID: map[string]guess{}},
+		guard: guard{again: make(chan struct{}, 1)}, listings: listings{byID: map[string]listing{}},
 	}
 }

@@ -84,16 +84,24 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool
 	return true
 }
 
-// giveUpRecreate gives up the container that compose had begun to put in place of another when their machine fell silent.
-// Compose does not see it while the old one is there, see [hideEmptyLeftovers], and would stumble over it afterwards.
+// giveUpRecreate gives up the container that compose had begun to put in place of old, which may be nil, if it is lost or its machine
+// is silent. Compose does not see it while old is there, see [hideEmptyLeftovers], and would stumble over it afterwards.
 func (a *Containers) giveUpRecreate(ctx context.Context, old *ledger.Placement) error {
-	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(old.Node) }) {
-		if old.IsMade() && recreatedID(p.Name) == ledger.Short(old.Container) && p.Owner == old.Owner {
-			_, err := a.GiveUp(ctx, p, true) // the service's files are those of the old container
-			return err
-		}
+	if !old.IsMade() || ledger.ServiceOf(old.Labels) == "" || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+		return nil
 	}
-	return nil
+	name := nameRecreate(old.Container, old.Name)
+	next := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { t, _ := l.Resolve(name); return t.Placement })
+	if lost := a.LostNamed(name); next == nil && lost != nil {
+		next = &lost.Placement
+	} else if next == nil || !a.MayGiveUpOn(ctx, next.Node) {
+		return nil
+	}
+	if next.ID == old.ID || next.Owner != old.Owner { // docker-compose 1 gives that name to the old container
+		return nil
+	}
+	_, err := a.GiveUp(ctx, next, true) // the service's files are those of the old container
+	return err
 }
 
 // answerRemoved acknowledges the removal of a container that no host has shown, and says what stays of it.

@@ -27,8 +27,9 @@ func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		ref, restore, keeps, mayGiveUp = l.CopyRef(p), l.AdviseRestore(p), l.KeepsLastCopies(), l.MayGiveUp()
 	})
-	var err error
+	err := a.giveUpRecreate(c.Context(), p)
 	switch isOnLeaver := lost.Left && !wire.ParseBool(query.Get("force")); {
+	case err != nil:
 	case restore != "" && !keeps:
 		wire.Fail(w, http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
 			`see "ddocker nodes". To delete both, run "ddocker backup %s off --force"`, ref, restore, ref)

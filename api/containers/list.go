@@ -101,7 +101,9 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
 	rows = hideEmptyLeftovers(a.hideFromCompose(rows, f), f)
-	a.guesses.note(rows)
+	if f.NamesCompose() {
+		a.listings.note(rows)
+	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { showComposeImages(l, rows) })
 	slices.SortStableFunc(rows, newestFirst)
 	if limit > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/docker/docker/api/types/container"
 
@@ -24,9 +25,11 @@ import (
 // returns the predecessor's ID, or "" if there is none.
 func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessage, labels map[string]string) (predecessor string, err error) {
 	ctx, service, owner := c.Context(), ledger.ServiceOf(labels), a.Who(c).Name
-	list := func(l *ledger.Ledger) []*ledger.Displaced { return l.ListPredecessors(service, owner) }
-	isRecreate := recreatedID(c.URL.Query().Get("name")) != "" // it inherits from the container that it replaces
-	if service == "" || isRecreate || len(ledger.See(a.Cfg.Log, list)) == 0 {
+	recreated := recreatedID(c.URL.Query().Get("name")) // a recreate inherits only from that container, which may be given up by now
+	list := func(l *ledger.Ledger) []*ledger.Displaced {
+		return slices.DeleteFunc(l.ListPredecessors(service, owner), func(d *ledger.Displaced) bool { return !strings.HasPrefix(d.Container, recreated) })
+	}
+	if service == "" || len(ledger.See(a.Cfg.Log, list)) == 0 {
 		return "", nil
 	}
 	w, err := wish.Read(wire.Raw(top))
@@ -79,7 +82,11 @@ func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at 
 	var old ledger.Target
 	backup, fate, wait := "", "is not in the cluster", "has joined again"
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		old, _ = l.Resolve(d.Container) // its host may be out of the cluster
+		if !d.Shelved.IsZero() {
+			old, _ = l.Resolve(d.Container) // its host may be out of the cluster
+		} else if next, _ := l.Resolve(ledger.NameWithHost(nameRecreate(d.Container, d.Name), d.Host)); next.Owner() == l.OutsiderOwners()[d.Container] {
+			old = next // compose had already removed the predecessor there
+		}
 		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Name == d.Host }) {
 			fate, wait = "is down", "is back"
 		}
@@ -88,7 +95,7 @@ func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at 
 		}
 	})
 	var in struct{ Mounts []container.MountPoint }
-	if !d.Shelved.IsZero() && old.Container != "" && a.ReadInspection(ctx, old.Node, old.Container, &in) == nil {
+	if old.Container != "" && a.ReadInspection(ctx, old.Node, old.Container, &in) == nil {
 		return in.Mounts, nil
 	}
 	return nil, &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(

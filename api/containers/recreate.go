@@ -22,42 +22,44 @@ import (
 // Compose reads from the list of containers whether to recreate one, and which anonymous volumes the new one inherits. A
 // row that comes from the ledger lacks those volumes. A recreate that is based on such a row would start empty.
 
-// guessLife is how long compose may take from its list to its last create.
-const guessLife = 10 * time.Minute
+// Many versions of compose send the same create for --renew-anon-volumes. So a create may only drop an anonymous volume if this
+// node has shown that volume to compose. A node that knows of no list, as after its restart, refuses.
 
-// guesses remembers the containers of compose that this node has lately listed from the ledger.
-type guesses struct {
+// listingLife is how long compose may take from its list to its last create. It may build images in between.
+const listingLife = time.Hour
+
+// listings remembers what this node has lately shown to compose.
+type listings struct {
 	mu   sync.Mutex
-	byID map[string]guess // by short ID
+	byID map[string]listing // by short ID
 }
 
-type guess struct {
-	at         time.Time
-	superseded bool // a later list had the engine's row, perhaps for another client
+// listing says where a container's rows came from. Several clients may have listed it.
+type listing struct {
+	at                     time.Time
+	fromEngine, fromLedger bool
 }
 
-// note records the rows of a list.
-func (g *guesses) note(rows []containerRow) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	maps.DeleteFunc(g.byID, func(_ string, one guess) bool { return time.Since(one.at) > guessLife })
+// note records the rows of a list for compose.
+func (s *listings) note(rows []containerRow) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.byID, func(_ string, one listing) bool { return time.Since(one.at) > listingLife })
 	for _, r := range rows {
 		short := ledger.Short(r.id)
-		if known, ok := g.byID[short]; ok && r.fromEngine {
-			g.byID[short] = guess{at: known.at, superseded: true}
-		} else if !r.fromEngine && wire.Label(wire.Field(r.Data, "Labels"), wire.LabelProject) != "" {
-			g.byID[short] = guess{at: time.Now()}
-		}
+		s.byID[short] = listing{time.Now(), r.fromEngine, !r.fromEngine || s.byID[short].fromLedger}
 	}
 }
 
-// take returns and forgets what is known of a container, so that the user's next try is judged by its own list.
-func (g *guesses) take(short string) (one guess, ok bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	one, ok = g.byID[short]
-	delete(g.byID, short)
-	return one, ok
+// take returns what is known of a container. It forgets a row from the ledger, so that the user's next try is judged by its own list.
+func (s *listings) take(short string) listing {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	one := s.byID[short]
+	if one.fromLedger {
+		delete(s.byID, short)
+	}
+	return one
 }
 
 // recreatedID returns the short ID of the container that compose recreates under this temporary name, or "".
@@ -66,6 +68,11 @@ func recreatedID(name string) string {
 		return short
 	}
 	return ""
+}
+
+// nameRecreate returns the temporary name under which compose recreates a container, whose own name may be such a name.
+func nameRecreate(container, name string) string {
+	return ledger.Short(container) + "_" + strings.TrimPrefix(name, recreatedID(name)+"_")
 }
 
 // checkRecreate refuses a recreate by compose that could lose files. It returns the name of the old container's host if
@@ -87,7 +94,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 		return "", nil
 	}
 	const repeat = "repeat the command"
-	listed, guessed := a.guesses.take(short)
+	listed := a.listings.take(short)
 	if old.Placement.IsFrozen() || !strings.HasPrefix(old.Container, short) { // a move gives its anonymous volumes new names
 		return "", a.refuseRecreate(http.StatusConflict, old.Name, "it is moving, or has just moved", repeat+" in a moment")
 	}
@@ -109,9 +116,10 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 		}
 	}
 	// Newer versions of compose omit the label with --renew-anon-volumes.
-	if guessed && (!listed.superseded || drops && w.Labels[LabelReplace] != "") {
+	isDoubtful := listed.fromLedger && (!listed.fromEngine || drops && w.Labels[LabelReplace] != "")
+	if isDoubtful || drops && !listed.fromEngine {
 		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			"cannot recreate container %s: host %s had not reported its volumes when compose listed it: %s", old.Name, host, repeat)}
+			"cannot recreate container %s: compose may have listed it without its volumes on host %s: %s", old.Name, host, repeat)}
 	}
 	if !inherits {
 		return "", nil
@@ -156,13 +164,16 @@ func hideEmptyLeftovers(rows []containerRow, f wire.Filters) []containerRow {
 		var name string
 		json.Unmarshal(wire.Field(r.Data, "Names/*"), &name) // it stays empty
 		old, found := byID[recreatedID(strings.TrimPrefix(name, "/"))]
-		switch {
-		case !found, r.fromEngine && readState(r.Data) != container.StateCreated:
-			return false
-		case !r.fromEngine, !old.fromEngine:
-			return true
+		if !found || !r.fromEngine {
+			return found
 		}
 		has := anonymousVolumes(r.Data)
+		switch {
+		case len(has) == 0, readState(r.Data) != container.StateCreated:
+			return false
+		case !old.fromEngine:
+			return true
+		}
 		for at, volume := range anonymousVolumes(old.Data) {
 			if has[at] != "" && has[at] != volume {
 				return true

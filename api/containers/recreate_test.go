@@ -66,10 +66,10 @@ func TestARecreateIsRefusedUntilComposeHasSeenTheOldVolumes(t *testing.T) {
 				w.Settle()
 
 				listWhileAway()
-				h.Want(http.StatusConflict, "had not reported its volumes", wire.Post, recreate, composeDB("", ""))
+				h.Want(http.StatusConflict, "without its volumes", wire.Post, recreate, composeDB("", ""))
 				listWhileAway()
-				h.Ps("") // of another client
-				h.Want(http.StatusConflict, "had not reported its volumes", wire.Post, recreate, composeDB(replaceLabel, ""))
+				h.Ps(composeList) // of another client
+				h.Want(http.StatusConflict, "without its volumes", wire.Post, recreate, composeDB(replaceLabel, ""))
 
 				listWhileAway()
 				h.Ps(composeList)
@@ -78,6 +78,20 @@ func TestARecreateIsRefusedUntilComposeHasSeenTheOldVolumes(t *testing.T) {
 					t.Errorf("n2 has %v", on)
 				}
 			})
+		})
+	}
+}
+
+func TestANodeThatHasNotListedTheOldVolumesLetsNoRecreateDropThem(t *testing.T) {
+	for _, label := range []string{"", replaceLabel} { // by the version of compose
+		withDB(t, "", func(w *apitest.World, h *apitest.Host, recreate, volume string) {
+			w.Hosts[1].Fail()
+			w.Hosts[0].Ps(composeList)
+			w.Hosts[1].Return()
+			w.Settle()
+			h.Ps("") // of a proxy
+			h.Want(http.StatusConflict, "without its volumes", wire.Post, recreate, composeDB(label, ""))
+			h.Want(http.StatusCreated, "", wire.Post, recreate, composeDB(label, volume))
 		})
 	}
 }
@@ -127,6 +141,7 @@ func TestComposeIsNotShownALeftoverWithEmptyVolumes(t *testing.T) {
 			if !inherits {
 				volume = ""
 			}
+			h.Ps(composeList)
 			h.Want(http.StatusCreated, "", wire.Post, recreate, composeDB(replaceLabel, volume))
 			if shown, all := h.Ps(composeList), h.Ps("all=1"); len(shown) != want || len(all) != 2 || shown[len(shown)-1].Names[0] != "/db" {
 				t.Errorf("compose sees %v of %v", apitest.FormatContainers(shown), apitest.FormatContainers(all))

@@ -59,7 +59,7 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 					a.Log.Warn("the volume of a removed container stays", "volume", name, "host", a.Hosts.Name(was.Node), "err", err)
 				}
 			}
-			return nil
+			return a.giveUpRecreate(c.Context(), was.Placement)
 		}}, c)
 	} else {
 		a.forgetLost(w, c)
