@@ -2,7 +2,7 @@
 //
 // Gossip cannot tell these apart, and needs five seconds or more. So a [Watch] knocks at a machine as soon as there is a
 // doubt about it: the kernel answers a knock however busy the machine is, and also without an agent. While all agents
-// answer, a Watch sends nothing and has no timer.
+// answer, a Watch sends one ping a second.
 //
 // A verdict is this host's own view. A host that is cut off finds all others silent.
 package silence
@@ -28,7 +28,7 @@ const (
 // Verdict is what this host knows of a node's machine.
 type Verdict struct {
 	State State
-	// Since is, for Silent, the time of the first unanswered knock: about a second after the machine's last answer, and never
+	// Since is, for Silent, the time of the first unanswered knock: a second or less after the machine's last answer, and never
 	// before it. For AgentAway it is when this host began to miss the agent.
 	Since time.Time
 	// For is, for Silent, how much of the time after Since this agent has been knocking. A time in which it stood still

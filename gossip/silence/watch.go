@@ -2,10 +2,14 @@ package silence
 
 import (
 	"context"
+	"net/netip"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
 	"ddocker/gossip"
+	"ddocker/internal/clock"
 )
 
 const (
@@ -15,6 +19,9 @@ const (
 	knockEvery = 200 * time.Millisecond
 	// ProbeTakes is how long a probe waits for an answer.
 	ProbeTakes = knocks * knockEvery
+
+	// pingEvery is how often a host pings the next one in the ring.
+	pingEvery = time.Second
 
 	// The pause between two probes grows with the time for which a node has been watched, from minPause up to pausePerNode
 	// for each node of the cluster. So all hosts together probe a machine that stays away about ten times a second.
@@ -27,6 +34,7 @@ type Gossip interface {
 	Member(id string) (gossip.Member, bool)
 	Members() []gossip.Member
 	Changed() <-chan struct{}
+	Ping(id string, addr netip.AddrPort) bool
 	Warn(id string)
 }
 
@@ -55,6 +63,7 @@ type Watch struct {
 
 	mu       sync.Mutex
 	suspects map[string]*suspect // by node; each has a goroutine
+	ring     []gossip.Member     // the members by ID, beginning after this node
 	changed  chan struct{}
 }
 
@@ -85,12 +94,16 @@ func New(cfg Config) *Watch {
 
 // Run follows gossip until ctx ends, and then ends all knocking.
 func (w *Watch) Run(ctx context.Context) {
+	w.running.Go(w.pingRing)
 	for ctx.Err() == nil {
 		changed := w.cfg.Gossip.Changed()
 		w.mu.Lock()
-		for _, m := range w.cfg.Gossip.Members() {
+		members := w.cfg.Gossip.Members()
+		for _, m := range members {
 			w.noteGossip(m.ID, m.Alive)
 		}
+		after := sort.Search(len(members), func(i int) bool { return members[i].ID > w.cfg.Self })
+		w.ring = slices.Concat(members[after:], members[:after])
 		w.announce()
 		w.mu.Unlock()
 		select {
@@ -102,6 +115,28 @@ func (w *Watch) Run(ctx context.Context) {
 	w.end()
 	w.mu.Unlock()
 	w.running.Wait()
+}
+
+// pingRing pings the next member that is not in doubt. Gossip pings at random, so by itself it may leave a machine out for many seconds.
+func (w *Watch) pingRing() {
+	var took time.Duration
+	for clock.Tick(w.life, pingEvery) {
+		w.mu.Lock()
+		ring := w.ring
+		at := slices.IndexFunc(ring, func(m gossip.Member) bool { return m.Alive && m.ID != w.cfg.Self && w.suspects[m.ID] == nil })
+		w.mu.Unlock()
+		if at < 0 {
+			continue
+		}
+		next, began := ring[at], time.Now()
+		addr, _ := netip.ParseAddrPort(next.Addr)
+		// The last ping's time is allowed for, or a slow link would cause a warning each second.
+		late := time.AfterFunc(knockEvery+took, func() { w.DoubtFirst(next.ID) })
+		if w.cfg.Gossip.Ping(next.ID, addr) {
+			late.Stop()
+		}
+		took = time.Since(began)
+	}
 }
 
 // noteGossip watches a node that gossip misses, and takes its return for an answer. The caller must hold mu.
@@ -164,7 +199,7 @@ func (w *Watch) Probe(ctx context.Context, node string) Verdict {
 // Doubt implements [Machines].
 func (w *Watch) Doubt(node string) { w.doubt(node, false) }
 
-// DoubtFirst is Doubt for a node that has missed a ping of gossip. In a large cluster few hosts notice that, so the others
+// DoubtFirst is Doubt for a node that has missed a ping. In a large cluster few hosts notice that, so the others
 // are warned if the first knock gets no answer either.
 func (w *Watch) DoubtFirst(node string) { w.doubt(node, true) }
 

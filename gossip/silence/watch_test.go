@@ -118,7 +118,7 @@ func (l *lab) never(by, of *host, within time.Duration) {
 	}
 }
 
-func TestACutIsFoundSoonAndNothingIsSentAtRest(t *testing.T) {
+func TestACutIsFoundSoonAndNoHostKnocksAtRest(t *testing.T) {
 	for _, n := range []int{3, 20} {
 		inLab(t, n, func(l *lab) {
 			if l.knocks.Load() > 0 {
@@ -138,12 +138,34 @@ func TestACutIsFoundSoonAndNothingIsSentAtRest(t *testing.T) {
 				l.net.Heal()
 				l.await(by, of, Answers, 10*time.Second)
 			}
-			slices.Sort(took)
-			if took[2] > 4*time.Second { // gossip pings at random, so single cuts take longer
+			if slices.Max(took) > 3100*time.Millisecond {
 				l.Errorf("%d hosts find a cut after %v", n, took)
 			}
 		})
 	}
+}
+
+func TestNeighboursInTheRingThatAreCutTogetherAreFoundSoon(t *testing.T) {
+	inLab(t, 9, func(l *lab) {
+		for range 9 {
+			l.cut(l.hosts[1])
+			l.cut(l.hosts[2])
+			l.await(l.hosts[5], l.hosts[2], Silent, 4600*time.Millisecond)
+			l.net.Heal()
+			time.Sleep(20 * time.Second)
+		}
+	})
+}
+
+func TestASlowNetworkCausesNoKnocks(t *testing.T) {
+	inLab(t, 3, func(l *lab) {
+		l.net.SetDelay(200*time.Millisecond, 0)
+		l.never(l.hosts[0], l.hosts[1], 5*time.Second)
+		l.knocks.Store(0)
+		if time.Sleep(time.Minute); l.knocks.Load() > 0 {
+			l.Errorf("%d knocks in a minute", l.knocks.Load())
+		}
+	})
 }
 
 func TestAMachineWithoutItsAgentIsSilentOnlyWhenItIsOff(t *testing.T) {
