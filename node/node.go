@@ -155,7 +155,7 @@ const linePause = 10 * time.Millisecond
 func (n *Node) followLedger(ctx context.Context) {
 	var left []string
 	for ctx.Err() == nil {
-		changed := n.Cfg.Changed()
+		changed, verdicts := n.Cfg.Changed(), n.Cfg.Machines.Changed()
 		hasLine := ledger.See(n.Cfg.Log, (*ledger.Ledger).HasLine)
 		n.Runners.FollowLedger()
 		n.Backups.WatchBackups()
@@ -168,6 +168,8 @@ func (n *Node) followLedger(ctx context.Context) {
 		tick := time.NewTimer(clock.Until(host.LookEvery))
 		select {
 		case <-changed:
+			clock.Sleep(ctx, linePause)
+		case <-verdicts: // a failover may be due
 			clock.Sleep(ctx, linePause)
 		case <-tick.C:
 			before := left
