@@ -1,34 +1,152 @@
 package agent
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
-func TestAQueuedFailoverMayStartOnItsOldHost(t *testing.T) {
+// queueFailovers cuts the doomed machine off while the others have no free GPU, and returns the IDs of its jobs with these names.
+// That machine has one more GPU than they need.
+func (o *mortal) queueFailovers(names ...string) map[string]string {
+	o.doomed.plug(cards(o.doomed, len(names)+1)...)
+	time.Sleep(time.Minute)
+	ids := map[string]string{}
+	for _, name := range names {
+		ids[name] = o.make(wanted{name: name, gpus: 1, labels: protocol.LabelJob + "=" + name})
+		o.wantGap(protectedWithin, name, ledger.GapNone)
+	}
+	for _, h := range o.others() {
+		o.entry.mustRun(wanted{name: "busy-" + h.name, on: h.name, gpus: 1})
+	}
+	o.split(o.doomed)
+	o.wantNoSuccessor(neverAfter, names...)
+	o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "has failed over and is queued")
+	return ids
+}
+
+// wantSame checks that a container runs on the doomed machine, and that no other has its name.
+func (o *mortal) wantSame(name, id string) {
+	o.t.Helper()
+	if o.wantGap(0, name, ledger.GapNone); o.runsOn(name) != o.doomed.name || o.entry.placement(name).Container != id {
+		o.t.Errorf("%s runs on %q, and is %+v", name, o.runsOn(name), o.entry.placement(name))
+	}
+	for _, h := range o.others() {
+		if _, err := h.engine().ContainerInspect(o.soon(), name); err == nil {
+			o.t.Errorf("%s has another %s", h.name, name)
+		}
+	}
+}
+
+func TestAQueuedFailoverIsTakenBackWhenItsHostReturns(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
-		old := o.protect(wanted{name: "train", gpus: 1})
-		for _, h := range o.others() {
-			o.entry.mustRun(wanted{name: "busy-" + h.name, on: h.name, gpus: 1})
-		}
-		s := &saved{world: o.world, entry: o.entry}
-		o.split(o.doomed)
-		o.wantNoSuccessor(neverAfter, "train")
-		o.wantSaid(s.notices("", protocol.NoticeFailedOver), "train has failed over and is queued")
+		ids := o.queueFailovers("train", "done", "stopped")
+		before, _ := o.doomed.engine().ContainerInspect(o.soon(), "train")
+		o.doomed.twin.Exit("done", 0)
+		o.check(o.entry.docker().ContainerStop(o.soon(), "stopped", container.StopOptions{}))
 		o.net.Heal()
-		if time.Sleep(neverAfter); o.runsOn("train") != o.doomed.name || o.entry.placement("train-on-"+o.doomed.name).Container != old {
-			t.Errorf("train runs on %q", o.runsOn("train"))
+		time.Sleep(neverAfter)
+		o.wantSame("train", ids["train"])
+		if after, _ := o.doomed.engine().ContainerInspect(o.soon(), "train"); after.State.StartedAt != before.State.StartedAt {
+			t.Error("train was started again")
 		}
-		o.wantSaid(s.notices("", protocol.NoticeFailedOver), "stopped answering, and was started there again")
+		if p := o.entry.placement("done"); !p.Succeeded() || p.Container != ids["done"] || o.runsOn("stopped") != "" {
+			t.Errorf("done is %+v, and stopped runs on %q", p, o.runsOn("stopped"))
+		}
+
+		o.check(o.entry.docker().ContainerRemove(o.soon(), "busy-"+o.entry.name, container.RemoveOptions{Force: true}))
+		o.split(o.doomed)
+		o.wantSuccessor(backWithin, "train")
 	})
 }
 
-func TestAfterAQuickRebootRetriesAndRestartPoliciesStartAContainerOnItsHost(t *testing.T) {
+func TestAQueuedFailoverYieldsToAnInterruptedContainerButNotToAnUnclearEnd(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		ids := o.queueFailovers("train", "saved")
+		o.doomed.stop()
+		o.doomed.twin.Exit("saved", 0)
+		o.doomed.twin.Reboot()
+		o.net.Heal()
+		o.doomed.start()
+		time.Sleep(neverAfter)
+		o.wantSame("train", ids["train"])
+		if o.runsOn("saved") != o.doomed.name || o.entry.placement("saved-on-"+o.doomed.name).Container != ids["saved"] {
+			t.Errorf("saved runs on %q", o.runsOn("saved"))
+		}
+		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "stopped answering, and was started there again")
+	})
+}
+
+func TestAfterAQuickRebootOnlyTheInterruptedContainersRunAgain(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		ids := map[string]string{"train": o.make(wanted{name: "train", gpus: 1, labels: protocol.LabelJob + "=train"})}
+		for _, name := range []string{"terminated", "stopped", "killed", "ended-unseen"} {
+			ids[name] = o.protect(wanted{name: name})
+		}
+		o.entry.mustRun(wanted{name: "plain", on: o.doomed.name})
+		o.check(o.entry.docker().ContainerStop(o.soon(), "stopped", container.StopOptions{}))
+		o.exit("killed", 137)
+		time.Sleep(atOnce)
+
+		o.doomed.stop()
+		o.doomed.twin.Exit("ended-unseen", 0)
+		o.doomed.twin.Exit("terminated", 143)
+		o.doomed.twin.Reboot()
+		o.doomed.start()
+		time.Sleep(neverAfter)
+		o.wantSame("train", ids["train"])
+		o.wantSame("terminated", ids["terminated"])
+		for _, name := range []string{"stopped", "killed", "ended-unseen", "plain"} {
+			if o.runsOn(name) != "" {
+				t.Errorf("%s runs on %s", name, o.runsOn(name))
+			}
+		}
+		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "train went down with", "was restarted there with its files")
+	})
+}
+
+func TestTheOwnerIsToldThatTheOldContainerHadEndedBeforeItsFailover(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		o.protect(wanted{name: "early"})
+		o.protect(wanted{name: "late"})
+		o.split(o.doomed)
+		o.doomed.twin.Exit("early", 3)
+		o.wantSuccessor(backWithin, "late")
+		o.doomed.twin.Exit("late", 4)
+		o.net.Heal()
+		o.wantSuccessor(neverAfter, "early")
+		told := (&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeBoth)
+		if o.wantSaid(told, "had already ended with exit code 3", "ddocker stop early", "late-on-"); strings.Contains(told, "exit code 4") {
+			t.Errorf("the owner is told: %s", told)
+		}
+	})
+}
+
+func TestWhySaysThatALabelGivesNoFailover(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		for value, want := range map[string]bool{"true": true, "false": false} {
+			// An older agent passes the label on to the engine, and reserves without a delay.
+			reserve := &ledger.Reserve{Placement: value, Name: value, Candidates: []string{h.inside().ID.NodeID()}}
+			_, _, err := h.inside().Log.Propose(w.soon(), ledger.Command{Reserve: reserve})
+			w.must(nil, err)
+			labels := map[string]string{engine.LabelPlacement: value, protocol.LabelFailover: value}
+			w.must(h.engine().ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: labels}, nil, nil, nil, value))
+			w.eventually("it is confirmed", func() bool { return h.placement(value).IsMade() })
+			if says := h.get(protocol.FillPath(protocol.PathWhy, value)); strings.Contains(says, "It does not fail over, because its label") != want {
+				t.Errorf("%s: %s", value, says)
+			}
+		}
+	})
+}
+
+func TestAfterAQuickRebootAJobUsesNoRetryAndARestartPolicyWorks(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.make(wanted{name: "train", labels: protocol.LabelJob + "=train&" + protocol.LabelJob + ".retries=1"})
 		o.protect(wanted{name: "web"})
@@ -43,6 +161,9 @@ func TestAfterAQuickRebootRetriesAndRestartPoliciesStartAContainerOnItsHost(t *t
 			if o.wantGap(0, name, ledger.GapNone); o.runsOn(name) != o.doomed.name {
 				t.Errorf("%s runs on %q", name, o.runsOn(name))
 			}
+		}
+		if job := o.entry.placement("train").Job; job.Retried != 0 {
+			t.Errorf("train is %+v", job)
 		}
 	})
 }

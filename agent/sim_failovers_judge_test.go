@@ -29,6 +29,10 @@ func (w *ward) judgeStart(run *wardRun) {
 		g.wrong("%s starts on %s, although %s", w.name, run.host.name, why)
 	}
 	if run.unsure = w.bypassed && g.wasIsolated(run.host); last == nil || last.host == run.host {
+		if last != nil && last.crashed && w.Failover { // it counts for the limit of a day, unless its owner has started it
+			w.failovers++
+			g.count("restarts on a machine that is back")
+		}
 		return
 	}
 	if g.wasIsolated(run.host) && slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r.id == run.id }) {

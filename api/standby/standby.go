@@ -84,7 +84,7 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 	case ledger.GapOutdated:
 		return preparing, "the copy on its standby host " + standby + " is from before its last change"
 	case ledger.GapTooOften:
-		return unprotected, fmt.Sprintf("it has failed over %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
+		return unprotected, fmt.Sprintf("it has failed over or was restarted %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
 	case ledger.GapFailed:
 		return unprotected, "no standby host has a copy of it: " + is.Detail
 	case ledger.GapVolume:
@@ -112,7 +112,7 @@ func (v View) WhyNoQuorum(p *ledger.Placement) string {
 // FindLast returns the latest failover that has given the placement a new container, or nil.
 func FindLast(p *ledger.Placement) *protocol.FailedOver {
 	for i, f := range slices.Backward(p.Failovers) {
-		if isUnderWay := p.IsFailingOver() && i == len(p.Failovers)-1; f.Why == "" && !isUnderWay {
+		if isUnderWay := p.IsFailingOver() && i == len(p.Failovers)-1; f.Why == "" && !f.Restarted && !isUnderWay {
 			return &protocol.FailedOver{From: f.From, To: f.To, At: f.At, Backup: f.Copied}
 		}
 	}

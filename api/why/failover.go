@@ -6,6 +6,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/standby"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
@@ -15,12 +16,30 @@ import (
 func (a *Explainer) explainFailover(c *fleet.Call, x *protocol.Explanation, t ledger.Target) {
 	p, machine := t.Placement, a.Cfg.Machines.Of(t.Node).State
 	if x.Failover = a.DescribeFailover(c, t); x.Failover == nil {
+		x.Says += a.explainIgnoredLabel(c, t)
 		return
 	}
-	x.Says += a.explainLastFailover(p, x.Failover.Last) + explainProtection(x.Failover, machine)
+	x.Says += a.explainLastFailover(p, x.Failover.Last)
+	if last := p.LastFailover(); last.Restarted {
+		x.Says += " It went down with its host or Docker Engine, and was restarted at " + standby.FormatTime(last.At) + "."
+	}
+	x.Says += explainProtection(x.Failover, machine)
 	if why := p.LastFailover().Why; why != "" && machine == silence.Silent && a.ReadsEnv(c, t) {
 		x.Says += " The last attempt failed: " + why + "."
 	}
+}
+
+// explainIgnoredLabel returns sentences if a container without failover has a label that asks for it, or "".
+func (a *Explainer) explainIgnoredLabel(c *fleet.Call, t ledger.Target) string {
+	var in struct{ Config wish.Wish }
+	if t.Placement.Displaced || !a.Hosts.Answers(t.Node) || a.Inspect(c.Context(), t.Node, t.Container, &in) != nil {
+		return ""
+	}
+	if delay, err := in.Config.Failover(); delay == 0 && err == nil {
+		return ""
+	}
+	return " It does not fail over, because its label " + protocol.LabelFailover + " comes from its image, or was set through a host with an older ddocker." +
+		` Create it again with that label, in compose with "docker compose up -d --force-recreate".`
 }
 
 func explainProtection(is *protocol.Failover, machine silence.State) string {

@@ -31,6 +31,10 @@ type Displaced struct {
 	// Holds is what it may still be using on Node, until it is shelved.
 	Node  string       `json:"node,omitempty"`
 	Holds *sched.Grant `json:"holds,omitempty"`
+	// Former is its placement before a failover without a backup, as long as [Shelve.Resume] may bring that back.
+	Former *Placement `json:"former,omitempty"`
+	// End is as in Shelve.
+	End *End `json:"end,omitempty"`
 	// GivenUp says that it has no successor: see [Displace]. Service is then [ServiceOf] its labels, as long as the next
 	// container of that service needs its anonymous volumes.
 	GivenUp bool   `json:"givenUp,omitempty"`
@@ -47,6 +51,10 @@ type Shelve struct {
 	Container string `json:"container"`
 	// Absent says that the engine lacks the container. That only frees [Displaced.Holds]: the container may still come back.
 	Absent bool `json:"absent,omitempty"`
+	// Resume asks instead to take the failover back, which works if the successor has never started.
+	Resume bool `json:"resume,omitempty"`
+	// End is set if the old container of a failover had ended before its node heard of that failover.
+	End *End `json:"end,omitempty"`
 }
 
 // Displaced returns the displaced containers, oldest first.
@@ -146,6 +154,9 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
+	if m.Revival.Failover && m.Other.Holds && !before.Placement.HasTurn() && p.Backup == nil && len(m.Volumes) == 0 {
+		d.Former = &before.Placement
+	}
 	oldNames := map[string]string{}
 	for old, name := range m.Revival.Renamed {
 		oldNames[name] = old
@@ -265,13 +276,17 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	if at < 0 {
 		return Result{}
 	}
+	if c.Resume {
+		l.resume(l.displaced[at], c.Node)
+		return Result{}
+	}
 	l.displaced = slices.Clone(l.displaced)
 	d := &l.displaced[at]
 	defer l.recount(d.Node)
-	if d.Node, d.Holds = "", nil; c.Absent {
+	if d.Node, d.Holds, d.Former = "", nil, nil; c.Absent {
 		return Result{}
 	}
-	d.Shelved, d.Host = l.at.UTC(), l.nodeName(c.Node)
+	d.Shelved, d.Host, d.End = l.at.UTC(), l.nodeName(c.Node), c.End
 	l.disown(d.Container, d.Placement)
 	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)

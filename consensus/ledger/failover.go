@@ -43,6 +43,8 @@ type Failover struct {
 	Copied time.Time `json:"copied,omitzero"`
 	// Why says why the standby could not create the container. The placement has then stayed on its old host.
 	Why string `json:"why,omitempty"`
+	// Restarted says that its machine was back before another host took over, and that the same container was started again.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // LastFailover returns the placement's latest failover, or the zero value.
@@ -57,6 +59,19 @@ func (p *Placement) LastFailover() Failover {
 func (p *Placement) changeLastFailover(change func(*Failover)) {
 	p.Failovers = slices.Clone(p.Failovers)
 	change(&p.Failovers[len(p.Failovers)-1])
+}
+
+// withFailover returns the placement's records with one more.
+func (p *Placement) withFailover(f Failover) []Failover {
+	return append(slices.Clip(p.Failovers[max(0, len(p.Failovers)-keptFailovers+1):]), f)
+}
+
+// failsOverFrom returns when MaxFailovers allows the placement's next failover.
+func (p *Placement) failsOverFrom() time.Time {
+	if over := len(p.Failovers) - MaxFailovers; over >= 0 {
+		return p.Failovers[over].At.Add(FailoverWindow)
+	}
+	return time.Time{}
 }
 
 // IsFailingOver reports whether the standby of a placement, which may be nil, is creating its container.
@@ -116,8 +131,8 @@ func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *Revival
 	}
 	b := cmp.Or(p.Copying(), &Backup{})
 	is.Standby, is.Copy = b.Keeper.Node, l.StandbyCopy(p)
-	if over := len(p.Failovers) - MaxFailovers; over >= 0 && now.Sub(p.Failovers[over].At) < FailoverWindow {
-		return Protection{Gap: GapTooOften, Until: p.Failovers[over].At.Add(FailoverWindow)}, nil
+	if until := p.failsOverFrom(); now.Before(until) {
+		return Protection{Gap: GapTooOften, Until: until}, nil
 	}
 	switch {
 	case is.Copy != nil:
@@ -290,8 +305,7 @@ func (l *Ledger) failOver(c *Revive) Result {
 		record.Copied = is.Copy.At
 	}
 	plan.Failover = true
-	earlier := old.Failovers[max(0, len(old.Failovers)-keptFailovers+1):]
-	plan.Before.Placement.Failovers = append(slices.Clip(earlier), record) // an attempt that is aborted counts, too
+	plan.Before.Placement.Failovers = old.withFailover(record) // an attempt that is aborted counts, too
 	return l.beginRevival(plan, c)
 }
 

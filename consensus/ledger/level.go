@@ -326,7 +326,7 @@ func (c *Command) ofLevel20() bool {
 	case c.Stop != nil:
 		return c.Stop.Owed || c.Stop.Done
 	case c.Shelve != nil:
-		return c.Shelve.Absent
+		return c.Shelve.Absent || c.Shelve.Resume || c.Shelve.End != nil
 	case c.ForgetVolume != nil:
 		return c.ForgetVolume.Present
 	}

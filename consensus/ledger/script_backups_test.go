@@ -43,6 +43,7 @@ func (s *script) runBackup(verb string, a args) string {
 		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "sight":
 		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
+		c.Sight.Interrupted = a.has("interrupted")
 	case "failover":
 		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
 		c.Revive = &Revive{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}
@@ -50,7 +51,7 @@ func (s *script) runBackup(verb string, a args) string {
 			c.Revive.Run = a.run()
 		}
 	case "shelve":
-		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent")}
+		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent"), Resume: a.has("resume")}
 	case "displace":
 		c.Displace = &Displace{Placement: p.ID, Node: cmp.Or(a.key("on"), p.Node), Run: p.Run}
 	case "enlist":

@@ -25,6 +25,8 @@ type Sight struct {
 	Node      string `json:"node"`
 	Container string `json:"container"`
 	Sighting
+	// Interrupted says that the container has gone down with its machine or its engine, and has not ended by itself.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // FailsOver reports whether the user has asked for the failover of a placement, which may be nil, and has not given it up.
@@ -65,6 +67,9 @@ func (l *Ledger) sight(c *Sight) Result {
 		return Result{}
 	}
 	p := *old
+	if c.Interrupted {
+		l.restartInterrupted(old, &p)
+	}
 	if p.Seen = c.Sighting; !p.needsBare() {
 		p.Bare = nil
 	} else if p.Bare == nil {

@@ -100,6 +100,9 @@ func stateTransitions() []transition[State] {
 		{"Revive", StateNone, StateHolding},
 		{"Abort", StateHolding, StateWaiting},
 		{"Abort", StateHolding, StateNone},
+		{"Sight", StateHolding, StateCalled},   // it has gone down with its machine, which is back
+		{"Shelve", StateWaiting, StateHolding}, // its failover is taken back
+		{"Shelve", StateResting, StateHolding},
 
 		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile

@@ -6,8 +6,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
 )
 
 // setupOf returns [Details.Setup]. It leaves out cores and devices, which the cluster changes by itself, and has no secret.
@@ -45,4 +47,19 @@ func (e *Engine) IsClosing(ctx context.Context) bool {
 		resp.Body.Close()
 	}
 	return err != nil || resp.StatusCode != http.StatusOK
+}
+
+// Started returns when the engine has begun its present run: see [RootAndRun]. It is zero for an engine without a default bridge.
+func (e *Engine) Started(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := e.docker(ctx)
+	if err != nil {
+		return time.Time{}, err
+	}
+	bridge, err := c.NetworkInspect(ctx, "bridge", network.InspectOptions{})
+	if IsNotFound(err) {
+		err = nil
+	}
+	return bridge.Created, err
 }

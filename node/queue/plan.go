@@ -78,6 +78,9 @@ func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool 
 	if h == nil || h.Observed.Node == "" || !f.Alive(node) || !f.canCarry(p) {
 		return false
 	}
+	if l.MayResumeOn(p, node) { // the call would end a container that may have run on there
+		return false
+	}
 	return node == p.Node || h.HasImage(p.ImageID) || f.CanMove(l, p.ImageID)
 }
 

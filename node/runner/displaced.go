@@ -11,8 +11,14 @@ import (
 )
 
 // shelve stops a container that was given up or whose copy has taken its place, and gives it another name. Its files stay as they are.
-func (n *Runners) shelve(d ledger.Displaced) error {
+// A failover whose new container has never started is taken back instead, unless the old one has ended for an unclear reason.
+func (n *Runners) shelve(d ledger.Displaced, ending Ending) error {
 	defer n.Kick() // enlists it
+	if d.Former != nil && ending != EndingUnclear {
+		if _, err := n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: true}}); err != nil {
+			return err
+		}
+	}
 	if err := n.ReadLedger(); err != nil {
 		return err
 	}
@@ -42,7 +48,11 @@ func (n *Runners) shelve(d ledger.Displaced) error {
 	}
 	n.Cfg.Crash.At(crash.ShelveRenamed)
 	n.Log.Warn("a container is back that was given up or started elsewhere: it stays, stopped and renamed", "container", name)
-	_, err = n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}})
+	shelve := &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}
+	if !has.Running && ending != EndingInterrupted && n.Placement(d.Placement).FailsOver() {
+		shelve.End = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
+	}
+	_, err = n.Record(ledger.Command{Shelve: shelve})
 	return err
 }
 

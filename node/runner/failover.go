@@ -48,7 +48,8 @@ func (l *Look) sighting() ledger.Sighting {
 
 func (n *Runners) sight(l *Look) error {
 	p := l.Placement
-	return n.proposeBriefly(ledger.Command{Sight: &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting()}})
+	sight := &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting(), Interrupted: l.Ending == EndingInterrupted}
+	return n.proposeBriefly(ledger.Command{Sight: sight})
 }
 
 // preventFailover records a stop before the removal of a container that fails over. A host that is cut off must not acknowledge

@@ -21,6 +21,8 @@ type Look struct {
 	Placement *ledger.Placement
 	Container *engine.Details
 	Memory    Memory
+	// Ending is set for a container that does not run, if a failover depends on the reason.
+	Ending Ending
 
 	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is shelved.
 	Displaced *ledger.Displaced
@@ -103,11 +105,11 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 		if id == inspected {
 			break
 		}
-		inspected, l.Container = id, nil
+		inspected, l.Container, l.Ending = id, nil, EndingNone
 		if id == "" {
 			continue
 		}
-		if has, err := n.Cfg.Engine.Details(ctx, id); err == nil && !n.isShutDown(ctx, l.Placement, &has) {
+		if has, err := n.Cfg.Engine.Details(ctx, id); err == nil && n.findEnding(ctx, l, &has) {
 			l.Container = &has
 		}
 	}
@@ -122,12 +124,6 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 	l.WasCurrent, l.Memory = n.wasCurrent, r.memory
 	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.findHalt(l.Placement)
 	return l
-}
-
-// isShutDown reports whether a container that fails over has ended with its engine, as at a poweroff. That must not count as
-// its end, so the runner takes the engine for gone already. P may be nil.
-func (n *Runners) isShutDown(ctx context.Context, p *ledger.Placement, c *engine.Details) bool {
-	return p.FailsOver() && p.Seen.Runs && !c.Running && n.Cfg.Engine.IsClosing(ctx)
 }
 
 // read takes from the ledger what it has about a runner's key.

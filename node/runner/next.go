@@ -110,6 +110,8 @@ func findDue(l *Look) Action {
 		return StopFrozen
 
 	// The ledger differs from what has happened.
+	case l.Ending == EndingInterrupted && l.isSightDue(): // it may start again, so it keeps its place
+		return Sight
 	case l.isRestDue():
 		return Rest
 	case l.hasOutlivedStop():

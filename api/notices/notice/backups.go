@@ -43,11 +43,15 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
 		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
-			origin := say("was restored from a backup, and is missing what was written after that backup")
-			if last := standby.FindLast(p); last != nil && last.From == d.Host && last.Backup.IsZero() {
+			origin, last := say("was restored from a backup, and is missing what was written after that backup"), standby.FindLast(p)
+			hasFailedOver := last != nil && last.From == d.Host
+			if hasFailedOver && last.Backup.IsZero() {
 				origin = say("was recreated from its image when it failed over")
 			}
 			text = text.then(". %s on %s %s", p.Name, l.Node(p.Node).Name, origin)
+			if hasFailedOver && d.End != nil && d.End.At.Before(last.At) {
+				text = text.then(". The old one had already ended with exit code %d, which the cluster could not know. If the new one is not needed: %s", d.End.Code, command("ddocker stop "+p.Name))
+			}
 		}
 		if d.Service != "" {
 			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", command("docker compose up -d"))

@@ -13,6 +13,9 @@ const exposedTime = time.Minute
 
 // tellFailover tells of a container's latest failover.
 func tellFailover(p *ledger.Placement) []Notice {
+	if f := p.LastFailover(); f.Restarted && !f.Started.IsZero() {
+		return tellOwner(p, protocol.NoticeFailedOver, f.At, say("%s went down with %s or its Docker Engine, and was restarted there with its files", p.Name, f.From))
+	}
 	last := standby.FindLast(p)
 	if last == nil || p.Displaced {
 		return nil

@@ -152,6 +152,7 @@ func (t *Twin) Reboot() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.restart()
+	t.objects.network("bridge").Created = time.Now()
 	for _, b := range t.containers {
 		if b.running {
 			t.end(b, 255)

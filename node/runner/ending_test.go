@@ -1,0 +1,34 @@
+package runner
+
+import (
+	"testing"
+	"time"
+
+	"ddocker/machine/engine"
+)
+
+func TestAnEndCountsAsAnInterruptionOnlyWithoutDoubt(t *testing.T) {
+	before := noon.Add(-10 * time.Minute)
+	for name, c := range map[string]struct {
+		has           engine.Details
+		memory        Memory
+		engineStarted time.Time
+		want          Ending
+	}{
+		"a power cut":                    {engine.Details{ExitCode: 255, Finished: noon}, Memory{}, noon, EndingInterrupted},
+		"a shutdown":                     {engine.Details{ExitCode: 143, Finished: before}, Memory{}, noon, EndingInterrupted},
+		"a shutdown that had to kill":    {engine.Details{ExitCode: 137, Finished: before}, Memory{}, noon, EndingInterrupted},
+		"a restart that the agent saw":   {engine.Details{Finished: before}, Memory{Terminated: before}, noon, EndingInterrupted},
+		"a success before a reboot":      {engine.Details{Finished: before}, Memory{}, noon, EndingUnclear},
+		"its own 255 before a reboot":    {engine.Details{ExitCode: 255, Finished: before}, Memory{}, noon, EndingUnclear},
+		"no memory before a reboot":      {engine.Details{ExitCode: 137, OutOfMemory: true}, Memory{}, noon, EndingUnclear},
+		"a stop that its policy honours": {engine.Details{ExitCode: 143, Restart: "unless-stopped"}, Memory{}, noon, EndingUnclear},
+		"a kill without a reboot":        {engine.Details{ExitCode: 137}, Memory{}, longAgo.Add(-time.Second), EndingOwn},
+		"an engine without a bridge":     {engine.Details{ExitCode: 255}, Memory{}, time.Time{}, EndingOwn},
+	} {
+		c.has.Started = longAgo.Format(time.RFC3339Nano)
+		if got := endingOf(&c.has, &c.memory, c.engineStarted); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
