@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/url"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
@@ -39,12 +38,14 @@ func (a *app) stop(ctx context.Context, grace *int, names []string) error {
 		return err
 	}
 	return a.each(ctx, names, func(name string) error {
+		var head answerHead
 		err := cluster.onContainerOrJob(ctx, name,
-			func() error { return cluster.stop(ctx, name, grace) },
+			func() error { return cluster.stop(head.record(ctx), name, grace) },
 			func(job *protocol.Job) error { return cluster.stopJob(ctx, job, grace) })
 		if err != nil {
 			return err
 		}
+		a.passWarning(head.header)
 		fmt.Fprintln(a.Stdout, name)
 		return nil
 	})
@@ -96,9 +97,7 @@ func (a *app) rm(ctx context.Context, o *rmOptions, names []string) error {
 		}
 		var head answerHead
 		err := cluster.remove(head.record(ctx), name, o)
-		if warning, _ := url.PathUnescape(head.header.Get(protocol.HeaderWarning)); warning != "" {
-			a.warn(warning)
-		}
+		a.passWarning(head.header)
 		if job := cluster.gangNamed(ctx, name, err); job != nil {
 			err = cluster.removeJob(ctx, job, o)
 		}

@@ -25,6 +25,15 @@ func TestOnlyCommandsThatShowAnInspectionAcceptOneForASilentHost(t *testing.T) {
 	g.runs(t, "", "attach", "web").wants(t, 1, "", "h2 is silent")
 }
 
+func TestStopSaysThatAContainerOnASilentHostMayStillRun(t *testing.T) {
+	g := newAgent(t)
+	g.HandleFunc("POST /containers/web/stop", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(protocol.HeaderWarning, "web%20may%20still%20be%20running")
+		w.WriteHeader(http.StatusNoContent)
+	})
+	g.runs(t, "", "stop", "web").wants(t, 0, "web\n", "web may still be running")
+}
+
 func TestATerminalShowsNothingAsFreeOnAHostThatIsDown(t *testing.T) {
 	g := newAgent(t)
 	g.answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h2","State":"down","Cores":4,"GPUs":[{"Model":"TITAN Xp","Free":true},{"Model":"TITAN Xp"}]}]`)

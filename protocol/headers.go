@@ -10,7 +10,7 @@ const HeaderStarts = "Ddocker-Starts"
 // HeaderWaits comes with the answer to a create. It is "true" if the container stands in line, otherwise "false".
 const HeaderWaits = "Ddocker-Waits"
 
-// HeaderWarning comes with the answer to a commit, a start or a removal, which have no place for a warning. It is escaped
+// HeaderWarning comes with the answer to a commit, a start, a stop or a removal, which have no place for a warning. It is escaped
 // like a path. With a create it repeats the one of its warnings that is about the owner's share.
 const HeaderWarning = "Ddocker-Warning"
 

@@ -21,6 +21,10 @@ func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		return
 	}
 	a.noteStop(c.Context(), ledger.Target{Name: p.Name, Placement: p})
+	if status == http.StatusNoContent && !p.Rests() {
+		warning := fmt.Sprintf("host %s does not answer, so %s may still be running: it is stopped when that host is back", a.Hosts.Name(p.Node), p.Name)
+		w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
+	}
 	w.WriteHeader(status)
 }
 
