@@ -20,6 +20,7 @@ func (a *Fleet) DescribeFailover(c *Call, t ledger.Target) *protocol.Failover {
 		return nil
 	}
 	view := a.ViewStandbys()
+	view.IsExact = true
 	is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) })
 	if is.Why = a.CallVolumes(c).InText(is.Why); !a.ReadsEnv(c, t) {
 		is.Why = ""

@@ -21,6 +21,7 @@ type View struct {
 	Machines silence.Machines
 	Voters   []string // empty if they are not known
 	Now      time.Time
+	IsExact  bool // for a single container: see [ledger.Ledger.EstimateProtection]
 }
 
 // Describe returns the failover of a placement, which may be lost or nil. It is nil without failover.
@@ -28,7 +29,11 @@ func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 	if !p.FailsOver() {
 		return nil
 	}
-	protection := l.ProtectionOf(p, v.Now)
+	find := l.EstimateProtection
+	if v.IsExact {
+		find = l.ProtectionOf
+	}
+	protection := find(p, v.Now)
 	is := &protocol.Failover{Delay: wish.FormatBackup(p.Failover), Last: FindLast(p)}
 	if n := l.Node(protection.Standby); n != nil {
 		is.Standby = n.Name
@@ -140,10 +145,9 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 const noPossibleStandby = `no other host has the size and GPU model for it, meets its rules and is available (see "ddocker nodes")`
 
 func (v View) hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
-	crowd := l.CrowdOf(p)
 	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool {
 		isAvailable := v.Alive(n.Node) && n.Closed() == ""
-		return n.Node != p.Node && isAvailable && l.WhyNoStandby(p, n, crowd) == ""
+		return n.Node != p.Node && isAvailable && l.WhyNoStandby(p, n) == ""
 	})
 }
 

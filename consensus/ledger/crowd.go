@@ -2,6 +2,8 @@ package ledger
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -116,14 +118,26 @@ func (p *Placement) isSettled() bool {
 	return !p.Waits() || p.Turn.Stays
 }
 
+// service names the compose service of a placement, as a key of Ledger.apart. No user has such a name.
+func (p *Placement) service() string {
+	return p.Owner + "\x00" + p.Labels[labelProject] + "\x00" + p.Labels[labelService]
+}
+
 // noteSettled keeps the indexes of settled placements.
 func (l *Ledger) noteSettled(id string) {
-	delete(l.settled, id)
-	delete(l.apart, id)
-	if p := l.placements[id]; p != nil && p.isSettled() {
-		if l.settled[id] = p; p.StaysApart() {
-			l.apart[id] = p
-		}
+	l.apart.set(id)
+	l.replacing.set(id)
+	p := l.placements[id]
+	if p == nil || !p.isSettled() {
+		return
+	}
+	if len(p.Avoids) > 0 {
+		l.apart.set(id, p.Owner)
+	} else if p.isReplica() {
+		l.apart.set(id, p.service())
+	}
+	if p.predecessor() != "" {
+		l.replacing.set(id, p.predecessor())
 	}
 }
 
@@ -140,30 +154,37 @@ type Crowd struct {
 	of *Placement
 	// home is the node that the container has already, or had before its update. No rule keeps it from there: a container
 	// that has come later drives none away.
-	home     string
-	replaced map[string]bool // IDs of the placements that are being replaced
-	counts   map[string]int  // by node
-	broken   map[string]int  // by node, the index of the first hard rule that rules it out
+	home   string
+	counts map[string]int // by node
+	broken map[string]int // by node, the index of the first hard rule that rules it out
 }
 
 // CrowdOf returns the crowd of a placement, which may be lost or a [Reserve.Draft]. Code that chooses a host for a container
 // skips the hosts that the crowd [Crowd.RulesOut], and prefers those with the lowest [Crowd.Count]. [Ledger.MayTake] has done both.
 func (l *Ledger) CrowdOf(p *Placement) *Crowd {
-	c := &Crowd{l: l, of: p, replaced: map[string]bool{p.predecessor(): true}, counts: map[string]int{}, broken: map[string]int{}}
-	others := l.apart
 	if len(p.Avoids) > 0 {
-		others = l.settled
+		return l.crowdAmong(p, maps.Values(l.placements))
 	}
+	return l.crowdAmong(p, slices.Values(append(l.listUnder(&l.apart, p.Owner), l.listUnder(&l.apart, p.service())...)))
+}
+
+// RulesOut is [Crowd.RulesOut] for a single node, without a look at the containers of all others.
+func (l *Ledger) RulesOut(p *Placement, n *Node) (sched.Lack, bool) {
+	if len(p.Avoids) == 0 {
+		return sched.Lack{}, false
+	}
+	return l.crowdAmong(p, slices.Values(slices.AppendSeq(l.Migrating(), maps.Values(n.held)))).RulesOut(n.Node)
+}
+
+func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
+	c := &Crowd{l: l, of: p, counts: map[string]int{}, broken: map[string]int{}}
 	if p.Node != "" && (p.isSettled() || p.Displaced) {
 		c.home = p.Node
 	} else if old := l.placements[p.predecessor()]; old != nil && slices.Equal(old.Avoids, p.Avoids) {
 		c.home = old.Node
 	}
-	for _, q := range others {
-		c.replaced[q.predecessor()] = true
-	}
-	for _, q := range others {
-		if q.ID == p.ID || c.replaced[q.ID] || p.ID != "" && q.predecessor() == p.ID {
+	for q := range others {
+		if !q.isSettled() || q.ID == p.ID || c.isReplaced(q) || p.ID != "" && q.predecessor() == p.ID {
 			continue
 		}
 		if c.add(q, q.Node); q.IsMigrating() && q.Migration.Other.Node != q.Node {
@@ -171,6 +192,10 @@ func (l *Ledger) CrowdOf(p *Placement) *Crowd {
 		}
 	}
 	return c
+}
+
+func (c *Crowd) isReplaced(q *Placement) bool {
+	return q.ID == c.of.predecessor() || len(c.l.replacing.ids[q.ID]) > 0
 }
 
 // add notes that q is on the node, or is about to get there.
@@ -199,7 +224,7 @@ func (c *Crowd) Covers(a Avoid, node string, q *Placement) bool {
 	if node == c.home || q == nil {
 		return node == c.home
 	}
-	return q.Displaced || c.replaced[q.ID] || c.l.minds(c.of, q) && a.Matches(q)
+	return q.Displaced || c.isReplaced(q) || c.l.minds(c.of, q) && a.Matches(q)
 }
 
 // Count returns how many of the containers that it should avoid are on the node.

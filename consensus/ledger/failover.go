@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 // A failover is a [Revive] that the keeper of the copy, the standby, proposes when the holder's machine has been silent. The
@@ -119,12 +120,20 @@ type Protection struct {
 
 // ProtectionOf returns the protection of a placement, which may be lost.
 func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
-	is, _ := l.planFailover(p, now)
+	is, _ := l.planFailover(p, now, false)
+	return is
+}
+
+// EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
+// hardly ever find a gap, such as room for those in line, who get it within moments, and names for the container's own volumes.
+func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
+	is, _ := l.planFailover(p, now, true)
+	is.Volumes = nil
 	return is
 }
 
 // planFailover returns a plan unless there is a Gap.
-func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *RevivalPlan) {
+func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Protection, *RevivalPlan) {
 	is := Protection{Gap: l.GapOfState(p)}
 	if is.Gap != GapNone {
 		return is, nil
@@ -137,7 +146,7 @@ func (l *Ledger) planFailover(p *Placement, now time.Time) (Protection, *Revival
 	switch {
 	case is.Copy != nil:
 		is.Standby = is.Copy.Node
-		return l.planFailoverTo(p, is, now)
+		return l.planFailoverTo(p, is, now, isEstimate)
 	case b.Failure != nil:
 		is.Gap, is.Detail = GapFailed, b.Failure.Why
 	case l.nodes[b.Keeper.Node] == nil || b.Keeper.Node == p.Node:
@@ -190,13 +199,13 @@ func (l *Ledger) StandbyCopy(p *Placement) (chosen *Copy) {
 }
 
 // planFailoverTo is planFailover for a placement whose standby has a copy.
-func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time) (Protection, *RevivalPlan) {
+func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEstimate bool) (Protection, *RevivalPlan) {
 	gap := func(gap Gap, detail string) (Protection, *RevivalPlan) {
 		is.Gap, is.Detail = gap, detail
 		return is, nil
 	}
 	n := l.nodes[is.Standby]
-	plan, refusal := l.planRevival(p.ID, is.Copy.Index, l.KeptCopies)
+	plan, refusal := l.planRevival(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)
 	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
 		return gap(GapUnfit, refusal.Message)
 	}
@@ -206,11 +215,11 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time) (Pro
 	if why := l.whyTiedDown(plan); why != "" {
 		return gap(GapTied, why)
 	}
-	if why := l.WhyNoStandby(p, n, l.CrowdOf(p)); why != "" {
+	if why := l.WhyNoStandby(p, n); why != "" {
 		return gap(GapUnfit, why)
 	}
 	if p.Backup != nil {
-		if why := l.planRoom(plan, n, now); why != "" {
+		if why := l.planRoom(plan, n, now, isEstimate); why != "" {
 			return gap(GapNoRoom, why)
 		}
 	}
@@ -251,12 +260,12 @@ func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
 
 // WhyNoStandby says which of a placement's rules or networks rule the node out as its standby. It is empty if none does. The
 // host that the user has named is only where the container begins.
-func (l *Ledger) WhyNoStandby(p *Placement, n *Node, crowd *Crowd) string {
+func (l *Ledger) WhyNoStandby(p *Placement, n *Node) string {
 	rules := anywhere(p.Request)
 	if lack, admitted := rules.Admits(n.host); !admitted {
 		return lack.String()
 	}
-	if lack, is := crowd.RulesOut(n.Node); is {
+	if lack, is := l.RulesOut(p, n); is {
 		return lack.String()
 	}
 	if !l.CouldRunCopy(p, n) {
@@ -267,13 +276,21 @@ func (l *Ledger) WhyNoStandby(p *Placement, n *Node, crowd *Crowd) string {
 
 // planRoom gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its
 // newest files for a place in the queue.
-func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time) (why string) {
+func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time, isEstimate bool) (why string) {
 	old, asks := &plan.Before.Placement, plan.newPlacement()
 	asks.Node = old.Node
-	if r := asks.next(n.Node); l.isKept(n.Node, asks, &r, now) {
+	r := asks.next(n.Node)
+	if l.isKept(n.Node, asks, &r, now) {
 		return "host " + n.Name + " is reserved for a queued container"
 	}
-	grant, lack, ok := l.grantOn(n, asks, l.aheadOf(old.ID, now)[n.Node])
+	var before *ahead
+	mayBeForwarded := func(b sched.Binding) bool { return l.ports.count(b.Port()) > 1 }
+	if !isEstimate {
+		before = l.aheadOf(old.ID, now)[n.Node]
+	} else if _, fits := sched.Fit(n.host, &r); fits && !old.Rests() && !slices.ContainsFunc(old.Grant.Ports, mayBeForwarded) {
+		return ""
+	}
+	grant, lack, ok := l.grantOn(n, asks, before)
 	if !ok {
 		return lack.Nameless().String()
 	}
@@ -293,7 +310,7 @@ func (l *Ledger) failOver(c *Revive) Result {
 	if old == nil {
 		return refuse(Unknown, l.say(releasedWords), c.Placement)
 	}
-	is, plan := l.planFailover(old, l.at)
+	is, plan := l.planFailover(old, l.at, false)
 	switch {
 	case is.Gap != GapNone:
 		return refuse(Conflict, "container %s cannot fail over: %s", old.Name, is.Gap)

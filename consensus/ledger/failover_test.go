@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -87,10 +88,30 @@ func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
 	} {
 		s := playFailover(t, steps)
 		is := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at)
+		if estimate := s.ledger.EstimateProtection(s.ledger.PlacementOrLost("p"), s.at); estimate.Gap != want {
+			t.Errorf("%s: the estimate is %+v, want %q", steps, estimate, want)
+		}
 		result := s.run([]string{"failover", "p"})
 		if consistent(t, s.ledger); is.Gap != want || strings.HasPrefix(result, "ok") != (want == GapNone) {
 			t.Errorf("%s: %+v, want %q; the log says %s", steps, is, want, result)
 		}
+	}
+}
+
+func TestAnEstimateCostsTheSameBesideManyVolumesAndALongLine(t *testing.T) {
+	cost := func(others int) float64 {
+		s := playFailover(t, copiedDB)
+		for i := range others {
+			s.all(fmt.Sprintf("reserve q%d q%[1]d on=n1 vol=v%[1]d; reserve w%[1]d w%[1]d on=n1 cpu=4000 wait; confirm w%[1]d c%[1]d", i))
+		}
+		return testing.AllocsPerRun(5, func() {
+			if is := s.ledger.EstimateProtection(s.ledger.Placement("p"), s.at); is.Gap != GapNone {
+				t.Fatalf("%+v", is)
+			}
+		})
+	}
+	if few, many := cost(1), cost(20); many > few {
+		t.Errorf("%v allocations beside one of each, and %v beside twenty", few, many)
 	}
 }
 

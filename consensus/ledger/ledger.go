@@ -61,7 +61,8 @@ type Ledger struct {
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 
-	settled, apart map[string]*Placement // those that count on their hosts, and those of them that stay apart: see Crowd
+	apart     index // for a Crowd: placements with anti-affinities by their owner, and other replicas by their service
+	replacing index // for a Crowd: placements by their predecessor
 
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
@@ -243,8 +244,6 @@ func New() *Ledger {
 		leaving:    map[string]bool{},
 		migrating:  map[string]bool{},
 		backedUp:   map[string]bool{},
-		settled:    map[string]*Placement{},
-		apart:      map[string]*Placement{},
 		gangs:      map[string]map[string]bool{},
 	}
 }

@@ -67,7 +67,7 @@ type RevivalPlan struct {
 // pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of one of its copies;
 // any other number means the newest.
 func (l *Ledger) PlanRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
-	plan, refusal := l.planRevival(placement, copy, l.CopiesOf)
+	plan, refusal := l.planRevival(placement, copy, l.CopiesOf, false)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -94,7 +94,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(*Placement) []*Copy) (*RevivalPlan, *Refusal) {
+func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(*Placement) []*Copy, isEstimate bool) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
@@ -132,6 +132,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(*Place
 	plan.place, plan.Empty = *place, plan.Copy.Shared
 	for _, v := range plan.Copy.Volumes {
 		switch {
+		case isEstimate && !plan.Lost && l.isStillOwn(&plan, v.Name): // it keeps the name by which its owner knows it
 		case l.KeepsLastCopies() && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
 			l.planVolume(&plan, v)
 		case !slices.Contains(p.Volumes, v.Name):
@@ -216,7 +217,7 @@ func (l *Ledger) revive(c *Revive) Result {
 	}
 	plan, refusal := l.PlanRevival(c.Placement, c.Copy)
 	if !l.KeepsLastCopies() {
-		plan, refusal = l.planRevival(c.Placement, c.Copy, l.CopiesOf)
+		plan, refusal = l.planRevival(c.Placement, c.Copy, l.CopiesOf, false)
 	}
 	if refusal != nil {
 		return Result{Refusal: refusal}

@@ -166,11 +166,11 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 func mayRemainKeeper(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
 	switch {
 	case p.FailsOver():
-		return n.Closed() == "" && l.WhyNoStandby(p, n, l.CrowdOf(p)) == ""
+		return n.Closed() == "" && l.WhyNoStandby(p, n) == ""
 	case n.Closed() != "":
 		return n.Drained == "" && p.Backup.Failure == nil // its trouble may pass before the next copy is due
 	}
-	_, isAvoided := l.CrowdOf(p).RulesOut(n.Node)
+	_, isAvoided := l.RulesOut(p, n)
 	return !isAvoided && l.CouldRunCopy(p, n)
 }
 
@@ -190,7 +190,7 @@ func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool
 		_, isAvoided := crowd.RulesOut(n.Node)
 		cost := []int{unless(admitted && !isAvoided), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), crowd.Count(n.Node), kept[n.Node]}
 		if p.FailsOver() {
-			if admitted = l.WhyNoStandby(p, n, crowd) == ""; !admitted && p.Backup == nil {
+			if admitted = l.WhyNoStandby(p, n) == ""; !admitted && p.Backup == nil {
 				continue
 			}
 			_, hasRoom := sched.Fit(l.Host(n.Node), &rules)
