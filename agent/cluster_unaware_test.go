@@ -105,6 +105,22 @@ func TestAHostThatIsBehindChangesNoOldContainerInPlaceOfItsSuccessor(t *testing.
 	})
 }
 
+func TestTheNameOfWhatWasGivenUpIsFreeBeforeItsHostHasRenamedIt(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		o.entry.mustRun(wanted{name: "web", on: o.doomed.name})
+		o.split(o.doomed)
+		time.Sleep(backWithin)
+		o.check(o.entry.docker().ContainerRemove(o.soon(), "web", container.RemoveOptions{Force: true}))
+		o.doomed.twin.SetLatency("rename", time.Minute)
+		o.net.Heal()
+		time.Sleep(5 * time.Second)
+		if err := o.entry.ask(http.MethodPost, "/containers/web/start", nil); err == nil || !strings.Contains(err.Error(), "No such container") {
+			t.Errorf("the start says: %v", err)
+		}
+		o.entry.mustRun(wanted{name: "web", on: o.entry.name})
+	})
+}
+
 func TestAContainerThatItsEngineRestartsGetsItsGPUBeforeThoseThatWereCalledToIt(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.entry.mustRun(wanted{name: "notebook", on: o.doomed.name, gpus: 1})

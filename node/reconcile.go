@@ -104,9 +104,11 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			}
 			if d := l.DisplacedAs(c.ID); d != nil && !d.IsOwn(l.PlacementOf(c.ID)) { // it is no leftover either, and counts as made outside until it is enlisted
 				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no card
-				if returned = append(returned, c); d.Shelved.IsZero() {
+				if d.Shelved.IsZero() {
+					c.Name = host.SpareName(n.NameWithHost(d.Name), c.ID) // takes neither its old name, which is free, nor its next
 					displaced = append(displaced, *d)
 				}
+				returned = append(returned, c)
 				return true
 			}
 			if !c.Running && l.InTransit(n.Cfg.ID, c.Placement, c.ID, c.Fresh) {

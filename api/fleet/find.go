@@ -102,6 +102,9 @@ func (a *Fleet) searchHosts(ctx context.Context, ref string, refusal *ledger.Ref
 		}
 		if one.Err == nil && json.Unmarshal(one.Body, &found) == nil && found.ID != "" {
 			t := ledger.Target{Node: one.ID, Container: found.ID, Name: strings.TrimPrefix(found.Name, "/")}
+			if d := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Displaced { return l.DisplacedAs(found.ID) }); d != nil && d.Name == ref {
+				continue // its host has not renamed it yet
+			}
 			a.Cfg.Log.View(func(l *ledger.Ledger) {
 				if known, refusal := l.Resolve(found.ID); refusal == nil && known.Node == one.ID {
 					t = known // ref may be the name of a link, which only the host knows
