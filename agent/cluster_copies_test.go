@@ -73,6 +73,25 @@ func (s *saved) stagesOn(h *member) []string {
 	return stages
 }
 
+func TestAFailoverFromTheConsistentCopyNamesTheNewerOne(t *testing.T) {
+	withProtected(t, map[string]string{protocol.LabelFailover: "30s", protocol.LabelBackup: "1h"}, []string{"data:/data"}, func(s *saved) {
+		old := s.entry.placement("nb").Container
+		s.write(s.far, old, "first")
+		s.copyNow()
+		s.whileBusy(s.far, old, func() {
+			s.write(s.far, old, "second")
+			s.copyNow()
+		})
+		s.split(s.far)
+		const advice = `A newer, inconsistent backup was kept: read it with "ddocker cp --from-backup `
+		s.awaitWhy(advice)
+		_, rest, _ := strings.Cut(s.explain("kim").Says, advice)
+		ref, _, _ := strings.Cut(rest, ":")
+		s.wantInBackup(ref, "/data/work", "second")
+		s.wantSaid(s.notices("kim", protocol.NoticeFailedOver), "ddocker cp --from-backup "+ref+":PATH .")
+	})
+}
+
 func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		first, keeper := s.backup(), s.keeper()

@@ -77,6 +77,9 @@ func (a *Explainer) explainLastFailover(p *ledger.Placement, last *protocol.Fail
 	}
 	says = fmt.Sprintf(" It failed over from host %s at %s, and was recreated from %s.", last.From, standby.FormatTime(last.At), source)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if ref := l.FindNewerCopy(p, last.Backup, last.At); ref != "" {
+			says += ` A newer, inconsistent backup was kept: read it with "ddocker cp --from-backup ` + ref + `:PATH .".`
+		}
 		for _, d := range l.Displaced() {
 			if d.Placement != p.ID || d.Host != last.From {
 				continue

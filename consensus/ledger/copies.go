@@ -197,6 +197,21 @@ func (l *Ledger) keepUnusedCopy(p *Placement) {
 	}
 }
 
+// FindNewerCopy returns [Ledger.CopyRef] for the inconsistent copy that a placement's failover at a time has passed over, as long
+// as that copy is kept. Taken is the time of the copy that the failover has started. The result is "" if there is none.
+func (l *Ledger) FindNewerCopy(p *Placement, taken, at time.Time) string {
+	for i := 0; !taken.IsZero() && i < len(l.lost); i++ {
+		q := &l.lost[i].Placement
+		if !q.isUnusedCopy() || q.Owner != p.Owner || !q.LastFailover().At.Equal(at) {
+			continue
+		}
+		if c := l.CopyOf(q); c != nil && c.At.After(taken) && c.At.Before(at) {
+			return l.CopyRef(q)
+		}
+	}
+	return ""
+}
+
 // setCopiesAside records a backup that nothing renews any more. Kept is the container that its copies show.
 func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
 	id := fmt.Sprintf("%x", sha256.Sum256([]byte(b.Copy.Stage)))

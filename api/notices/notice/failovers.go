@@ -12,7 +12,7 @@ import (
 const exposedTime = time.Minute
 
 // tellFailover tells of a container's latest failover.
-func tellFailover(p *ledger.Placement) []Notice {
+func tellFailover(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	if f := p.LastFailover(); f.Restarted && !f.Started.IsZero() {
 		return tellOwner(p, protocol.NoticeFailedOver, f.At, say("%s went down with %s or its Docker Engine, and was restarted there with its files", p.Name, f.From))
 	}
@@ -31,6 +31,9 @@ func tellFailover(p *ledger.Placement) []Notice {
 		text = text.then(". It was recreated from its image")
 	} else {
 		text = text.then(". It was restored from a backup that was %s old, and lacks what was written after that", sayLength(last.At.Sub(last.Backup)))
+	}
+	if ref := l.FindNewerCopy(p, last.Backup, last.At); ref != "" {
+		text = text.then(". A newer, inconsistent backup was kept: read it with %s", command("ddocker cp --from-backup "+ref+":PATH ."))
 	}
 	return tellOwner(p, protocol.NoticeFailedOver, last.At, text.then(". See %s", command("ddocker why "+p.Name)))
 }

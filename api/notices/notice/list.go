@@ -32,7 +32,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
-				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(p, r), tellFailure(p), tellBackupFailure(l, p, now), tellFailover(p))...)
+				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(p, r), tellFailure(p), tellBackupFailure(l, p, now), tellFailover(l, p))...)
 			}
 		}
 	}
