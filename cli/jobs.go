@@ -249,6 +249,8 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	}
 	if user != "" && job.User != user {
 		job.Members = nil
+	} else if job.HasGivenUp() {
+		a.warn(oneLine(job.Note))
 	}
 	t := table{
 		columns: "{{.Name}}\t{{.Values}}\t{{.State}}\t{{.Host}}\t{{.Time}}\t{{.Note}}",

@@ -115,10 +115,13 @@ func newJobsRetry(a *app) *cobra.Command {
 			}
 			return nil
 		})
-		if again == 0 {
-			fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
-		} else if err == nil {
+		if again > 0 && err == nil {
 			fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", count(again, "member"), job.Name)
+		}
+		if job.HasGivenUp() {
+			a.warn(oneLine(job.Note))
+		} else if again == 0 {
+			fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
 		}
 		return err
 	})

@@ -14,6 +14,15 @@ import (
 	"ddocker/protocol"
 )
 
+func TestASweepWithAMemberThatWasGivenUpHasNotSucceeded(t *testing.T) {
+	const note = "sw-2 was given up: the same submit with --name sw adds it again"
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/sw", http.StatusOK, `{"Name":"sw","Done":1,"Failed":1,"Note":"`+note+`","Members":[{"Name":"sw-1","Index":1,"State":"done"}]}`)
+	g.runs(t, "", "jobs", "wait", "sw").wants(t, 1, "", "sw: 1 done, 1 failed ("+note+")")
+	g.runs(t, "", "jobs", "-q", "sw").wants(t, 0, "sw-1\n", note)
+	g.runs(t, "", "jobs", "retry", "sw").wants(t, 0, "sw\n", note)
+}
+
 // sweepCluster has ann's job lr with a member in each state, her ended jobs old and new, and bob's ended job his.
 func sweepCluster(t *testing.T) *agent {
 	g, now := newAgent(t), time.Now()

@@ -229,6 +229,9 @@ func describeMembers(job *protocol.Job) string {
 			counts = append(counts, fmt.Sprint(n, " ", turns.Plain.DescribeState(state)))
 		}
 	}
+	if job.HasGivenUp() {
+		counts = append(counts, fmt.Sprint(job.Size()-len(job.Members), " given up"))
+	}
 	return fmt.Sprintf(`Job %s has %s: %s. "ddocker jobs %[1]s" lists them.`, job.Name, count(job.Size(), "member"), strings.Join(counts, ", "))
 }
 

@@ -56,7 +56,7 @@ type Job struct {
 	Created    time.Time
 	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it, and not those of older agents.
 	Own *bool `json:",omitempty"`
-	// How many members are in each state.
+	// How many members are in each state. One that was given up counts as failed, and is not among Members.
 	Waits, Runs, Done, Failed, Stopped int
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
 	// what the job waits for, if that is another job.
@@ -104,6 +104,9 @@ func MemberName(job string, index int) string {
 
 // RankName returns the name that submit gives to the member of this rank, in a job with [LabelJobNodes].
 func RankName(job string, rank int) string { return job + "-" + strconv.Itoa(rank) }
+
+// HasGivenUp reports whether a job, which must have its Members, lacks some that were given up. Its Note then says so.
+func (j *Job) HasGivenUp() bool { return j.Size() > len(j.Members) }
 
 // Size returns the number of members.
 func (j *Job) Size() int { return j.Waits + j.Runs + j.Done + j.Failed + j.Stopped }

@@ -72,6 +72,44 @@ func TestAJobEndsWhenItsMemberOnASilentMachineIsGivenUp(t *testing.T) {
 	})
 }
 
+func TestASweepSucceedsOnlyWhenTheMemberThatWasGivenUpHasRunAgain(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Newest()
+		w.Led.Store(true)
+		h := w.Hosts[0]
+		submit := func(index int, host string) {
+			h.Create(protocol.MemberName("train", index), member("train", fmt.Sprintf(`,"ddocker.job.index":"%d","ddocker.node":%q`, index, host), ""))
+			time.Sleep(time.Minute)
+		}
+		succeed := func(name string) {
+			h.Twin.Exit(w.Placement(name).Container, 0)
+			time.Sleep(time.Minute)
+		}
+		submit(1, "n1")
+		submit(2, "n2")
+		w.Hosts[1].FailAndSettle()
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/train-2?force=1", "")
+		succeed("train-1")
+		h.Create("eval", member("eval", `,"ddocker.job.after":"train","ddocker.node":"n1"`, ""))
+		w.Hosts[1].Return()
+		time.Sleep(2 * time.Minute)
+		train, eval := readJob(w, "train"), readJob(w, "eval")
+		if train.Done != 1 || train.Failed != 1 || !train.HasGivenUp() || !strings.HasPrefix(train.Note, "train-2 was given up") {
+			t.Errorf("the sweep is %+v", train)
+		}
+		if eval.Waits != 1 || eval.Note != "runs after train-2, which was given up" {
+			t.Errorf("the job after it is %+v", eval)
+		}
+
+		submit(2, "n1")
+		succeed("train-2")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/train-2", "")
+		if train, eval = readJob(w, "train"), readJob(w, "eval"); train.Done != train.Size() || eval.Runs != 1 {
+			t.Errorf("after the member's success the jobs are %+v and %+v", train, eval)
+		}
+	})
+}
+
 func TestAJobEndsWhenItsMemberOnASilentMachineIsStopped(t *testing.T) {
 	withTraining(t, func(t *testing.T, w *apitest.World, near, far string) {
 		h := w.Hosts[0]

@@ -151,6 +151,11 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		}
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
+	if lacking := ledger.ListGivenUp(v.members[name]); len(lacking) > 0 {
+		job.Failed += len(lacking)
+		givenUp := fmt.Sprintf("%s was given up: the same submit with --name %s adds it again", protocol.MemberName(name, lacking[0]), name)
+		job.Note = strings.TrimPrefix(job.Note+"; "+givenUp, "; ")
+	}
 	if len(members) > 0 {
 		v.describeGang(&job, members)
 	}
@@ -275,6 +280,9 @@ func (v *jobsView) fatesOf(job string) map[int]string {
 		words := map[protocol.JobState]string{protocol.JobFailed: "has failed", protocol.JobStopped: "was stopped", protocol.JobDone: "had another owner when it ended"}
 		for _, p := range v.members[job] {
 			v.fates[job][p.Job.Index] = words[v.stateOf(p)]
+		}
+		for _, index := range ledger.ListGivenUp(v.members[job]) {
+			v.fates[job][index] = "was given up"
 		}
 	}
 	return v.fates[job]

@@ -43,6 +43,7 @@ func (l *Ledger) giveUp(c *Displace) Result {
 			return Result{}
 		}
 	}
+	l.noteLostGivenUp(c.Placement)
 	if lost := l.findLost(c.Placement); lost != nil && !lost.Quiet {
 		l.giveUpLost(*lost, c.Volumes)
 	}
@@ -72,6 +73,7 @@ func (l *Ledger) callOffMove(p *Placement) *Placement {
 }
 
 func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
+	l.noteGivenUp(p)
 	if !p.IsMade() {
 		l.release(&Release{Placement: p.ID, Expired: true})
 		return

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -16,6 +17,8 @@ type Job struct {
 	Values string `json:"values,omitempty"`
 	// After has the members of other jobs that must succeed before this one starts, and have not yet.
 	After []Dependency `json:"after,omitempty"`
+	// GivenUp has the indexes of the other members that were given up, and have not succeeded since.
+	GivenUp []int `json:"givenUp,omitempty"`
 	// Retries is how often it is put back in line after a failure, and Retried how often it was.
 	Retries int `json:"retries,omitempty"`
 	Retried int `json:"retried,omitempty"`
@@ -123,14 +126,15 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 			return nil, refuse(Invalid, "a member of job %s needs an index from 1 to %d, and must wait", job.Name, job.Gang.Size).Refusal
 		}
 	}
-	job.After = nil
+	job.After, job.GivenUp = nil, nil
 	for _, wanted := range c.Job.After {
 		members := slices.DeleteFunc(l.Members(wanted.Job), func(p *Placement) bool { return p.Owner != c.Owner })
 		if len(members) == 0 || wanted.Job == job.Name {
 			return nil, refuse(Invalid, `job %s cannot run after %s: you have no other job of that name, see "ddocker jobs"`, job.Name, wanted.Job).Refusal
 		}
-		open := Dependency{Job: wanted.Job}
-		for _, p := range l.withLost(wanted.Job, c.Owner, members) {
+		members = l.withLost(wanted.Job, c.Owner, members)
+		open := Dependency{Job: wanted.Job, Indexes: ListGivenUp(members)}
+		for _, p := range members {
 			if !p.Succeeded() {
 				open.Indexes = append(open.Indexes, p.Job.Index)
 			}
@@ -179,9 +183,51 @@ func (l *Ledger) endJob(p *Placement) {
 }
 
 func (l *Ledger) noteSuccess(done *Placement) {
+	l.changeJobs(func(p *Placement) *Job { return p.jobAfter(done) })
+}
+
+// noteGivenUp makes the other members of a sweep remember that one is missing. Otherwise the sweep could succeed without it.
+func (l *Ledger) noteGivenUp(gone *Placement) {
+	if gone.Job == nil || gone.Gang() != nil || gone.Succeeded() {
+		return
+	}
+	l.changeJobs(func(p *Placement) *Job {
+		isMate := p.Job != nil && p.Job.Name == gone.Job.Name && p.Owner == gone.Owner && p.Job.Index != gone.Job.Index
+		if !isMate || slices.Contains(p.Job.GivenUp, gone.Job.Index) {
+			return p.Job
+		}
+		job := *p.Job
+		job.GivenUp = append(slices.Clip(job.GivenUp), gone.Job.Index)
+		return &job
+	})
+}
+
+// noteLostGivenUp is noteGivenUp for a lost placement that is still listed, if there is one.
+func (l *Ledger) noteLostGivenUp(placement string) {
+	if lost := l.findLost(placement); lost != nil && !lost.Quiet && l.MayGiveUp() {
+		l.noteGivenUp(&lost.Placement)
+	}
+}
+
+// ListGivenUp returns the sorted indexes that a job's members lack because they were given up.
+func ListGivenUp(members []*Placement) []int {
+	lacking := map[int]bool{}
+	for _, p := range members {
+		for _, index := range p.Job.GivenUp {
+			lacking[index] = true
+		}
+	}
+	for _, p := range members {
+		delete(lacking, p.Job.Index)
+	}
+	return slices.Sorted(maps.Keys(lacking))
+}
+
+// changeJobs gives each placement, also a lost one, the Job that next returns for it. That is its own if nothing changes.
+func (l *Ledger) changeJobs(next func(*Placement) *Job) {
 	var changed []*Placement
 	for _, p := range l.placements {
-		if job := p.jobAfter(done); job != p.Job {
+		if job := next(p); job != p.Job {
 			now := *p
 			now.Job = job
 			changed = append(changed, &now)
@@ -193,7 +239,7 @@ func (l *Ledger) noteSuccess(done *Placement) {
 	}
 	for i := range l.lost {
 		p := &l.lost[i].Placement
-		if job := p.jobAfter(done); job != p.Job {
+		if job := next(p); job != p.Job {
 			l.changeLost(p.ID, func(lost *Lost) { lost.Placement.Job = job })
 		}
 	}
@@ -203,6 +249,11 @@ func (l *Ledger) noteSuccess(done *Placement) {
 func (p *Placement) jobAfter(done *Placement) *Job {
 	if p.Job == nil || p.Owner != done.Owner {
 		return p.Job
+	}
+	if p.Job.Name == done.Job.Name && slices.Contains(p.Job.GivenUp, done.Job.Index) {
+		job := *p.Job
+		job.GivenUp = slices.Concat(except(job.GivenUp, func(i *int) bool { return *i == done.Job.Index })) // nil if it is empty, as after a snapshot
+		return &job
 	}
 	at := slices.IndexFunc(p.Job.After, func(d Dependency) bool {
 		return d.Job == done.Job.Name && slices.Contains(d.Indexes, done.Job.Index)
