@@ -363,7 +363,7 @@ func TestWhatIsLeftOnAHostIsExplainedAndShowsInADrain(t *testing.T) {
 		s.do(wire.Post, drain+"?by="+time.Now().UTC().Format(time.RFC3339), "")
 		time.Sleep(time.Minute)
 		e := apitest.Read[protocol.Evacuation](s.World, s.do(wire.Get, drain, ""))
-		if len(e.Containers) != 1 || e.Containers[0].Name != "db-on-n2" || e.Containers[0].State != protocol.EvacueeStays {
+		if len(e.Containers) != 1 || e.Containers[0].Name != "db-on-n2" || e.Containers[0].State != protocol.EvacueeStays || !e.Containers[0].Old {
 			t.Errorf("the drain shows %+v", e.Containers)
 		}
 		if want := []protocol.Belonging{{Name: "rows-on-n2", User: "carol"}}; !slices.Equal(e.Volumes, want) {

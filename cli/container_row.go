@@ -228,6 +228,9 @@ func running(c containerSummary) string {
 // note says what is special about a container, or "-". On a terminal, STATUS has its position and its exit code.
 func (c *containerSummary) note(w turns.Words, now time.Time) string {
 	var words []string
+	if c.Ddocker.Old {
+		words = append(words, "given up or replaced, keeps its files")
+	}
 	if to := c.Ddocker.MovesTo; to != "" {
 		words = append(words, "moving to "+to)
 	}

@@ -255,16 +255,20 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 	var unstarted []string
 	for _, e := range all {
 		before := len(rows)
+		var old []protocol.Belonging
 		for _, c := range e.Containers {
-			if c.State == protocol.EvacueeStays {
+			if c.Old {
+				old = append(old, protocol.Belonging{Name: c.Name, User: c.User})
+			} else if c.State == protocol.EvacueeStays {
 				rows = append(rows, row{c.Name, dash(c.User), e.Host, c.Why})
 			} else if c.Why != "" {
 				unstarted = append(unstarted, c.Name)
 			}
 		}
-		if len(rows) == before {
+		if len(rows) == before && len(old) == 0 {
 			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
 		}
+		a.printBelongings(old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
 		a.printBelongings(e.Volumes, "Unused volumes stay on "+e.Host, "They keep their files.")
 		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup NAME".`)
 	}

@@ -21,6 +21,14 @@ db          eve    h1     it is ?tied
 `, "1 container cannot move. The files are safe on the host")
 }
 
+func TestADrainIsCompleteWithoutAContainerThatWasGivenUp(t *testing.T) {
+	g := newAgent(t)
+	g.answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[{"Name":"db-on-h1","User":"eve","State":"stays","Why":"tied","Old":true}]}`)
+	g.runs(t, "", "node", "drain", "h1", "--move").wants(t, 0, `h1 is drained, and its containers move when they have stopped.
+Containers that were given up or replaced stay on h1: db-on-h1 (eve). They are stopped, and keep their files.
+`)
+}
+
 func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 	g := newAgent(t)
 	g.answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Volumes":[{"Name":"sets","User":"bob"},{"Name":"plain"}],"Backups":[{"Name":"db","User":"eve"}],

@@ -44,6 +44,12 @@ func TestPsOfAClusterWithGPUsSaysWhoHasThem(t *testing.T) {
 	g.runs(t, "", "ps", "-q").wants(t, 0, "01\n02\n03\n")
 }
 
+func TestPsSaysWhatAnOldContainerIs(t *testing.T) {
+	g := newAgent(t)
+	g.answers("GET /containers/json", http.StatusOK, `[{"Id":"01","Names":["/db-on-h2"],"State":"exited","Ddocker":{"Node":"h2","Old":true}}]`)
+	g.runs(t, "", "ps", "-a", "--format", "{{.Note}}").wants(t, 0, "given up or replaced, keeps its files\n")
+}
+
 func TestPsShowsWhatTheFormatAsksFor(t *testing.T) {
 	g := newAgent(t)
 	g.answers("GET /containers/json", http.StatusOK, threeContainers)

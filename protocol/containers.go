@@ -20,6 +20,8 @@ type ContainerExtra struct {
 	Why   string     `json:",omitempty"`
 	// MovesTo is the host to which it is moving with its files, which may be its own.
 	MovesTo string `json:",omitempty"`
+	// Old says that it was given up or replaced, and stays only because of its files.
+	Old bool `json:",omitempty"`
 	// Failure says why its last run has failed, if the exit code does not.
 	Failure     string `json:",omitempty"`
 	Unreachable bool

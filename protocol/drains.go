@@ -40,6 +40,8 @@ type Evacuee struct {
 	State      EvacueeState
 	To         string `json:",omitempty"` // the host to which it moves, or has moved
 	Why        string `json:",omitempty"` // it stays, its last try has failed, or it has moved and did not start again
+	// Old is as in [ContainerExtra], if the container is stopped. The drain is complete without it.
+	Old bool `json:",omitempty"`
 }
 
 // EvacueeState is the state of an [Evacuee].

@@ -186,7 +186,7 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
-		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID],
+		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID], Old: p.Displaced,
 	}
 	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
 		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]

@@ -153,6 +153,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []proto
 				}
 			case node == n.Node:
 				one.State, one.Why = describeHoldup(l.HoldupOf(p).In(n.Evacuation))
+				one.Old = p.Displaced && p.Rests()
 			case m == nil || m.ID < n.Evacuation.ID || m.From != n.Name || m.Why != "":
 				continue
 			case unswept[p.ID] && now.Sub(m.At) < sweepPatience:

@@ -23,7 +23,7 @@ type Displaced struct {
 	Placement string `json:"placement"`
 	Name      string `json:"name"`
 	Host      string `json:"host"` // name of the node
-	// Volumes are its own, whose names mean those of the copy now. Copied is when that was made.
+	// Volumes are those that it mounts. Their names may mean those of the copy now. Copied is when that was made.
 	Volumes []string  `json:"volumes,omitempty"`
 	Copied  time.Time `json:"copied"`
 	// Shelved is the leader's time when its node had done so.
@@ -175,6 +175,9 @@ func (l *Ledger) displace(p *Placement) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Revival.Left)) {
 		l.leaveVolume(name, m.Revival.Left[name])
+	}
+	if l.MayGiveUp() { // it also mounts those that the copy lacks
+		d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, before.Placement.Volumes))))
 	}
 	l.addDisplaced(d)
 	if m.Other.Holds && l.MayGiveUp() {

@@ -33,6 +33,11 @@ func (l *Ledger) HasGivenUpName(name string) bool {
 	return o != nil && o.Formerly == name
 }
 
+// callVolume returns what its owner calls a volume.
+func (l *Ledger) callVolume(o *Object) string {
+	return cmp.Or(l.volumeNamesFor(o.Owner)[o.Name], o.Name)
+}
+
 // isPublic reports whether admins call a volume what its owner calls it.
 func (o *Object) isPublic(called string) bool { return o.Public || o.Name == called }
 
@@ -69,7 +74,7 @@ func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	case l.uses.count(o.key()) > 0 || l.isVolumeInTransit(c.Name):
 		return refuse(Conflict, `volume %s is in use: see "ddocker ps -a --filter volume=%s"`, c.Name, c.Name).Refusal
 	default:
-		l.leaveVolume(c.Name, cmp.Or(l.volumeNamesFor(o.Owner)[c.Name], c.Name))
+		l.leaveVolume(c.Name, l.callVolume(o))
 	}
 	return nil
 }

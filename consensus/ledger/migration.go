@@ -46,6 +46,8 @@ type Migration struct {
 	Other Side `json:"other"`
 	// Volumes are those whose files travel.
 	Volumes []MountedVolume `json:"volumes,omitempty"`
+	// Renamed has the engines' new names of those that a displaced container keeps, by their names on the source.
+	Renamed map[string]string `json:"renamed,omitempty"`
 	// Start says that the container is started on the target in any case, and Ran that the source had to stop it.
 	// Halted says that a user has stopped it, and has not asked for a start since: see [Placement.ShouldRun].
 	Start  bool `json:"start,omitempty"`
@@ -464,6 +466,7 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 	if m.ID, m.Stage = l.index, MigrationCopying; m.Other.Node == old.Node {
 		m.Volumes = nil // both containers mount the same ones
 	}
+	m.Renamed = l.planRenames(old, &m)
 	p := *old
 	if m.Start && (old.Rests() || old.Stopped) {
 		l.beginRun(&p)

@@ -78,6 +78,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		m.Started, m.End = c.Started, c.End
 	case MigrationSwitched:
 		p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
+		l.switchVolumes(p)
 		l.swapSides(p)
 		l.giveBlocks(p)
 		return Result{}
@@ -122,7 +123,7 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
 		return "host " + n.Name + " is " + n.Closed()
 	}
-	if why := cmp.Or(l.ruleOut(p, n), l.findTakenPort(n, p, ports)); why != "" {
+	if why := cmp.Or(l.ruleOut(p, n), l.findTakenPort(n, p, ports), l.findTakenName(p.Migration)); why != "" {
 		return "host " + n.Name + " cannot take it any more: " + why
 	}
 	return ""
@@ -206,7 +207,9 @@ func (l *Ledger) abort(old *Placement, why string) {
 			l.expired = newest(append(l.expired, p.ID+"@"+p.Node))
 		}
 		m.Stage, p.Was = MigrationStopped, slices.Clone(p.Was[:len(p.Was)-1])
+		added := m.revertVolumes(p)
 		l.swapSides(p)
+		l.dropUnused(added)
 		p, m = p.withMigration()
 		p.Endpoints = l.keptEndpoints(p)
 		l.uses.add(l.placements[p.ID], -1)
@@ -224,6 +227,9 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
 	if l.KeepsRuns() {
 		p.Migrated.Started = m.Started
+	}
+	if why == "" {
+		l.leaveOriginals(p)
 	}
 	start = start && p.ShouldRun()
 	p.Migration = nil

@@ -107,13 +107,18 @@ func (l *Ledger) unname(c *Unname) Result {
 	if i == nil || i.ID != c.ID || c.ID == "" {
 		return refuse(Unknown, "No such image: %s", c.Name)
 	}
-	if len(l.named[c.ID]) == 1 && !c.Force {
-		if user := l.NameImageUser(c.ID); user.Words != "" {
+	force := c.Force
+	if len(l.named[c.ID]) == 1 && !force && l.ImageUser(c.ID) != "" {
+		var ignored map[string]bool
+		if force = l.MayGiveUp(); force { // displaced containers keep the image, but not its name
+			ignored = l.DisplacedIDs()
+		}
+		if user := l.nameImageUser(c.ID, ignored); user.Words != "" {
 			return Result{Refusal: Refuse(Conflict, Sentencef("conflict: unable to remove repository reference %s (must force) - %s is using its referenced image %s",
 				strconv.Quote(c.Name), user, Short(c.ID)))}
 		}
 	}
-	l.removeName(i, Removal{Force: c.Force})
+	l.removeName(i, Removal{Force: force})
 	return Result{}
 }
 

@@ -46,7 +46,7 @@ type Object struct {
 	Stays bool `json:"stays,omitempty"`
 	// Alias is what the owner calls a volume that was given to it, if the name does not tell: see VolumeNames.
 	Alias string `json:"alias,omitempty"`
-	// Restored says that a restore has made it, because the name of the original was in use.
+	// Restored says that a restore or a move has made it, because the name of the original was in use.
 	Restored bool `json:"restored,omitempty"`
 	// Formerly is what the owner called a volume that has given that name up: see [Object.IsLeft]. Public says that admins, too,
 	// call a volume by its Alias.

@@ -70,7 +70,11 @@ func (l *Ledger) addRemnant(r Remnant, p *Placement) {
 		return
 	}
 	r.Placement, r.Migration, r.Name = p.ID, p.Migration.ID, p.Name
-	for _, v := range p.Migration.Volumes {
+	volumes := p.Migration.Volumes
+	if r.Node == p.Target() {
+		volumes = p.Migration.ArrivingVolumes()
+	}
+	for _, v := range volumes {
 		r.Volumes = append(r.Volumes, v.Name)
 	}
 	l.remnants = append(slices.Clip(l.remnants), r)

@@ -110,11 +110,14 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		return &Refusal{Code: Unknown, Message: fmt.Sprintf("node %s is not in the cluster", c.Node)}
 	case len(l.nodes) == 1:
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent and move the agent's data directory away; Docker keeps the containers and volumes", n.Name)}
-	case c.Left && !c.Force && len(n.held) > 0:
-		var names []string
-		for _, p := range n.held {
+	}
+	var names []string
+	for _, p := range n.held {
+		if isLeftover := l.MayGiveUp() && p.Displaced && p.Rests(); !isLeftover { // no drain would move it
 			names = append(names, p.Name)
 		}
+	}
+	if c.Left && !c.Force && len(names) > 0 {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
 	}
 	return nil
@@ -165,6 +168,7 @@ func (l *Ledger) forget(c *Forget) Result {
 	case c.Backup:
 		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Backup = nil })
 	case l.level >= level12: // if it comes back, it has its owner, and does not start
+		l.noteLostGivenUp(c.Placement)
 		l.changeLost(c.Placement, func(p *Lost) {
 			if p.Quiet, p.Placement.Turn = true, nil; !l.keepsCopy(p) {
 				p.Placement.Backup = nil

@@ -27,8 +27,8 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	o, isLeft := *was, l.staysBehind(plan, was)
 	o.Home, o.On, o.Users, o.Formerly = plan.Copy.Node, nil, max(1, o.Users), ""
 	if isLeft || was.IsLeft() || l.isNameInUse(plan, was) {
-		o.Name, o.Owner = l.findPrivateName(called, owner), owner
-		o.ID, o.Index, o.Spec, o.Stays, o.Restored = o.Name, l.index, renameSpec(o.Spec, o.Name), false, true
+		o.rename(l.findPrivateName(called, owner), owner)
+		o.Index = l.index
 		plan.Renamed[v.Name] = o.Name
 		if isLeft { // users see no change
 			o.Alias, o.Public, plan.Left[was.Name] = called, was.isPublic(called), called
@@ -112,6 +112,11 @@ func (l *Ledger) findVolumeCalled(called, owner string, names map[string]string)
 		}
 	}
 	return found
+}
+
+// rename makes the copy of a volume's record that of a new volume, which gets the original's files.
+func (o *Object) rename(name, owner string) {
+	o.Name, o.ID, o.Owner, o.Spec, o.Stays, o.Restored = name, name, owner, renameSpec(o.Spec, name), false, true
 }
 
 // renameSpec returns the body of a volume's create with another name.

@@ -97,9 +97,12 @@ func (l *Ledger) ImageUser(id string) string {
 }
 
 // NameImageUser returns the phrase for the container of [Ledger.ImageUser], such as "container web on host gpu1".
-func (l *Ledger) NameImageUser(id string) Phrase {
+func (l *Ledger) NameImageUser(id string) Phrase { return l.nameImageUser(id, nil) }
+
+// nameImageUser is NameImageUser without some containers, by their IDs.
+func (l *Ledger) nameImageUser(id string, ignored map[string]bool) Phrase {
 	for _, h := range l.hosts {
-		if name, owner := l.firstUser(l.nodes[h.ID], id); name != "" {
+		if name, owner := l.firstUser(l.nodes[h.ID], id, ignored); name != "" {
 			return NameContainer("container "+name+" on host "+h.Name, owner)
 		}
 	}
@@ -112,21 +115,21 @@ func (p *Placement) UsesImage(id string) bool {
 }
 
 func (l *Ledger) imageUserOn(n *Node, id string) string {
-	if name, _ := l.firstUser(n, id); name != "" {
+	if name, _ := l.firstUser(n, id, nil); name != "" {
 		return name + " on host " + n.Name
 	}
 	return ""
 }
 
 // firstUser returns the name and the owner of a container on the node that uses the image, or "".
-func (l *Ledger) firstUser(n *Node, id string) (first, owner string) {
+func (l *Ledger) firstUser(n *Node, id string, ignored map[string]bool) (first, owner string) {
 	for _, p := range n.held { // map order is random: take the first by name
-		if p.UsesImage(id) && (first == "" || p.Name < first) {
+		if p.UsesImage(id) && !ignored[p.Container] && (first == "" || p.Name < first) {
 			first, owner = p.Name, p.Owner
 		}
 	}
 	for i := range n.Observed.Containers {
-		if o := &n.Observed.Containers[i]; first == "" && o.ImageID == id {
+		if o := &n.Observed.Containers[i]; first == "" && o.ImageID == id && !ignored[o.ID] {
 			first = o.Name
 		}
 	}

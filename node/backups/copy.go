@@ -105,7 +105,10 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 		}
 		return made, nil
 	}
-	if _, err := n.Objects.CheckNoNamesakes(made.Volumes); err != nil { // the start of the copy asks again
+	keepNames := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.MountedVolume { // a restore gives the others private names
+		return slices.DeleteFunc(slices.Clone(made.Volumes), func(v ledger.MountedVolume) bool { return l.MayGiveUp() && l.NameOldUser(n.Cfg.ID, v.Name) != "" })
+	})
+	if _, err := n.Objects.CheckNoNamesakes(keepNames); err != nil { // the start of the copy asks again
 		return nil, err
 	}
 	parts := host.PartsOf(&ledger.Migration{Volumes: made.Volumes})

@@ -94,7 +94,7 @@ func (n *Runners) checkVolumesAbsent(p *ledger.Placement) error {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnant(p.ID, n.Cfg.ID) }) {
 		return fmt.Errorf("host %s has not finished cleaning up after an earlier move", n.Cfg.Name)
 	}
-	if certain, err := n.Objects.CheckNoNamesakes(p.Migration.Volumes); err != nil || !certain {
+	if certain, err := n.Objects.CheckNoNamesakes(p.Migration.ArrivingVolumes()); err != nil || !certain {
 		return cmp.Or(err, fmt.Errorf("host %s cannot tell which volumes it has", n.Cfg.Name))
 	}
 	return nil
@@ -215,10 +215,8 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 		return nil, fmt.Errorf("port %s is in use by a process of the host", taken)
 	}
 	body, err := create.ArrivalBody(described.Inspection, p)
-	if err == nil && p.IsReviving() {
-		body, err = engine.ReplaceVolumes(body, p.Migration.Revival.Renamed, p.Volumes)
-	} else if err == nil && p.Source() != n.Cfg.ID {
-		body, err = renewInherited(body, described.Inspection, p)
+	if err == nil {
+		body, err = renewVolumes(body, described.Inspection, p)
 	}
 	if err == nil && p.IsReviving() { // its networks may have been recreated; CompleteBody writes the present addresses
 		body, err = engine.DropAddresses(body, p.Migration.Revival.Before.Placement.ChosenAddresses())
@@ -238,33 +236,37 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, image, body, cards), image)
 }
 
-// renewInherited lets the anonymous volumes that a container has taken over by their names get new ones on another host, like
-// all anonymous volumes. An old container may keep such a volume on the source, which would then block the way back.
-func renewInherited(body, inspection []byte, p *ledger.Placement) ([]byte, error) {
+// renewVolumes gives the named volumes in a body their names on this host. The anonymous volumes that a container has taken over
+// by their names get new ones, like all anonymous volumes. An old container may keep such a volume on the source, which would then
+// block the way back. A restore also replaces the volumes that its copy lacks.
+func renewVolumes(body, inspection []byte, p *ledger.Placement) ([]byte, error) {
 	var in struct {
 		Mounts []struct {
-			Name string
-			RW   bool
+			Name, Destination string
+			RW                bool
 		}
 	}
 	if err := json.Unmarshal(inspection, &in); err != nil {
 		return nil, err
 	}
-	var kept []string
-	inherits := false
+	arriving, renamed, kept := p.Migration.ArrivingVolumes(), map[string]string{}, slices.Clone(p.Volumes)
+	changes := p.IsReviving()
 	for _, m := range in.Mounts {
-		travels := slices.ContainsFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return v.Name == m.Name })
+		at := slices.IndexFunc(arriving, func(v ledger.MountedVolume) bool { return v.At == m.Destination })
 		isAnonymous := engine.AnonymousName.MatchString(m.Name) && !slices.Contains(p.Volumes, m.Name)
-		if travels && isAnonymous && m.RW && bytes.Count(body, []byte(m.Name)) == 1 { // two mounts of a volume need its name
-			inherits = true
-		} else {
+		switch {
+		case at >= 0 && arriving[at].Name != m.Name:
+			renamed[m.Name], changes = arriving[at].Name, true
+		case at >= 0 && isAnonymous && m.RW && bytes.Count(body, []byte(m.Name)) == 1: // two mounts of a volume need its name
+			changes = true
+		case !p.IsReviving():
 			kept = append(kept, m.Name)
 		}
 	}
-	if !inherits {
+	if !changes {
 		return body, nil
 	}
-	return engine.ReplaceVolumes(body, nil, kept)
+	return engine.ReplaceVolumes(body, renamed, kept)
 }
 
 // finishMigration lets the old container go, if the new one is still there now that the ledger protects it.

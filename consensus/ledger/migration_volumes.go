@@ -1,0 +1,112 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// A displaced container keeps the volumes that it mounts on its host, also those that its service has taken back. When such a
+// volume moves from or to that host, the original is left there as after a restore, and the one that travels gets a private name.
+
+// planRenames returns [Migration.Renamed] for a migration that begins.
+func (l *Ledger) planRenames(p *Placement, m *Migration) (renamed map[string]string) {
+	for _, v := range m.Volumes {
+		o := l.Object(Volume, v.Name)
+		if !l.MayGiveUp() || o == nil || !slices.Contains(p.Volumes, v.Name) || l.findKeepingHost(o, p.Node, m.Other.Node) == "" {
+			continue
+		}
+		if renamed == nil {
+			renamed = map[string]string{}
+		}
+		renamed[o.Name] = l.findPrivateName(l.callVolume(o), cmp.Or(o.Owner, p.Owner))
+	}
+	return renamed
+}
+
+// findKeepingHost returns the one of a migration's nodes on which a displaced container has the volume, or "". On the target,
+// another user's container has another volume.
+func (l *Ledger) findKeepingHost(o *Object, source, target string) string {
+	for t := range l.targets(source) {
+		if d := l.RecordOf(t); d != nil && slices.Contains(d.Volumes, o.Name) {
+			return source
+		}
+	}
+	if l.NameOldUser(target, o.Name) != "" {
+		return target
+	}
+	return ""
+}
+
+// ArrivingVolumes returns Volumes by their names on the target.
+func (m *Migration) ArrivingVolumes() []MountedVolume { return renameMounted(m.Volumes, m.Renamed) }
+
+// findTakenName says that a new volume has got a name that the migration needs, or returns "".
+func (l *Ledger) findTakenName(m *Migration) string {
+	for _, name := range m.Renamed {
+		if l.VolumeNamed(name) != nil {
+			return "the new name of one of its volumes is in use"
+		}
+	}
+	return ""
+}
+
+// switchVolumes adds the renamed volumes at the switch. P is a copy from withMigration.
+func (l *Ledger) switchVolumes(p *Placement) {
+	m := p.Migration
+	for _, name := range slices.Sorted(maps.Keys(m.Renamed)) {
+		if was := l.VolumeNamed(name); was != nil {
+			o, called := *was, l.callVolume(was)
+			o.rename(m.Renamed[name], cmp.Or(was.Owner, p.Owner))
+			o.Home, o.On, o.Formerly, o.Alias, o.Public = m.Other.Node, nil, "", called, was.isPublic(called)
+			l.objects[o.key()] = &o
+		}
+	}
+	p.Volumes = renameAll(p.Volumes, m.Renamed)
+}
+
+// revertVolumes gives the copy of a placement its volumes from before the switch, and returns those that the switch has added.
+func (m *Migration) revertVolumes(p *Placement) (added []ObjectRef) {
+	former := map[string]string{}
+	for _, old := range slices.Sorted(maps.Keys(m.Renamed)) {
+		former[m.Renamed[old]], added = old, append(added, ObjectRef{Kind: Volume, Name: m.Renamed[old]})
+	}
+	p.Volumes = renameAll(p.Volumes, former)
+	return added
+}
+
+// leaveOriginals gives the renamed volumes the place of their originals, also in the backup. P is a copy from withMigration.
+func (l *Ledger) leaveOriginals(p *Placement) {
+	renamed := p.Migration.Renamed
+	for _, name := range slices.Sorted(maps.Keys(renamed)) {
+		if was := l.Object(Volume, name); was != nil {
+			o := *was
+			o.Home = cmp.Or(l.findKeepingHost(was, p.Source(), p.Target()), o.Home)
+			l.objects[o.key()] = &o
+		}
+		if successor := l.VolumeNamed(renamed[name]); successor != nil {
+			l.leaveVolume(name, successor.Called())
+		}
+	}
+	for _, c := range p.Backup.Recorded() {
+		p.Backup = p.withCopy(c.Stage, func(_ *Backup, c *Copy) {
+			c.Volumes, c.Shared, c.Added = renameMounted(c.Volumes, renamed), renameMounted(c.Shared, renamed), renameAll(c.Added, renamed)
+		}).Backup
+	}
+}
+
+func renameAll(names []string, renamed map[string]string) []string {
+	names = slices.Clone(names)
+	for i, name := range names {
+		names[i] = cmp.Or(renamed[name], name)
+	}
+	return names
+}
+
+func renameMounted(volumes []MountedVolume, renamed map[string]string) []MountedVolume {
+	volumes = slices.Clone(volumes)
+	for i, v := range volumes {
+		volumes[i].Name = cmp.Or(renamed[v.Name], v.Name)
+	}
+	return volumes
+}
