@@ -21,9 +21,9 @@ import (
 const (
 	// protectedWithin is how soon after its start a container has a standby with a copy.
 	protectedWithin = time.Second
-	// backWithin is how soon after a cut a service with the usual delay runs again. Gossip pings hosts in random order, so
-	// the first ping is missed after about a second, but rarely only after 3.5 s.
-	backWithin = 14 * time.Second
+	// backWithin is how soon after a cut a service with the usual delay runs again. The first knock that counts
+	// comes within 1.4 s.
+	backWithin = 12 * time.Second
 	// neverAfter is long enough for every failover of these tests.
 	neverAfter = 45 * time.Second
 )

@@ -44,7 +44,7 @@ func TestEventsAndNamesDropASilentMachineButNotAnAgentThatIsAway(t *testing.T) {
 			}
 		}
 		w.split(n2)
-		want("its cable is cut", "health_status: unreachable", 6*time.Second)
+		want("its cable is cut", "health_status: unreachable", 3100*time.Millisecond)
 		w.net.Heal()
 		want("the cable is mended", "health_status: reachable", 5*time.Second)
 	})

@@ -115,6 +115,14 @@ func TestAnEstimateCostsTheSameBesideManyVolumesAndALongLine(t *testing.T) {
 	}
 }
 
+func TestAStandbyFindsOnlyItsOwnCopies(t *testing.T) {
+	for steps, want := range map[string]int{runningWeb: 0, copiedWeb: 1, copiedDB: 1, copiedWeb + "remove n1": 1, copiedWeb + "sight p ended": 0} {
+		if l := playFailover(t, steps).ledger; len(l.CopiedTo("n2")) != want || len(l.CopiedTo("n3")) > 0 {
+			t.Errorf("%s: n2 has %v, and n3 has %v", steps, l.CopiedTo("n2"), l.CopiedTo("n3"))
+		}
+	}
+}
+
 func TestABareCopyIsNoBackup(t *testing.T) {
 	for _, steps := range []string{copiedWeb, copiedWeb + "remove n1"} {
 		s := playFailover(t, steps)

@@ -61,6 +61,7 @@ type Ledger struct {
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 
+	copiedTo  index // placements by the nodes that have their copies
 	apart     index // for a Crowd: placements with anti-affinities by their owner, and other replicas by their service
 	replacing index // for a Crowd: placements by their predecessor
 

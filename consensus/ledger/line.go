@@ -150,6 +150,11 @@ func (l *Ledger) noteTurn(p *Placement) {
 	if delete(l.backedUp, p.ID); p.Copying() != nil {
 		l.backedUp[p.ID] = true
 	}
+	var keepers []string
+	for _, c := range p.Copying().Recorded() {
+		keepers = append(keepers, c.Node)
+	}
+	l.copiedTo.set(p.ID, keepers...)
 	l.notePreemption(p.ID)
 	l.noteSettled(p.ID)
 	if l.noteMember(p); p.standsInLine() {

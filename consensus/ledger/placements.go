@@ -374,6 +374,7 @@ func (l *Ledger) release(c *Release) Result {
 		delete(l.waiting, p.ID)
 		delete(l.migrating, p.ID)
 		delete(l.backedUp, p.ID)
+		l.copiedTo.set(p.ID)
 		l.noteMember(p)
 		l.notePreemption(p.ID)
 		l.noteSettled(p.ID)

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"iter"
+	"slices"
 	"time"
 )
 
@@ -97,6 +98,17 @@ func (p *Placement) followBackup() {
 
 // Copied returns the placements that have a backup or a bare copy, sorted by ID.
 func (l *Ledger) Copied() []*Placement { return l.listIndexed(l.backedUp) }
+
+// CopiedTo returns the placements, also lost ones, of which the node has a copy.
+func (l *Ledger) CopiedTo(node string) []*Placement {
+	list := l.listUnder(&l.copiedTo, node)
+	for i := range l.lost {
+		if p := &l.lost[i].Placement; slices.ContainsFunc(p.Copying().Recorded(), func(c *Copy) bool { return c.Node == node }) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
 
 // CopiedOrLost iterates over those of [Ledger.Copied] in random order, and then over the lost placements whose copies must stay.
 func (l *Ledger) CopiedOrLost() iter.Seq[*Placement] {

@@ -123,7 +123,7 @@ func (n *Runners) findTakeover(placement string) (t *Takeover) {
 func (n *Runners) watchStandbys() {
 	var silent []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for p := range l.CopiedOrLost() {
+		for _, p := range l.CopiedTo(n.Cfg.ID) {
 			if n.mayFailOverHere(l, p) {
 				silent = append(silent, p.ID)
 			}
