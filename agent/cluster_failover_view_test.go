@@ -110,7 +110,7 @@ func TestACreateWarnsIfNoOtherHostCouldTakeOver(t *testing.T) {
 			gpus         []container.DeviceRequest
 			want         string
 		}{
-			{protocol.LabelBackup, "1h", gpu, "gets no backup for now"},
+			{protocol.LabelBackup, "1h", gpu, "gets no backup"},
 			{protocol.LabelFailover, "true", gpu, "no other host has the size and GPU model"},
 			{protocol.LabelFailover, "true", nil, "no quorum without its host"},
 		} {

@@ -124,7 +124,8 @@ func TestNothingIsGivenUpWhileOnlyTheAgentIsAway(t *testing.T) {
 func TestAStopOnASilentMachineIsCarriedOutWhenItIsBack(t *testing.T) {
 	withShop(t, "rows", func(s *shop) {
 		s.far.FailAndSettle()
-		s.do(wire.Post, "/containers/db/stop", "")
+		warning, _ := url.PathUnescape(s.h.Want(http.StatusNoContent, "", wire.Post, "/containers/db/stop", "").Header.Get(protocol.HeaderWarning))
+		s.WantWords(warning, "db may still be running")
 		s.far.Return()
 		time.Sleep(2 * time.Minute)
 		if p := s.Placement("db"); s.runs() || !p.Stopped || p.StopOwed {

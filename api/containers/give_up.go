@@ -10,7 +10,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
 )
 
 // stopAbsent records the stop of a container whose machine is silent, or that is lost. Its host carries the stop out when it
@@ -22,8 +21,7 @@ func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.
 	}
 	a.noteStop(c.Context(), ledger.Target{Name: p.Name, Placement: p})
 	if status == http.StatusNoContent && !p.Rests() {
-		warning := fmt.Sprintf("host %s does not answer, so %s may still be running: it is stopped when that host is back", a.Hosts.Name(p.Node), p.Name)
-		w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
+		wire.Warn(w.Header(), fmt.Sprintf("host %s does not answer, so %s may still be running: it is stopped when that host is back", a.Hosts.Name(p.Node), p.Name))
 	}
 	w.WriteHeader(status)
 }
@@ -110,21 +108,14 @@ func (a *Containers) giveUpRecreate(ctx context.Context, old *ledger.Placement) 
 
 // answerRemoved acknowledges the removal of a container that no host has shown, and says what stays of it.
 func (a *Containers) answerRemoved(w http.ResponseWriter, p *ledger.Placement) {
-	warning := ""
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.DisplacedAs(p.Container); d != nil && d.Shelved.IsZero() {
-			warning = fmt.Sprintf("no files of %s were deleted: if host %s comes back, the container is stopped and kept as %s", p.Name, d.Host, ledger.NameWithHost(d.Name, d.Host))
-		}
 		if restore := l.AdviseRestore(p); restore != "" {
-			if warning != "" {
-				warning += "; "
-			}
-			warning += fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, l.CopyRef(p), restore)
+			wire.Warn(w.Header(), fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, l.CopyRef(p), restore))
+		}
+		if d := l.DisplacedAs(p.Container); d != nil && d.Shelved.IsZero() {
+			wire.Warn(w.Header(), fmt.Sprintf("no files of %s were deleted: if host %s comes back, the container is stopped and kept as %s", p.Name, d.Host, ledger.NameWithHost(d.Name, d.Host)))
 		}
 	})
-	if warning != "" {
-		w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
-	}
 	w.WriteHeader(http.StatusNoContent)
 }
 

@@ -130,7 +130,7 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.CouldRunCopy(p, n) }) {
 			return ""
 		}
-		return p.Name + ` gets no backup for now, because no other host has the size and GPU model for it (see "ddocker nodes")`
+		return p.Name + ` gets no backup, because no other host has the size and GPU model for it (see "ddocker nodes")`
 	}
 	why := v.WhyNoQuorum(p)
 	if !v.hasPossibleStandby(l, p) {
@@ -139,7 +139,7 @@ func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 	if why == "" {
 		return ""
 	}
-	return p.Name + " cannot fail over for now, because " + why
+	return p.Name + " cannot fail over, because " + why
 }
 
 const noPossibleStandby = `no other host has the size and GPU model for it, meets its rules and is available (see "ddocker nodes")`

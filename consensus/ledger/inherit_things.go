@@ -26,7 +26,7 @@ func (t *Things) hasSpans() bool {
 func (t *Things) ofLevel20() bool {
 	return slices.ContainsFunc(t.Containers, func(c Lost) bool {
 		p := &c.Placement
-		wasGivenUp := p.StopOwed || len(c.Networks) > 0
+		wasGivenUp := p.StopOwed || len(c.Networks) > 0 || p.Job != nil && len(p.Job.GivenUp) > 0
 		return wasGivenUp || p.Failover != 0 || len(p.Avoids) > 0 || p.Recreates != ""
 	}) ||
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.IsLeft() || o.Object.Public })
