@@ -261,6 +261,24 @@ func TestOnlyItsOwnersNamesakeStopsAContainerThatComesBack(t *testing.T) {
 	}
 }
 
+func TestTheVolumeOfAReplacedContainerIsListedWhenItsHostJoinsAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.awayFor(func() {
+			l.must(l.alice.docker().VolumeRemove(l.soon(), "results", false))
+			_, err := l.alice.docker().ContainerCreate(l.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"results:/r"}}, nil, nil, "job")
+			l.must(err)
+		})
+		for name, want := range map[string]string{"job": "results", "job-on-n4": "results-on-n4"} {
+			in, err := l.alice.docker().ContainerInspect(l.soon(), name)
+			l.must(err)
+			_, err = l.alice.docker().VolumeInspect(l.soon(), want)
+			if err != nil || !slices.ContainsFunc(in.Mounts, func(m container.MountPoint) bool { return m.Name == want }) {
+				t.Errorf("%s mounts %+v, and the inspection of %s says %v", name, in.Mounts, want, err)
+			}
+		}
+	})
+}
+
 func TestAnUnfinishedRecreateComesBackAsItWas(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		labels := map[string]string{"ddocker.node": l.far.name, wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1"}
