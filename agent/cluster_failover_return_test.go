@@ -59,6 +59,7 @@ func TestAQueuedFailoverIsTakenBackWhenItsHostReturns(t *testing.T) {
 		if p := o.entry.placement("done"); !p.Succeeded() || p.Container != ids["done"] || o.runsOn("stopped") != "" {
 			t.Errorf("done is %+v, and stopped runs on %q", p, o.runsOn("stopped"))
 		}
+		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "train stays on "+o.doomed.name)
 
 		o.check(o.entry.docker().ContainerRemove(o.soon(), "busy-"+o.entry.name, container.RemoveOptions{Force: true}))
 		o.split(o.doomed)

@@ -39,7 +39,7 @@ func (l *Ledger) mayResume(d *Displaced) bool {
 		return false
 	case now.Name != old.Name, now.Backup != nil, !slices.Equal(now.Networks, old.Networks):
 		return false
-	case now.Request.MilliCPU != old.Request.MilliCPU, now.Request.Memory != old.Request.Memory:
+	case now.Request.MilliCPU != old.Request.MilliCPU, now.Request.Memory != old.Request.Memory, now.Written && !old.Written:
 		return false
 	}
 	var held sched.Held
@@ -61,7 +61,7 @@ func (l *Ledger) resume(d Displaced, node string) {
 	p.Run, p.Endpoints, p.Bare, p.Preemption = now.Run, now.Endpoints, nil, nil
 	p.Failovers = except(p.Failovers, func(f *Failover) bool { return *f == p.LastFailover() })
 	p.Migrated = new(*now.Migrated)
-	p.Migrated.Why = "host " + d.Host + " was back before the new container had started"
+	p.Migrated.At, p.Migrated.Resumed, p.Migrated.Why = l.at.UTC(), true, "host "+d.Host+" was back before the new container had started"
 	l.remnants = append(slices.Clip(l.remnants), Remnant{Node: now.Node, Placement: p.ID, Migration: l.index, Container: now.Container, Name: p.Name})
 	l.displaced = except(l.displaced, func(other *Displaced) bool { return other.Container == d.Container })
 	l.takeGiven(d.Container)

@@ -36,6 +36,7 @@ func TestAFailoverIsTakenBackUntilItsContainerIsStartedOrChanged(t *testing.T) {
 		copiedJob + done + called + "begin p on=n2; rest p d on=n2 exit=1;":                  false,
 		copiedWeb + done + called + "begin p on=n2; sight p; sight p ended; rest p d on=n2;": false,
 		copiedWeb + done + "stop p;":                                                         false,
+		copiedWeb + done + "confirm p d written;":                                            false,
 		copiedWeb + done + "rename p shop;":                                                  false,
 		copiedWeb + done + "limit p cpu=2000;":                                               false,
 		copiedWeb + done + "shelve c on=n1 absent;":                                          false,

@@ -98,6 +98,8 @@ type Migrated struct {
 	Started string `json:"started,omitempty"`
 	// Why says why it was aborted. It is empty if the container has arrived.
 	Why string `json:"why,omitempty"`
+	// Resumed says that it was a failover, which was taken back: see [Shelve.Resume].
+	Resumed bool `json:"resumed,omitempty"`
 }
 
 // Migrate begins a migration to the first of the candidates that can take the container. Its own node may be one of

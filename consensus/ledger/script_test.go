@@ -251,7 +251,7 @@ func (a args) command(verb string) Command {
 			c.Reserve.Image, c.Reserve.ImageID = a.key("from")[:at], imageID(a.key("from")[at+1:])
 		}
 	case "confirm":
-		c.Confirm = &Confirm{Placement: a.word(0), Container: a.word(1), ImageID: imageID(a.key("from")), Node: a.key("on")}
+		c.Confirm = &Confirm{Placement: a.word(0), Container: a.word(1), ImageID: imageID(a.key("from")), Node: a.key("on"), Written: a.has("written")}
 	case "release":
 		c.Release = &Release{Placement: a.word(0), Expired: a.has("expired"), Unseen: a.has("unseen"), Node: a.key("on")}
 	case "rename":
