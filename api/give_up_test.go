@@ -126,6 +126,7 @@ func TestAStopOnASilentMachineIsCarriedOutWhenItIsBack(t *testing.T) {
 		s.far.FailAndSettle()
 		warning, _ := url.PathUnescape(s.h.Want(http.StatusNoContent, "", wire.Post, "/containers/db/stop", "").Header.Get(protocol.HeaderWarning))
 		s.WantWords(warning, "db may still be running")
+		s.h.Want(http.StatusOK, "It is stopped when its host is back", wire.Get, protocol.FillPath(protocol.PathWhy, "db"), "")
 		s.far.Return()
 		time.Sleep(2 * time.Minute)
 		if p := s.Placement("db"); s.runs() || !p.Stopped || p.StopOwed {

@@ -324,7 +324,8 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 		}
 	}
 	if image == "" {
-		return nil, "", fmt.Errorf(`job %[1]s exists, but its members cannot be inspected right now to compare them with this command: see "ddocker jobs %[1]s", or choose another --name`, o.name)
+		return nil, "", fmt.Errorf(`job %[1]s exists, but no host with one of its members answers, so they cannot be compared with this command: `+
+			`repeat this when "ddocker jobs %[1]s" shows such a member, or submit the missing values under another --name`, o.name)
 	}
 	if hash != o.request.Config.Labels[protocol.LabelSubmit] {
 		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: choose another --name", o.name)

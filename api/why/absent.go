@@ -23,6 +23,8 @@ func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *prot
 		x.Verdict, x.Says = protocol.VerdictNever, "It cannot run, because "+away.Says+"."
 	case p.Rests():
 		x.Says = a.explainEnd(c.Context(), p) + "It is not running, and is unreachable" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
+	case p.StopOwed:
+		x.Says = "It is stopped when its host is back. Until then it may still be running" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
 	default:
 		x.Says = "It is unreachable, and may still be running" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
 	}
