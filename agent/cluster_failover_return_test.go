@@ -8,6 +8,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -81,6 +82,32 @@ func TestAQueuedFailoverYieldsToAnInterruptedContainerButNotToAnUnclearEnd(t *te
 			t.Errorf("saved runs on %q", o.runsOn("saved"))
 		}
 		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "stopped answering, and was started there again")
+	})
+}
+
+func TestAnOldContainerThatIsHalfShelvedIsNotTakenBack(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		o.doomed.plug(cards(o.doomed, 2)...)
+		time.Sleep(time.Minute)
+		old := o.protect(wanted{name: "web", gpus: 1})
+		o.must(o.entry.docker().ContainerUpdate(o.soon(), "web", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "unless-stopped"}}))
+		for _, h := range o.others() {
+			o.entry.mustRun(wanted{name: "busy-" + h.name, on: h.name, gpus: 1})
+		}
+		o.wantGap(protectedWithin, "web", ledger.GapNone)
+		o.split(o.doomed)
+		o.wantNoSuccessor(neverAfter, "web")
+		o.doomed.stop()
+		o.doomed.twin.Exit("web", 143) // by a stop with plain docker, so the engine does not start it after the reboot
+		o.doomed.twin.Reboot()
+		o.doomed.start()
+		dead := o.doomed.crashAt(crash.ShelveFound, 1)
+		o.net.Heal()
+		(<-dead).start()
+		time.Sleep(2 * neverAfter)
+		if p := o.entry.placement("web"); p.Container == old || o.runsOn("web") != o.doomed.name {
+			t.Errorf("web runs on %q, and is %+v", o.runsOn("web"), p)
+		}
 	})
 }
 

@@ -14,8 +14,10 @@ import (
 // A failover whose new container has never started is taken back instead, unless the old one has ended for an unclear reason.
 func (n *Runners) shelve(d ledger.Displaced, ending Ending) error {
 	defer n.Kick() // enlists it
-	if d.Former != nil && ending != EndingUnclear {
-		if _, err := n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: true}}); err != nil {
+	// The first attempt decides, because the container then loses the restart policy by which its ending is judged.
+	if d.Former != nil {
+		decision := &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: ending != EndingUnclear, Absent: ending == EndingUnclear}
+		if _, err := n.Record(ledger.Command{Shelve: decision}); err != nil {
 			return err
 		}
 	}
