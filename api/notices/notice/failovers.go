@@ -13,12 +13,13 @@ const exposedTime = time.Minute
 
 // tellFailover tells of a container's latest failover.
 func tellFailover(l *ledger.Ledger, p *ledger.Placement) []Notice {
-	if f := p.LastFailover(); f.Restarted && !f.Started.IsZero() {
-		return tellOwner(p, protocol.NoticeFailedOver, f.At, say("%s went down with %s or its Docker Engine, and was restarted there with its files", p.Name, f.From))
-	}
-	if m := p.Migrated; m != nil && m.Resumed && !p.IsMigrating() {
+	f := p.LastFailover()
+	if m := p.Migrated; m != nil && m.Resumed && !p.IsMigrating() && m.At.After(f.At) {
 		text := say("%s stays on %s, which was back before the replacement had started. The replacement was removed, with any changes that you made to it", p.Name, m.From)
 		return tellOwner(p, protocol.NoticeFailedOver, m.At, text)
+	}
+	if f.Restarted && !f.Started.IsZero() {
+		return tellOwner(p, protocol.NoticeFailedOver, f.At, say("%s went down with %s or its Docker Engine, and was restarted there with its files", p.Name, f.From))
 	}
 	last := standby.FindLast(p)
 	if last == nil || p.Displaced {
