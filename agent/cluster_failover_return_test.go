@@ -8,7 +8,6 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
-	"ddocker/internal/crash"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -68,7 +67,7 @@ func TestAQueuedFailoverIsTakenBackWhenItsHostReturns(t *testing.T) {
 	})
 }
 
-func TestAQueuedFailoverYieldsToAnInterruptedContainerButNotToAnUnclearEnd(t *testing.T) {
+func TestAQueuedFailoverIsTakenBackAfterARebootAndAnEndBeforeItCounts(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		ids := o.queueFailovers("train", "saved")
 		o.doomed.stop()
@@ -78,14 +77,13 @@ func TestAQueuedFailoverYieldsToAnInterruptedContainerButNotToAnUnclearEnd(t *te
 		o.doomed.start()
 		time.Sleep(neverAfter)
 		o.wantSame("train", ids["train"])
-		if o.runsOn("saved") != o.doomed.name || o.entry.placement("saved-on-"+o.doomed.name).Container != ids["saved"] {
-			t.Errorf("saved runs on %q", o.runsOn("saved"))
+		if p := o.entry.placement("saved"); !p.Succeeded() || p.Container != ids["saved"] {
+			t.Errorf("saved is %+v", p)
 		}
-		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeFailedOver), "stopped answering, and was started there again")
 	})
 }
 
-func TestAnOldContainerThatIsHalfShelvedIsNotTakenBack(t *testing.T) {
+func TestAServiceThatWasStoppedOnItsCutOffHostStaysDownAfterAReboot(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.doomed.plug(cards(o.doomed, 2)...)
 		time.Sleep(time.Minute)
@@ -101,11 +99,9 @@ func TestAnOldContainerThatIsHalfShelvedIsNotTakenBack(t *testing.T) {
 		o.doomed.twin.Exit("web", 143) // by a stop with plain docker, so the engine does not start it after the reboot
 		o.doomed.twin.Reboot()
 		o.doomed.start()
-		dead := o.doomed.crashAt(crash.ShelveFound, 1)
 		o.net.Heal()
-		(<-dead).start()
 		time.Sleep(2 * neverAfter)
-		if p := o.entry.placement("web"); p.Container == old || o.runsOn("web") != o.doomed.name {
+		if p := o.entry.placement("web"); p.Container != old || o.runsOn("web") != "" {
 			t.Errorf("web runs on %q, and is %+v", o.runsOn("web"), p)
 		}
 	})
@@ -153,6 +149,9 @@ func TestTheOwnerIsToldThatTheOldContainerHadEndedBeforeItsFailover(t *testing.T
 		if o.wantSaid(told, "had already ended with exit code 3", "ddocker stop early", "late-on-"); strings.Contains(told, "exit code 4") {
 			t.Errorf("the owner is told: %s", told)
 		}
+		o.check(o.entry.docker().ContainerRemove(o.soon(), "late", container.RemoveOptions{Force: true})) // as by a recreate
+		time.Sleep(time.Second)
+		o.wantSaid((&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeBoth), "its files may exist nowhere else")
 	})
 }
 

@@ -49,7 +49,7 @@ func (d *Displaced) IsOwn(p *Placement) bool { return p != nil && p.Displaced &&
 type Shelve struct {
 	Node      string `json:"node"`
 	Container string `json:"container"`
-	// Absent says that the container has ended, or that the engine lacks it for now. That only drops [Displaced.Holds] and Former.
+	// Absent says that the engine lacks the container. That only drops [Displaced.Holds] and Former: the container may still come back.
 	Absent bool `json:"absent,omitempty"`
 	// Resume asks instead to take the failover back, which works if the successor has never started.
 	Resume bool `json:"resume,omitempty"`

@@ -104,7 +104,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case StopOwed:
 		return n.stopOwed(r, p)
 	case Shelve:
-		return n.shelve(*l.Displaced, l.Ending)
+		return n.shelve(*l.Displaced, l.Interrupted)
 	case Sweep:
 		return n.keepSweeping(r)
 	case CopyMost:

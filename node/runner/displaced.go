@@ -11,13 +11,11 @@ import (
 )
 
 // shelve stops a container that was given up or whose copy has taken its place, and gives it another name. Its files stay as they are.
-// A failover whose new container has never started is taken back instead, unless the old one has ended for an unclear reason.
-func (n *Runners) shelve(d ledger.Displaced, ending Ending) error {
+// A failover whose new container has never started is taken back instead.
+func (n *Runners) shelve(d ledger.Displaced, interrupted bool) error {
 	defer n.Kick() // enlists it
-	// The first attempt decides, because the container then loses the restart policy by which its ending is judged.
 	if d.Former != nil {
-		decision := &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: ending != EndingUnclear, Absent: ending == EndingUnclear}
-		if _, err := n.Record(ledger.Command{Shelve: decision}); err != nil {
+		if _, err := n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: true}}); err != nil {
 			return err
 		}
 	}
@@ -51,7 +49,7 @@ func (n *Runners) shelve(d ledger.Displaced, ending Ending) error {
 	n.Cfg.Crash.At(crash.ShelveRenamed)
 	n.Log.Warn("a container is back that was given up or started elsewhere: it stays, stopped and renamed", "container", name)
 	shelve := &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}
-	if !has.Running && ending != EndingInterrupted && n.Placement(d.Placement).FailsOver() {
+	if !has.Running && !interrupted && n.Placement(d.Placement).FailsOver() {
 		shelve.End = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
 	}
 	_, err = n.Record(ledger.Command{Shelve: shelve})

@@ -7,38 +7,27 @@ import (
 	"ddocker/machine/engine"
 )
 
-// Ending says whether a container has gone down with its machine. An agent does not see that happen: it stops before the engine.
-type Ending uint8
-
-// The endings.
-const (
-	EndingNone        Ending = iota
-	EndingOwn                // its engine has run all the time, so the program has ended or was stopped
-	EndingUnclear            // its engine has started since, and the program may have ended before that
-	EndingInterrupted        // it has gone down with its machine or its engine
-)
+// An agent does not see a container go down with its machine, because it stops before the engine.
 
 // recoverWithin is how long a starting engine may take from finding its containers dead to making its default network.
 const recoverWithin = 2 * time.Minute
 
-// endingOf judges a container that does not run. Engines give the code 255 to one that they find dead when they start, and
-// SIGTERM and SIGKILL end the others at a shutdown.
-func endingOf(c *engine.Details, m *Memory, engineStarted time.Time) Ending {
+// wentDownWithEngine judges a container that does not run. Engines give the code 255 to one that they find dead when they start, and
+// SIGTERM and SIGKILL end the others at a shutdown. In doubt, the program has ended by itself.
+func wentDownWithEngine(c *engine.Details, m *Memory, engineStarted time.Time) bool {
 	started, _ := time.Parse(time.RFC3339Nano, c.Started) // zero if it has never run
 	switch {
 	case !started.Before(engineStarted):
-		return EndingOwn
+		return false
 	case c.Restart != "", c.OutOfMemory: // the engine has had a reason not to start it again
-		return EndingUnclear
+		return false
 	case c.ExitCode == 255 && engineStarted.Sub(c.Finished) < recoverWithin:
-		return EndingInterrupted
-	case c.ExitCode == 128+15, c.ExitCode == 128+9, m.wasInterrupted(c):
-		return EndingInterrupted
+		return true
 	}
-	return EndingUnclear
+	return c.ExitCode == 128+15 || c.ExitCode == 128+9 || m.wasInterrupted(c)
 }
 
-// findEnding sets [Look.Ending]. It reports false if the engine cannot tell now. So an end during a poweroff is not recorded, and
+// findEnding sets [Look.Interrupted]. It reports false if the engine cannot tell now. So an end during a poweroff is not recorded, and
 // the container fails over.
 func (n *Runners) findEnding(ctx context.Context, l *Look, c *engine.Details) bool {
 	isNews := l.Placement.FailsOver() && l.Placement.Seen.Runs || l.Displaced != nil
@@ -49,6 +38,6 @@ func (n *Runners) findEnding(ctx context.Context, l *Look, c *engine.Details) bo
 	if err != nil || n.Cfg.Engine.IsClosing(ctx) {
 		return false
 	}
-	l.Ending = endingOf(c, &l.Memory, engineStarted)
+	l.Interrupted = wentDownWithEngine(c, &l.Memory, engineStarted)
 	return true
 }

@@ -48,7 +48,7 @@ func (l *Look) sighting() ledger.Sighting {
 
 func (n *Runners) sight(l *Look) error {
 	p := l.Placement
-	sight := &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting(), Interrupted: l.Ending == EndingInterrupted}
+	sight := &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting(), Interrupted: l.Interrupted}
 	return n.proposeBriefly(ledger.Command{Sight: sight})
 }
 

@@ -21,8 +21,8 @@ type Look struct {
 	Placement *ledger.Placement
 	Container *engine.Details
 	Memory    Memory
-	// Ending is set for a container that does not run, if a failover depends on the reason.
-	Ending Ending
+	// Interrupted says that the container has gone down with its machine or its engine. It is set only if a failover depends on that.
+	Interrupted bool
 
 	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is shelved.
 	Displaced *ledger.Displaced
@@ -105,7 +105,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 		if id == inspected {
 			break
 		}
-		inspected, l.Container, l.Ending = id, nil, EndingNone
+		inspected, l.Container, l.Interrupted = id, nil, false
 		if id == "" {
 			continue
 		}

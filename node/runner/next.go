@@ -110,7 +110,7 @@ func findDue(l *Look) Action {
 		return StopFrozen
 
 	// The ledger differs from what has happened.
-	case l.Ending == EndingInterrupted && l.isSightDue(): // it may start again, so it keeps its place
+	case l.Interrupted && l.isSightDue(): // it may start again, so it keeps its place
 		return Sight
 	case l.isRestDue():
 		return Rest

@@ -55,7 +55,7 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		}
 		if d.Service != "" {
 			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", command("docker compose up -d"))
-		} else if d.GivenUp {
+		} else if d.GivenUp || !d.Copied.IsZero() && l.Placement(d.Placement) == nil { // compose may have recreated its successor
 			text = text.then(". It was given up or replaced, so its files may exist nowhere else")
 		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
