@@ -112,7 +112,12 @@ func (p *Placement) IsSameService(q *Placement) bool {
 // isSettled reports whether the placement counts on its host. A job that has ended does not, nor a container in line
 // that may still be called anywhere. A stopped container does, because its owner can start it there.
 func (p *Placement) isSettled() bool {
-	if p.Displaced || p.Rests() && p.Job != nil {
+	switch {
+	case p.Displaced:
+		return false
+	case p.IsFailingOver(): // an abort takes it back to its old host
+		return true
+	case p.Rests() && p.Job != nil:
 		return false
 	}
 	return !p.Waits() || p.Turn.Stays
@@ -189,6 +194,10 @@ func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
 		}
 		if c.add(q, q.Node); q.IsMigrating() && q.Migration.Other.Node != q.Node {
 			c.add(q, q.Migration.Other.Node) // it may end up on either host
+		}
+		keepsOut := func(a Avoid) bool { return !a.Soft && a.Matches(p) }
+		if b := q.Copying(); b != nil && q.Owner == p.Owner && slices.ContainsFunc(q.Avoids, keepsOut) {
+			c.counts[b.Keeper.Node]++ // there it would be in the way of a failover or a restore
 		}
 	}
 	return c

@@ -181,3 +181,27 @@ func TestAQueuedSuccessorGetsTheAddressWhenTheOldContainerIsGone(t *testing.T) {
 	must(t, l, Command{Release: &Release{Placement: "a"}})
 	must(t, l, Command{Call: &Call{Placement: "ax", Candidates: []string{"n3"}}})
 }
+
+func TestAContainerThatIsFailingOverCountsOnBothHosts(t *testing.T) {
+	for _, steps := range []string{copiedWeb, copiedJob} {
+		l := playFailover(t, steps+"failover p").ledger
+		p := l.Placement("p")
+		crowd := l.CrowdOf(&Placement{Owner: p.Owner, Avoids: []Avoid{{Key: AvoidContainer, Value: p.Name}}})
+		for node, want := range map[string]bool{"n1": true, "n2": true, "n3": false} {
+			if _, is := crowd.RulesOut(node); is != want {
+				t.Errorf("%s rules out %s: %t", p.Name, node, is)
+			}
+		}
+	}
+}
+
+func TestAReplicaPrefersAnotherHostThanTheStandbyOfOneThatAvoidsIt(t *testing.T) {
+	l := playFailover(t, copiedWeb).ledger
+	p := *l.Placement("p")
+	p.Avoids = []Avoid{{Key: AvoidContainer, Value: "web*"}}
+	l.replace(&p)
+	crowd := l.CrowdOf(&Placement{Name: "web2", Owner: p.Owner, Avoids: p.Avoids})
+	if _, isOut := crowd.RulesOut("n2"); isOut || crowd.Compare("n3", "n2") >= 0 {
+		t.Errorf("the standby is ruled out: %t, and counts %d", isOut, crowd.Count("n2"))
+	}
+}
