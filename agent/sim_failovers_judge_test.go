@@ -19,7 +19,12 @@ func (w *ward) judgeStart(run *wardRun) {
 	g, last := w.siege, w.lastRun()
 	if run.local {
 		g.count("containers that an engine restarted before its agent ran")
-		wasStopped := slices.ContainsFunc(w.runs, func(r *wardRun) bool { return r == last && r.id == run.id && !r.crashed })
+		wasStopped := false
+		for _, r := range w.runs { // a stop from its host's absence ends a run that the engine has begun
+			if r != run && r.id == run.id && last != nil && last.id == run.id {
+				wasStopped = !r.crashed
+			}
+		}
 		if wasStopped && !w.removed { // Docker starts a stopped container with the policy "always"
 			w.starts = append(w.starts, &span{run.from, run.from})
 		}
