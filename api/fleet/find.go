@@ -14,6 +14,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -283,7 +284,10 @@ func (a *Fleet) AdviseCopy(name string) (words string) {
 			p = &lost.Placement
 		}
 		if c := l.CopyOf(p); c != nil && c.Node != t.Node {
-			if words = "; "; p.IsMigrating() && !p.IsReviving() {
+			if words = "; "; l.Node(t.Node) != nil && a.Cfg.Machines.Of(t.Node).State == silence.AgentAway {
+				words += "if the host stays away, "
+			}
+			if p.IsMigrating() && !p.IsReviving() {
 				words += `after "ddocker move --cancel ` + p.Name + `", `
 			}
 			words += l.AdviseRestore(p)
