@@ -147,7 +147,7 @@ func TestTheOwnerIsToldThatTheOldContainerHadEndedBeforeItsFailover(t *testing.T
 		o.wantSuccessor(neverAfter, "early")
 		told := (&saved{world: o.world, entry: o.entry}).notices("", protocol.NoticeBoth)
 		if o.wantSaid(told, "had already ended with exit code 3", "ddocker stop early", "late-on-"); strings.Contains(told, "exit code 4") {
-			t.Errorf("the owner is told: %s", told)
+			t.Errorf("the notices name the late end, too: %s", told)
 		}
 		o.check(o.entry.docker().ContainerRemove(o.soon(), "late", container.RemoveOptions{Force: true})) // as by a recreate
 		time.Sleep(time.Second)

@@ -189,7 +189,8 @@ func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
 		c.home = old.Node
 	}
 	for q := range others {
-		if !q.isSettled() || q.ID == p.ID || c.isReplaced(q) || p.ID != "" && q.predecessor() == p.ID {
+		isSelfOrSuccessor := q.ID == p.ID || p.ID != "" && q.predecessor() == p.ID
+		if !q.isSettled() || isSelfOrSuccessor || c.isReplaced(q) {
 			continue
 		}
 		if c.add(q, q.Node); q.IsMigrating() && q.Migration.Other.Node != q.Node {

@@ -154,7 +154,9 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
-	if m.Revival.Failover && m.Other.Holds && !before.Placement.HasTurn() && p.Backup == nil && len(m.Volumes) == 0 {
+	wasRunning := m.Other.Holds && !before.Placement.HasTurn()
+	isFromImage := p.Backup == nil && len(m.Volumes) == 0
+	if m.Revival.Failover && wasRunning && isFromImage {
 		d.Former = &before.Placement
 	}
 	oldNames := map[string]string{}
