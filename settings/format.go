@@ -25,6 +25,12 @@ func (s Settings) Format() []byte {
 	if s.Caches != nil {
 		fmt.Fprintf(&b, "  \"caches\": [%s],\n\n", strings.Join(quoteAll(s.Caches), ", "))
 	}
+	if s.VolumeFollow != nil {
+		fmt.Fprintf(&b, "  \"volume_follow\": %s,\n\n", quote(formatSize(*s.VolumeFollow)))
+	}
+	if s.VolumeBackup != 0 {
+		fmt.Fprintf(&b, "  \"volume_backup\": %s,\n\n", quote(formatDuration(s.VolumeBackup)))
+	}
 	if s.Stopped != "" {
 		fmt.Fprintf(&b, "  \"stopped\": %s,\n\n", quote(s.Stopped))
 	}

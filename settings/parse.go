@@ -122,6 +122,8 @@ func (r *reader) file(c cursor, f *File) {
 			f.Caches = []string{}
 			c.elements(func(_ int, c cursor) { f.Caches = append(f.Caches, c.string()) })
 		}},
+		field{"volume_follow", func(c cursor) { f.VolumeFollow = new(c.size()) }},
+		field{"volume_backup", func(c cursor) { f.VolumeBackup = c.backupPeriod() }},
 		field{"stopped", func(c cursor) { f.Stopped = r.stopped(c) }},
 		field{"relays", func(c cursor) { f.Relays = r.relays(c) }},
 		field{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // defaultStartPort is the lowest host port if the file does not set start_port_num.
@@ -48,6 +49,10 @@ type Settings struct {
 	// Caches are names of volumes that only hold data which tools can download again. Each host may
 	// have its own instance of such a volume. Nil means the default.
 	Caches []string `json:",omitzero"`
+	// VolumeFollow is nil if the file does not say: see [Settings.FollowLimit].
+	VolumeFollow *int64 `json:",omitempty"`
+	// VolumeBackup is how often each named volume is copied to another host, unless its owner says otherwise; 0: never.
+	VolumeBackup time.Duration `json:",omitempty"`
 	// Stopped says what a container holds after it has ended: StoppedRests or StoppedHolds. Empty
 	// means that the file does not say; the cluster then keeps its rule.
 	Stopped string `json:",omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 20
+const Version = 21
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -72,6 +72,11 @@ type Command struct {
 	Survey    *Survey            `json:"survey,omitempty"`
 	Mute      *Mute              `json:"mute,omitempty"`
 
+	StartTransfer   *StartTransfer   `json:"startTransfer,omitempty"`
+	AdvanceTransfer *AdvanceTransfer `json:"advanceTransfer,omitempty"`
+	AbortTransfer   *AbortTransfer   `json:"abortTransfer,omitempty"`
+	AllowFollow     *AllowFollow     `json:"allowFollow,omitempty"`
+
 	SetBackup *SetBackup `json:"setBackup,omitempty"`
 	Entrust   *Entrust   `json:"entrust,omitempty"`
 	Deposit   *Deposit   `json:"deposit,omitempty"`
@@ -117,6 +122,7 @@ func (c *Command) Overrides() bool {
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
+		c.StartTransfer != nil || c.AllowFollow != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 
@@ -242,6 +248,8 @@ type Reserve struct {
 	// Caches are those of Volumes that may have an instance on each host, because tools fetch
 	// their contents again.
 	Caches []string `json:"caches,omitempty"`
+	// Follow are those of Volumes that may move to the container's host.
+	Follow []string `json:"follow,omitempty"`
 	// Project is the container's compose project, if the container uses networks or volumes.
 	Project string `json:"project,omitempty"`
 	// Replaces is the placement whose place this one takes over on the same host. What that one

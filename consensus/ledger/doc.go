@@ -24,6 +24,7 @@
 //	the queue          line, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             shares, hard_limit, preempt, earmarks
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
+//	volumes that move  transfers, follow
 //	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded
 //	giving up          give_up, left_volumes
 //	failover           failover, standby

@@ -53,6 +53,7 @@ type Ledger struct {
 	earmarks   map[string]bool   // IDs of those for which room is being made
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
+	transfers  map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
 	remnants   []Remnant         // oldest first; replaced, never modified
 	backedUp   map[string]bool   // IDs of the placements that have a Backup or a bare copy
 	urged      uint64            // see Urged; not part of the replicated state
@@ -244,6 +245,7 @@ func New() *Ledger {
 		earmarks:   map[string]bool{},
 		leaving:    map[string]bool{},
 		migrating:  map[string]bool{},
+		transfers:  map[string]bool{},
 		backedUp:   map[string]bool{},
 		gangs:      map[string]map[string]bool{},
 	}
@@ -413,6 +415,14 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.attach(c.Attach)
 	case c.Move != nil:
 		return l.move(c.Move)
+	case c.StartTransfer != nil:
+		return l.startTransfer(c.StartTransfer)
+	case c.AdvanceTransfer != nil:
+		return l.advanceTransfer(c.AdvanceTransfer)
+	case c.AbortTransfer != nil:
+		return l.abortTransfer(c.AbortTransfer)
+	case c.AllowFollow != nil:
+		return l.allowFollow(c.AllowFollow)
 	case c.Survey != nil:
 		return l.survey(c.Survey)
 	case c.Mute != nil:

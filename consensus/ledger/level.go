@@ -75,6 +75,9 @@ const level19 = 19
 // level20 is the first level at which containers are given up and fail over, and at which the log keeps replicas apart.
 const level20 = 20
 
+// level21 is the first level at which volumes move by themselves and have backups, and at which a backup may pause its writers.
+const level21 = 21
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
@@ -147,6 +150,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofTransfers(), c.Configure != nil && c.Configure.SetsVolumes():
+		return level21
 	case c.ofLevel20():
 		return level20
 	case c.Configure != nil && c.Configure.OptionsForRun != nil:

@@ -44,6 +44,8 @@ type Turn struct {
 	Freed     time.Time `json:"freed,omitzero"`
 	// Roam is set if it may leave with its files.
 	Roam *Roam `json:"roam,omitempty"`
+	// Follows says that its volumes that are Filled may move to the host to which it is called.
+	Follows bool `json:"follows,omitempty"`
 }
 
 // Kept returns the nodes that are kept for the container.
@@ -367,6 +369,11 @@ func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host 
 
 // mayReach is mayTakeAmong without regard to the crowd.
 func (l *Ledger) mayReach(p *Placement, others []*sched.Host) []*sched.Host {
+	return slices.DeleteFunc(l.listHostsFor(p, others), func(h *sched.Host) bool { return !l.MayGetVolumes(p, h.ID) })
+}
+
+// listHostsFor is mayReach without regard to the volumes that move by themselves.
+func (l *Ledger) listHostsFor(p *Placement, others []*sched.Host) []*sched.Host {
 	if twin := l.AddressTwin(p); twin != nil && twin.ID == p.Recreates {
 		return nil // it gets the address when compose has removed the old container
 	}
@@ -375,7 +382,7 @@ func (l *Ledger) mayReach(p *Placement, others []*sched.Host) []*sched.Host {
 	if p.Turn.Roam != nil {
 		return append(hosts, except(others, func(h **sched.Host) bool { return *h == own || !l.mayRoam(p, l.nodes[(*h).ID]) })...)
 	}
-	if p.Turn.Stays || l.checkMove([]*Placement{p}) != nil {
+	if p.Turn.Stays || l.checkMove([]*Placement{p}, true) != nil {
 		return hosts
 	}
 	for _, h := range others {
@@ -540,7 +547,9 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 		if p.Turn.Roam != nil && n.Node != p.Node {
 			return l.roam(p, n, grant)
 		}
-		return l.grantCalled(p, n, grant)
+		called := l.grantCalled(p, n, grant)
+		l.bringVolumes(called.Placement)
+		return called
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
 }

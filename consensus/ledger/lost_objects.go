@@ -151,7 +151,7 @@ func (l *Ledger) instanceRecord(o *Object, n *Node) (LostObject, bool) {
 		i.Node, i.ID = n.Node, o.Name
 	}
 	was := *o
-	was.On = []Instance{i}
+	was.On, was.Transfer = []Instance{i}, nil
 	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC(), Quiet: o.IsLeft()}, here && !l.isOfJob(o.Kind, o.Name)
 }
 
@@ -217,7 +217,7 @@ func (l *Ledger) MayAdoptObject(node string, lost *LostObject) bool {
 	if key.kind == Volume && lost.Quiet && l.LostVolume(key.name) != nil {
 		return false
 	}
-	return !single || l.uses.count(key) == l.uses[key][node]
+	return !single || lost.Object.Filled || l.uses.count(key) == l.uses[key][node]
 }
 
 func (l *Ledger) adoptObjects(node string, refs []LostRef) {

@@ -222,6 +222,9 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 	case c.Attach != nil:
 		return l.RefuseMigrating(l.placements[c.Attach.Placement])
 	case c.Undefine != nil && c.Undefine.Kind == Volume:
+		if o := l.Object(Volume, c.Undefine.Name); o != nil && o.Transfer != nil {
+			return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Transfer.To)).Refusal
+		}
 		return l.refuseMigratingVolumes(c.Undefine.Name)
 	case c.Reserve != nil:
 		return cmp.Or(l.refuseMigratingVolumes(c.Reserve.Volumes...), l.RefuseMigrating(l.placements[c.Reserve.Replaces]))
@@ -241,8 +244,8 @@ func (l *Ledger) isVolumeMigrating(name string) bool {
 	o := l.Object(Volume, name)
 	for id := range l.migrating {
 		p := l.placements[id]
-		if slices.ContainsFunc(p.Migration.Volumes, func(v MountedVolume) bool { return v.Name == name }) ||
-			o != nil && !o.Cache && p.Source() != p.Target() && slices.Contains(p.Volumes, name) {
+		homeMoves := o != nil && !o.Cache && !o.Filled && p.Source() != p.Target()
+		if hasVolume(p.Migration.Volumes, name) || homeMoves && slices.Contains(p.Volumes, name) {
 			return true
 		}
 	}

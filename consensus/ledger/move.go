@@ -27,7 +27,7 @@ func (l *Ledger) move(c *Move) Result {
 	if len(group) == 0 {
 		return refuse(Invalid, "there is nothing to move")
 	}
-	if r := l.checkMove(group); r != nil {
+	if r := l.checkMove(group, false); r != nil {
 		return Result{Refusal: r}
 	}
 	from := group[0].Node
@@ -64,7 +64,8 @@ func (l *Ledger) move(c *Move) Result {
 // checkMove refuses to move a group if it shares an address, a volume or a network that cannot spread with a container that is not
 // part of it, if a volume may have data of an earlier container, or if files were copied into one
 // of its containers.
-func (l *Ledger) checkMove(group []*Placement) *Refusal {
+// With placeholders, the group may leave volumes behind that are Filled.
+func (l *Ledger) checkMove(group []*Placement, placeholders bool) *Refusal {
 	users := uses{}
 	for _, p := range group {
 		users.add(p, 1)
@@ -78,7 +79,11 @@ func (l *Ledger) checkMove(group []*Placement) *Refusal {
 			if o != nil && o.Stays {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.nodeName(p.Node))}
 			}
-			if o != nil && !o.Cache && !l.mayLeave(p, o) && (l.uses[key][p.Node] != users.count(key) || o.Kind == Volume && o.Users != users.count(key)) {
+			if o == nil || o.Cache || l.mayLeave(p, o) || o.Filled && placeholders {
+				continue
+			}
+			wasUsed := o.Filled || o.Kind == Volume && o.Users != users.count(key)
+			if wasUsed || l.uses[key][p.Node] != users.count(key) {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: other containers use it, or have used it", key.kind, key.name, l.nodeName(p.Node))}
 			}
 		}
@@ -146,7 +151,11 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 // moveHomes makes the placement's node the home of those of its objects that it has left unused on another node.
 func (l *Ledger) moveHomes(p *Placement, from string) {
 	for _, key := range p.objectKeys() {
-		if o := l.objects[key]; o != nil && !o.Cache && o.Home == from && l.uses[key][from] == 0 {
+		o := l.objects[key]
+		if o == nil || o.Filled && !(p.IsMigrating() && hasVolume(p.Migration.Volumes, o.Name)) {
+			continue
+		}
+		if !o.Cache && o.Home == from && l.uses[key][from] == 0 {
 			moved := *o
 			moved.Home = p.Node
 			l.objects[key] = &moved

@@ -52,6 +52,11 @@ type Object struct {
 	// call a volume by its Alias.
 	Formerly string `json:"formerly,omitempty"`
 	Public   bool   `json:"public,omitempty"`
+	// Filled says that a volume has moved by itself or may have placeholders. Its home changes only together with its files.
+	Filled bool `json:"filled,omitempty"`
+	// Transfer is set while a volume moves by itself, and Transferred says how that has last ended.
+	Transfer    *Transfer    `json:"transfer,omitempty"`
+	Transferred *Transferred `json:"transferred,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`
@@ -321,7 +326,7 @@ func (l *Ledger) undoUse(p *Placement) {
 	}
 	for _, key := range p.objectKeys() {
 		o := l.objects[key]
-		if o == nil {
+		if o == nil || o.Filled {
 			continue
 		}
 		n := *o
@@ -350,11 +355,13 @@ func (l *Ledger) anchor(o *Object) (node string) {
 	if o.Cache {
 		return ""
 	}
-	if l.uses[o.key()][o.Home] > 0 || o.Kind == Volume && o.Users > 0 || o.Stays {
+	if l.uses[o.key()][o.Home] > 0 || o.mayHaveFiles() || o.Stays {
 		return o.Home
 	}
 	return ""
 }
+
+func (o *Object) mayHaveFiles() bool { return o.Kind == Volume && o.Users > 0 || o.Filled }
 
 // requiredHome returns the node to which the reservation is tied by the objects that it uses, and the
 // reason; "" if it may go anywhere. It returns a refusal if the objects are on different nodes.
@@ -362,8 +369,14 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	type tie struct{ node, why string }
 	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
-		if o := l.objects[key]; o != nil && l.ties(o, c) && !c.caches(key) && l.anchor(o) != "" {
+		o := l.objects[key]
+		if o == nil || !l.ties(o, c) || c.caches(key) || l.anchor(o) == "" {
+			continue
+		}
+		if o.Kind != Volume {
 			all = append(all, tie{o.Home, l.explainHome(o, o.Home)})
+		} else if at, why := l.findVolumeTie(o, c); at != "" {
+			all = append(all, tie{at, why})
 		}
 	}
 	for _, e := range c.Endpoints {
@@ -412,7 +425,7 @@ func (l *Ledger) addUse(key objectKey, node, owner string, cache bool) {
 		}
 	}
 	n := *o
-	if n.Cache = o.Cache || cache; !n.Cache && l.anchor(o) == "" {
+	if n.Cache = o.Cache || cache && !o.Filled; !n.Cache && l.anchor(o) == "" {
 		n.Home = node
 	}
 	n.Users++

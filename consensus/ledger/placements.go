@@ -64,7 +64,13 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		open = append(open, n)
 	}
 	slices.SortStableFunc(open, func(a, b *Node) int { return crowd.Compare(a.Node, b.Node) })
-	roomy := open
+	roomy := except(open, func(n **Node) bool {
+		why := l.WhyVolumesStay(c, (*n).Node)
+		if why != "" {
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: (*n).Name, Kind: sched.Closed, What: "ruled out: " + why})
+		}
+		return why != ""
+	})
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
@@ -108,13 +114,17 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		turn.Rank = l.rankMember(job, turn.Rank)
 	}
 	if p.HasTurn() {
-		p.Start = c.Start
+		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0
 	}
+	l.markFilled(c.Follow)
 	for _, key := range p.objectKeys() {
 		l.addUse(key, n.Node, c.Owner, c.caches(key))
 	}
 	l.giveBlocks(p)
 	l.addPlacement(n, p)
+	if !p.Rests() {
+		l.bringVolumes(p)
+	}
 	return Result{Placement: p}
 }
 

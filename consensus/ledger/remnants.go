@@ -59,8 +59,11 @@ func CutAside(name, container string) (own string, aside bool) {
 	return strings.CutPrefix(name, Short(container)+".")
 }
 
-// isVolumeInTransit reports whether a migration or a remnant has the volume.
+// isVolumeInTransit reports whether a transfer, a migration or a remnant has the volume.
 func (l *Ledger) isVolumeInTransit(name string) bool {
+	if o := l.Object(Volume, name); o != nil && o.Transfer != nil {
+		return true
+	}
 	return l.isVolumeMigrating(name) || slices.ContainsFunc(l.remnants, func(r Remnant) bool { return slices.Contains(r.Volumes, name) })
 }
 

@@ -25,6 +25,7 @@ func (l *Ledger) remove(c *Remove, at time.Time) Result {
 		return Result{} // the node has been removed already
 	}
 	l.abortAround(n)
+	l.abortTransfersAround(n)
 	for _, id := range slices.Sorted(maps.Keys(l.placements)) {
 		if p := l.placements[id]; l.mayReturn(p) && p.former().Node == c.Node {
 			l.sendBack(p, &Rest{Again: l.KeepsJobs()}) // its container is still on the removed node, and may come back

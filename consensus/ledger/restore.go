@@ -199,6 +199,8 @@ func (l *Ledger) readObject(in *json.Decoder) error {
 	if o.Name == "" || l.objects[o.key()] != nil {
 		return fmt.Errorf("%s %q occurs twice or has no name", o.Kind, o.Name)
 	}
-	l.objects[o.key()] = &o
+	if l.objects[o.key()] = &o; o.Transfer != nil {
+		l.transfers[o.Name] = true
+	}
 	return nil
 }

@@ -32,6 +32,7 @@ func withoutCommon(c Command) Command {
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
 	c.SetBackup, c.Stop = nil, nil
+	c.StartTransfer, c.AbortTransfer, c.AllowFollow = nil, nil, nil
 	if c.Revive != nil && c.Revive.Standby == "" {
 		c.Revive = nil
 	}
@@ -122,7 +123,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if d := c.Detain; d != nil {
 		says(d.Node)
 	}
-	c.Detain = nil
+	if a := c.AdvanceTransfer; a != nil {
+		says(a.Node)
+	}
+	c.Detain, c.AdvanceTransfer = nil, nil
 	if e := c.Entrust; e != nil {
 		says(e.Node)
 	}

@@ -1,0 +1,288 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// A container can exist on any host, but starts only where the files of its volumes are. Elsewhere its engine has a
+// placeholder. A transfer takes the files of an idle volume to another host, whatever becomes of the container that needs them.
+
+// maxTransfers is how many volumes may move at a time.
+const maxTransfers = 256
+
+// TransferStage is how far a transfer has come.
+type TransferStage string
+
+// The stages, in their order.
+const (
+	TransferSealing  TransferStage = "sealing"  // the source checks that the volume is idle, and puts a placeholder in its place
+	TransferCopying  TransferStage = "copying"  // the target copies the files, which no container can reach
+	TransferSwitched TransferStage = "switched" // the target is the home, and puts the files in the place of its placeholder
+	TransferDone     TransferStage = "done"     // the source may delete its files; this stage is not stored
+)
+
+func (s TransferStage) next() TransferStage {
+	switch s {
+	case TransferSealing:
+		return TransferCopying
+	case TransferCopying:
+		return TransferSwitched
+	}
+	return TransferDone
+}
+
+// Transfer is the move of a volume's files to another node. It is never modified.
+type Transfer struct {
+	// ID is the log index at which it began. The volumes of one container may have the same.
+	ID    uint64        `json:"id"`
+	Stage TransferStage `json:"stage"`
+	From  string        `json:"from"`
+	To    string        `json:"to"`
+	Began time.Time     `json:"began"`
+	// For is the placement that the volume follows. It is empty if a user or a drain has asked for the transfer.
+	For   string `json:"for,omitempty"`
+	By    string `json:"by,omitempty"`
+	Drain bool   `json:"drain,omitempty"`
+}
+
+// Transferred says how a volume's latest transfer has ended.
+type Transferred struct {
+	ID uint64 `json:"id"`
+	// From and To are the names of the hosts.
+	From string    `json:"from"`
+	To   string    `json:"to"`
+	At   time.Time `json:"at"`
+	// Why says why the transfer was aborted. It is empty if the volume has arrived.
+	Why    string      `json:"why,omitempty"`
+	Reason AbortReason `json:"reason,omitempty"`
+}
+
+// AbortReason is the kind of what has ended a transfer.
+type AbortReason string
+
+// The reasons.
+const (
+	AbortFailed    AbortReason = "failed"
+	AbortInUse     AbortReason = "in use" // by a container on the source, or by one that has called it to a third host
+	AbortCancelled AbortReason = "cancelled"
+)
+
+// StartTransfer brings volumes to a node: all of them, or none. A volume that is there, or on its way, stays as it is. One
+// that is leaving the node comes back, unless it is awaited elsewhere. Any node may propose it.
+type StartTransfer struct {
+	Volumes []string `json:"volumes"`
+	To      string   `json:"to"`
+	// The others are as in Transfer.
+	For   string `json:"for,omitempty"`
+	By    string `json:"by,omitempty"`
+	Drain bool   `json:"drain,omitempty"`
+}
+
+// AdvanceTransfer takes a transfer to its next stage. Only the node whose turn it is sends it. It changes nothing if the
+// transfer has ended, or is at another stage.
+type AdvanceTransfer struct {
+	Volume   string        `json:"volume"`
+	Transfer uint64        `json:"transfer"`
+	Node     string        `json:"node"`
+	To       TransferStage `json:"to"`
+}
+
+// AbortTransfer ends a transfer before its switch. Any node may propose it.
+type AbortTransfer struct {
+	Volume   string      `json:"volume"`
+	Transfer uint64      `json:"transfer"`
+	Why      string      `json:"why"`
+	Reason   AbortReason `json:"reason"`
+}
+
+// KeepsTransfers reports whether all nodes read the commands that move volumes.
+func (l *Ledger) KeepsTransfers() bool { return l.level >= level21 }
+
+// ofTransfers reports whether the command needs [Ledger.KeepsTransfers].
+func (c *Command) ofTransfers() bool {
+	if c.Reserve != nil {
+		return len(c.Reserve.Follow) > 0
+	}
+	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil
+}
+
+// Turn returns the node that has to do the present stage.
+func (t *Transfer) Turn() string {
+	if t.Stage == TransferSealing {
+		return t.From
+	}
+	return t.To
+}
+
+// Destination returns the node that has the volume's files, or is getting them.
+func (o *Object) Destination() string {
+	if o.Transfer != nil {
+		return o.Transfer.To
+	}
+	return o.Home
+}
+
+// IsAwayFrom reports whether the object, which may be nil, is a volume of which the node can have only a placeholder now.
+func (o *Object) IsAwayFrom(node string) bool {
+	return o != nil && o.Filled && (o.Home != node || o.Transfer != nil)
+}
+
+// VolumesAway returns the volumes for which the placement's container has placeholders. P may be nil.
+func (l *Ledger) VolumesAway(p *Placement) (away []*Object) {
+	if p == nil {
+		return nil
+	}
+	for _, name := range p.Volumes {
+		if o := l.Object(Volume, name); o.IsAwayFrom(p.Node) {
+			away = append(away, o)
+		}
+	}
+	return away
+}
+
+// Transferring returns the volumes that have a Transfer, sorted by name.
+func (l *Ledger) Transferring() (list []*Object) {
+	for _, name := range slices.Sorted(maps.Keys(l.transfers)) {
+		if o := l.Object(Volume, name); o != nil && o.Transfer != nil {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// putVolume replaces a volume by a changed copy.
+func (l *Ledger) putVolume(o *Object) {
+	l.objects[o.key()] = o
+	if delete(l.transfers, o.Name); o.Transfer != nil {
+		l.transfers[o.Name] = true
+	}
+}
+
+// CheckTransfer returns the refusal that the command would get now, or nil.
+func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
+	p := l.placements[c.For]
+	if l.nodes[c.To] == nil {
+		return refuse(Unknown, "node %s is not in the cluster", c.To).Refusal
+	}
+	if c.For != "" && (p == nil || p.Node != c.To) {
+		return refuse(Unknown, l.say(goneWords), c.For).Refusal
+	}
+	for _, name := range c.Volumes {
+		o := l.Object(Volume, name)
+		if o == nil {
+			return cmp.Or(l.VolumeMissing(name, c.By), refuse(Unknown, "No such volume: %s", name).Refusal)
+		}
+		if pin := l.FindPin(o, c.To, p); pin != nil {
+			return l.RefusePinned(o, pin)
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) startTransfer(c *StartTransfer) Result {
+	if refusal := l.CheckTransfer(c); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	for _, name := range c.Volumes {
+		l.bring(l.Object(Volume, name), Transfer{To: c.To, For: c.For, By: c.By, Drain: c.Drain})
+	}
+	return Result{}
+}
+
+// bring makes t.To the destination of a volume that has no pin.
+func (l *Ledger) bring(old *Object, t Transfer) {
+	if now := old.Transfer; now != nil && now.To == t.To {
+		if !l.isAwaited(now) {
+			joined := *now
+			joined.For, joined.By, joined.Drain = t.For, t.By, t.Drain
+			l.putVolume(old.withTransfer(&joined))
+		}
+		return
+	}
+	if old.Transfer != nil {
+		old = l.endTransfer(old, AbortInUse, "it is needed on host "+l.nodeName(t.To))
+	}
+	if old.Home != t.To {
+		t.ID, t.Stage, t.From, t.Began = l.index, TransferSealing, old.Home, l.at.UTC()
+		l.putVolume(old.withTransfer(&t))
+	}
+}
+
+func (o *Object) withTransfer(t *Transfer) *Object {
+	now := *o
+	now.Transfer, now.Filled = t, true
+	return &now
+}
+
+// findTransfer returns the volume if it has that transfer, or nil.
+func (l *Ledger) findTransfer(name string, id uint64) *Object {
+	if o := l.Object(Volume, name); o != nil && o.Transfer != nil && o.Transfer.ID == id {
+		return o
+	}
+	return nil
+}
+
+func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
+	old := l.findTransfer(c.Volume, c.Transfer)
+	if old == nil || c.To != old.Transfer.Stage.next() {
+		return Result{}
+	}
+	if c.Node != old.Transfer.Turn() {
+		return refuse(Invalid, "node %s cannot take the move of volume %s to the stage %s", l.nodeName(c.Node), c.Volume, c.To)
+	}
+	if c.To == TransferDone {
+		l.endTransfer(old, "", "")
+		return Result{}
+	}
+	t := *old.Transfer
+	t.Stage = c.To
+	o := old.withTransfer(&t)
+	if c.To == TransferSwitched {
+		o = o.with(Instance{Node: t.To, ID: o.Name})
+		o.Home = t.To
+	}
+	l.putVolume(o)
+	return Result{}
+}
+
+func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
+	o := l.findTransfer(c.Volume, c.Transfer)
+	if o == nil {
+		return Result{}
+	}
+	if o.Transfer.Stage == TransferSwitched {
+		return refuse(Conflict, "volume %s has arrived on host %s already", o.Name, l.nodeName(o.Home))
+	}
+	l.endTransfer(o, cmp.Or(c.Reason, AbortFailed), cmp.Or(c.Why, "it was cancelled"))
+	return Result{}
+}
+
+// endTransfer ends a volume's transfer, and returns the volume. With a reason, the source is its home again.
+func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Object {
+	t, o := old.Transfer, old.withTransfer(nil)
+	o.Transferred = &Transferred{ID: t.ID, From: l.nodeName(t.From), To: l.nodeName(t.To), At: l.at.UTC(), Why: why, Reason: reason}
+	if reason != "" {
+		o.Home = t.From
+		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
+			now, turn := *p, *p.Turn
+			turn.Follows, now.Turn = false, &turn
+			l.replace(&now)
+		}
+	}
+	l.putVolume(o)
+	return o
+}
+
+// abortTransfersAround ends the transfers from and to a node that is being removed. After the switch, the target needs no source.
+func (l *Ledger) abortTransfersAround(n *Node) {
+	for _, o := range l.Transferring() {
+		t := o.Transfer
+		losesSource := t.From == n.Node && t.Stage != TransferSwitched
+		if losesSource || t.To == n.Node && l.nodes[t.From] != nil {
+			l.endTransfer(o, AbortFailed, "host "+n.Name+" was removed from the cluster")
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package settings
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tailscale/hujson"
+)
+
+// defaultVolumeFollow is the size up to which a volume follows a container if the file does not set volume_follow.
+const defaultVolumeFollow = 20e9
+
+// The shortest and the longest period of volume_backup.
+const (
+	minVolumeBackup = 10 * time.Minute
+	maxVolumeBackup = 366 * 24 * time.Hour
+)
+
+// FollowLimit returns the bytes up to which a volume follows a container at once. With 0, no volume moves unasked.
+func (s Settings) FollowLimit() int64 {
+	if s.VolumeFollow == nil {
+		return defaultVolumeFollow
+	}
+	return *s.VolumeFollow
+}
+
+// SetsVolumes reports whether the settings say anything about moves or backups of volumes.
+func (s *Settings) SetsVolumes() bool { return s.VolumeFollow != nil || s.VolumeBackup != 0 }
+
+var sizeText = regexp.MustCompile(`^([0-9]{1,18}(?:\.[0-9]+)?) ?(?:([kmgt])(i?)b?|b)$`)
+
+// word returns a string, a number or a truth value as text in lower case. It is empty for a list or an object.
+func (c cursor) word() string {
+	literal, _ := c.value.Value.(hujson.Literal)
+	return fieldName(literal.String())
+}
+
+// isOff reports whether the value is one of the ways in which people turn a setting off.
+func (c cursor) isOff() bool { return slices.Contains([]string{"0", "off", "false"}, c.word()) }
+
+// size reads bytes with a unit. As in Docker's lists, GB is decimal.
+func (c cursor) size() int64 {
+	if c.isOff() {
+		return 0
+	}
+	if m := sizeText.FindStringSubmatch(c.word()); m != nil {
+		bytes, _ := strconv.ParseFloat(m[1], 64) // the pattern admits only numbers
+		step := 1000.0
+		if m[3] != "" {
+			step = 1024
+		}
+		for range strings.Index(" kmgt", m[2]) {
+			bytes *= step
+		}
+		if bytes <= 1e15 {
+			return int64(bytes + 0.5)
+		}
+	}
+	c.fail(`must be a size with a unit, such as "20GB" and at most "1000TB", or "off"`)
+	return 0
+}
+
+func formatSize(bytes int64) string {
+	if bytes == 0 {
+		return "off"
+	}
+	units := []string{"B", "kB", "MB", "GB", "TB"}
+	for len(units) > 1 && bytes%1000 == 0 {
+		bytes, units = bytes/1000, units[1:]
+	}
+	return fmt.Sprint(bytes, units[0])
+}
+
+func (c cursor) backupPeriod() time.Duration {
+	if c.isOff() {
+		return 0
+	}
+	period, ok := ParseDuration(c.word())
+	if !ok || period < minVolumeBackup || period > maxVolumeBackup {
+		c.fail(`must be a period from "10m" to "366d", such as "24h", or "off"`)
+		return 0
+	}
+	return period
+}
