@@ -133,6 +133,7 @@ var floors = map[string]int{
 	"api/drain":             14,
 	"api/notices":           14,
 	"api/moves":             13,
+	"api/volumes":           13,
 	"api/why":               13,
 	"api/containers":        12,
 	"api/snapshots":         11,

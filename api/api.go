@@ -18,6 +18,7 @@ import (
 	"ddocker/api/objects"
 	"ddocker/api/snapshots"
 	"ddocker/api/streams"
+	"ddocker/api/volumes"
 	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -33,6 +34,7 @@ type API struct {
 	Images     *images.Images
 	Containers *containers.Containers
 	Moves      *moves.Moves
+	Volumes    *volumes.Volumes
 	Why        *why.Explainer
 	Cluster    *cluster.Cluster
 	Drains     *drain.Drains
@@ -47,6 +49,7 @@ func New(cfg fleet.Config) *API {
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers)
+	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
 	a.Why = why.New(f, a.Cards, a.Containers, a.Images)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Streams.RecallExecs()
@@ -91,7 +94,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Volumes.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -41,6 +41,8 @@ var all = []any{
 	protocol.ContainerExtra{},
 	protocol.Departure{},
 	protocol.ObjectFacts{},
+	protocol.VolumeMove{},
+	protocol.VolumeMoveRequest{},
 	protocol.DiskRow{},
 	protocol.Disks{},
 	protocol.DrainOrder{},

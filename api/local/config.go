@@ -61,6 +61,8 @@ type Node interface {
 	CheckUnfrozen(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
+	// TransferProgress is the same for a volume that is moving here by itself.
+	TransferProgress(volume string) (received, bytes int64)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.
 	EnsureNetwork(ctx context.Context, network string) error
 	// JoinNetworks lets the other hosts of a placement's networks know it, when it is connected to one.

@@ -180,6 +180,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathProgress:
 		l.progress(w, r)
 		return
+	case PathVolumeProgress:
+		l.volumeProgress(w, r)
+		return
 	case PathReady:
 		l.ready(w, r)
 		return

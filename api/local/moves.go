@@ -10,6 +10,9 @@ import (
 // PathProgress answers with the [Progress] of a placement that is moving to a node.
 const PathProgress = "/ddocker/local/progress"
 
+// PathVolumeProgress answers with the [Progress] of each "volume" in the query, by name.
+const PathVolumeProgress = "/ddocker/local/volume-progress"
+
 // Progress has the bytes of files that a node has received, and those that it expects.
 type Progress struct{ Received, Bytes int64 }
 
@@ -17,6 +20,15 @@ func (l *Local) progress(w http.ResponseWriter, r *http.Request) {
 	var p Progress
 	p.Received, p.Bytes = l.Cfg.Node.MigrationProgress(r.URL.Query().Get(QueryPlacement))
 	wire.Reply(w, http.StatusOK, p)
+}
+
+func (l *Local) volumeProgress(w http.ResponseWriter, r *http.Request) {
+	all := map[string]Progress{}
+	for _, name := range r.URL.Query()["volume"] {
+		received, bytes := l.Cfg.Node.TransferProgress(name)
+		all[name] = Progress{received, bytes}
+	}
+	wire.Reply(w, http.StatusOK, all)
 }
 
 // changePath matches the method and path of the requests that change a container or its files without its runner.

@@ -1,0 +1,21 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+)
+
+// extendVolume adds the cluster's own subcommands to docker's "volume".
+func (a *app) extendVolume(volume *cobra.Command) {
+	volume.AddCommand()
+}
+
+func volumeNames(ctx context.Context, c *connection) (names []string, err error) {
+	var list struct{ Volumes []struct{ Name string } }
+	err = c.get(ctx, "/volumes", nil, &list)
+	for _, v := range list.Volumes {
+		names = append(names, v.Name)
+	}
+	return names, err
+}
