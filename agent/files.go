@@ -27,7 +27,7 @@ func (a *agent) buildFiles() {
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Ballast: a.Cfg.Disks == nil,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		Crash: a.Cfg.Crash, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
+		Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
 	})
 }
 

@@ -42,6 +42,7 @@ type Members interface {
 // Files asks any node about the files of containers: see [files.Store].
 type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
+	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
 	CheckRoomOn(ctx context.Context, node string, size files.Size) error
 	StagedOn(ctx context.Context, node, stage string) (files.Description, error)
 	Read(ctx context.Context, node string, x files.Excerpt) (io.ReadCloser, error)

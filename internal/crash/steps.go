@@ -70,6 +70,24 @@ const (
 	MigrateSwept      Step = "migrate.swept"      // either: those are removed too, the ledger does not know
 )
 
+// Steps of a volume that moves by itself. Its copy has the steps MigrateReceived and MigrateRecorded, too.
+const (
+	TransferSealing    Step = "transfer.sealing"    // source: the files have another name, and there is no placeholder yet
+	TransferSealed     Step = "transfer.sealed"     // source: no container can reach them, the ledger does not know
+	TransferCopied     Step = "transfer.copied"     // target: it has all files, the source is still the home
+	TransferSwitched   Step = "transfer.switched"   // target: it is the home, and may have no volume
+	TransferInstalling Step = "transfer.installing" // target: the stage's record names the volume, which is still a placeholder
+	TransferInstalled  Step = "transfer.installed"  // target: the volume has its files, the ledger does not know
+	TransferDone       Step = "transfer.done"       // source: the ledger proves the arrival, the sealed files are still there
+	TransferDropping   Step = "transfer.dropping"   // source: they have another name, and are not deleted yet
+)
+
+// Steps of a placeholder that is lent an empty directory.
+const (
+	LendBegun Step = "lend.begun" // the engine could use the volume
+	LendEnded Step = "lend.ended" // it cannot, and the directory is still there
+)
+
 // Steps of committing a container to an image.
 const (
 	CommitAsked     Step = "commit.asked"     // entry node: the request is valid, the name is not claimed
@@ -166,6 +184,8 @@ func Steps() []Step {
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{MigrateBegun, MigrateReceived, MigrateRecorded, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete,
 			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},
+		[]Step{TransferSealing, TransferSealed, TransferCopied, TransferSwitched, TransferInstalling, TransferInstalled, TransferDone, TransferDropping},
+		[]Step{LendBegun, LendEnded},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{BackupBegun, BackupCopied, BackupDropping, ShelveFound, ShelveStopped, ShelveRenamed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/system"
 )
@@ -149,37 +148,12 @@ func (e *Engine) Directories(ctx context.Context, id string, volumes []string) (
 		if err != nil {
 			return Directories{}, fmt.Errorf("inspect volume %s: %v", in.Mounts[i].Name, err) // "not found" would mean the container
 		}
-		if v.Driver != "local" || v.Options["device"] != "" {
+		if !isPlain(&v) {
 			return Directories{}, outOfReach("volume %s is mounted from elsewhere, by the driver %s", v.Name, v.Driver)
 		}
 		d.Volumes[at] = v.Mountpoint
 	}
 	return d, nil
-}
-
-// UnusedVolume returns the directory of a plain volume that no container has. It returns "" for any other volume, and for
-// one that is missing. The error may be an [*OutOfReachError].
-func (e *Engine) UnusedVolume(ctx context.Context, name string) (dir string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if _, err := e.reachableInfo(ctx); err != nil {
-		return "", err
-	}
-	c, err := e.docker(ctx)
-	if err != nil {
-		return "", err
-	}
-	v, err := c.VolumeInspect(ctx, name)
-	if IsNotFound(err) {
-		return "", nil
-	} else if err != nil || v.Driver != "local" || v.Options["device"] != "" {
-		return "", err
-	}
-	users, err := c.ContainerList(ctx, container.ListOptions{All: true, Filters: filters.NewArgs(filters.Arg("volume", name))})
-	if err != nil || len(users) > 0 {
-		return "", err
-	}
-	return v.Mountpoint, nil
 }
 
 // IsLogExternal reports whether a container with this configuration may have a log that is not in its [Directories], so

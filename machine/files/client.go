@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -105,6 +106,10 @@ func (s *Store) connectThere(st *stream, node string, q question) error {
 	body, requests := io.Pipe()
 	context.AfterFunc(st.ctx, func() { requests.CloseWithError(context.Cause(st.ctx)) })
 	query := url.Values{"container": {q.Container}, "volume": q.Volumes, "remap": {q.Remap}}
+	if q.Volume != "" {
+		query.Set("name", q.Volume)
+		query.Set("transfer", strconv.FormatUint(q.Transfer, 10))
+	}
 	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathSend+"?"+query.Encode(), body)
 	if err != nil {
 		return err

@@ -29,6 +29,9 @@ type Change struct {
 
 // String returns words such as "bank.db in /data".
 func (c *Change) String() string {
+	if c.Volume == volumeRoot {
+		return cmp.Or(c.File, "files")
+	}
 	if c.Volume == "" {
 		return cmp.Or(c.File, "files") + " outside the volumes"
 	}

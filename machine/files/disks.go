@@ -11,10 +11,12 @@ import (
 
 // Disks has the files of this host's containers: [EngineDisks], or directories of a test.
 type Disks interface {
-	// Storage, Directories and UnusedVolume are those of [engine.Engine].
+	// These are the methods of [engine.Engine].
 	Storage(ctx context.Context) (engine.Storage, error)
 	Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error)
-	UnusedVolume(ctx context.Context, name string) (dir string, err error)
+	Volume(ctx context.Context, name string) (engine.Volume, error)
+	VolumeDir(ctx context.Context, name string) (string, error)
+	VolumeDirs(ctx context.Context) (map[string]string, error)
 	// Space describes the file system of a directory. Sync returns when all that was written to it is on the disk.
 	Space(dir string) (Space, error)
 	Sync(ctx context.Context, dir string) error

@@ -11,9 +11,11 @@ type Parts struct {
 	Volumes []string `json:"volumes,omitempty"`
 }
 
-// Source is a container on a node, which may be this one.
+// Source is a container or a volume on a node, which may be this one. A volume is one part, and [Parts] does not apply to it.
 type Source struct {
-	Node, Container string
+	Node, Container, Volume string
+	// Transfer is the one for which the volume must be sealed. With 0 its files must be live.
+	Transfer uint64
 }
 
 // Description is what a node says about one of its containers.
@@ -22,6 +24,8 @@ type Description struct {
 	Inspection json.RawMessage `json:"inspection"`
 	// Image is the cluster's ID of the image below its writable layer, which may have no name.
 	Image string `json:"image"`
+	// Volume is set in place of the others in the stage of a volume. It has no size and no users.
+	Volume *VolumeFacts `json:"volume,omitempty"`
 }
 
 // Size is how much room files take. Holes take none, and hard links count once.
@@ -80,6 +84,15 @@ var ErrDamaged = errors.New("the copy is damaged")
 
 // ErrUncounted means that a stage is there, and that it is not known how many files it should have.
 var ErrUncounted = errors.New("the files of the copy were not counted")
+
+// ErrPlaceholder means that a host has only the placeholder of a volume, or has sealed its files.
+var ErrPlaceholder = errors.New("the volume is moving, or is on another host")
+
+// ErrHasFiles means that a volume has files that must not be replaced.
+var ErrHasFiles = errors.New("it has other files")
+
+// ErrInUse means that a container runs on a volume, or that a start or a cp is under way.
+var ErrInUse = errors.New("a container uses it")
 
 // ErrMounted means that a volume is a mount point, or has one.
 var ErrMounted = errors.New("the host has mounted a file system inside it")

@@ -137,6 +137,15 @@ func (r *record) plan(container string, dirs engine.Directories) (logs []string,
 }
 
 func (s *Store) swapIn(ctx context.Context, w swap) error {
+	if dir := volumeDir(w.Target); dir.isPlaceholder() { // the stage gets the link, so that Retract puts that back
+		name := filepath.Base(dir.parent())
+		return s.changeVolume(ctx, name, func(engine.Volume) error {
+			if sealed, err := dir.sealed(); sealed != 0 || err != nil {
+				return errors.Join(err, s.volumeError(name, ErrHasFiles))
+			}
+			return w.exchange()
+		})
+	}
 	// An engine labels an image's volume only when it creates the container.
 	if err := tree.CopyLabel(w.Target, w.Staged); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"ddocker/machine/files/tree"
 )
 
-// Pull makes a stage equal to the files of a container. It returns when the pass is on the disk. What a failed pass has
+// Pull makes a stage equal to the files of a container or a volume. It returns when the pass is on the disk. What a failed pass has
 // received is not sent again, unless it was atomic and has filled the disk.
 func (s *Store) Pull(ctx context.Context, pass Pull) (pulled Pulled, err error) {
 	done, err := s.takeTurn(ctx, pass.Stage)
@@ -30,6 +30,9 @@ func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 	r, err := s.readRecord(pass.Stage)
 	if err != nil {
 		return err
+	}
+	if pass.From.Volume != "" { // InstallVolume has taken the files or none of them, so there is nothing to retract
+		pass.Parts, r.Installation = Parts{[]string{volumeRoot}}, nil
 	}
 	if r.Installation != nil {
 		return fmt.Errorf("stage %s on %s is installed in container %s", r.stage, s.cfg.Name, r.Installation.Container)
@@ -56,6 +59,9 @@ func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 		return err
 	}
 	for _, home := range r.homes() {
+		if !exists(home) { // a volume has nothing among the layers
+			continue
+		}
 		if err := s.cfg.Disks.Sync(ctx, home); err != nil {
 			return err
 		}
@@ -76,6 +82,9 @@ func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 // describeSource describes the container of a pass, and checks that its files can be trusted. After the pass, before is
 // its inspection from the beginning.
 func (s *Store) describeSource(ctx context.Context, pass Pull, before *inspection) (Description, inspection, error) {
+	if pass.From.Volume != "" {
+		return s.describeVolume(ctx, pass.From, before)
+	}
 	d, err := s.Describe(ctx, pass.From)
 	if err != nil {
 		return d, inspection{}, err
@@ -177,7 +186,7 @@ func (in *intake) findBasis() *record {
 // receive is one pass over all parts. Basis may be nil.
 func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) {
 	container, parts := in.pass.From.Container, partsOf(in.pass.Parts.Volumes)
-	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.Parts, in.r.Storage.Remap})
+	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.From.Volume, in.pass.From.Transfer, in.pass.Parts, in.r.Storage.Remap})
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +198,9 @@ func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) 
 		if basis != nil {
 			target.Basis, target.BasisIndex = basis.path(basis.Generation, p), basis.index(basis.Generation, p)
 		}
-		if err := tree.Receive(ctx, from, target); err != nil {
+		if err := tree.Receive(ctx, from, target); err != nil && p.volume == volumeRoot {
+			return nil, fmt.Errorf("copy volume %s to %s: %w", in.pass.From.Volume, in.cfg.Name, err)
+		} else if err != nil {
 			return nil, fmt.Errorf("copy the files of container %.12s to %s: %w", container, in.cfg.Name, p.explain(err))
 		}
 	}

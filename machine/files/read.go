@@ -24,11 +24,16 @@ import (
 // maxLinks is how many symbolic links a path may lead through, as on Linux.
 const maxLinks = 40
 
-// Excerpt is a file or directory in a stage.
+// Excerpt is a file or directory in a stage, or in a volume.
 type Excerpt struct {
 	Stage string `json:"stage"`
-	// Path is as in the container. With a slash or "/." at its end, a link there is followed.
+	// Volume is read, live or sealed, if there is no Stage.
+	Volume string `json:"volume,omitempty"`
+	// Path is as in the container, or begins at the root of a volume or of its stage. With a slash or "/." at its end, a link
+	// there is followed.
 	Path string `json:"path"`
+	// MountedAt, unless it is empty, is where a container mounts that volume. Absolute links are then followed as it sees them.
+	MountedAt string `json:"mountedAt,omitempty"`
 	// Parts are those of the stage that may be read.
 	Parts
 }
@@ -37,7 +42,7 @@ type Excerpt struct {
 // the file at the path. A read fails unless the stage has stayed whole until the end. The caller closes the result.
 func (s *Store) Read(ctx context.Context, node string, x Excerpt) (io.ReadCloser, error) {
 	if node == s.cfg.Self {
-		return s.readHere(x)
+		return s.readHere(ctx, x)
 	}
 	body, err := json.Marshal(x)
 	if err != nil {
@@ -65,7 +70,7 @@ func (s *Store) serveExcerpt(w http.ResponseWriter, r *http.Request) {
 		refuse(w, err)
 		return
 	}
-	archive, err := s.readHere(x)
+	archive, err := s.readHere(r.Context(), x)
 	if err != nil {
 		refuse(w, err)
 		return
@@ -77,19 +82,18 @@ func (s *Store) serveExcerpt(w http.ResponseWriter, r *http.Request) {
 }
 
 // readHere takes no turn, so that a slow reader holds up neither a restore nor the next pass.
-func (s *Store) readHere(x Excerpt) (io.ReadCloser, error) {
-	r, err := s.readWhole(x.Stage)
+func (s *Store) readHere(ctx context.Context, x Excerpt) (io.ReadCloser, error) {
+	v, err := s.viewOf(ctx, x)
 	if err != nil {
 		return nil, err
 	}
-	v := view{r, slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return !slices.Contains(x.Volumes, at) })}
 	name := path.Base(path.Clean("/" + x.Path))
 	if path.Base(x.Path) == "." {
 		name = "."
 	}
 	at, err := v.resolve(x.Path, name == "." || strings.HasSuffix(x.Path, "/"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &kindError{"the backup has no file " + x.Path, errdefs.ErrNotFound}
+		return nil, &kindError{"the " + v.what + " has no file " + x.Path, errdefs.ErrNotFound}
 	} else if err != nil {
 		return nil, err
 	}
@@ -98,8 +102,8 @@ func (s *Store) readHere(x Excerpt) (io.ReadCloser, error) {
 		buffered := bufio.NewWriterSize(out, 32<<10)
 		archive := tar.NewWriter(buffered)
 		err := v.archive(archive, at, name)
-		if now, unread := s.readWhole(x.Stage); err == nil && (unread != nil || now.Generation != r.Generation) {
-			err = errors.New("the backup was replaced while it was being read: try again")
+		if now, unread := s.viewOf(ctx, x); err == nil && (unread != nil || now.version != v.version) {
+			err = fmt.Errorf("the %s was replaced while it was being read: try again", v.what)
 		}
 		if err == nil {
 			err = errors.Join(archive.Close(), buffered.Flush())
@@ -120,8 +124,26 @@ func (s *Store) readWhole(stage string) (*record, error) {
 
 // view is a stage as its container saw it: the layer, with some of the volumes mounted.
 type view struct {
-	r       *record
-	volumes []string
+	what, version string // "backup" or "volume", and what tells its files from later ones
+	dirOf         func(part) string
+	volumes       []string
+	mountedAt     string
+}
+
+func (s *Store) viewOf(ctx context.Context, x Excerpt) (view, error) {
+	if x.Stage == "" {
+		facts, dir, err := s.findVolume(ctx, x.Volume)
+		if err == nil && facts.IsPlaceholder {
+			err = s.volumeError(x.Volume, ErrPlaceholder)
+		}
+		return view{"volume", facts.Identity, func(part) string { return dir }, []string{volumeRoot}, x.MountedAt}, err
+	}
+	r, err := s.readWhole(x.Stage)
+	if err != nil {
+		return view{}, err
+	}
+	volumes := slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return at != volumeRoot && !slices.Contains(x.Volumes, at) })
+	return view{"backup", fmt.Sprint(r.Generation), func(p part) string { return r.path(r.Generation, p) }, volumes, x.MountedAt}, nil
 }
 
 // file returns the file at a clean, absolute path without links.
@@ -133,7 +155,7 @@ func (v view) file(at string) tree.File {
 		}
 	}
 	names := strings.FieldsFunc(strings.TrimPrefix(at, in.volume), func(r rune) bool { return r == '/' })
-	return tree.File{Source: tree.Source{Dir: v.r.path(v.r.Generation, in), Layer: in.volume == ""}, Names: names}
+	return tree.File{Source: tree.Source{Dir: v.dirOf(in), Layer: in.volume == ""}, Names: names}
 }
 
 func isBelow(at, dir string) bool {
@@ -164,7 +186,11 @@ func (v view) resolve(asked string, followLast bool) (at string, err error) {
 			at = next
 			continue
 		case path.IsAbs(header.Linkname):
-			at = "/"
+			rest, isInside := strings.CutPrefix(header.Linkname+"/", v.mountedAt+"/")
+			if !isInside {
+				return "", fs.ErrNotExist
+			}
+			at, header.Linkname = "/", strings.TrimSuffix(rest, "/")
 		}
 		if links++; links > maxLinks {
 			return "", fmt.Errorf("%s leads through more than %d symbolic links", asked, maxLinks)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -17,6 +18,7 @@ const (
 	pathRoom     = "/rpc/files/room"
 	pathSend     = "/rpc/files/send"
 	pathStaged   = "/rpc/files/staged"
+	pathVolume   = "/rpc/files/volume"
 	pathRead     = "/rpc/files/read"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
@@ -27,9 +29,11 @@ const (
 	receiverTimeout = 10 * time.Minute
 )
 
-// question names the files of a container.
+// question names the files of a container or a volume.
 type question struct {
-	Container string `json:"container"`
+	Container string `json:"container"` // or the identity of the volume
+	Volume    string `json:"-"`
+	Transfer  uint64 `json:"-"`
 	Parts
 	Remap string `json:"remap,omitempty"` // of the engine that is to get them
 }
@@ -43,17 +47,20 @@ type failure struct {
 const kindOther = "other"
 
 // kinds are the errors that callers on other nodes can tell apart.
-var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound, "incomplete": ErrIncomplete}
+var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound, "incomplete": ErrIncomplete, "placeholder": ErrPlaceholder}
 
 // Handler serves the paths below /rpc/files/. It hands out the files and secrets of all containers, so only nodes of the
 // cluster may reach it.
 func (s *Store) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+pathDescribe, serveJSON(func(ctx context.Context, q question) (any, error) {
-		return s.Describe(ctx, Source{s.cfg.Self, q.Container})
+		return s.Describe(ctx, Source{Node: s.cfg.Self, Container: q.Container})
 	}))
 	mux.Handle("POST "+pathMeasure, serveJSON(func(ctx context.Context, q question) (any, error) {
-		return s.Measure(ctx, Source{s.cfg.Self, q.Container}, q.Parts)
+		return s.Measure(ctx, Source{Node: s.cfg.Self, Container: q.Container}, q.Parts)
+	}))
+	mux.Handle("POST "+pathVolume, serveJSON(func(ctx context.Context, q volumeQuestion) (any, error) {
+		return s.ExamineVolume(ctx, s.cfg.Self, q.Name, q.Limit)
 	}))
 	mux.Handle("POST "+pathRoom, serveJSON(func(ctx context.Context, size Size) (any, error) {
 		return struct{}{}, s.CheckRoom(ctx, "", size)
@@ -95,7 +102,8 @@ func refuse(w http.ResponseWriter, err error) {
 func (s *Store) serveFiles(w http.ResponseWriter, r *http.Request) {
 	conn := servedConn{r.Body, w, http.NewResponseController(w)}
 	query := r.URL.Query()
-	q := question{query.Get("container"), Parts{query["volume"]}, query.Get("remap")}
+	q := question{Container: query.Get("container"), Volume: query.Get("name"), Parts: Parts{query["volume"]}, Remap: query.Get("remap")}
+	q.Transfer, _ = strconv.ParseUint(query.Get("transfer"), 10, 64) // 0 without one
 	if err := conn.control.EnableFullDuplex(); err != nil {
 		refuse(w, err)
 		return

@@ -24,16 +24,23 @@ func (s *Store) Describe(ctx context.Context, from Source) (d Description, err e
 	if err != nil {
 		return d, fmt.Errorf("%s: find the image of container %s: %v", s.cfg.Name, from.Container, err) // "not found" would mean the container
 	}
-	return Description{text, image}, nil
+	return Description{Inspection: text, Image: image}, nil
 }
 
 // Measure asks a node how much of one of its containers would travel. It reads no file, but looks at each.
 func (s *Store) Measure(ctx context.Context, from Source, parts Parts) (size Size, err error) {
+	if from.Volume != "" {
+		facts, err := s.ExamineVolume(ctx, from.Node, from.Volume, 0)
+		if facts.IsPlaceholder && err == nil {
+			err = facts.checkSource(from, "")
+		}
+		return facts.Size, err
+	}
 	if from.Node != s.cfg.Self {
 		err = s.call(ctx, from.Node, pathMeasure, measureTimeout, question{Container: from.Container, Parts: parts}, &size)
 		return size, err
 	}
-	dirs, err := s.cfg.Disks.Directories(ctx, from.Container, parts.Volumes)
+	dirs, err := s.directories(ctx, question{Container: from.Container, Parts: parts})
 	if err != nil {
 		return Size{}, s.classify(err)
 	}
@@ -67,7 +74,7 @@ func sourceOf(dirs engine.Directories, p part) tree.Source {
 // explain adds the part to an error about a path in it.
 func (p part) explain(err error) error {
 	switch {
-	case p.volume != "":
+	case p.volume != "" && p.volume != volumeRoot:
 		return fmt.Errorf("in the volume at %s: %w", p.volume, err)
 	case p.name == partLog:
 		return fmt.Errorf("in the log: %w", err)
@@ -77,7 +84,7 @@ func (p part) explain(err error) error {
 
 // locate returns the directories that another store wants to pull.
 func (s *Store) locate(ctx context.Context, q question) (engine.Directories, error) {
-	dirs, err := s.cfg.Disks.Directories(ctx, q.Container, q.Volumes)
+	dirs, err := s.directories(ctx, q)
 	if err == nil {
 		err = checkRemap(dirs.Remap, q.Remap)
 	}

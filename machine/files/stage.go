@@ -57,6 +57,9 @@ const (
 
 // partsOf returns the parts in the order in which they travel.
 func partsOf(volumes []string) []part {
+	if isWholeVolume(volumes) {
+		return []part{{"volume", volumeRoot}}
+	}
 	parts := []part{{name: partLayer}}
 	for _, at := range slices.Compact(slices.Sorted(slices.Values(volumes))) {
 		hash := sha256.Sum256([]byte(at))

@@ -1,10 +1,12 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -16,7 +18,7 @@ import (
 	"ddocker/machine/files/tree"
 )
 
-// Config configures a Store. Only Crash may be missing.
+// Config configures a Store. Only Crash and Logger may be missing.
 type Config struct {
 	// Self is this node's ID. Name is its name, for errors.
 	Self, Name string
@@ -31,8 +33,9 @@ type Config struct {
 	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.
 	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.
-	Peer  func(node string) http.RoundTripper
-	Crash crash.Point
+	Peer   func(node string) http.RoundTripper
+	Crash  crash.Point
+	Logger *slog.Logger
 }
 
 // Store has the stages of one host, and serves the files of its containers. Its methods may be called at the same time;
@@ -42,12 +45,16 @@ type Store struct {
 	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
 	searched, ballasted atomic.Bool
 
-	mu   sync.Mutex               // guards busy
-	busy map[string]chan struct{} // by stage; closed when its turn is over
+	mu    sync.Mutex               // guards busy and holds
+	busy  map[string]chan struct{} // by stage; closed when its turn is over
+	holds map[string]*hold         // by volume
 }
 
 // New returns a store. It does nothing until it is called.
-func New(cfg Config) *Store { return &Store{cfg: cfg, busy: map[string]chan struct{}{}} }
+func New(cfg Config) *Store {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	return &Store{cfg: cfg, busy: map[string]chan struct{}{}, holds: map[string]*hold{}}
+}
 
 // takeTurn waits until no other call changes a stage.
 func (s *Store) takeTurn(ctx context.Context, stage string) (done func(), err error) {

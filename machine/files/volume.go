@@ -8,14 +8,27 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
+
+// unusedVolume returns the directory of a volume that no container has. It returns "" for any other volume, for one that is
+// missing, and for a placeholder.
+func (s *Store) unusedVolume(ctx context.Context, name string) (dir string, err error) {
+	v, err := s.cfg.Disks.Volume(ctx, name)
+	if engine.IsNotFound(err) || errors.Is(err, engine.ErrMountedVolume) {
+		return "", nil
+	} else if err != nil || len(v.Users) > 0 || volumeDir(v.Dir).isPlaceholder() {
+		return "", err
+	}
+	return v.Dir, nil
+}
 
 // EmptyVolume removes the files of a volume, unless it is missing or a container has it. An engine that does so itself lists
 // no volumes meanwhile. The volume is empty from the first moment on, so a container that gets it meanwhile loses nothing.
 // After [ErrMounted] the engine must not remove the volume: it would enter the mount.
 func (s *Store) EmptyVolume(ctx context.Context, name string) error {
-	dir, err := s.cfg.Disks.UnusedVolume(ctx, name)
+	dir, err := s.unusedVolume(ctx, name)
 	if dir == "" {
 		return err
 	}

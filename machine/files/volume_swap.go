@@ -12,15 +12,15 @@ import (
 
 // IsVolumeUnused reports whether a volume exists, has its files on the engine's disk, and no container has it.
 func (s *Store) IsVolumeUnused(ctx context.Context, name string) (bool, error) {
-	dir, err := s.cfg.Disks.UnusedVolume(ctx, name)
+	dir, err := s.unusedVolume(ctx, name)
 	return dir != "", err
 }
 
 // SwapVolumes gives the files of the unused volume a to the empty volume b, and returns when that is on the disk. Engines
 // cannot rename a volume.
 func (s *Store) SwapVolumes(ctx context.Context, a, b string) error {
-	first, errFirst := s.cfg.Disks.UnusedVolume(ctx, a)
-	second, errSecond := s.cfg.Disks.UnusedVolume(ctx, b)
+	first, errFirst := s.unusedVolume(ctx, a)
+	second, errSecond := s.unusedVolume(ctx, b)
 	if err := errors.Join(errFirst, errSecond); err != nil {
 		return err
 	}

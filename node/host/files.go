@@ -43,6 +43,23 @@ type Files interface {
 	// IsVolumeUnused reports whether a plain volume exists that no container has. SwapVolumes exchanges the files of two such.
 	IsVolumeUnused(ctx context.Context, name string) (bool, error)
 	SwapVolumes(ctx context.Context, a, b string) error
+	// ExamineVolume asks a node about one of its volumes. It measures up to limit bytes: all with 0, nothing below that.
+	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
+	// The next methods are about placeholders, on which no container can start.
+	IsPlaceholder(ctx context.Context, name string) (bool, error)
+	Placeholders(ctx context.Context) (map[string]files.Placeholder, error)
+	MakePlaceholder(ctx context.Context, name string) error
+	Tidy(ctx context.Context, name string) error
+	// HoldVolumes keeps volumes here until done is called, and refuses placeholders. Lend makes those empty directories instead.
+	HoldVolumes(ctx context.Context, names []string) (done func(), err error)
+	Lend(ctx context.Context, names []string) (done func(), err error)
+	// Seal hides a volume's files behind a placeholder, until Unseal gives them back or DropSealed deletes them. Vacate deletes them at once.
+	Seal(ctx context.Context, name string, transfer uint64) error
+	Unseal(ctx context.Context, name string, transfer uint64) error
+	DropSealed(ctx context.Context, name string, transfer uint64) error
+	Vacate(ctx context.Context, name string) error
+	// InstallVolume makes the files of a volume's stage those of a placeholder or an empty volume. It may be repeated.
+	InstallVolume(ctx context.Context, stage, name string) error
 	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
 	KeepBallast(ctx context.Context) error
 	FreeBallast(ctx context.Context) bool

@@ -120,6 +120,9 @@ func (t *Twin) create(c call) reply {
 		endpoints = req.NetworkingConfig.EndpointsConfig
 	}
 	t.furnish(b, endpoints)
+	if r := t.refuseDangling(b.places); r != nil { // an engine does so if the image has the path
+		return *r
+	}
 	t.containers[b.id], t.names[b.name] = b, b
 	t.tell(b, "create")
 	return reply{http.StatusCreated, container.CreateResponse{ID: b.id, Warnings: []string{}}}

@@ -2,10 +2,15 @@ package enginetest
 
 import (
 	"io/fs"
+	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/volume"
 )
 
 // Directories are real directories with the files of a container.
@@ -39,25 +44,46 @@ func (t *Twin) Directories(parent, container string) (Directories, bool) {
 
 func (t *Twin) volumeDir(parent, name string) string {
 	if t.objects.dirs[name] == "" {
-		t.objects.dirs[name] = filepath.Join(parent, "volumes", newID())
+		t.objects.dirs[name] = filepath.Join(parent, "volumes", newID(), name, "_data")
 		t.objects.files[name].store(t.objects.dirs[name])
 	}
 	return t.objects.dirs[name]
 }
 
-// UnusedVolume returns the directory of a volume, or "" if it is missing or a container mounts it. For parent, see Directories.
-func (t *Twin) UnusedVolume(parent, name string) string {
+// Volume returns a volume, with its real directory as the Mountpoint, and the containers that mount it. For parent, see Directories.
+func (t *Twin) Volume(parent, name string) (v volume.Volume, users []container.Summary, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, b := range t.containers {
-		if t.mountsOneOf(b, []string{name}) {
-			return ""
+	if t.objects.volumes[name] == nil {
+		return v, nil, false
+	}
+	for _, id := range slices.Sorted(maps.Keys(t.containers)) {
+		if b := t.containers[id]; b.mounts(name) {
+			users = append(users, t.boxSummary(b))
 		}
 	}
-	if _, has := t.objects.volumes[name]; !has {
-		return ""
+	v = *t.objects.volumes[name]
+	v.Mountpoint = t.volumeDir(parent, name)
+	return v, users, true
+}
+
+// VolumeDirs returns the real directories of those volumes that have one so far, by their names.
+func (t *Twin) VolumeDirs() map[string]string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.objects.dirs)
+}
+
+// refuseDangling refuses what needs one of these volumes, if its directory is missing or a link that leads nowhere.
+func (t *Twin) refuseDangling(places []place) *reply {
+	for _, p := range places {
+		if dir := t.objects.dirs[p.volume]; dir != "" {
+			if _, err := filepath.EvalSymlinks(dir); err != nil {
+				return new(refuse(http.StatusInternalServerError, "%v", err))
+			}
+		}
 	}
-	return t.volumeDir(parent, name)
+	return nil
 }
 
 func (b *box) layerDir() string { return filepath.Join(b.dir, "layer") }
@@ -94,7 +120,9 @@ func (o *objects) content(volume string) content {
 }
 
 func (o *objects) removeVolume(name string) {
-	os.RemoveAll(o.dirs[name])
+	if dir := o.dirs[name]; dir != "" {
+		os.RemoveAll(filepath.Dir(filepath.Dir(dir)))
+	}
 	delete(o.volumes, name)
 	delete(o.files, name)
 	delete(o.dirs, name)
@@ -116,7 +144,7 @@ func (c content) store(dir string) {
 // readContent returns the regular files of a directory.
 func readContent(dir string) content {
 	files := content{}
-	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+	filepath.WalkDir(dir+"/", func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			files[strings.TrimPrefix(path, dir)], _ = os.ReadFile(path)
 		}

@@ -24,6 +24,10 @@ func (t *Twin) startBox(_ call, b *box) reply {
 	if name := t.missing(b); name != "" {
 		return refuse(http.StatusNotFound, "network %s not found", name)
 	}
+	if r := t.refuseDangling(b.places); r != nil {
+		b.exit, b.failure = 128, r.body.(map[string]string)["message"]
+		return *r
+	}
 	if r := t.acquire(b); r != nil {
 		b.exit, b.failure = 128, r.body.(map[string]string)["message"]
 		return *r

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -43,8 +44,10 @@ func (t *Twin) mount(b *box) {
 			p.volume = newID()
 		}
 		t.objects.volume(volume.CreateOptions{Name: p.volume})
-		if files := t.objects.files[p.volume]; copies && len(files) == 0 && t.objects.dirs[p.volume] == "" {
+		if files, dir := t.objects.files[p.volume], t.objects.dirs[p.volume]; copies && len(files) == 0 && dir == "" {
 			maps.Copy(files, b.image.files().below(at))
+		} else if has, err := os.ReadDir(dir); copies && err == nil && len(has) == 0 {
+			b.image.files().below(at).store(dir)
 		}
 		b.places = append(b.places, p)
 	}
@@ -120,6 +123,9 @@ func (b *box) at(name string) (volume, rest string) {
 
 // putArchive is PUT /containers/{id}/archive.
 func (t *Twin) putArchive(c call, b *box) reply {
+	if r := t.refuseDangling(b.places); r != nil {
+		return *r
+	}
 	for name, data := range laid(c.body, c.FormValue("path")) {
 		switch volume, rest := b.at(name); {
 		case t.objects.dirs[volume] != "":
@@ -137,6 +143,9 @@ func (t *Twin) putArchive(c call, b *box) reply {
 
 // getArchive is GET /containers/{id}/archive, for a directory whose path ends with "/.".
 func (t *Twin) getArchive(c call, b *box) reply {
+	if r := t.refuseDangling(b.places); r != nil {
+		return *r
+	}
 	dir := path.Clean("/" + c.FormValue("path"))
 	if command := slices.Concat(b.config.Entrypoint, b.config.Cmd); c.Method == http.MethodHead && len(command) > 0 && path.Base(command[0]) == path.Base(dir) {
 		return refuse(http.StatusNotImplemented, "the twin starts every command, and has no files for them")

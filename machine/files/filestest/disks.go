@@ -59,12 +59,33 @@ func (d *Disks) Directories(ctx context.Context, container string, volumes []str
 	return dirs, nil
 }
 
-// UnusedVolume implements [files.Disks].
-func (d *Disks) UnusedVolume(ctx context.Context, name string) (string, error) {
+// Volume implements [files.Disks].
+func (d *Disks) Volume(ctx context.Context, name string) (engine.Volume, error) {
 	if err := ctx.Err(); err != nil {
-		return "", err
+		return engine.Volume{}, err
 	}
-	return d.twin.UnusedVolume(d.dir, name), nil
+	has, users, ok := d.twin.Volume(d.dir, name)
+	switch {
+	case !ok:
+		return engine.Volume{}, errdefs.ErrNotFound.WithMessage("get " + name + ": no such volume")
+	case has.Options["device"] != "":
+		return engine.Volume{}, fmt.Errorf("%w: %w", engine.ErrMountedVolume, &engine.OutOfReachError{Why: "volume " + name + " has a device"})
+	}
+	v := engine.Volume{Dir: has.Mountpoint, Labels: has.Labels, Options: has.Options}
+	for _, u := range users {
+		v.Users = append(v.Users, engine.VolumeUser{ID: u.ID, Name: u.Names[0][1:], Running: u.State == "running"})
+	}
+	return v, nil
+}
+
+// VolumeDir implements [files.Disks].
+func (d *Disks) VolumeDir(ctx context.Context, name string) (string, error) {
+	return d.twin.VolumeDirs()[name], ctx.Err()
+}
+
+// VolumeDirs implements [files.Disks].
+func (d *Disks) VolumeDirs(ctx context.Context) (map[string]string, error) {
+	return d.twin.VolumeDirs(), ctx.Err()
 }
 
 // Space implements [files.Disks].

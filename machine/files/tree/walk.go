@@ -20,6 +20,8 @@ type Source struct {
 	Layer bool
 	// Shared says that its files may have names in other trees, so that [Measure] counts each name in full.
 	Shared bool
+	// Limit, unless it is 0, makes [Measure] end as soon as it has found more bytes.
+	Limit int64
 	// Prefix, unless it is empty, selects the files in Dir whose names begin with it. They get As in its place.
 	Prefix, As string
 }
@@ -223,7 +225,8 @@ func Measure(ctx context.Context, s Source) (size Size, err error) {
 	total := 0.0
 	for size.Files = -1; ctx.Err() == nil; { // the root does not count
 		e, handle, err := w.next()
-		if err == io.EOF {
+		if err == io.EOF || s.Limit > 0 && total > float64(s.Limit+1) {
+			closeAll(handle)
 			size.Bytes, size.Mounts = int64(math.Round(total)), w.mounts
 			return size, nil
 		} else if err != nil {
