@@ -86,6 +86,7 @@ const (
 	OmitMounted OmissionReason = "mounted"
 	OmitImage   OmissionReason = "image"
 	OmitLog     OmissionReason = "log"
+	OmitMoved   OmissionReason = "moved"
 	OmitAdded   OmissionReason = "added" // Path is the name of the volume
 )
 
@@ -107,6 +108,8 @@ func (o Omission) String() string {
 		why = "a tmpfs, which is in memory"
 	case OmitMounted:
 		why = "a file system that the host has mounted there"
+	case OmitMoved:
+		why = "a volume that has moved to another host"
 	case OmitAdded:
 		why = "a volume that was added to the service later"
 	case OmitLog:

@@ -14,10 +14,10 @@ import (
 // defaultVolumeFollow is the size up to which a volume follows a container if the file does not set volume_follow.
 const defaultVolumeFollow = 20e9
 
-// The shortest and the longest period of volume_backup.
+// The shortest and the longest period of a backup. Each looks at all files.
 const (
-	minVolumeBackup = 10 * time.Minute
-	maxVolumeBackup = 366 * 24 * time.Hour
+	minBackup = 10 * time.Minute
+	maxBackup = 366 * 24 * time.Hour
 )
 
 // FollowLimit returns the bytes up to which a volume follows a container at once. With 0, no volume moves unasked.
@@ -79,10 +79,18 @@ func (c cursor) backupPeriod() time.Duration {
 	if c.isOff() {
 		return 0
 	}
-	period, ok := ParseDuration(c.word())
-	if !ok || period < minVolumeBackup || period > maxVolumeBackup {
+	period, ok := ParseBackupPeriod(c.word())
+	if !ok {
 		c.fail(`must be a period from "10m" to "366d", such as "24h", or "off"`)
-		return 0
 	}
 	return period
+}
+
+// ParseBackupPeriod reads the time between two backups. It returns 0 and false if that is not allowed.
+func ParseBackupPeriod(text string) (time.Duration, bool) {
+	period, ok := ParseDuration(text)
+	if !ok || period < minBackup || period > maxBackup {
+		return 0, false
+	}
+	return period, true
 }

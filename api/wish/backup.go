@@ -10,9 +10,6 @@ import (
 	"ddocker/settings"
 )
 
-// minBackup is the shortest time between two copies of a container. Each looks at all of its files.
-const minBackup = 10 * time.Minute
-
 // Backup returns how often the container's files are to be copied, or 0.
 func (w *Wish) Backup() (time.Duration, error) {
 	switch text, set := w.Labels[protocol.LabelBackup]; {
@@ -31,8 +28,8 @@ func (w *Wish) Backup() (time.Duration, error) {
 
 // ParseBackup reads the time between two copies.
 func ParseBackup(text string) (time.Duration, error) {
-	d, ok := settings.ParseDuration(text)
-	if !ok || d < minBackup || d > maxTime {
+	d, ok := settings.ParseBackupPeriod(text)
+	if !ok {
 		return 0, fmt.Errorf("%q is not a time between backups from 10m to 366d: write it like 90m, 24h or 7d", text)
 	}
 	return d, nil

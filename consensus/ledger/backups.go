@@ -11,7 +11,8 @@ import (
 )
 
 // A container with a backup has a copy of its files on another host, its keeper. The holder chooses the keeper, which
-// renews the copy. The record is part of the placement, so it outlives the container's host among the lost ones.
+// renews the copy. The record is part of the placement, so it outlives the container's host among the lost ones. The same
+// commands serve volumes: see [Subject].
 
 // retryBackup is the longest pause after a failed backup, and firstRetry the shortest for a container that fails over.
 const (
@@ -22,7 +23,7 @@ const (
 // finalCopyPause is the shortest time between a job's copy and the one after its end.
 const finalCopyPause = 10 * time.Second
 
-// Backup is what the ledger knows about the copies of a container. It is never modified.
+// Backup is what the ledger knows about the copies of a container or a volume. It is never modified.
 type Backup struct {
 	Every time.Duration `json:"every"`
 	// Began is the leader's time when a user began it for an existing container. It is not recorded below level 16.
@@ -39,6 +40,9 @@ type Backup struct {
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
 	Failure *BackupFailure `json:"failure,omitempty"`
 	Unfit   []string       `json:"unfit,omitempty"`
+	// Usual says that the settings give a volume its period. Directory is the one from which its last copy was made.
+	Usual     bool      `json:"usual,omitempty"`
+	Directory Directory `json:"directory,omitzero"`
 }
 
 // Keeper is a node, and the name of the stage that has a copy there.
@@ -63,11 +67,16 @@ type SetBackup struct {
 	Every     time.Duration `json:"every,omitempty"`
 	Off       bool          `json:"off,omitempty"`
 	Now       bool          `json:"now,omitempty"`
+	// Volume, here and in the other commands, names a volume in place of Placement. Last is the stage of a lost or removed
+	// volume's copy, which Off deletes.
+	Volume string `json:"volume,omitempty"`
+	Last   string `json:"last,omitempty"`
 }
 
 // Entrust names the keeper of a container's next copy, or says why there is none. Only the holder sends it.
 type Entrust struct {
 	Placement string `json:"placement"`
+	Volume    string `json:"volume,omitempty"`
 	Node      string `json:"node"`
 	Keeper    string `json:"keeper,omitempty"`
 	Why       string `json:"why,omitempty"`
@@ -76,7 +85,10 @@ type Entrust struct {
 // Deposit records a complete copy, or why there is no new one. Only the keeper sends it.
 type Deposit struct {
 	Placement string `json:"placement"`
+	Volume    string `json:"volume,omitempty"`
 	Keeper
+	// Directory is the one from which a volume was copied.
+	Directory Directory `json:"directory,omitzero"`
 	// Asked is that of the Backup when the keeper began.
 	Asked uint64 `json:"asked,omitempty"`
 	// Copy gets its Keeper, At and Index from the ledger.
@@ -138,20 +150,25 @@ func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
 	return first
 }
 
-// IsBackupDue reports whether a placement's keeper should make a copy now.
-func (l *Ledger) IsBackupDue(p *Placement, now time.Time) bool {
-	b, c := p.Copying(), l.CopyOf(p)
+// IsBackupDue reports whether a subject's keeper should make a copy now.
+func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
+	b, c := s.Copying(), l.CopyOf(s)
+	p, _ := s.(*Placement)
 	pause := min(b.Every, retryBackup)
 	if f := b.Failure; f != nil && p.FailsOver() { // it is unprotected meanwhile, so the pause begins short and doubles
 		pause = min(max(f.At.Sub(f.Since), firstRetry), cmp.Or(pause, retryBackup))
 	}
 	switch {
-	case !p.IsMade() || p.IsMigrating():
+	case !l.CanCopy(s):
 		return false
 	case b.Asked != 0:
 		return true
+	case l.CopiesAway(p, c): // it cannot run meanwhile
+		return false
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
+	case p == nil:
+		return b.Every > 0 && (c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= max(b.Every, 2*c.Took))
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
@@ -197,6 +214,9 @@ func (p *Placement) withBackup() (*Placement, *Backup) {
 }
 
 func (l *Ledger) setBackup(c *SetBackup) Result {
+	if c.Volume != "" {
+		return l.setVolumeBackup(c)
+	}
 	old := l.placements[c.Placement]
 	switch {
 	case old == nil:
@@ -226,30 +246,42 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 }
 
 func (l *Ledger) entrust(c *Entrust) Result {
-	old := l.placements[c.Placement]
-	if old == nil || old.Copying() == nil || old.Node != c.Node || old.IsMigrating() {
+	s := l.Subject(c.Placement, c.Volume)
+	p, _ := s.(*Placement)
+	if s == nil || s.Copying() == nil || s.Holder() != c.Node || p.IsMigrating() {
 		return Result{}
 	}
-	p, b := old.withCopying()
+	if old, ok := s.(*Object); ok && old.Backup.Every == 0 && l.CanCopy(s) { // see settleBackup
+		o := *old
+		o.Backup = nil
+		l.putVolume(&o)
+		return Result{}
+	}
 	if p.FailsOver() {
 		l.urged = l.index
 	}
-	switch has := l.CopyOf(p); {
-	case c.Keeper == "":
-		b.Keeper, b.Unfit, b.Asked = Keeper{}, nil, 0
-		b.noteFailure(c.Why, l.at)
-	case c.Keeper == p.Node || l.nodes[c.Keeper] == nil:
-		return refuse(Invalid, "node %s cannot keep a copy of container %s", l.nodeName(c.Keeper), p.Name)
-	case has != nil && has.Node == c.Keeper && !l.ChecksCopies():
-		b.Keeper = has.Keeper
-	case c.Keeper != b.Keeper.Node:
-		b.Keeper = l.newKeeper(c.Keeper, p)
+	if c.Keeper != "" && (c.Keeper == c.Node || l.nodes[c.Keeper] == nil) {
+		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.nodeName(c.Keeper), s.Thing().Kind, s.Thing().Name)
 	}
-	return l.replace(p)
+	return l.changeBackup(s, func(b *Backup) {
+		switch has := l.CopyOf(s); {
+		case c.Keeper == "":
+			b.Keeper, b.Unfit, b.Asked = Keeper{}, nil, 0
+			b.noteFailure(c.Why, l.at)
+		case has != nil && has.Node == c.Keeper && !l.ChecksCopies():
+			b.Keeper = has.Keeper
+		case c.Keeper != b.Keeper.Node:
+			b.Keeper = l.newKeeper(c.Keeper, s)
+		}
+	})
 }
 
-func (l *Ledger) newKeeper(node string, p *Placement) Keeper {
-	return Keeper{node, fmt.Sprint(BackupStages, p.ID, "-", l.index)}
+func (l *Ledger) newKeeper(node string, s Subject) Keeper {
+	placement, volume := s.Keys()
+	if volume != "" {
+		return Keeper{node, fmt.Sprint(VolumeBackupStage(volume), "-", l.index)}
+	}
+	return Keeper{node, fmt.Sprint(BackupStages, placement, "-", l.index)}
 }
 
 // StagedPlacement returns the ID of the placement from which the stage of a backup was copied, or false for another stage.
@@ -260,24 +292,35 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 }
 
 func (l *Ledger) deposit(c *Deposit) Result {
-	old := l.placements[c.Placement]
-	if old == nil || old.Copying() == nil || l.NextStage(old.Copying()) != c.Keeper || old.IsReviving() {
+	s := l.Subject(c.Placement, c.Volume)
+	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.Keeper || s.IsReviving() {
 		return Result{}
 	}
-	p, b := old.withCopying()
-	if b.Asked == c.Asked && !c.Unfit {
-		b.Asked = 0
+	// A host deletes the files of a volume that has left, also in the middle of a pass.
+	p, _ := s.(*Placement)
+	o, isVolume := s.(*Object)
+	if isVolume && (!l.CanCopy(o) || o.Home != c.Directory.Node) || l.CopiesAway(p, c.Copy) {
+		return Result{}
 	}
-	if c.Copy != nil {
-		made := *c.Copy
-		made.Keeper, made.At, made.Index = c.Keeper, l.at.UTC().Add(-made.Took), l.index
-		b.addCopy(&made)
-	} else if b.noteFailure(c.Why, l.at); c.Unfit {
-		b.Keeper, b.Unfit = Keeper{}, append(slices.Clip(b.Unfit), c.Node)
-	} else {
-		b.Unfit = nil
-	}
-	return l.replace(p)
+	return l.changeBackup(s, func(b *Backup) {
+		if b.Asked == c.Asked && !c.Unfit {
+			b.Asked = 0
+		}
+		if c.Copy != nil {
+			if isVolume && b.Directory.IsRecreatedAs(c.Directory) {
+				l.keepLastCopy(o)
+				b.Copy, b.Sound = nil, nil
+			}
+			made := *c.Copy
+			made.Keeper, made.At, made.Index = c.Keeper, l.at.UTC().Add(-made.Took), l.index
+			b.addCopy(&made)
+			b.Directory = c.Directory
+		} else if b.noteFailure(c.Why, l.at); c.Unfit {
+			b.Keeper, b.Unfit = Keeper{}, append(slices.Clip(b.Unfit), c.Node)
+		} else {
+			b.Unfit = nil
+		}
+	})
 }
 
 func (b *Backup) noteFailure(why string, at time.Time) {

@@ -182,7 +182,9 @@ func (l *Ledger) chown(c *Chown, at time.Time) Result {
 	l.chownLost(c, g, at)
 	for _, b := range g.things {
 		if o := g.objects[objectKey{b.Kind, b.Key}]; o != nil && !b.Lost {
-			l.objects[o.key()] = o
+			if l.objects[o.key()] = o; o.Kind == Volume {
+				l.settleBackup(o.Name)
+			}
 		}
 	}
 	given := maps.Clone(l.given)

@@ -77,6 +77,8 @@ type Command struct {
 	AbortTransfer   *AbortTransfer   `json:"abortTransfer,omitempty"`
 	AllowFollow     *AllowFollow     `json:"allowFollow,omitempty"`
 
+	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
+
 	SetBackup *SetBackup `json:"setBackup,omitempty"`
 	Entrust   *Entrust   `json:"entrust,omitempty"`
 	Deposit   *Deposit   `json:"deposit,omitempty"`
@@ -122,7 +124,7 @@ func (c *Command) Overrides() bool {
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
-		c.StartTransfer != nil || c.AllowFollow != nil ||
+		c.StartTransfer != nil || c.AllowFollow != nil || c.RestoreVolume != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 
@@ -283,6 +285,8 @@ type Reserve struct {
 	Start ClientStart `json:"start,omitempty"`
 	// Backup is how often its files are copied to another host; 0: never.
 	Backup time.Duration `json:"backup,omitempty"`
+	// VolumeBackups has the same for the volumes that it creates, where its mounts say so.
+	VolumeBackups map[string]time.Duration `json:"volumeBackups,omitempty"`
 	// Failover and UsualDelay are as in Placement.
 	Failover   time.Duration `json:"failover,omitempty"`
 	UsualDelay bool          `json:"usualDelay,omitempty"`

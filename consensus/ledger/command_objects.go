@@ -42,6 +42,8 @@ type Undefine struct {
 	Name string   `json:"name"`
 	ID   string   `json:"id"`             // the object's ID, so that a newer object with the same name is not deleted
 	Done []string `json:"done,omitempty"` // nodes whose engines no longer have it
+	// Missing says that its home has lacked the volume already, so that its backup stays.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // Attach records that a placement's container was connected to a network or disconnected from it.

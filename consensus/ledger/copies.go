@@ -12,7 +12,7 @@ import (
 // From level 16 on, each copy has a stage of its own, so the ledger alone decides which ones stay: the newest, and beside an
 // inconsistent one the last that is not.
 
-// Copy is a complete copy of a container's files.
+// Copy is a complete copy of the files of a container or a volume.
 type Copy struct {
 	Keeper
 	// At is the leader's time when the copying began, and Index the log index at which it had ended.
@@ -54,6 +54,7 @@ const (
 // Verify records what a keeper has found of a copy. Loss is empty if the copy is whole again. Only the keeper sends it.
 type Verify struct {
 	Placement string `json:"placement"`
+	Volume    string `json:"volume,omitempty"`
 	Keeper
 	Loss Loss `json:"loss,omitempty"`
 }
@@ -76,42 +77,56 @@ func (b *Backup) Recorded() []*Copy {
 	return slices.DeleteFunc([]*Copy{b.Copy, b.Sound}, func(c *Copy) bool { return c == nil })
 }
 
-// CopiesOf returns the copies that hosts of the cluster have of a placement, newest first. The placement may be lost or nil.
-func (l *Ledger) CopiesOf(p *Placement) []*Copy {
-	if p == nil || p.Backup == nil {
+// inStage returns the copy that the backup, which may be nil, has in a stage, or nil.
+func (b *Backup) inStage(stage string) *Copy {
+	for _, c := range b.Recorded() {
+		if c.Stage == stage {
+			return c
+		}
+	}
+	return nil
+}
+
+// CopiesOf returns the copies that hosts of the cluster have of a subject, newest first. It may be lost, or a nil pointer.
+func (l *Ledger) CopiesOf(s Subject) []*Copy {
+	if s.backup() == nil {
 		return nil
 	}
-	return l.KeptCopies(p)
+	return l.KeptCopies(s)
 }
 
 // KeptCopies is [Ledger.CopiesOf] with a bare copy.
-func (l *Ledger) KeptCopies(p *Placement) []*Copy {
-	return slices.DeleteFunc(p.Copying().Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
+func (l *Ledger) KeptCopies(s Subject) []*Copy {
+	return slices.DeleteFunc(s.Copying().Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
 }
 
 // CopyOf returns the first of [Ledger.CopiesOf], or nil.
-func (l *Ledger) CopyOf(p *Placement) *Copy {
-	if all := l.CopiesOf(p); len(all) > 0 {
+func (l *Ledger) CopyOf(s Subject) *Copy {
+	if all := l.CopiesOf(s); len(all) > 0 {
 		return all[0]
 	}
 	return nil
 }
 
-// ChooseCopy returns the newest copy of a placement, or the newest that is not inconsistent.
-func (l *Ledger) ChooseCopy(p *Placement, consistent bool) (*Copy, *Refusal) {
-	all := l.CopiesOf(p)
-	if at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != protocol.Inconsistent }); at >= 0 {
+// ChooseCopy returns the newest copy of a subject, or the newest that is not inconsistent.
+func (l *Ledger) ChooseCopy(s Subject, consistent bool) (*Copy, *Refusal) {
+	all, is := l.CopiesOf(s), s.Thing()
+	switch at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != protocol.Inconsistent }); {
+	case at >= 0:
 		return all[at], nil
+	case is.Kind == Volume && len(all) > 0:
+		return nil, refuse(Conflict, "the only backup of volume %s is inconsistent: leave out --consistent to use it anyway", is.Name).Refusal
+	case is.Kind == Volume:
+		return nil, refuse(Conflict, `no host has a backup of volume %s: see "ddocker volume backup"`, is.Name).Refusal
+	case len(all) > 0:
+		return nil, refuse(Conflict, l.say(inconsistentWords), is.Name).Refusal
 	}
-	if len(all) > 0 {
-		return nil, refuse(Conflict, l.say(inconsistentWords), p.Name).Refusal
-	}
-	return nil, refuse(Conflict, l.say(noBackupWords), p.Name).Refusal
+	return nil, refuse(Conflict, l.say(noBackupWords), is.Name).Refusal
 }
 
-// CopyOn returns the newest copy that a node has of a placement, or nil.
-func (l *Ledger) CopyOn(p *Placement, node string) *Copy {
-	for _, c := range l.CopiesOf(p) {
+// CopyOn returns the newest copy that a node has of a subject, or nil.
+func (l *Ledger) CopyOn(s Subject, node string) *Copy {
+	for _, c := range l.CopiesOf(s) {
 		if c.Node == node {
 			return c
 		}
@@ -145,21 +160,42 @@ func (b *Backup) addCopy(made *Copy) {
 
 // withCopy returns the placement after a change of its copy in a stage, or p itself if it has none there.
 func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placement {
-	now, b := p.withCopying()
-	for _, has := range []**Copy{&b.Copy, &b.Sound} {
-		if *has != nil && (*has).Stage == stage {
-			*has = new(**has)
-			change(b, *has)
-			return now
-		}
+	if now, b := p.withCopying(); b.changeCopy(stage, change) {
+		return now
 	}
 	return p
 }
 
+// changeCopy changes the copy in a stage, and reports whether there is one. The backup must not be the ledger's own.
+func (b *Backup) changeCopy(stage string, change func(*Backup, *Copy)) bool {
+	for _, has := range []**Copy{&b.Copy, &b.Sound} {
+		if *has != nil && (*has).Stage == stage {
+			*has = new(**has)
+			change(b, *has)
+			return true
+		}
+	}
+	return false
+}
+
+// changeVolumeCopy changes the copy in a stage, which is of the named volume or of a lost one.
+func (l *Ledger) changeVolumeCopy(volume, stage string, change func(*Backup, *Copy)) {
+	if o := l.Object(Volume, volume); o.backup().inStage(stage) != nil {
+		l.changeBackup(o, func(b *Backup) { b.changeCopy(stage, change) })
+		return
+	}
+	l.changeLastCopy(stage, func(old *Backup) *Backup {
+		b := *old
+		b.changeCopy(stage, change)
+		return &b
+	})
+}
+
 func (l *Ledger) verify(c *Verify) Result {
+	s := l.Subject(c.Placement, c.Volume)
 	mark := func(b *Backup, has *Copy) {
 		if has.Loss = c.Loss; c.Loss == "" {
-			if l.placements[c.Placement] == nil { // no newer copy will end the failure
+			if s == nil { // no newer copy will end the failure
 				b.Failure = nil
 			}
 			return
@@ -169,10 +205,14 @@ func (l *Ledger) verify(c *Verify) Result {
 			b.Keeper = Keeper{}
 		}
 	}
-	if old := l.placements[c.Placement]; old != nil && !old.IsReviving() {
+	switch old, _ := s.(*Placement); {
+	case c.Volume != "":
+		l.changeVolumeCopy(c.Volume, c.Stage, mark)
+	case old != nil && !old.IsReviving():
 		return l.replace(old.withCopy(c.Stage, mark))
+	default:
+		l.changeLost(c.Placement, func(lost *Lost) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
 	}
-	l.changeLost(c.Placement, func(lost *Lost) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
 	return Result{}
 }
 
@@ -233,6 +273,8 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 	case o == nil:
 	case o.Cache:
 		return protocol.OmitCache
+	case o.IsAwayFrom(p.Node) && !p.IsMigrating():
+		return protocol.OmitMoved
 	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
 		return protocol.OmitOthers
 	case l.uses.count(o.key()) > 1:

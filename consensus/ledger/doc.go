@@ -25,7 +25,8 @@
 //	quotas             shares, hard_limit, preempt, earmarks
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
 //	volumes that move  transfers, follow
-//	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded
+//	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded,
+//	                   subjects, volume_backups, restore_volume
 //	giving up          give_up, left_volumes
 //	failover           failover, standby
 //	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things

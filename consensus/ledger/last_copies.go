@@ -65,6 +65,9 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 	if o == nil {
 		return ""
 	}
+	if own := l.AdviseOwnBackup(o); own != "" && l.CopyOf(o).Node != o.Home {
+		return "; if that host is dead, " + own
+	}
 	users := l.UsersOf(o)
 	for _, lost := range l.LastCopies() { // it may have been given up
 		if p := &lost.Placement; p.Node == o.Home && p.Backup.Copy.Index > o.Index {
@@ -130,17 +133,14 @@ func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostV
 // StrayCopies returns the stages of the copies whose keepers are not in the cluster. A host that joins again is another
 // node, so it must [Adopt] them.
 func (l *Ledger) StrayCopies() (stages []string) {
-	all := l.BackedUp()
-	for i := range l.lost {
-		all = append(all, &l.lost[i].Placement)
-	}
-	for _, p := range all {
-		for _, c := range p.Backup.Recorded() {
+	for s := range l.SubjectsOrLost() {
+		for _, c := range s.backup().Recorded() {
 			if l.nodes[c.Node] == nil {
 				stages = append(stages, c.Stage)
 			}
 		}
 	}
+	slices.Sort(stages)
 	return stages
 }
 
@@ -162,6 +162,13 @@ func (l *Ledger) adoptCopies(node string, stages []string) {
 	l.lost = slices.Clone(l.lost)
 	for i := range l.lost {
 		l.lost[i].Placement = *adopt(&l.lost[i].Placement)
+	}
+	for _, s := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter
+		for _, c := range s.backup().Recorded() {
+			if _, volume := s.Keys(); volume != "" && l.nodes[c.Node] == nil && slices.Contains(stages, c.Stage) {
+				l.changeVolumeCopy(volume, c.Stage, func(_ *Backup, c *Copy) { c.Node = node })
+			}
+		}
 	}
 }
 

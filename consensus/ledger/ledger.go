@@ -360,6 +360,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.verify(c.Verify)
 	case c.Revive != nil:
 		return l.revive(c.Revive)
+	case c.RestoreVolume != nil:
+		return l.restoreVolume(c.RestoreVolume)
 	case c.Displace != nil:
 		return l.giveUp(c.Displace)
 	case c.Shelve != nil:

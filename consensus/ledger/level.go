@@ -150,7 +150,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofTransfers(), c.Configure != nil && c.Configure.SetsVolumes():
+	case c.ofTransfers(), c.ofVolumeBackups(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21
 	case c.ofLevel20():
 		return level20
@@ -313,6 +313,9 @@ func (l *Ledger) raise(c *Raise) Result {
 		for _, n := range l.nodes {
 			l.putNode(n)
 		}
+	}
+	if crosses(level21) { // for the labels of older volumes
+		l.settleBackups()
 	}
 	return Result{}
 }

@@ -106,6 +106,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see since
 	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
 	later = append(later, "Reserve.Follow", "Move.Beside.Follow", "Configure.VolumeFollow", "Configure.VolumeBackup")                                         // see since
+	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing")                                                           // see since
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}

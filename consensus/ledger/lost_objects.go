@@ -91,7 +91,9 @@ func (l *Ledger) ExplainLost(o *LostObject, user string) *Refusal {
 		where, wait = "is on host "+o.Host+", which is no longer in the cluster", "wait until that host has joined again"
 	}
 	backup := ""
-	if p := l.CopiesByVolume()[&o.Object]; p != nil && (p.Owner == user || l.RoleOf(user) == Admin) {
+	if own := l.AdviseOwnBackup(&o.Object); own != "" {
+		backup = own + ". Otherwise "
+	} else if p := l.CopiesByVolume()[&o.Object]; p != nil && (p.Owner == user || l.RoleOf(user) == Admin) {
 		backup = fmt.Sprintf("the backup of container %s has its files, and %s. Otherwise ", p.Name, l.AdviseRestore(p))
 	} else if p != nil {
 		backup = "another user's backup has its files: ask an admin. Otherwise "
@@ -192,16 +194,23 @@ func (l *Ledger) addLostObjects(lost []LostObject) {
 		refs = append(refs, lost[i].Ref())
 	}
 	l.dropLostObjects(refs)
-	l.setLostObjects(bounded(slices.Concat(l.lostObjects, lost), maxLostObjects, func(o *LostObject) bool { return !o.HoldsName() }))
+	l.setLostObjects(bounded(slices.Concat(l.lostObjects, lost), maxLostObjects, func(o *LostObject) bool { return !o.HoldsName() && !o.hasCopy() }))
 }
 
+// dropLostObjects forgets records. The copies of their volumes stay, unless the volumes are back with them.
 func (l *Ledger) dropLostObjects(refs []LostRef) {
 	drop := map[LostRef]bool{}
 	for _, ref := range refs {
 		drop[ref] = true
 	}
+	var copies []LostObject
+	for _, lost := range l.LastVolumeCopies() {
+		if o, b := &lost.Object, lost.Object.Backup; drop[lost.Ref()] && l.Object(Volume, o.Name).backup().inStage(b.Copy.Stage) == nil {
+			copies = append(copies, l.asLastCopy(o, b.Copy, b.Sound))
+		}
+	}
 	if kept := except(l.lostObjects, func(o *LostObject) bool { return drop[o.Ref()] }); len(kept) < len(l.lostObjects) {
-		l.setLostObjects(kept)
+		l.setLostObjects(append(kept, copies...))
 	}
 }
 
@@ -248,7 +257,9 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 		block := l.adoptInstance(o, lost, node)
 		l.objects[o.key()] = l.objects[o.key()].with(Instance{node, ref.ID, found, block})
 		l.leftovers = except(l.leftovers, func(f *Leftover) bool { return f.Kind == ref.Kind && f.Name == ref.Name && f.Node == node })
-		adopted = append(adopted, ref)
+		if adopted = append(adopted, ref); o.Kind == Volume {
+			l.settleBackup(o.Name)
+		}
 	}
 	l.dropLostObjects(adopted)
 }

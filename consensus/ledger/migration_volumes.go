@@ -59,6 +59,7 @@ func (l *Ledger) switchVolumes(p *Placement) {
 			o, called := *was, l.callVolume(was)
 			o.rename(m.Renamed[name], cmp.Or(was.Owner, p.Owner))
 			o.Home, o.On, o.Formerly, o.Alias, o.Public = m.Other.Node, nil, "", called, was.isPublic(called)
+			o.Backup = o.Backup.withoutCopies(l.at)
 			l.objects[o.key()] = &o
 		}
 	}

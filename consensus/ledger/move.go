@@ -157,7 +157,7 @@ func (l *Ledger) moveHomes(p *Placement, from string) {
 		}
 		if !o.Cache && o.Home == from && l.uses[key][from] == 0 {
 			moved := *o
-			moved.Home = p.Node
+			moved.Home, moved.Backup = p.Node, o.Backup.moved()
 			l.objects[key] = &moved
 		}
 	}

@@ -72,7 +72,10 @@ func (l *Ledger) configure(s *settings.Settings) Result {
 		return refuse(Invalid, "image_replicas must be at least 1, and image_disk_percent from 1 to 100")
 	}
 	whole.Stopped = cmp.Or(s.Stopped, l.settings.Stopped) // a file without it changes nothing
-	l.settings = whole
+	before := l.settings.VolumeBackup
+	if l.settings = whole; whole.VolumeBackup != before {
+		l.settleBackups()
+	}
 	for _, n := range l.nodes {
 		n.host.Buffer = l.buffer()
 	}

@@ -57,6 +57,9 @@ type Object struct {
 	// Transfer is set while a volume moves by itself, and Transferred says how that has last ended.
 	Transfer    *Transfer    `json:"transfer,omitempty"`
 	Transferred *Transferred `json:"transferred,omitempty"`
+	// Backup is set if another host is to keep a copy of a volume. NoBackup says that its owner wants none, whatever the settings say.
+	Backup   *Backup `json:"backup,omitempty"`
+	NoBackup bool    `json:"noBackup,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`
@@ -144,7 +147,9 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: at.UTC(), Index: l.index}
 	o.Span, o.Confined = l.defineSpan(c)
 	l.inheritName(o)
-	l.objects[key] = o
+	if l.objects[key] = o; o.Kind == Volume {
+		l.settleBackup(o.Name)
+	}
 	return Result{Object: o}
 }
 
@@ -185,6 +190,7 @@ func (l *Ledger) unmade(c *Unmade) Result {
 		l.objects[key] = o
 	}
 	if len(o.On) == 0 && c.Node == o.Home && l.uses.count(key) == 0 {
+		l.keepLastCopy(o)
 		delete(l.objects, key)
 	}
 	return Result{}
@@ -198,6 +204,9 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	}
 	if l.isOfJob(c.Kind, c.Name) {
 		return refuseJobNetwork(c.Name)
+	}
+	if c.Missing {
+		l.keepLastCopy(o)
 	}
 	l.addLeftovers(o, c.Done)
 	delete(l.objects, key)

@@ -120,6 +120,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	for _, key := range p.objectKeys() {
 		l.addUse(key, n.Node, c.Owner, c.caches(key))
 	}
+	l.settleMountedBackups(c)
 	l.giveBlocks(p)
 	l.addPlacement(n, p)
 	if !p.Rests() {

@@ -94,7 +94,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(*Placement) []*Copy, isEstimate bool) (*RevivalPlan, *Refusal) {
+func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {

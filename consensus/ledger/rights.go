@@ -31,7 +31,7 @@ func withoutCommon(c Command) Command {
 	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
-	c.SetBackup, c.Stop = nil, nil
+	c.SetBackup, c.RestoreVolume, c.Stop = nil, nil, nil
 	c.StartTransfer, c.AbortTransfer, c.AllowFollow = nil, nil, nil
 	if c.Revive != nil && c.Revive.Standby == "" {
 		c.Revive = nil

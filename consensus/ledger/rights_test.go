@@ -44,6 +44,7 @@ var rights = []struct {
 	{"a has done its part of that", Command{Proceed: &Proceed{Placement: "p", Node: "a"}}, true, false},
 	{"it does not move after all", Command{Abort: &Abort{Placement: "p"}}, true, true},
 	{"a has removed what was left", Command{Sweep: &Sweep{Node: "a"}}, true, false},
+	{"a volume is restored", Command{RestoreVolume: &RestoreVolume{Stage: "s"}}, true, true},
 	{"a volume is to move", Command{StartTransfer: &StartTransfer{To: "a"}}, true, true},
 	{"a has done its part of that move", Command{AdvanceTransfer: &AdvanceTransfer{Node: "a"}}, true, false},
 	{"the volume does not move after all", Command{AbortTransfer: &AbortTransfer{}}, true, true},

@@ -46,6 +46,8 @@ type Transfer struct {
 	For   string `json:"for,omitempty"`
 	By    string `json:"by,omitempty"`
 	Drain bool   `json:"drain,omitempty"`
+	// Restore is set if the files are those of a backup on To. From is empty then.
+	Restore *Restore `json:"restore,omitempty"`
 }
 
 // Transferred says how a volume's latest transfer has ended.
@@ -242,7 +244,7 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	o := old.withTransfer(&t)
 	if c.To == TransferSwitched {
 		o = o.with(Instance{Node: t.To, ID: o.Name})
-		o.Home = t.To
+		o.Home, o.Backup = t.To, o.Backup.moved()
 	}
 	l.putVolume(o)
 	return Result{}
@@ -264,6 +266,10 @@ func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Object {
 	t, o := old.Transfer, old.withTransfer(nil)
 	o.Transferred = &Transferred{ID: t.ID, From: l.nodeName(t.From), To: l.nodeName(t.To), At: l.at.UTC(), Why: why, Reason: reason}
+	if t.Restore != nil { // the copy is used up
+		o = o.with(Instance{Node: t.To, ID: o.Name})
+		o.Backup = o.Backup.withoutCopies(l.at)
+	}
 	if reason != "" {
 		o.Home = t.From
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once

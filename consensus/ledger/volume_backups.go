@@ -1,0 +1,241 @@
+package ledger
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+	"ddocker/settings"
+)
+
+// A volume's backup is part of its [Object], so it moves with the volume and outlives it among the lost ones. A copy whose
+// volume cannot come back gets a [LostObject] without a host.
+
+// VolumeBackupStages begins the names of the stages with backups of volumes. Older releases leave such stages alone.
+const VolumeBackupStages = "kept-volume-"
+
+// VolumeBackupStage returns what the names of the stages with a volume's backups begin with.
+func VolumeBackupStage(volume string) string {
+	return fmt.Sprintf("%s%.8x", VolumeBackupStages, sha256.Sum256([]byte(volume)))
+}
+
+// Directory identifies the directory of a volume on a node. A volume that an engine has created again has another.
+type Directory struct {
+	Node string `json:"node"`
+	ID   string `json:"id"`
+}
+
+// IsRecreatedAs reports whether a volume has another directory although it has not moved.
+func (d Directory) IsRecreatedAs(now Directory) bool { return d.Node == now.Node && d.ID != now.ID }
+
+// ofVolumeBackups reports whether the command has something of the backups of volumes.
+func (c *Command) ofVolumeBackups() bool {
+	switch {
+	case c.SetBackup != nil:
+		return c.SetBackup.Volume != ""
+	case c.Entrust != nil:
+		return c.Entrust.Volume != ""
+	case c.Deposit != nil:
+		return c.Deposit.Volume != ""
+	case c.Verify != nil:
+		return c.Verify.Volume != ""
+	case c.Reserve != nil:
+		return len(c.Reserve.VolumeBackups) > 0
+	case c.Undefine != nil:
+		return c.Undefine.Missing
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Objects, func(o LostObject) bool { return o.Object.Backup != nil || o.Object.NoBackup })
+	}
+	return c.RestoreVolume != nil
+}
+
+// BackedUpVolumes returns the volumes that have a Backup, sorted by name.
+func (l *Ledger) BackedUpVolumes() (list []*Object) {
+	for _, o := range l.objects {
+		if o.Backup != nil {
+			list = append(list, o)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Object) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
+
+// LastVolumeCopies returns the lost and removed volumes that have a copy, newest first. No host may have the copy now.
+func (l *Ledger) LastVolumeCopies() (list []*LostObject) {
+	for i := len(l.lostObjects) - 1; i >= 0; i-- {
+		if l.lostObjects[i].hasCopy() {
+			list = append(list, &l.lostObjects[i])
+		}
+	}
+	return list
+}
+
+func (o *LostObject) hasCopy() bool { return o.Object.Backup != nil && o.Object.Backup.Copy != nil }
+
+// ID returns what selects a volume's copy in a command if the name means another volume.
+func (c *Copy) ID() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(c.Stage))) }
+
+// WhyNoBackup says why a volume can have no backup, or returns "".
+func (o *Object) WhyNoBackup() string {
+	var spec struct {
+		Driver     string
+		DriverOpts map[string]string
+	}
+	json.Unmarshal(o.Spec, &spec) // a volume without a specification is a plain one
+	switch {
+	case o.Cache:
+		return "it is a cache, and each host has its own"
+	case spec.Driver != "" && spec.Driver != "local":
+		return "the plugin " + spec.Driver + " has its files"
+	case spec.DriverOpts["device"] != "":
+		return "it is mounted from elsewhere"
+	}
+	return ""
+}
+
+// settleBackup gives a volume the backup that its label or the settings ask for, unless its owner has chosen since. A backup that
+// the settings no longer want gets the period 0. Only the home ends it, so the copy of a volume on a dead host stays.
+func (l *Ledger) settleBackup(name string) {
+	o := l.Object(Volume, name)
+	if o == nil || !l.KeepsTransfers() || o.NoBackup || o.Backup != nil && !o.Backup.Usual {
+		return
+	}
+	var spec struct{ Labels map[string]string }
+	json.Unmarshal(o.Spec, &spec) // as in WhyNoBackup
+	label, usual := spec.Labels[protocol.LabelBackup], l.settings.VolumeBackup
+	every, isPeriod := settings.ParseBackupPeriod(label)
+	if o.WhyNoBackup() != "" || o.IsLeft() {
+		isPeriod, usual = false, 0
+	} else if anonymous.MatchString(o.Name) {
+		usual = 0
+	}
+	switch {
+	case isPeriod || label == "off":
+		l.chooseBackup(o, every)
+	case o.Backup != nil:
+		l.changeBackup(o, func(b *Backup) { b.Every = usual })
+	case usual > 0:
+		now := *o
+		now.Backup = &Backup{Every: usual, Usual: true, Began: l.at.UTC()}
+		l.putVolume(&now)
+	}
+}
+
+func (l *Ledger) settleBackups() {
+	for _, key := range slices.Collect(maps.Keys(l.objects)) { // the order does not matter
+		if key.kind == Volume {
+			l.settleBackup(key.name)
+		}
+	}
+}
+
+// settleMountedBackups is settleBackup for the volumes of a reservation. As with all labels of volumes, those of its mounts count only
+// for the volumes that it creates.
+func (l *Ledger) settleMountedBackups(c *Reserve) {
+	for _, name := range c.Volumes {
+		o := l.Object(Volume, name)
+		if every, isChosen := c.VolumeBackups[name]; isChosen && o.Index == l.index && !o.Cache {
+			l.chooseBackup(o, every)
+		}
+		l.settleBackup(name)
+	}
+}
+
+// chooseBackup records the owner's own period, or with 0 that the volume is to have no backup. It returns the changed volume.
+func (l *Ledger) chooseBackup(old *Object, every time.Duration) *Object {
+	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
+	b.Every, b.Usual = every, false
+	if o.Backup, o.NoBackup = &b, every == 0; o.NoBackup {
+		o.Backup = nil
+	}
+	l.putVolume(&o)
+	return &o
+}
+
+func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
+	if c.Last != "" {
+		l.dropLastCopy(c.Last)
+		return Result{}
+	}
+	o := l.Object(Volume, c.Volume)
+	switch {
+	case o == nil:
+		return refuse(Unknown, "No such volume: %s", c.Volume)
+	case o.IsReviving():
+		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
+	case c.Off:
+		l.chooseBackup(o, 0)
+		return Result{}
+	case o.WhyNoBackup() != "":
+		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
+	case c.Every > 0:
+		o = l.chooseBackup(o, c.Every)
+	case o.Backup == nil || o.Backup.Every == 0:
+		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
+	}
+	return l.changeBackup(o, func(b *Backup) {
+		if c.Now {
+			b.Asked = l.index
+		}
+	})
+}
+
+// withoutCopies returns the backup, which may be nil, for a volume that takes another one's place.
+func (b *Backup) withoutCopies(began time.Time) *Backup {
+	if b == nil {
+		return nil
+	}
+	now := *b
+	now.Began, now.Asked, now.Keeper, now.Directory = began.UTC(), 0, Keeper{}, Directory{}
+	now.Copy, now.Sound, now.Failure, now.Unfit = nil, nil, nil, nil
+	return &now
+}
+
+// moved returns the backup, which may be nil, of a volume whose files have gone to another directory.
+func (b *Backup) moved() *Backup {
+	if b == nil {
+		return nil
+	}
+	now := *b
+	now.Directory = Directory{}
+	return &now
+}
+
+// asLastCopy returns the record of copies whose volume is gone. It has no host and a name of its own, so no engine's volume
+// is taken for it.
+func (l *Ledger) asLastCopy(o *Object, newest, sound *Copy) LostObject {
+	kept := Object{Kind: Volume, Name: newest.ID(), Owner: o.Owner, Spec: o.Spec, Alias: cmp.Or(o.Formerly, o.Called())}
+	kept.Public, kept.Backup = o.isPublic(kept.Alias), o.Backup.withoutCopies(o.Backup.Began)
+	kept.Backup.Copy, kept.Backup.Sound = newest, sound
+	return LostObject{Object: kept, At: l.at.UTC(), Quiet: true}
+}
+
+// keepLastCopy keeps the copies of a volume whose files have gone although no user has removed it through the cluster.
+func (l *Ledger) keepLastCopy(o *Object) {
+	if b := o.Backup; b != nil && b.Copy != nil {
+		l.addLostObjects([]LostObject{l.asLastCopy(o, b.Copy, b.Sound)})
+	}
+}
+
+// findLastCopy returns the index of the lost volume that has a copy in the stage, or -1.
+func (l *Ledger) findLastCopy(stage string) int {
+	return slices.IndexFunc(l.lostObjects, func(o LostObject) bool { return o.Object.Backup.inStage(stage) != nil })
+}
+
+// changeLastCopy replaces the backup of the lost volume that has a copy in the stage, if there is one.
+func (l *Ledger) changeLastCopy(stage string, change func(*Backup) *Backup) {
+	if at := l.findLastCopy(stage); at >= 0 {
+		all := slices.Clone(l.lostObjects)
+		all[at].Object.Backup = change(all[at].Object.Backup)
+		l.setLostObjects(except(all, func(o *LostObject) bool { return o.Host == "" && !o.hasCopy() }))
+	}
+}
+
+func (l *Ledger) dropLastCopy(stage string) {
+	l.changeLastCopy(stage, func(*Backup) *Backup { return nil })
+}
