@@ -149,6 +149,8 @@ func (r *containerRow) shorten(c *containerSummary) {
 		r.Status = r.Running
 	case r.IsQueued:
 		r.Status, r.Host = "Queued, "+ordinal(c.Ddocker.Waits), "-" // it may run on another
+	case slices.ContainsFunc(c.Ddocker.Away, func(v protocol.AwayVolume) bool { return v.Awaited }):
+		r.Status = "Waiting for volume"
 	default:
 		r.Status = briefAges(r.Status)
 	}
@@ -233,6 +235,9 @@ func (c *containerSummary) note(w turns.Words, now time.Time) string {
 	}
 	if to := c.Ddocker.MovesTo; to != "" {
 		words = append(words, "moving to "+to)
+	}
+	for _, v := range c.Ddocker.Away {
+		words = append(words, v.String())
 	}
 	if c.Ddocker.Waits > 0 && w == turns.Stable {
 		words = append(words, "waits, "+ordinal(c.Ddocker.Waits))

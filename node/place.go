@@ -179,6 +179,13 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
 		}
 		usable, lacks := n.usable(l, &asks, i)
+		usable = slices.DeleteFunc(usable, func(h *sched.Host) bool {
+			why := l.WhyVolumesStay(c, h.ID)
+			if why != "" {
+				lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + why})
+			}
+			return why != ""
+		})
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
 		var refused *sched.Misfit
@@ -232,7 +239,7 @@ func preferHomes(l *ledger.Ledger, c *ledger.Reserve, load func(string) sched.Lo
 	for kind, names := range map[ledger.Kind][]string{ledger.Network: c.Networks, ledger.Volume: c.Volumes} {
 		for _, name := range names {
 			if o := l.Object(kind, name); o != nil {
-				homes[o.Home] = true
+				homes[o.Destination()] = true
 			}
 		}
 	}

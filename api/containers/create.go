@@ -46,7 +46,8 @@ const (
 
 // create reserves a place for a container and asks the holder to make it there. It tries again if
 // the holder is busy or cannot be reached, if the name has just become free, after it has
-// moved a Compose project to make room, and last with networks that spread. What an engine refuses may be tried on others.
+// moved a Compose project to make room, with networks that spread, and last with volumes that follow. What an engine refuses may be
+// tried on others.
 func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 	var order *Order
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
@@ -57,6 +58,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
 		return
 	}
+	order.following.spread = order.Reserve.Spread
 	for try := 1; ; try++ {
 		answer, err := a.createOnce(c, order)
 		again := answer != nil && answer.Headers.Get(wire.HeaderBusy) != ""
@@ -78,7 +80,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 			a.FreePlaces(c.Context(), &order.Reserve)
 			try--
 			continue
-		case isFull(err) && (try < fleet.Tries || order.maySpread()):
+		case isFull(err):
 			if try < fleet.Tries {
 				err = a.relocate(c.Context(), order, err)
 			}
@@ -90,9 +92,13 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 				try = 0
 				continue
 			}
-			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(err))
+			if isFull(err) && a.letFollow(c.Context(), order) {
+				try = 0
+				continue
+			}
+			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(a.explainStays(c, order, err)))
 			err = a.addModels(&order.Reserve.Request, err)
-			wire.FailWith(w, a.adviseWaiting(c.Context(), &order.Reserve, err))
+			wire.FailWith(w, a.adviseWaiting(c.Context(), order.asQueued(), err))
 			return
 		case err != nil:
 			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
@@ -159,8 +165,9 @@ type Order struct {
 	// predecessor is the container of its compose service that was given up, or empty.
 	predecessor string
 
-	last     attempt
-	refusals fleet.Refusals
+	following following
+	last      attempt
+	refusals  fleet.Refusals
 }
 
 // order turns the body of a create into a reservation and a body for the engine. It returns an
@@ -338,7 +345,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }
@@ -496,5 +503,7 @@ func (a *Containers) DraftReservation(c *fleet.Call, body map[string]json.RawMes
 		return nil, err
 	}
 	o.Reserve.Spread = o.Reserve.Spread || o.maySpread()
+	o.following.spread = o.Reserve.Spread
+	a.draftFollowers(c.Context(), o)
 	return &o.Reserve, nil
 }

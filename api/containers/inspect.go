@@ -59,6 +59,7 @@ func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte)
 		text = showBackup(text, p)
 	}
 	text = showFailover(text, a.DescribeFailover(c, t))
+	text = a.showAwayInInspection(c, t, text)
 	if a.isDisplaced(t.Container) {
 		text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
 	}

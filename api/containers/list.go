@@ -109,6 +109,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	if limit > 0 {
 		rows = rows[:min(limit, len(rows))]
 	}
+	a.showAwayVolumes(c, rows)
 	var merged wire.Joined
 	size := len("[]\n")
 	names := a.CallVolumes(c)

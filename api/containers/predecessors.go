@@ -119,7 +119,7 @@ func (a *Containers) addPredecessor(err error, o *Order) error {
 			consent = "rm " + old.Name
 		}
 		for _, name := range o.Reserve.Volumes {
-			if v := l.Object(ledger.Volume, name); v != nil && v.Home == old.Node {
+			if v := l.Object(ledger.Volume, name); v != nil && v.Destination() == old.Node {
 				consent = "volume rm " + name
 			}
 		}

@@ -81,12 +81,18 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 		}
 		mates[i] = &mate{Placement: p, body: body}
 	}
+	carried, mayLeave := a.findCarried(ctx, group, o)
+	if !mayLeave {
+		return false, nil
+	}
 	a.findShares(mates)
 	next := &mate{Placement: &ledger.Placement{Node: group[0].Node, Request: o.Reserve.Request, Apart: o.Reserve.Apart}, body: o.body}
 	next.findShares(a, mates)
 	beside := o.Reserve
 	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
-	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request)}
+	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request), Follow: namesOf(volumesOf(carried))}
+	barred := a.FindHostsWithoutRoom(ctx, move.Candidates, carried)
+	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return barred[node] != "" || o.Reserve.Barred[node] != "" })
 	for _, p := range group {
 		move.Placements = append(move.Placements, p.ID)
 	}
@@ -99,6 +105,7 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 		a.Log.Debug("project not moved", "err", refusal)
 		return false, nil
 	}
+	o.following.carried = append(o.following.carried, carried...)
 	a.carryAll(life, mates, index)
 	if next.free() {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {

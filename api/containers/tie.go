@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/objects"
 	"ddocker/api/wire"
@@ -120,14 +121,16 @@ func (a *Containers) hold(f objects.Found, what string, o *Order) error {
 	return wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(f.Node), what+" is there")
 }
 
-// holdFilled restricts a container to the host of a volume that has files although no container of
-// the cluster has used it yet: a user put them there on that host.
+// holdFilled ties a container to a volume that has files although no container of the cluster has used it yet: a user put them
+// there on that host. If the volume can never follow, the container is restricted to that host.
 func (a *Containers) holdFilled(ctx context.Context, o *Order) error {
 	fresh := map[string][]string{} // by node
+	stays := map[string]bool{}     // likewise
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range o.Reserve.Volumes {
 			if v := l.Object(ledger.Volume, name); v != nil && !slices.Contains(o.Reserve.Caches, name) && len(v.On) > 0 && l.Anchor(v) == "" && len(l.Nodes()) > 1 {
 				fresh[v.Home] = append(fresh[v.Home], name)
+				stays[v.Home] = stays[v.Home] || !l.KeepsTransfers() || !fleet.HasOwnFiles(v)
 			}
 		}
 	})
@@ -136,8 +139,10 @@ func (a *Containers) holdFilled(ctx context.Context, o *Order) error {
 			continue // its files stay there in any case
 		}
 		if err := a.objects.CheckEmpty(ctx, node, local.PathWritten, url.Values{"volume": names}); err != nil {
-			a.Log.Debug("volume has files and stays on its host", "volumes", names, "err", err)
-			if err := wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(node), "volume "+strings.Join(names, ", ")+" has files there"); err != nil {
+			a.Log.Debug("volume has files before its first container", "volumes", names, "err", err)
+			if !stays[node] {
+				o.Reserve.Filled = append(o.Reserve.Filled, names...)
+			} else if err := wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(node), "volume "+strings.Join(names, ", ")+" has files there"); err != nil {
 				return err
 			}
 		}

@@ -100,14 +100,7 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	}
 	running, hasWay := a.AskRunning(ctx, fleet.EveryNode), false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		var nodes []string
-		home, _, _ := l.RequiredHome(r)
-		for _, h := range l.Hosts() {
-			if _, may := r.Request.Admits(h); may && (home == "" || home == h.ID) && l.WhyUnjoinable(r, h.ID) == "" {
-				nodes = append(nodes, h.ID)
-			}
-		}
-		hasWay = standing.NewView(l, running, time.Now()).HasWay(w, nodes)
+		hasWay = standing.NewView(l, running, time.Now()).HasWay(w, listOpenHosts(l, r))
 	})
 	if !hasWay {
 		return err

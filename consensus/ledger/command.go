@@ -252,6 +252,10 @@ type Reserve struct {
 	Caches []string `json:"caches,omitempty"`
 	// Follow are those of Volumes that may move to the container's host.
 	Follow []string `json:"follow,omitempty"`
+	// Filled are those of Volumes that have files although no container has used them.
+	Filled []string `json:"filled,omitempty"`
+	// Barred says why nodes cannot take the volumes that follow. Only the proposer has it, and names no such candidate.
+	Barred map[string]string `json:"-"`
 	// Project is the container's compose project, if the container uses networks or volumes.
 	Project string `json:"project,omitempty"`
 	// Replaces is the placement whose place this one takes over on the same host. What that one

@@ -63,4 +63,6 @@ type Move struct {
 	// Beside is a reservation that will follow to the same node.
 	Beside     *Reserve `json:"beside,omitempty"`
 	Candidates []string `json:"candidates"`
+	// Follow are the volumes with files that move with the placements.
+	Follow []string `json:"follow,omitempty"`
 }

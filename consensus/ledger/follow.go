@@ -3,6 +3,8 @@ package ledger
 import (
 	"fmt"
 	"slices"
+
+	"ddocker/protocol"
 )
 
 // Volumes follow the containers that get a place on another host. The ledger knows neither their size, nor whether a container
@@ -38,15 +40,18 @@ type Pin struct {
 }
 
 // FindPin returns what keeps a volume from coming to a node now, or nil. To may be empty for any node. P, which may be nil or
-// a draft, is the placement that needs the volume there.
-func (l *Ledger) FindPin(o *Object, to string, p *Placement) *Pin {
+// a draft, is the placement that needs the volume there. The placements in with move there, too.
+func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement) *Pin {
 	t := o.Transfer
+	comes := func(id string) bool {
+		return p != nil && id == p.ID || slices.ContainsFunc(with, func(q *Placement) bool { return q.ID == id })
+	}
 	switch {
 	case o.Destination() == to:
 		return nil
 	case o.Cache:
 		return &Pin{Kind: PinCache, Node: o.Home}
-	case t != nil && (t.Stage == TransferSwitched || l.isAwaited(t) && (p == nil || t.For != p.ID)):
+	case t != nil && (t.Stage == TransferSwitched || l.isAwaited(t) && (t.For == "" || !comes(t.For))):
 		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.placements[t.For]}
 	case o.Home == to:
 		return nil
@@ -56,7 +61,7 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement) *Pin {
 		return &Pin{Kind: PinMoving, Node: o.Home}
 	}
 	for _, q := range l.UsersOf(o) {
-		if q.Node != to && l.keepsVolumeFrom(q, p) {
+		if q.Node != to && !comes(q.ID) && l.keepsVolumeFrom(o, q, p) {
 			return &Pin{Kind: PinUser, Node: q.Node, Placement: q}
 		}
 	}
@@ -78,17 +83,20 @@ func (l *Ledger) isAwaited(t *Transfer) bool {
 	return p != nil && p.Node == t.To && !p.Rests()
 }
 
-// keepsVolumeFrom reports whether the volumes of q must stay with it although p, which may be nil, needs them elsewhere.
-func (l *Ledger) keepsVolumeFrom(q, p *Placement) bool {
-	if p != nil && q.ID == p.ID {
-		return false
-	}
+// keepsVolumeFrom reports whether a volume must stay with q although p, which may be nil, needs it elsewhere.
+func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 	if q.Called() || q.IsMigrating() || q.State() == StateHolding && (!q.IsMade() || l.MayRest(q)) {
 		return true
 	}
-	// Compose creates all containers before it starts the first, so those that have not run yet are about to.
+	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does
+	// not take a volume away from them.
+	return p.SharesProjectWith(q) && q.Node == o.Destination() && (!q.Rests() || l.placements[p.ID] == nil)
+}
+
+// SharesProjectWith reports whether q is another service of the compose project of p, which may be nil.
+func (p *Placement) SharesProjectWith(q *Placement) bool {
 	isMate := p != nil && p.Project != "" && q.Project == p.Project && q.Owner == p.Owner
-	return isMate && !q.Rests() && q.ID != p.Replaces && q.ID != p.Recreates
+	return isMate && q.Labels[protocol.LabelOneOff] != "True" && q.ID != p.Replaces && q.ID != p.Recreates
 }
 
 // hasOtherVolume reports whether the node's engine has, or may still have, other files under the volume's name.
@@ -126,38 +134,82 @@ func (l *Ledger) findVolumeTie(o *Object, c *Reserve) (node, why string) {
 	if !slices.Contains(c.Follow, o.Name) {
 		return o.Destination(), l.explainHome(o, o.Destination())
 	}
-	pin := l.FindPin(o, "", c.draftForVolumes())
+	pin := l.FindPin(o, "", c.DraftForVolumes())
 	if pin == nil || c.Wait && pin.Kind != PinOutside {
 		return "", ""
 	}
 	return pin.Node, l.ExplainPin(o, pin)
 }
 
-func (c *Reserve) draftForVolumes() *Placement {
+// DraftForVolumes returns the reservation's placement as far as [Ledger.FindPin] reads it.
+func (c *Reserve) DraftForVolumes() *Placement {
 	return &Placement{ID: c.Placement, Owner: c.Owner, Project: c.Project, Replaces: c.Replaces}
 }
 
 // WhyVolumesStay says why one of the volumes that may follow a reservation cannot come to the node now, or returns "".
 func (l *Ledger) WhyVolumesStay(c *Reserve, node string) string {
-	for _, name := range c.Follow {
-		if o := l.Object(Volume, name); o != nil && l.anchor(o) != "" {
-			if pin := l.FindPin(o, node, c.draftForVolumes()); pin != nil {
-				return l.ExplainPin(o, pin)
-			}
+	for _, o := range l.listFilled(c, c.Follow) {
+		if pin := l.FindPin(o, node, c.DraftForVolumes()); pin != nil {
+			return l.ExplainPin(o, pin)
 		}
 	}
 	return ""
+}
+
+// whyNoVolumes says why the volumes that may follow a reservation rule out the node even for a wait, or returns "".
+func (l *Ledger) whyNoVolumes(c *Reserve, n *Node) string {
+	for _, o := range l.listFilled(c, c.Follow) {
+		if o.Home != n.Node && l.hasOtherVolume(n, o) {
+			return "it has another volume with the name " + o.Name
+		}
+	}
+	return c.Barred[n.Node]
+}
+
+// VolumesWithFiles returns the volumes that tie a reservation to their hosts, unless they follow it.
+func (l *Ledger) VolumesWithFiles(c *Reserve) []*Object { return l.listFilled(c, c.Volumes) }
+
+func (l *Ledger) listFilled(c *Reserve, names []string) (list []*Object) {
+	for _, name := range names {
+		if o := l.Object(Volume, name); o != nil && l.isAnchoredFor(o, c) {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// isAnchoredFor reports whether the object has an anchor, as far as the ledger and the proposer of a reservation know.
+func (l *Ledger) isAnchoredFor(o *Object, c *Reserve) bool {
+	isFilled := o.Kind == Volume && !o.Cache && slices.Contains(c.Filled, o.Name)
+	return !c.caches(o.key()) && (isFilled || l.anchor(o) != "")
+}
+
+// MovesOnlyWithFiles reports whether the object, which may be nil, is a volume that no other host can create anew for its
+// containers, even if these have never run.
+func (l *Ledger) MovesOnlyWithFiles(o *Object) bool {
+	if o == nil || o.Cache || !l.KeepsTransfers() {
+		return false
+	}
+	return o.Filled || o.Users > l.uses.count(o.key())
 }
 
 // markFilled makes sure that the homes of those of these volumes that may have files change only with their files.
 func (l *Ledger) markFilled(names []string) {
 	for _, name := range names {
 		if old := l.Object(Volume, name); old != nil && !old.Filled && l.anchor(old) != "" {
-			o := *old
-			o.Filled = true
-			l.putVolume(&o)
+			l.putVolume(old.withTransfer(nil))
 		}
 	}
+}
+
+// whyGroupStays says why one of the volumes cannot follow a group to the node, or returns "".
+func (l *Ledger) whyGroupStays(group []*Placement, follow []string, node string) string {
+	for _, o := range l.listFilled(&Reserve{}, follow) {
+		if pin := l.FindPin(o, node, group[0], group...); pin != nil {
+			return l.ExplainPin(o, pin)
+		}
+	}
+	return ""
 }
 
 // bringVolumes begins the transfers for a placement that has just got its place.
@@ -176,7 +228,8 @@ func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 		if !o.IsAwayFrom(node) || o.Destination() == node || p.Turn.Roam.carries(name) && node != p.Node {
 			return false
 		}
-		return !p.Turn.Follows && o.Home != node || l.FindPin(o, node, p) != nil
+		follows := p.Turn.Follows && o.Owner == p.Owner
+		return !follows && o.Home != node || l.FindPin(o, node, p) != nil
 	})
 }
 

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -27,7 +28,7 @@ func (l *Ledger) move(c *Move) Result {
 	if len(group) == 0 {
 		return refuse(Invalid, "there is nothing to move")
 	}
-	if r := l.checkMove(group, false); r != nil {
+	if r := l.checkMove(group, false, c.Follow...); r != nil {
 		return Result{Refusal: r}
 	}
 	from := group[0].Node
@@ -37,7 +38,7 @@ func (l *Ledger) move(c *Move) Result {
 		if n == nil || id == from {
 			continue
 		}
-		if why := l.whyImmovable(group, n); why != "" {
+		if why := cmp.Or(l.whyImmovable(group, n), l.whyGroupStays(group, c.Follow, id)); why != "" {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
 			continue
 		}
@@ -50,11 +51,13 @@ func (l *Ledger) move(c *Move) Result {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: its GPUs would exceed the owner's hard limit"})
 			continue
 		}
+		l.markFilled(c.Follow)
 		for i, old := range group {
 			l.relocate(old, n, grants[i])
 		}
 		for _, old := range group { // when all have left, so that the gateway moves with them
 			l.giveBlocks(l.placements[old.ID])
+			l.bringVolumes(l.placements[old.ID])
 		}
 		return Result{Placement: l.placements[group[0].ID]}
 	}
@@ -64,8 +67,8 @@ func (l *Ledger) move(c *Move) Result {
 // checkMove refuses to move a group if it shares an address, a volume or a network that cannot spread with a container that is not
 // part of it, if a volume may have data of an earlier container, or if files were copied into one
 // of its containers.
-// With placeholders, the group may leave volumes behind that are Filled.
-func (l *Ledger) checkMove(group []*Placement, placeholders bool) *Refusal {
+// With placeholders, the group may leave volumes behind that are Filled. It may always leave those that follow it.
+func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...string) *Refusal {
 	users := uses{}
 	for _, p := range group {
 		users.add(p, 1)
@@ -79,7 +82,10 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool) *Refusal {
 			if o != nil && o.Stays {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.nodeName(p.Node))}
 			}
-			if o == nil || o.Cache || l.mayLeave(p, o) || o.Filled && placeholders {
+			if o == nil || o.Cache || l.mayLeave(p, o) {
+				continue
+			}
+			if o.Filled && placeholders || o.Kind == Volume && slices.Contains(follow, o.Name) {
 				continue
 			}
 			wasUsed := o.Filled || o.Kind == Volume && o.Users != users.count(key)

@@ -379,7 +379,7 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
 		o := l.objects[key]
-		if o == nil || !l.ties(o, c) || c.caches(key) || l.anchor(o) == "" {
+		if o == nil || !l.ties(o, c) || !l.isAnchoredFor(o, c) {
 			continue
 		}
 		if o.Kind != Volume {

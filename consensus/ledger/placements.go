@@ -116,7 +116,9 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	if p.HasTurn() {
 		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0
 	}
-	l.markFilled(c.Follow)
+	for _, o := range l.listFilled(c, slices.Concat(c.Follow, c.Filled)) {
+		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled
+	}
 	for _, key := range p.objectKeys() {
 		l.addUse(key, n.Node, c.Owner, c.caches(key))
 	}

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -111,14 +112,14 @@ func (n *Node) WhyUnable() string {
 	return n.Survey.Unable
 }
 
-// WhyUnjoinable says why the reservation's networks or its gang rule out the node. It is empty if they do not.
+// WhyUnjoinable says why the reservation's networks, its gang or the volumes that follow it rule out the node. It is empty if they do not.
 func (l *Ledger) WhyUnjoinable(c *Reserve, node string) string {
 	if c.Job != nil {
 		if why := l.WhyUnsuited(c.Job.Gang, l.nodes[node]); why != "" {
 			return why
 		}
 	}
-	return l.whyUnjoinable(c.Networks, l.nodes[node], nil, c.Apart)
+	return cmp.Or(l.whyUnjoinable(c.Networks, l.nodes[node], nil, c.Apart), l.whyNoVolumes(c, l.nodes[node]))
 }
 
 // whyUnjoinable is WhyUnjoinable for containers that may come from another host, and are counted in leaving.

@@ -106,7 +106,10 @@ func (l *Ledger) KeepsTransfers() bool { return l.level >= level21 }
 // ofTransfers reports whether the command needs [Ledger.KeepsTransfers].
 func (c *Command) ofTransfers() bool {
 	if c.Reserve != nil {
-		return len(c.Reserve.Follow) > 0
+		return len(c.Reserve.Follow)+len(c.Reserve.Filled) > 0
+	}
+	if c.Move != nil {
+		return len(c.Move.Follow) > 0
 	}
 	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil
 }

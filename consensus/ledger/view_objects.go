@@ -77,10 +77,14 @@ type Hold struct {
 func (l *Ledger) Holds(c *Reserve) (holds []Hold) {
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
 		o := l.objects[key]
-		if o == nil || !l.ties(o, c) {
+		if o == nil || !l.ties(o, c) || !l.isAnchoredFor(o, c) {
 			continue
 		}
-		if at := l.anchor(o); at != "" && !slices.ContainsFunc(holds, func(h Hold) bool { return h.Node == at }) {
+		at := o.Home
+		if o.Kind == Volume {
+			at, _ = l.findVolumeTie(o, c)
+		}
+		if at != "" && !slices.ContainsFunc(holds, func(h Hold) bool { return h.Node == at }) {
 			holds = append(holds, Hold{at, l.group(at, c)})
 		}
 	}

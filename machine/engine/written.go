@@ -32,15 +32,16 @@ var AnonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // FindChanges returns what would be lost if the container were removed and created again: "it has run",
 // a file that was copied into it, or a file in its volumes that does not come from its image. It
-// returns "" if nothing would be lost. After an error that is unknown.
-func (e *Engine) FindChanges(ctx context.Context, id string) (what string, err error) {
+// returns "" if nothing would be lost. After an error that is unknown. It does not look into the volumes for which
+// stays returns true.
+func (e *Engine) FindChanges(ctx context.Context, id string, stays func(volume string) bool) (what string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return "", err
 	}
-	_, _, what, err = e.written(ctx, c, id)
+	_, _, what, err = e.written(ctx, c, id, stays)
 	return what, err
 }
 
@@ -48,14 +49,14 @@ func (e *Engine) FindChanges(ctx context.Context, id string) (what string, err e
 // it found. It also removes the container's anonymous volumes, and the named ones for which goes
 // returns true. It checks each volume again after the container's removal, because until then files
 // could be copied into it through the container.
-func (e *Engine) Discard(ctx context.Context, id string, goes func(volume string) bool) (what string, err error) {
+func (e *Engine) Discard(ctx context.Context, id string, stays, goes func(volume string) bool) (what string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return "", err
 	}
-	from, places, what, err := e.written(ctx, c, id)
+	from, places, what, err := e.written(ctx, c, id, stays)
 	if err != nil || what != "" {
 		return what, err
 	}
@@ -117,7 +118,7 @@ func (e *Engine) discard(ctx context.Context, c *client.Client, from string, p p
 }
 
 // written does what [Engine.FindChanges] describes. It also returns the container's image and its volumes.
-func (e *Engine) written(ctx context.Context, c *client.Client, id string) (from string, places []place, what string, err error) {
+func (e *Engine) written(ctx context.Context, c *client.Client, id string, stays func(volume string) bool) (from string, places []place, what string, err error) {
 	in, err := c.ContainerInspect(ctx, id)
 	if err != nil {
 		return "", nil, "", fmt.Errorf("inspect container %s: %w", id, err)
@@ -128,7 +129,7 @@ func (e *Engine) written(ctx context.Context, c *client.Client, id string) (from
 	made := []string{in.Config.WorkingDir} // directories that the engine creates
 	for _, m := range in.Mounts {
 		made = append(made, m.Destination)
-		if m.Type == mount.TypeVolume {
+		if m.Type == mount.TypeVolume && !stays(m.Name) {
 			places = append(places, place{m.Name, m.Destination, !AnonymousName.MatchString(m.Name)})
 		}
 	}

@@ -16,8 +16,8 @@ func TestAVolumeOfAnotherContainerStays(t *testing.T) {
 		if err := e.Remove(t.Context(), seed, false, true); err != nil {
 			t.Fatal(err)
 		}
-		stays := func(string) bool { return false }
-		if what, err := e.Discard(t.Context(), user, stays); what != "" || err != nil {
+		none := func(string) bool { return false }
+		if what, err := e.Discard(t.Context(), user, none, none); what != "" || err != nil {
 			t.Fatal(what, err)
 		}
 		if volumes, err := e.Volumes(t.Context()); err != nil || volumes["data"] == "" {

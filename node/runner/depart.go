@@ -18,11 +18,16 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 		return "", err
 	}
 	defer n.Objects.Furnishing.Release()
-	what, err = n.Cfg.Engine.Discard(ctx, container, n.leftHere)
+	what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
 	if what != "" || err != nil && !engine.IsNotFound(err) {
 		return what, err
 	}
 	return "", n.Removed(ctx, container)
+}
+
+// movesByItself reports whether the ledger sees to the files of a volume when its container is made anew elsewhere.
+func (n *Runners) movesByItself(volume string) bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MovesOnlyWithFiles(l.Object(ledger.Volume, volume)) })
 }
 
 // leftHere reports whether a volume of the cluster has its home on another host by now, and no
@@ -43,7 +48,7 @@ func (n *Runners) ExamineForMove(ctx context.Context, container string) (what st
 		return "", err
 	}
 	defer n.release(r)
-	if what, err = n.Cfg.Engine.FindChanges(ctx, container); what == "" && err == nil && n.PlacementOf(container) != nil {
+	if what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself); what == "" && err == nil && n.PlacementOf(container) != nil {
 		n.remember(r, func(m *Memory) { m.Examined = true })
 	}
 	return what, err

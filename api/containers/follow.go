@@ -1,0 +1,259 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/sched"
+)
+
+// A create first asks for the host of its volumes, and examines nothing. Only after a refusal does it let volumes follow: first
+// those that can move at once and then, if the container can wait, the others.
+
+// waitPatience is how long a volume is measured for a container that takes it along at any size. Each member of a sweep asks.
+const waitPatience = 2 * time.Second
+
+// following is what an order knows about its volumes after their hosts have refused it.
+type following struct {
+	isJudged, isPatient bool
+	verdicts            []fleet.Verdict
+	// carried are the volumes that have moved with the other containers of its project.
+	carried []fleet.Verdict
+	// spread and prefer are the reservation's own.
+	spread bool
+	prefer []sched.Rule
+}
+
+func movesNow(v fleet.Verdict) bool { return v.Stay == fleet.StayNone }
+
+// letFollow lets more volumes follow a refused order, and reports whether that is worth another try.
+func (a *Containers) letFollow(ctx context.Context, o *Order) bool {
+	r, f := &o.Reserve, &o.following
+	switch {
+	case !f.isJudged:
+		var names []string
+		var keeps bool
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			if len(l.Nodes()) > 1 {
+				names, keeps = namesOf(l.VolumesWithFiles(r)), l.KeepsTransfers()
+			}
+		})
+		f.isJudged, f.prefer, f.verdicts = true, r.Request.Prefer, a.judge(ctx, names, r, nil)
+		if !keeps || len(names) == 0 && r.Project == "" {
+			return false
+		}
+		// Try again even if none may move: another create may just have moved them, and the project's may follow now.
+		a.chooseFollowers(ctx, o, movesNow)
+	case r.Wait && !f.isPatient && len(selectVerdicts(f.verdicts, fleet.Verdict.MayFollowLater)) > len(r.Follow):
+		f.isPatient = true
+		a.chooseFollowers(ctx, o, fleet.Verdict.MayFollowLater)
+	default:
+		return false
+	}
+	r.Spread = f.spread // the project stays on one host if it can
+	return true
+}
+
+// judge says whether volumes may follow a reservation that moves with a group.
+func (a *Containers) judge(ctx context.Context, names []string, r *ledger.Reserve, group []*ledger.Placement) []fleet.Verdict {
+	limit := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).FollowLimit()
+	ask := fleet.VolumeAsk{For: r.DraftForVolumes(), With: group, Limit: limit}
+	if r.Wait {
+		ask.Patience = waitPatience
+	}
+	return a.JudgeVolumes(ctx, names, ask)
+}
+
+// chooseFollowers lets those volumes follow that may, to the hosts that can take them. The fewer bytes travel, the better the host.
+func (a *Containers) chooseFollowers(ctx context.Context, o *Order, may func(fleet.Verdict) bool) {
+	r, followers := &o.Reserve, selectVerdicts(o.following.verdicts, may)
+	var nodes []string
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, h := range l.Hosts() {
+			if _, admitted := r.Request.Admits(h); admitted && l.CouldHold(h.ID, r) {
+				nodes = append(nodes, h.ID)
+			}
+		}
+	})
+	slices.Sort(nodes)
+	r.Follow, r.Barred = namesOf(volumesOf(followers)), a.FindHostsWithoutRoom(ctx, nodes, followers)
+	r.Request.Prefer = slices.Clone(o.following.prefer)
+	cost := func(node string) int64 {
+		size, names := fleet.SumTravel(followers, node)
+		return size.Bytes() + int64(len(names)) // a volume of unknown size counts, too
+	}
+	for _, v := range followers { // a host misses one rule for each host of a volume that is cheaper
+		most := cost(v.Volume.Destination())
+		cheap := slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return cost(node) > most })
+		r.Request.Prefer = append(r.Request.Prefer, sched.Rule{Words: "the fewest bytes to copy", Hosts: cheap})
+	}
+}
+
+func selectVerdicts(all []fleet.Verdict, keep func(fleet.Verdict) bool) []fleet.Verdict {
+	return slices.DeleteFunc(slices.Clone(all), func(v fleet.Verdict) bool { return !keep(v) })
+}
+
+func volumesOf(verdicts []fleet.Verdict) (volumes []*ledger.Object) {
+	for _, v := range verdicts {
+		volumes = append(volumes, v.Volume)
+	}
+	return volumes
+}
+
+func namesOf(volumes []*ledger.Object) (names []string) {
+	for _, o := range volumes {
+		names = append(names, o.Name)
+	}
+	return names
+}
+
+// findCarried returns the volumes that must follow a group which makes room for an order, and false if one of them cannot. Until
+// the order has tried everything else, only volumes move that have just come for that group.
+func (a *Containers) findCarried(ctx context.Context, group []*ledger.Placement, o *Order) (carried []fleet.Verdict, ok bool) {
+	var names []string
+	isAllowed := true
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range group {
+			for _, name := range p.Volumes {
+				if v := l.Object(ledger.Volume, name); l.MovesOnlyWithFiles(v) && !slices.Contains(names, name) {
+					names = append(names, name)
+					isAllowed = isAllowed && p.Project != "" && (o.following.isJudged || hasComeFor(v, group))
+				}
+			}
+		}
+		for _, v := range l.VolumesWithFiles(&o.Reserve) { // one that stays would hold the order there all the same
+			isHeld := v.Destination() == group[0].Node && !slices.Contains(o.Reserve.Follow, v.Name)
+			if len(names) > 0 && isHeld && !slices.ContainsFunc(group, func(p *ledger.Placement) bool { return slices.Contains(p.Volumes, v.Name) }) {
+				isAllowed = false
+			}
+		}
+	})
+	if !isAllowed || len(names) > 0 && slices.ContainsFunc(group, func(p *ledger.Placement) bool { return p.Owner != o.Reserve.Owner }) {
+		return nil, false
+	}
+	carried = a.judge(ctx, names, &o.Reserve, group)
+	return carried, len(selectVerdicts(carried, movesNow)) == len(carried)
+}
+
+// hasComeFor reports whether a volume has moved since a container of the group was created, or is moving.
+func hasComeFor(v *ledger.Object, group []*ledger.Placement) bool {
+	return v.Transfer != nil || v.Transferred != nil && slices.ContainsFunc(group, func(p *ledger.Placement) bool { return !p.Created.After(v.Transferred.At) })
+}
+
+// asQueued returns the order's reservation with the volumes that could follow it in the queue.
+func (o *Order) asQueued() *ledger.Reserve {
+	r := o.Reserve
+	r.Wait, r.Follow = true, namesOf(volumesOf(selectVerdicts(o.following.verdicts, fleet.Verdict.MayFollowLater)))
+	return &r
+}
+
+// listOpenHosts returns the hosts to which the rules, networks and volumes of a reservation let it go.
+func listOpenHosts(l *ledger.Ledger, r *ledger.Reserve) (nodes []string) {
+	home, _, refusal := l.RequiredHome(r)
+	for _, h := range l.Hosts() {
+		if _, may := r.Request.Admits(h); may && (home == "" || home == h.ID) && l.WhyUnjoinable(r, h.ID) == "" {
+			nodes = append(nodes, h.ID)
+		}
+	}
+	if refusal != nil {
+		return nil
+	}
+	return nodes
+}
+
+// couldStand reports whether a host that answers would let a reservation wait.
+func (a *Containers) couldStand(r *ledger.Reserve) bool {
+	nodes := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		return slices.DeleteFunc(listOpenHosts(l, r), func(node string) bool {
+			_, fits := l.CouldStand(node, r)
+			return !fits
+		})
+	})
+	return slices.ContainsFunc(nodes, a.Hosts.Answers)
+}
+
+// draftFollowers lets those volumes follow an order that would do so in a create, or in its first moments in the queue.
+func (a *Containers) draftFollowers(ctx context.Context, o *Order) {
+	r := &o.Reserve
+	hasRoom := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.RoomFor(r, time.Now(), listOpenHosts(l, r)) != "" })
+	if !hasRoom && a.letFollow(ctx, o) && !a.couldStand(r) {
+		a.letFollow(ctx, o)
+	}
+}
+
+// explainStays adds to the refusal of an order why its volumes did not follow, and what would move them.
+func (a *Containers) explainStays(c *fleet.Call, o *Order, err error) error {
+	refusal := ledger.RefusalIn(err)
+	stays := selectVerdicts(o.following.verdicts, func(v fleet.Verdict) bool {
+		if v.Stay == fleet.StayMissing || slices.Contains(o.Reserve.Follow, v.Volume.Name) {
+			return false
+		}
+		// Otherwise the refusal has the reason already.
+		return a.Hosts.Answers(v.Volume.Home) && o.Reserve.Request.Host != a.Hosts.Name(v.Volume.Home)
+	})
+	if refusal == nil || len(stays) == 0 {
+		return err
+	}
+	for _, v := range stays {
+		refusal = refusal.Between("", "; "+v.Why+adviseStay(v, o))
+	}
+	if !o.Reserve.Wait && slices.ContainsFunc(stays, fleet.Verdict.MayFollowLater) && a.couldStand(o.asQueued()) {
+		refusal.Code, refusal.Prospect = ledger.Full, ledger.Later // ddocker's commands then offer --wait
+		if !c.IsFromDdocker() {
+			refusal = refusal.Between("", "; with the label "+protocol.LabelWait+"=true, the container is queued until it can run with its volumes")
+		}
+	}
+	return refusal
+}
+
+func adviseStay(v fleet.Verdict, o *Order) string {
+	name := v.Volume.Name
+	switch {
+	case v.Stay == fleet.StayTooLarge, v.Stay == fleet.StayUnmeasured, v.Stay == fleet.StayOff:
+		return fmt.Sprintf(`: move it first with "ddocker volume move %s %s"`, name, cmp.Or(o.Reserve.Request.Host, "HOST"))
+	case v.Stay == fleet.StayForeign:
+		return fmt.Sprintf(`: its owner or an administrator can run "ddocker volume move %s HOST"`, name)
+	case v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement):
+		return `: the services that share it move together when they are created again, after "docker compose down"`
+	case v.Stay == fleet.StayRunning, v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser:
+		return fmt.Sprintf(`, so it cannot move: see "ddocker ps -a --filter volume=%s"`, name)
+	}
+	return ""
+}
+
+// warnOfVolumes returns a warning for each volume that moves for an order, whose placement is p.
+func (a *Containers) warnOfVolumes(c *fleet.Call, o *Order, p *ledger.Placement) (warnings []string) {
+	moving := slices.Concat(o.following.carried, selectVerdicts(o.following.verdicts, func(v fleet.Verdict) bool {
+		return v.Volume != nil && slices.Contains(o.Reserve.Follow, v.Volume.Name)
+	}))
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, v := range l.VolumesWithFiles(&o.Reserve) {
+			if v.Transfer != nil && !slices.Contains(namesOf(volumesOf(moving)), v.Name) { // an earlier create has begun it
+				moving = append(moving, fleet.Verdict{Volume: v})
+			}
+		}
+	})
+	for _, v := range moving {
+		what, from := "volume "+a.CallVolumes(c).Of(v.Volume.Name), a.Hosts.Name(v.Volume.Home)
+		if size := units.HumanSize(float64(v.Size.Bytes())); v.Stay == fleet.StayTooLarge {
+			what += " (at least " + size + ")"
+		} else if v.Size.Bytes() > 0 {
+			what += " (" + size + ")"
+		}
+		switch {
+		case p.Waits() && v.Volume.Transfer == nil:
+			warnings = append(warnings, fmt.Sprintf("%s is on host %s, and moves to the host on which %s gets its turn", what, from, p.Name))
+		case v.Volume.Home != p.Node:
+			warnings = append(warnings, fmt.Sprintf("%s moves from host %s to host %s", what, from, a.Hosts.Name(p.Node)))
+		}
+	}
+	return warnings
+}

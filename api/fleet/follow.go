@@ -1,0 +1,239 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+)
+
+const (
+	// measurePatience is how long a volume is measured by default. Docker's Python SDK gives a whole create 60 s.
+	measurePatience = 20 * time.Second
+	// lookPatience bounds a question about a volume or a disk that reads no files.
+	lookPatience = 5 * time.Second
+)
+
+// Stay says why a volume does not move now.
+type Stay uint8
+
+// The reasons, in the order in which they are looked for.
+const (
+	StayNone        Stay = iota // it may move
+	StayMissing                 // the ledger does not have it
+	StayUnsupported             // a cache, a plugin's volume, a mount, or its engine's files cannot be reached
+	StayOldHosts                // some hosts have an older release
+	StayOff                     // the setting volume_follow is off
+	StayForeign                 // it does not belong to the container's owner
+	StayUnreachable             // its host does not answer, or could not examine it
+	StayPinned                  // see [Verdict.Pin]
+	StayRunning                 // a running container mounts it
+	StayTooLarge                // it exceeds [VolumeAsk.Limit]
+	StayUnmeasured              // it could not be measured in time
+)
+
+// VolumeAsk is the question whether a volume may move.
+type VolumeAsk struct {
+	Name string
+	// To, For and With are as in [ledger.Ledger.FindPin]. Without For, a user or a drain asks: the caller checks the rights.
+	To   string
+	For  *ledger.Placement
+	With []*ledger.Placement
+	// Limit is in bytes. 0 admits any size, and with less the volume is not measured.
+	Limit int64
+	// Patience bounds the measuring; 0 means the default.
+	Patience time.Duration
+}
+
+// Verdict is the answer to a [VolumeAsk].
+type Verdict struct {
+	Volume *ledger.Object
+	Stay   Stay
+	Pin    *ledger.Pin
+	// Size is a lower bound with StayTooLarge, and zero if the volume was not measured.
+	Size files.Size
+	// Running has the IDs of the running containers that mount the volume.
+	Running []string
+	// Why is Stay in words. It names no container, and has the cluster's name of the volume.
+	Why string
+}
+
+// MayFollowLater reports whether the volume may follow a container that can wait for it.
+func (v Verdict) MayFollowLater() bool {
+	if v.Stay == StayPinned {
+		return v.Pin.Kind != ledger.PinOutside
+	}
+	return v.Stay == StayNone || v.Stay >= StayRunning
+}
+
+func (v Verdict) stays(stay Stay, format string, args ...any) Verdict {
+	v.Stay, v.Why = stay, fmt.Sprintf(format, args...)
+	return v
+}
+
+// JudgeVolumes is [Fleet.JudgeVolume] for several volumes at the same time.
+func (a *Fleet) JudgeVolumes(ctx context.Context, names []string, ask VolumeAsk) []Verdict {
+	verdicts := make([]Verdict, len(names))
+	var asking sync.WaitGroup
+	for i, name := range names {
+		one := ask
+		one.Name = name
+		asking.Go(func() { verdicts[i] = a.JudgeVolume(ctx, one) })
+	}
+	asking.Wait()
+	return verdicts
+}
+
+// JudgeVolume says whether a volume may move now, and how large it is. It asks the ledger, and then the volume's host.
+func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
+	judge := func(l *ledger.Ledger) Verdict { return judgeByLedger(l, ask) }
+	v := ledger.See(a.Cfg.Log, judge)
+	if v.Pin != nil && v.Pin.Kind == ledger.PinUser && a.freePlace(ctx, v.Pin.Placement) {
+		v = ledger.See(a.Cfg.Log, judge)
+	}
+	if v.Stay != StayNone && v.Stay != StayPinned {
+		return v
+	}
+	name, host := ask.Name, a.Hosts.Name(v.Volume.Home)
+	if !a.Hosts.Answers(v.Volume.Home) {
+		return v.stays(StayUnreachable, "volume %s is on host %s, which does not answer", name, host)
+	}
+	limit := ask.Limit
+	if v.Stay == StayPinned {
+		limit = -1 // its kind still decides whether waiting helps
+	}
+	facts, err := a.examine(ctx, v.Volume, limit, cmp.Or(ask.Patience, measurePatience))
+	isSlow := errors.Is(err, context.DeadlineExceeded) && limit >= 0
+	if isSlow {
+		facts, err = a.examine(ctx, v.Volume, -1, lookPatience)
+	}
+	v.Size = facts.Size
+	for _, c := range facts.Users {
+		if c.Running {
+			v.Running = append(v.Running, c.ID)
+		}
+	}
+	switch {
+	case errors.Is(err, files.ErrUnsupported):
+		return v.stays(StayUnsupported, "volume %s cannot leave host %s (%v)", name, host, err)
+	case v.Stay == StayPinned:
+		return v // the create that pins it may not have made it yet
+	case err != nil:
+		return v.stays(StayUnreachable, "host %s could not examine volume %s (%v)", host, name, err)
+	case facts.IsPlaceholder:
+		return v.stays(StayUnreachable, "host %s does not have the files of volume %s at the moment", host, name)
+	case facts.HasMounts:
+		return v.stays(StayUnsupported, "host %s has mounted a file system inside volume %s", host, name)
+	case len(v.Running) > 0:
+		return v.stays(StayRunning, "volume %s is in use on host %s", name, host)
+	case facts.TooLarge:
+		return v.stays(StayTooLarge, "volume %s has at least %s, and the setting volume_follow allows %s",
+			name, units.HumanSize(float64(max(v.Size.Bytes(), limit))), units.HumanSize(float64(limit)))
+	case isSlow:
+		return v.stays(StayUnmeasured, "volume %s has too many files to be measured in time", name)
+	}
+	return v
+}
+
+func judgeByLedger(l *ledger.Ledger, ask VolumeAsk) Verdict {
+	o := l.Object(ledger.Volume, ask.Name)
+	v := Verdict{Volume: o}
+	switch {
+	case o == nil:
+		return v.stays(StayMissing, "volume %s is not a volume of the cluster", ask.Name)
+	case o.Cache:
+		return v.stays(StayUnsupported, "%s", l.ExplainPin(o, &ledger.Pin{Kind: ledger.PinCache}))
+	case !HasOwnFiles(o):
+		return v.stays(StayUnsupported, "volume %s belongs to a plugin or mounts other storage", o.Name)
+	case !l.KeepsTransfers():
+		var old []string
+		for _, n := range l.Behind(ledger.Version) {
+			old = append(old, n.Name)
+		}
+		return v.stays(StayOldHosts, "volume %s can move only when all hosts have this version of ddocker (upgrade %s)", o.Name, cmp.Or(strings.Join(old, ", "), "under way"))
+	case ask.For != nil && l.Settings().FollowLimit() == 0:
+		return v.stays(StayOff, "volume %s moves only on request, because the setting volume_follow is off", o.Name)
+	case ask.For != nil && o.Owner != ask.For.Owner:
+		return v.stays(StayForeign, "volume %s follows only the containers of its owner", o.Name)
+	}
+	if v.Pin = l.FindPin(o, ask.To, ask.For, ask.With...); v.Pin != nil {
+		return v.stays(StayPinned, "%s", l.ExplainPin(o, v.Pin))
+	}
+	return v
+}
+
+// HasOwnFiles reports whether a volume keeps its files on its engine's disk, as far as its description tells.
+func HasOwnFiles(o *ledger.Object) bool {
+	s := wish.SpecOf(o.Spec)
+	return cmp.Or(s.Driver, "local") == "local" && s.DriverOpts["device"] == ""
+}
+
+// freePlace makes a container that has ended a moment ago give its place back. It reports whether the ledger may have changed.
+func (a *Fleet) freePlace(ctx context.Context, p *ledger.Placement) bool {
+	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRest(p) }) || !a.Hosts.Answers(p.Node) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	a.Hosts.Do(ctx, wire.Post, p.Node, local.PathFree, nil) // after an error, the place is freed some seconds later
+	return a.Cfg.Log.Read(ctx) == nil
+}
+
+// examine returns [context.DeadlineExceeded] if the volume's host takes longer than patience.
+func (a *Fleet) examine(ctx context.Context, o *ledger.Object, limit int64, patience time.Duration) (files.VolumeFacts, error) {
+	if limit < 0 {
+		patience = lookPatience
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	facts, err := a.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, limit)
+	if err != nil {
+		err = cmp.Or(ctx.Err(), err)
+	}
+	return facts, err
+}
+
+// FindHostsWithoutRoom says which of the nodes cannot take those of the volumes that they lack, and why.
+func (a *Fleet) FindHostsWithoutRoom(ctx context.Context, nodes []string, volumes []Verdict) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	barred := map[string]string{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, node := range nodes {
+		size, names := SumTravel(volumes, node)
+		if len(names) == 0 || !a.Hosts.Answers(node) {
+			continue
+		}
+		asking.Go(func() {
+			if err := a.Cfg.Files.CheckRoomOn(ctx, node, size); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				barred[node] = fmt.Sprintf("it cannot take volume %s (%s)", strings.Join(names, ", "), strings.TrimPrefix(err.Error(), a.Hosts.Name(node)+": "))
+			}
+		})
+	}
+	asking.Wait()
+	return barred
+}
+
+// SumTravel returns the size and the names of those volumes that would have to be copied to the node.
+func SumTravel(volumes []Verdict, node string) (size files.Size, names []string) {
+	for _, v := range volumes {
+		if o := v.Volume; o.Home != node && o.Destination() != node {
+			size.Volumes, size.Files, names = size.Volumes+v.Size.Volumes, size.Files+v.Size.Files, append(names, o.Name)
+		}
+	}
+	return size, names
+}
