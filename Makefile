@@ -32,14 +32,9 @@ FAILOVERS ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
-# The slowest tests, which let much time pass, repeat a story in many variants, or have much data. The race detector
-# makes them five times slower, and the other tests run the same code.
-LONG    := TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|RenewedInTimeForEver|ManyLivesOfCertificates|CertificateThatIsNotRenewed|OffForAWeek
-LONG    := $(LONG)|AtAnyMoment|WhateverDiesAtAStep|HungEnginesReservation|StartsOnceWithoutItsDisk|DoctorLooksByItself
-LONG    := $(LONG)|AHostThatLeavesKeepsOnly|WithoutItsDataTakesNoCopy|TheCopyOutlivesTheRemoval|AKeeperNoticesWhat|ADrainHeedsACancel
-LONG    := $(LONG)|TheCopyStartsWhenItsHost|ADrainMovesWhatRuns|ADrainMovesFewMembers|OutsidersAreSeen|LastConsistentCopyStays
-LONG    := $(LONG)|FoundedAnewLeaves|AnotherHostGetsTheCopy|StoppedWhileItIsCarried|ThatAnEmptyEngineRefuses
-LONG    := $(LONG)|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
+# The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
+# slower, and the other tests run the same code.
+LONG    := TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
@@ -128,9 +123,9 @@ ci:
 test-race: engines
 	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
 
-# The clusters in agent run the code of api, node and the ledger, whose own tests would take as long again.
+# The quick clusters of agent run the code of api, node and the ledger.
 test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/... ./consensus/ledger)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/... ./consensus/ledger)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
