@@ -54,7 +54,7 @@ func New(cfg fleet.Config) *API {
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Streams.RecallExecs()
 	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
-	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves}
+	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves, Volumes: a.Volumes}
 	a.Notices = notices.New(f, a.Why)
 	a.Table = a.routes()
 	return a

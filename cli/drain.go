@@ -39,10 +39,10 @@ func newNodeDrain(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "drain [OPTIONS] NAME [NAME...]",
 		Short: "Stop placing containers on hosts, and optionally move theirs away",
-		Long: "Stop placing new containers on hosts. Running containers keep running.\n\n" +
-			"With --move, stopped and queued containers move to other hosts with their files. The owners of running containers get a notice. " +
+		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere.\n\n" +
+			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
-			"The command waits until the hosts are empty. It fails, with a list, if a container cannot move or does not restart.\n\n" +
+			"The command waits until the hosts are empty. It fails, with a list, if a container or volume cannot move, or a container does not restart.\n\n" +
 			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
 			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
 		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
@@ -64,7 +64,7 @@ func newNodeDrain(a *app) *cobra.Command {
 			return a.eachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain)
 		},
 	}
-	c.Flags().BoolVar(&o.move, "move", false, "Move the containers to other hosts, with their files")
+	c.Flags().BoolVar(&o.move, "move", false, "Move the containers and idle volumes to other hosts")
 	c.Flags().StringVar(&o.by, "by", "", "When to stop and move running containers: 18:00, 2h, a date, now or never")
 	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Do not wait for the moves")
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "Stop moving containers; the hosts stay drained")
@@ -136,16 +136,27 @@ type drainRow struct {
 	IsDone, IsReachable bool
 	DueTime             time.Time `json:",omitzero"`
 	Containers          []protocol.Evacuee
+	IdleVolumes         []protocol.Evacuee   `json:",omitempty"`
 	Volumes, Backups    []protocol.Belonging `json:",omitempty"`
 }
 
 func newDrainRow(e *protocol.Evacuation) drainRow {
-	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), Volumes: e.Volumes, Backups: e.Backups}
+	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Volumes: e.Volumes, Backups: e.Backups}
 	if e.Order != nil {
 		row.DueTime = e.Order.Due
-		row.IsDone = !slices.ContainsFunc(e.Containers, func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+		row.IsDone = !slices.ContainsFunc(listEvacuees(e), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
 	}
 	return row
+}
+
+// listEvacuees returns the containers of a drain, and its volumes under names such as "volume home".
+func listEvacuees(e *protocol.Evacuation) []protocol.Evacuee {
+	all := slices.Clone(e.Containers)
+	for _, v := range e.IdleVolumes {
+		v.Name = "volume " + moves.ShortenVolume(v.Name)
+		all = append(all, v)
+	}
+	return all
 }
 
 // checkRepeated returns an error unless the hosts have this deadline already. A slip in a date must stop nothing.
@@ -180,7 +191,7 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []proto
 			switch e := &all[i]; {
 			case e.Order == nil:
 				return fmt.Errorf("the drain of host %s was cancelled", e.Host)
-			case slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay):
+			case e.IsUnderWay():
 				if waits = true; e.Silent {
 					trouble = fmt.Errorf("host %s does not answer: its containers will move when the host is back", e.Host)
 				}
@@ -217,9 +228,9 @@ func (a *app) followDrains(ctx context.Context, cluster *connection, all []proto
 	}
 }
 
-// printEvacuees prints a line for each container with news. Said has the last words about each.
+// printEvacuees prints a line for each container and volume with news. Said has the last words about each.
 func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, waits bool) {
-	for _, c := range e.Containers {
+	for _, c := range listEvacuees(e) {
 		var news string
 		switch c.State {
 		case protocol.EvacueeRuns:
@@ -248,11 +259,12 @@ func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, wait
 	}
 }
 
-// concludeDrains says what is left on the hosts. It fails if that is a container, or if one has not started again.
+// concludeDrains says what is left on the hosts. It fails if that is a container or a volume that could move, or if a container has not started again.
 func (a *app) concludeDrains(all []protocol.Evacuation) error {
 	type row struct{ Name, User, Host, Reason string }
 	var rows []row
 	var unstarted []string
+	volumes := 0
 	for _, e := range all {
 		before := len(rows)
 		var old []protocol.Belonging
@@ -268,8 +280,15 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 		if len(rows) == before && len(old) == 0 {
 			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
 		}
+		unused := e.Volumes
+		for _, v := range e.IdleVolumes {
+			if v.State == protocol.EvacueeStays {
+				rows, volumes = append(rows, row{"volume " + moves.ShortenVolume(v.Name), dash(v.User), e.Host, v.Why}), volumes+1
+				unused = slices.DeleteFunc(slices.Clone(unused), func(b protocol.Belonging) bool { return b.Name == v.Name })
+			}
+		}
 		a.printBelongings(old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
-		a.printBelongings(e.Volumes, "Unused volumes stay on "+e.Host, "They keep their files.")
+		a.printBelongings(unused, "Unused volumes stay on "+e.Host, "They keep their files.")
 		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup NAME".`)
 	}
 	var failure error
@@ -287,8 +306,15 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 	if err := write(a.Stdout, t, listing{}, rows); err != nil {
 		return err
 	}
+	if volumes == len(rows) {
+		return fmt.Errorf("%s cannot move. The files are safe on the host. To retry now, run the command again", count(volumes, "volume"))
+	}
+	what := count(len(rows)-volumes, "container")
+	if volumes > 0 {
+		what += " and " + count(volumes, "volume")
+	}
 	return fmt.Errorf("%s cannot move. The files are safe on the host: stop what is left before you update the machine, and start it afterwards. "+
-		"The drain continues, and moves a container as soon as that is possible. To retry now, run the command again", count(len(rows), "container"))
+		"The drain continues, and moves a container as soon as that is possible. To retry now, run the command again", what)
 }
 
 // printBelongings prints a line about a list that is not empty.

@@ -59,18 +59,7 @@ func newMove(a *app) *cobra.Command {
 			if err := o.read(c, args); err != nil {
 				return err
 			}
-			cluster, err := a.connect()
-			if err != nil {
-				return err
-			}
-			m := &mover{a: a, cluster: cluster, name: args[0], out: a.Stdout}
-			if o.cancel {
-				return m.cancel(c.Context())
-			}
-			if o.format != "" {
-				return m.printPlan(c.Context(), o.MoveRequest, o.format)
-			}
-			return m.moveOrFollow(c.Context(), o.MoveRequest)
+			return (&mover{a: a, name: args[0], out: a.Stdout}).run(c.Context(), o.MoveRequest, o.cancel, o.format)
 		},
 	}
 	f := c.Flags()
@@ -127,7 +116,7 @@ func parseNewGPUs(text string) (list []protocol.GPURequest, err error) {
 	return list, err
 }
 
-// mover moves one container. Its sentences go to out, its progress to standard error.
+// mover moves one container or volume. Its sentences go to out, its progress to standard error.
 type mover struct {
 	a       *app
 	cluster *connection
@@ -135,11 +124,38 @@ type mover struct {
 	out     io.Writer
 	// startsNext says that the command starts the container itself after the move.
 	startsNext bool
+	ofVolume   bool // name is that of a volume
+}
+
+// command returns the command that moves what has the name.
+func (m *mover) command() string {
+	if m.ofVolume {
+		return "ddocker volume move"
+	}
+	return "ddocker move"
+}
+
+// run connects, and does what the command line asks for.
+func (m *mover) run(ctx context.Context, r protocol.MoveRequest, cancel bool, format answerFormat) (err error) {
+	switch m.cluster, err = m.a.connect(); {
+	case err != nil:
+		return err
+	case cancel:
+		return m.cancel(ctx)
+	case format != "":
+		return m.printPlan(ctx, r, format)
+	}
+	return m.moveOrFollow(ctx, r)
 }
 
 func (m *mover) say(sentence string) { fmt.Fprintln(m.out, oneLine(sentence)) }
 
-func (m *mover) path() string { return protocol.FillPath(protocol.PathMove, m.name) }
+func (m *mover) path() string {
+	if m.ofVolume {
+		return protocol.FillPath(protocol.PathVolumeMove, m.name)
+	}
+	return protocol.FillPath(protocol.PathMove, m.name)
+}
 
 // look returns the container's move. It waits a moment for another stage than known, unless that is empty.
 func (m *mover) look(ctx context.Context, known protocol.MoveStage) (now protocol.Move, err error) {
@@ -148,10 +164,13 @@ func (m *mover) look(ctx context.Context, known protocol.MoveStage) (now protoco
 		query.Set("stage", string(known))
 	}
 	err = m.cluster.get(ctx, m.path(), query, &now)
-	return now, explainOldMover(err)
+	return now, m.explainOldAgent(err)
 }
 
-func explainOldMover(err error) error {
+func (m *mover) explainOldAgent(err error) error {
+	if refusalKind(err) == protocol.KindNoRoute && m.ofVolume {
+		return errors.New("the agent is too old to move volumes, or is a plain Docker Engine: " + adviseUpgrade)
+	}
 	if refusalKind(err) == protocol.KindNoRoute {
 		return errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + adviseUpgrade)
 	}
@@ -164,7 +183,7 @@ func (m *mover) ask(ctx context.Context, r protocol.MoveRequest, terms url.Value
 	defer cancel()
 	body, _ := json.Marshal(r) // it always encodes
 	err = m.cluster.awaitAnswer(ctx, m.path(), terms, body, &plan)
-	return plan, explainOldMover(err)
+	return plan, m.explainOldAgent(err)
 }
 
 // planRow is what a move would do, as --format sees it.
@@ -172,7 +191,7 @@ type planRow struct {
 	Name, From, To, Size, Summary string
 	IsNeeded, IsRunning           bool
 	SizeBytes, ImageBytes, Files  int64
-	Volumes, Warnings             []string `json:",omitempty"`
+	Volumes, Behind, Warnings     []string `json:",omitempty"`
 }
 
 func (m *mover) printPlan(ctx context.Context, r protocol.MoveRequest, format answerFormat) error {
@@ -182,7 +201,7 @@ func (m *mover) printPlan(ctx context.Context, r protocol.MoveRequest, format an
 	}
 	return format.print(m.out, planRow{
 		Name: p.Name, From: p.From, To: p.To, Size: p.Size, Summary: moves.DescribePlan(&p, true)[0], IsNeeded: !p.Stays, IsRunning: p.Running,
-		SizeBytes: p.Bytes, ImageBytes: p.ImageBytes, Files: p.Files, Volumes: p.Volumes, Warnings: p.Warnings,
+		SizeBytes: p.Bytes, ImageBytes: p.ImageBytes, Files: p.Files, Volumes: p.Volumes, Behind: p.Behind, Warnings: p.Warnings,
 	})
 }
 
@@ -262,6 +281,7 @@ func (m *mover) finish(ctx context.Context, plan *protocol.MovePlan, dry bool) e
 func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran bool) error {
 	id, to := now.ID, now.To
 	bar := moves.NewProgress(raw(m.a.Stderr), isTerminal(m.a.Stderr), m.name, bytes, ran)
+	bar.OfVolume = m.ofVolume
 	var stopped time.Time
 	for answered := time.Now(); now.Stage.IsUnderWay(); {
 		asked := time.Now()
@@ -276,7 +296,10 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 			return err
 		case err != nil && time.Since(answered) > moveOutage:
 			bar.End()
-			return fmt.Errorf(`%s. The move continues without this command: "ddocker move %s %s" follows it`, describe(err), m.name, to)
+			return fmt.Errorf(`%s. The move continues without this command: "%s %s %s" follows it`, describe(err), m.command(), m.name, to)
+		case err == nil && next.ID > id && next.From != to && m.ofVolume:
+			bar.End()
+			return fmt.Errorf(`%s was not moved to %s, because it is needed on %s: see "ddocker volume ls"`, m.name, to, next.To)
 		case err == nil && next.ID > id && next.From != to:
 			bar.End()
 			return fmt.Errorf(`%s was not moved to %s, and another move has started since: see "ddocker why %[1]s"`, m.name, to)
@@ -288,7 +311,7 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 			now, id, to = next, next.ID, cmp.Or(next.To, to) // another move may take it on from there
 			if bar.Show(&now, answered); bar.IsStalled(answered) {
 				bar.End()
-				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move continues without this command: "ddocker move %[1]s %[3]s" follows it`, m.name, oneLine(moves.DescribeSilence(&now)), oneLine(to))
+				return fmt.Errorf(`%s is %s: see "ddocker nodes". The move continues without this command: "%[4]s %[1]s %[3]s" follows it`, m.name, oneLine(moves.DescribeSilence(&now)), oneLine(to), m.command())
 			} else if changed {
 				continue
 			}
@@ -321,7 +344,9 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
 		return errors.New(oneLine(failure))
 	}
-	if !m.startsNext {
+	if m.ofVolume {
+		m.say(moves.DescribePlace(m.name, &now))
+	} else if !m.startsNext {
 		m.say(moves.DescribeArrival(m.name, &now, pause))
 	}
 	return nil
@@ -335,7 +360,7 @@ func (m *mover) interrupt(ctx context.Context, begun bool) error {
 	now, cancelled, err := m.abort(ctx)
 	switch {
 	case err != nil:
-		m.a.complain(fmt.Errorf(`the move may still be in progress (%s): "ddocker move --cancel %s" cancels it`, describe(err), m.name))
+		m.a.complain(fmt.Errorf(`the move may still be in progress (%s): "%s --cancel %s" cancels it`, describe(err), m.command(), m.name))
 	case !cancelled && !begun:
 		m.say(moves.DescribePlace(m.name, &now) + ": nothing was moved")
 	default:

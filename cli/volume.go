@@ -3,12 +3,16 @@ package cli
 import (
 	"context"
 
+	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 )
 
 // extendVolume adds the cluster's own subcommands to docker's "volume".
-func (a *app) extendVolume(volume *cobra.Command) {
-	volume.AddCommand()
+func (a *app) extendVolume(docker command.Cli, volume *cobra.Command) {
+	if ls, _, err := volume.Find([]string{"ls"}); err == nil {
+		a.extendVolumeList(docker, ls)
+	}
+	volume.AddCommand(newVolumeMove(a))
 }
 
 func volumeNames(ctx context.Context, c *connection) (names []string, err error) {

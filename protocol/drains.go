@@ -1,6 +1,9 @@
 package protocol
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // PathEvacuation answers with the [Evacuation] of a host. A POST drains the host and gives the order, or repeats it. Its
 // query "by" is a time as in RFC 3339, or [Never], and "typed" is as in [DrainOrder]. A DELETE ends the order, and leaves
@@ -26,6 +29,8 @@ type Evacuation struct {
 	// Silent says that the host does not answer. Nothing moves then.
 	Silent     bool      `json:",omitempty"`
 	Containers []Evacuee // by name
+	// IdleVolumes leave without a container, by name. Those that can never move are only among Volumes.
+	IdleVolumes []Evacuee `json:",omitempty"`
 	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
 	// missing while containers are under way.
 	Volumes, Backups []Belonging `json:",omitempty"`
@@ -34,7 +39,7 @@ type Evacuation struct {
 // Belonging is something of a user's, or with an empty User of the machine's.
 type Belonging struct{ Name, User string }
 
-// Evacuee is a container that must leave a host, or has left it.
+// Evacuee is a container or a volume that must leave a host, or has left it.
 type Evacuee struct {
 	Name, User string
 	State      EvacueeState
@@ -59,6 +64,11 @@ const (
 
 // IsUnderWay reports whether the drain still has work with the container.
 func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State != EvacueeStays }
+
+// IsUnderWay reports whether the drain still has work with a container or a volume.
+func (e *Evacuation) IsUnderWay() bool {
+	return slices.ContainsFunc(e.Containers, Evacuee.IsUnderWay) || slices.ContainsFunc(e.IdleVolumes, Evacuee.IsUnderWay)
+}
 
 // Eviction says what a [DrainOrder] means for a container that runs, or cannot go.
 type Eviction struct {

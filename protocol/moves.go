@@ -57,6 +57,8 @@ type MovePlan struct {
 	Files      int64    `json:"files"`
 	ImageBytes int64    `json:"imageBytes,omitempty"`
 	Volumes    []string `json:"volumes,omitempty"`
+	// Behind are the stopped containers that stay where a volume was.
+	Behind []string `json:"behind,omitempty"`
 	// Warnings say what will be different on the target.
 	Warnings []string `json:"warnings,omitempty"`
 }

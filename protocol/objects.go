@@ -8,4 +8,6 @@ type ObjectFacts struct {
 	Hosts []string `json:",omitempty"`
 	// Confined says why a network cannot spread over several hosts.
 	Confined string `json:",omitempty"`
+	// Move is set while a volume is moving.
+	Move *VolumeMove `json:",omitempty"`
 }

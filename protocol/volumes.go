@@ -2,7 +2,7 @@ package protocol
 
 import "fmt"
 
-// PathVolumeMove is the move of a volume. It works like [PathMove], with a [VolumeMoveRequest] in the POST.
+// PathVolumeMove is the move of a volume. It works like [PathMove], with a [VolumeMoveRequest] in the POST. A GET never waits.
 const PathVolumeMove = "/ddocker/volumes/{}/move"
 
 // VolumeMoveRequest asks for the move of a volume. Its fields are as in [MoveRequest].

@@ -121,6 +121,11 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		}
 	}
 	for _, v := range d.Volumes {
+		if o := l.Object(ledger.Volume, v.Name); o.IsAwayFrom(on.ID) {
+			if i, _ := o.Instance(on.ID); !i.Found {
+				continue // engines count the link of a placeholder
+			}
+		}
 		of(l.VolumeOwner(on.ID, v.Name, mounters[v.Name])).Volumes += max(0, v.UsageData.Size)
 	}
 	for _, p := range fleet.ListCopiesOn(l, on.ID) {

@@ -96,6 +96,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 	for i, r := range all.containers {
 		all.containers[i] = names.InContainer(r)
 	}
+	a.objects.DescribeVolumes(c, all.volumes)
 	for _, r := range all.volumes {
 		names.InVolume(r)
 	}
@@ -140,7 +141,6 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	}
 	for _, r := range a.objects.VisibleVolumes(on.ID, told.Volumes) {
 		if a.objects.MaySeeObject(c, ledger.Volume, r) {
-			a.objects.AddOwner(r, a.objects.RowObject(ledger.Volume, r))
 			all.volumes = append(all.volumes, r)
 		}
 	}

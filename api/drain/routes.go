@@ -14,8 +14,8 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/moves"
 	"ddocker/api/standing"
+	"ddocker/api/volumes"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -32,7 +32,8 @@ const (
 // Drains serves and carries out evacuations.
 type Drains struct {
 	*fleet.Fleet
-	Moves *moves.Moves
+	Moves   *moves.Moves
+	Volumes *volumes.Volumes
 }
 
 // Routes returns the routes of evacuations. They must stand before that of a node, which would match them.
@@ -80,7 +81,11 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var resumed map[int]*ledger.Placement
-	a.Cfg.Log.View(func(l *ledger.Ledger) { e.Containers, resumed = listEvacuees(l, n, time.Now()) })
+	running := a.findRunning(c.Context(), n.Node)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		e.Containers, resumed = listEvacuees(l, n, time.Now())
+		e.IdleVolumes = listMovingVolumes(l, n, running)
+	})
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)
@@ -114,9 +119,8 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		called := l.AdminVolumeNames()
 		for _, o := range l.SoleObjects(node) {
-			s := wish.SpecOf(o.Spec)
-			isRemote := s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
-			if o.Kind == ledger.Volume && !o.Cache && !isRemote && !l.UsedOn(o, node) {
+			hasFiles := o.Kind == ledger.Volume && !o.Cache && !isOnNetwork(o)
+			if hasFiles && !l.UsedOn(o, node) && !l.IsKeptByOld(o) {
 				volumes = append(volumes, protocol.Belonging{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner})
 			}
 		}

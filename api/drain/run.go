@@ -69,6 +69,7 @@ func (r *round) run(ctx context.Context) {
 	var working sync.WaitGroup
 	defer working.Wait()
 	defer cancel()
+	working.Go(func() { r.moveVolumes(ctx) })
 	var running, stopped []task
 	var stale time.Time
 	var neighbours moves.Neighbours
@@ -106,7 +107,7 @@ func (r *round) listResidents(ctx context.Context) (list []resident) {
 	})
 	var running map[string]bool
 	if slices.ContainsFunc(list, func(r resident) bool { return !r.Rests() }) {
-		running = r.listRunning(ctx)
+		running = r.listRunning(ctx, r.Cfg.Self)
 	}
 	for i := range list {
 		list[i].phase = findPhase(list[i].Placement, running)
@@ -114,10 +115,10 @@ func (r *round) listResidents(ctx context.Context) (list []resident) {
 	return list
 }
 
-// listRunning returns the IDs of this engine's running containers, or nil if it does not tell.
-func (r *round) listRunning(ctx context.Context) map[string]bool {
+// listRunning returns the IDs of a node's running containers, or nil if its engine does not tell.
+func (a *Drains) listRunning(ctx context.Context, node string) map[string]bool {
 	var list []struct{ ID string }
-	if body, err := r.Hosts.Get(ctx, r.Cfg.Self, wire.PathContainers, nil); err != nil || json.Unmarshal(body, &list) != nil {
+	if body, err := a.Hosts.Get(ctx, node, wire.PathContainers, nil); err != nil || json.Unmarshal(body, &list) != nil {
 		return nil
 	}
 	running := make(map[string]bool, len(list))
@@ -190,10 +191,8 @@ func (r *round) do(ctx context.Context, t task) outcome {
 		} else if found.Kind != ledger.HoldupRuns && err != nil {
 			found.Why = fleet.ParseSentence(l, err.Error())
 		}
-		known := l.HoldupOf(t.Placement).In(r.order)
-		isKnown := known != nil && known.Kind == found.Kind && found.Kind != ledger.HoldupFailed && slices.Equal(known.Why, found.Why)
 		isOutdated := err != nil && l.Placement(t.ID) != t.Placement
-		isNews = found.Kind != "" && !isKnown && !isOutdated
+		isNews = found.Kind != "" && !isKnown(l.HoldupOf(t.Placement).In(r.order), &found) && !isOutdated
 	})
 	if isNews && ctx.Err() == nil {
 		if _, err := r.Decide(ctx, ledger.Command{Detain: &found}); err != nil && ctx.Err() == nil {
@@ -201,6 +200,11 @@ func (r *round) do(ctx context.Context, t task) outcome {
 		}
 	}
 	return outcome{t, bytes}
+}
+
+// isKnown reports whether a holdup, which may be nil, says what was found. Each failure counts.
+func isKnown(h *ledger.Holdup, found *ledger.Detain) bool {
+	return h != nil && h.Kind == found.Kind && found.Kind != ledger.HoldupFailed && slices.Equal(h.Why, found.Why)
 }
 
 // begin plans a container's move, and begins it unless the task only examines it. It returns how much travels.
@@ -221,17 +225,17 @@ func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 	if err := r.Moves.BeginMove(ctx, move); err != nil {
 		return 0, err
 	}
-	r.recordMove(t.Placement, move.To)
+	r.recordMove(protocol.PathMove, t.Name, t.Owner, move.To)
 	return bytes, nil
 }
 
-// recordMove writes to the audit log that the drain moves a container.
-func (r *round) recordMove(p *ledger.Placement, to string) {
+// recordMove writes to the audit log that the drain moves a container or a volume.
+func (r *round) recordMove(route, name, owner, to string) {
 	e := protocol.AuditEntry{
-		Time: time.Now().UTC(), Node: r.Cfg.Name, User: protocol.ClusterUser, From: "drain", Method: http.MethodPost, Route: protocol.PathMove,
-		Object: p.Name, Owner: p.Owner, Args: url.Values{"from": {r.Cfg.Name}, "to": {to}, "user": {r.order.By}}.Encode(), Status: http.StatusOK,
+		Time: time.Now().UTC(), Node: r.Cfg.Name, User: protocol.ClusterUser, From: "drain", Method: http.MethodPost, Route: route,
+		Object: name, Owner: owner, Args: url.Values{"from": {r.Cfg.Name}, "to": {to}, "user": {r.order.By}}.Encode(), Status: http.StatusOK,
 	}
 	if err := r.Cfg.Audit.Append(e); err != nil {
-		r.Log.Error("cannot write a move to the audit log", "container", p.Name, "err", err)
+		r.Log.Error("cannot write a move to the audit log", "object", name, "err", err)
 	}
 }

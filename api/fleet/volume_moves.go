@@ -51,3 +51,8 @@ func (a *Fleet) DescribeTransfers(ctx context.Context, volumes []*ledger.Object,
 	asking.Wait()
 	return moves
 }
+
+// RefuseMovingVolume returns the refusal of a change to a volume that has a transfer.
+func (a *Fleet) RefuseMovingVolume(o *ledger.Object) error {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseTransferring(o) })
+}

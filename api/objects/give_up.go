@@ -42,7 +42,7 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 
 // mayGiveUp reports whether nothing in the ledger keeps an object from being removed without its engine.
 func mayGiveUp(l *ledger.Ledger, o *ledger.Object) bool {
-	isFree := !o.Cache && !o.IsLeft() && len(l.UsersOf(o)) == 0
+	isFree := !o.Cache && !o.IsLeft() && o.Transfer == nil && len(l.UsersOf(o)) == 0
 	return l.MayGiveUp() && (o.Kind == ledger.Network || isFree)
 }
 

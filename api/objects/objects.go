@@ -319,6 +319,9 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
 	}
 	if err == nil {
+		err = a.CallVolumes(c).InRefusal(a.checkUnneededAway(c.Context(), f.Object))
+	}
+	if err == nil {
 		err = cmp.Or(a.checkRemoteUsers(f, a.findIdleHosts(c.Context(), f)), a.checkLostUsers(kind, f))
 	}
 	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {

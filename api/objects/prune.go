@@ -49,7 +49,10 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	isUnsure := func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) }
-	if old := a.findOldVolumes(c); len(old) > 0 {
+	mayHavePlaceholders := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return isNeededAway(l, o) || o.Filled && len(o.On) > 1 })
+	})
+	if old := a.findOldVolumes(c); len(old) > 0 || mayHavePlaceholders {
 		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
 		return
 	}
@@ -97,6 +100,10 @@ func (a *Objects) prunesAround(c *fleet.Call, old map[string][]string, skip func
 	sizeOf := a.measureVolumes()
 	p.Remove = func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
 		size := sizeOf(ctx, one)
+		if f, _ := a.lookUp(ledger.Volume, one.Ref); f.Object != nil && f.Object.Filled {
+			one.Labels = wire.WithOwner(one.Labels, f.Object.Owner)
+			return size, a.pruneObject(ctx, c, ledger.Volume, one)
+		}
 		_, err := a.Hosts.Do(ctx, wire.Del, one.ID, "/volumes/"+one.Ref, nil)
 		if err == nil {
 			a.forgetPruned(ctx, ledger.Volume, one.Ref, one.ID)
@@ -203,7 +210,7 @@ func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Ki
 		err = &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, one.Ref)}
 	}
 	if err == nil {
-		err = cmp.Or(a.checkRemoteUsers(f, nil), a.checkLostUsers(kind, f))
+		err = cmp.Or(a.checkRemoteUsers(f, nil), a.checkLostUsers(kind, f), a.checkUnneededAway(ctx, f.Object))
 	}
 	if err != nil {
 		return err

@@ -63,14 +63,17 @@ func (a *Objects) RowObject(kind ledger.Kind, r wire.Row) (o *ledger.Object) {
 // AddOwner adds the object's owner and hosts to a row, under the key "Ddocker". It does nothing if
 // o is nil.
 func (a *Objects) AddOwner(r wire.Row, o *ledger.Object) {
-	if o == nil {
-		return
+	if o != nil {
+		r["Ddocker"] = wire.Raw(a.factsOf(o))
 	}
+}
+
+func (a *Objects) factsOf(o *ledger.Object) protocol.ObjectFacts {
 	about := protocol.ObjectFacts{Node: a.Hosts.Name(o.Home), Owner: o.Owner, Confined: o.WhyConfined()}
 	if o.Kind == ledger.Network {
 		about.Hosts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.HostNamesOf(o) })
 	}
-	r["Ddocker"] = wire.Raw(about)
+	return about
 }
 
 // takeOwnerFilter returns the call of a list without the filters for owners, and these.

@@ -85,7 +85,7 @@ func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wir
 	var r wire.Row
 	if answer.Status/100 == 2 && json.Unmarshal(answer.Body.Bytes(), &r) == nil {
 		a.labelOwner(ledger.Volume, r, nil)
-		a.AddOwner(r, a.RowObject(ledger.Volume, r))
+		a.DescribeVolumes(c, []wire.Row{r})
 		a.CallVolumes(c).InVolume(r)
 		answer.Body.Reset()
 		answer.Body.Write(wire.Raw(r))
@@ -112,23 +112,19 @@ func NewID() string {
 // listVolumes merges the volumes of all hosts. The cluster's volumes are listed as their home shows
 // them.
 func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
-	rows, warnings := []wire.Row{}, []string{}
 	names := a.CallVolumes(c)
 	c, owners := takeOwnerFilter(c)
-	for _, one := range a.Hosts.Each(c.Context(), c.EnginePath(""), c.URL.Query()) {
-		list, told, err := a.volumeRows(one, c)
-		if err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		list = slices.DeleteFunc(list, func(r wire.Row) bool {
-			return !a.MaySeeObject(c, ledger.Volume, r) || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
-		})
-		for _, r := range list {
-			a.AddOwner(r, a.RowObject(ledger.Volume, r))
-			names.InVolume(r)
-		}
-		rows, warnings = append(rows, list...), append(warnings, told...)
+	rows, warnings, err := a.askVolumes(c)
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
+		return !a.MaySeeObject(c, ledger.Volume, r) || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
+	})
+	a.DescribeVolumes(c, rows)
+	for _, r := range rows {
+		names.InVolume(r)
 	}
 	lost, told, err := a.lostVolumeRows(c, owners)
 	if err != nil {
@@ -136,6 +132,19 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": append(rows, lost...), "Warnings": append(warnings, told...)})
+}
+
+// askVolumes returns the rows and warnings of all hosts.
+func (a *Objects) askVolumes(c *fleet.Call) (rows []wire.Row, warnings []string, err error) {
+	rows, warnings = []wire.Row{}, []string{}
+	for _, one := range a.Hosts.Each(c.Context(), c.EnginePath(""), c.URL.Query()) {
+		list, told, err := a.volumeRows(one, c)
+		if err != nil {
+			return nil, nil, err
+		}
+		rows, warnings = append(rows, list...), append(warnings, told...)
+	}
+	return rows, warnings, nil
 }
 
 // volumeRows returns the rows and warnings that one host contributes to the list.

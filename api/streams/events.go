@@ -1,8 +1,10 @@
 package streams
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -16,6 +18,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -260,7 +263,7 @@ func (s *eventStream) query(since time.Time) url.Values {
 // present returns a host's event as the client gets it, and its key: see decorate. The key is empty if the client must not
 // get the event.
 func (s *eventStream) present(ctx context.Context, event []byte, on string) (one arrival, key string) {
-	if !s.to.MaySee(ctx, event) {
+	if !s.to.MaySee(ctx, event) || s.isOfPlaceholder(event, on) {
 		return one, ""
 	}
 	event, owner := s.to.withOwner(event)
@@ -272,6 +275,24 @@ func (s *eventStream) present(ctx context.Context, event []byte, on string) (one
 		s.api.Log.Debug("event skipped", "host", on, "err", err)
 	}
 	return one, key
+}
+
+// isOfPlaceholder reports whether a new event says that a host has made or removed a volume whose files are elsewhere.
+func (s *eventStream) isOfPlaceholder(event []byte, on string) bool {
+	var e struct {
+		Event
+		TimeNano int64
+	}
+	if !bytes.Contains(event, []byte(`"volume"`)) || json.Unmarshal(event, &e) != nil || e.Type != "volume" {
+		return false
+	}
+	if e.Action != "destroy" && (e.Action != "create" || e.TimeNano < s.began.UnixNano()) { // the volume may have been made there
+		return false
+	}
+	return ledger.See(s.api.Cfg.Log, func(l *ledger.Ledger) bool {
+		o, n := l.Object(ledger.Volume, e.Actor.ID), l.NodeNamed(on)
+		return n != nil && o.IsAwayFrom(n.Node)
+	})
 }
 
 // decorate returns the event as the client gets it, with its host among the actor's attributes.

@@ -20,6 +20,9 @@ const (
 
 // Progress shows how far a move has come: on a terminal in one line that changes, otherwise in a line now and then.
 type Progress struct {
+	// OfVolume says that a volume moves without a container.
+	OfVolume bool
+
 	out      io.Writer
 	terminal bool
 	name     string
@@ -51,6 +54,10 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 	switch {
 	case len(m.Silent) > 0:
 		words, done = DescribeSilence(m), 0
+	case m.Stage == protocol.MoveSwitching && p.OfVolume:
+		words = "finishing on " + m.To
+	case m.Stage == protocol.MoveCopying && p.OfVolume:
+		words, done = FormatSize(m.Received)+"/"+FormatSize(p.bytes), min(m.Received, p.bytes)
 	case m.Stage == protocol.MoveCopying && m.Received == 0:
 		words, done = "waiting for "+m.To+" to get the image", 0
 	case m.Stage == protocol.MoveCopying && m.Received > p.bytes:

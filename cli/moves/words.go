@@ -31,6 +31,9 @@ func DescribePlan(p *protocol.MovePlan, dry bool) []string {
 	if p.From == p.To {
 		line = fmt.Sprintf("%s %s on %s%s: it %s recreated with its %s of files", p.Name, stays, p.From, size, is, FormatSize(p.Bytes))
 	}
+	if len(p.Behind) > 0 {
+		return []string{line, fmt.Sprintf("Stopped containers that use it stay on %s, and need it back to start: %s.", p.From, strings.Join(p.Behind, ", "))}
+	}
 	if !p.Running {
 		return []string{line}
 	}

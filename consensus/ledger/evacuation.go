@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A drained node can be evacuated: its agent moves its containers to other nodes, and records what keeps each of the
+// A drained node can be evacuated: its agent moves its containers and idle volumes to other nodes, and records what keeps each of the
 // others there.
 
 // MaxEvacuationTries is how often the move of a container may fail in one round of an evacuation.
@@ -36,7 +36,7 @@ func (e *Evacuation) IsDue(now time.Time) bool {
 	return e != nil && !e.Due.IsZero() && !now.Before(e.Due)
 }
 
-// Holdup says why an evacuation has not moved a container. It is never modified.
+// Holdup says why an evacuation has not moved a container or a volume. It is never modified.
 type Holdup struct {
 	// Evacuation and Round are those in which it was found.
 	Evacuation uint64     `json:"evacuation"`
@@ -58,6 +58,7 @@ const (
 	HoldupRefused   HoldupKind = "refused" // it is tied to its host, or no other one can take it
 	HoldupFailed    HoldupKind = "failed"
 	HoldupCancelled HoldupKind = "cancelled"
+	HoldupTied      HoldupKind = "tied" // a volume of its kind never moves, and the evacuation is complete without it
 )
 
 // IsGivenUp reports whether the round makes no further try. H may be nil.
@@ -71,6 +72,7 @@ func (h *Holdup) Stays() bool { return h.IsGivenUp() || h != nil && h.Kind == Ho
 // Detain records a [Holdup]. It changes nothing if the round is over, or the container migrates. Only the holder sends it.
 type Detain struct {
 	Placement string     `json:"placement"`
+	Volume    string     `json:"volume,omitempty"` // instead of Placement
 	Node      string     `json:"node"`
 	Round     uint64     `json:"round"`
 	Kind      HoldupKind `json:"kind"`
@@ -135,11 +137,21 @@ func (l *Ledger) abortEvacuation(n *Node, onlyRunning bool, why string) {
 			l.abort(p, why)
 		}
 	}
+	for _, o := range l.Transferring() {
+		if t := o.Transfer; t.Drain && t.From == n.Node && t.Stage != TransferSwitched && !onlyRunning {
+			l.endTransfer(o, AbortCancelled, why)
+		}
+	}
 }
 
 func (l *Ledger) detain(c *Detain) Result {
+	if old := l.Object(Volume, c.Volume); old != nil && old.Transfer == nil && old.Home == c.Node && l.isRound(c.Node, c.Round) {
+		o := *old
+		o.Holdup = l.nextHoldup(c.Node, o.Holdup, c.Kind, c.Why)
+		l.putVolume(&o)
+	}
 	old := l.placements[c.Placement]
-	if old == nil || old.Node != c.Node || old.IsMigrating() || !l.isRound(old, c.Round) {
+	if old == nil || old.Node != c.Node || old.IsMigrating() || !l.isRound(old.Node, c.Round) {
 		return Result{}
 	}
 	p := *old
@@ -147,28 +159,34 @@ func (l *Ledger) detain(c *Detain) Result {
 	return l.replace(&p)
 }
 
-// isRound reports whether the placement's node is being evacuated, in this round.
-func (l *Ledger) isRound(p *Placement, round uint64) bool {
-	e := l.EvacuationOf(p)
-	return e != nil && e.Round == round
+// isRound reports whether a node is being evacuated, in this round.
+func (l *Ledger) isRound(node string, round uint64) bool {
+	n := l.nodes[node]
+	return n != nil && n.Evacuation != nil && n.Evacuation.Round == round
 }
 
 // setHoldup changes the copy of a placement, if its node is being evacuated.
 func (l *Ledger) setHoldup(p *Placement, kind HoldupKind, why Sentence) {
-	e, old := l.EvacuationOf(p), l.HoldupOf(p)
-	if e == nil {
-		return
+	p.Holdup = l.nextHoldup(p.Node, p.Holdup, kind, why)
+}
+
+// nextHoldup returns the holdup that follows an old one, which may be nil. That stays unless the node is being evacuated.
+func (l *Ledger) nextHoldup(node string, old *Holdup, kind HoldupKind, why Sentence) *Holdup {
+	n := l.nodes[node]
+	if n == nil || n.Evacuation == nil {
+		return old
 	}
+	e := n.Evacuation
 	h := Holdup{Evacuation: e.ID, Round: e.Round, Kind: kind, Why: why, At: l.at.UTC()}
 	if old.In(e) != nil {
 		h.Failures = old.Failures
 	}
 	if kind == HoldupFailed {
 		h.Failures++
-	} else if old != nil && old.Kind == kind {
+	} else if old != nil && old.Evacuation == e.ID && old.Kind == kind {
 		h.At = old.At
 	}
-	p.Holdup = &h
+	return &h
 }
 
 // noteEvacuated records in the copy of a placement how its migration has ended. Why is as in [Migrated].
@@ -186,3 +204,27 @@ func (l *Ledger) noteCancelled(id string) {
 	l.setHoldup(&p, HoldupCancelled, Sentence{{Words: p.Migrated.Why}})
 	l.replace(&p)
 }
+
+// noteVolumeEvacuated records in the copy of a volume how its transfer has ended.
+func (l *Ledger) noteVolumeEvacuated(o *Object, t *Transfer) {
+	was := o.Transferred
+	if t.Drain {
+		was.DrainedBy = t.By
+	}
+	switch {
+	case t.Drain && was.Reason == AbortFailed:
+		o.Holdup = l.nextHoldup(t.From, o.Holdup, HoldupFailed, Sentence{{Words: was.Why}})
+	case t.Drain && was.Reason == AbortCancelled:
+		o.Holdup = l.nextHoldup(t.From, o.Holdup, HoldupCancelled, Sentence{{Words: was.Why}})
+	default:
+		o.Holdup = nil
+	}
+}
+
+// RefuseTransferring returns the refusal of a change to a volume that has a transfer.
+func (l *Ledger) RefuseTransferring(o *Object) *Refusal {
+	return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Transfer.To)).Refusal
+}
+
+// IsKeptByOld reports whether a container that was given up or replaced mounts a volume on its home.
+func (l *Ledger) IsKeptByOld(o *Object) bool { return l.findKeepingHost(o, o.Home, "") == o.Home }

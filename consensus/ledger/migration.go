@@ -223,7 +223,7 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 		return l.RefuseMigrating(l.placements[c.Attach.Placement])
 	case c.Undefine != nil && c.Undefine.Kind == Volume:
 		if o := l.Object(Volume, c.Undefine.Name); o != nil && o.Transfer != nil {
-			return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Transfer.To)).Refusal
+			return l.RefuseTransferring(o)
 		}
 		return l.refuseMigratingVolumes(c.Undefine.Name)
 	case c.Reserve != nil:
@@ -392,7 +392,7 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return l.RefuseMigrating(p)
 	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
-	case c.Round != 0 && !l.isRound(p, c.Round):
+	case c.Round != 0 && !l.isRound(p.Node, c.Round):
 		return refuse(Conflict, "the drain of host %s has changed", l.nodeName(p.Node)).Refusal
 	case c.Start && p.Rests() && l.refuseBarred(p, nil) != nil:
 		return l.refuseBarred(p, nil)

@@ -60,6 +60,8 @@ type Object struct {
 	// Backup is set if another host is to keep a copy of a volume. NoBackup says that its owner wants none, whatever the settings say.
 	Backup   *Backup `json:"backup,omitempty"`
 	NoBackup bool    `json:"noBackup,omitempty"`
+	// Holdup says why an evacuation has not moved a volume.
+	Holdup *Holdup `json:"holdup,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`

@@ -60,6 +60,8 @@ type Transferred struct {
 	// Why says why the transfer was aborted. It is empty if the volume has arrived.
 	Why    string      `json:"why,omitempty"`
 	Reason AbortReason `json:"reason,omitempty"`
+	// DrainedBy is the user whose drain has begun it, if one has.
+	DrainedBy string `json:"drainedBy,omitempty"`
 }
 
 // AbortReason is the kind of what has ended a transfer.
@@ -77,6 +79,8 @@ const (
 type StartTransfer struct {
 	Volumes []string `json:"volumes"`
 	To      string   `json:"to"`
+	// Round, unless it is 0, is that of the evacuation that asks. It leaves volumes alone that have begun to move.
+	Round uint64 `json:"round,omitempty"`
 	// The others are as in Transfer.
 	For   string `json:"for,omitempty"`
 	By    string `json:"by,omitempty"`
@@ -110,6 +114,9 @@ func (c *Command) ofTransfers() bool {
 	}
 	if c.Move != nil {
 		return len(c.Move.Follow) > 0
+	}
+	if c.Detain != nil {
+		return c.Detain.Volume != ""
 	}
 	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil
 }
@@ -179,6 +186,9 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 		o := l.Object(Volume, name)
 		if o == nil {
 			return cmp.Or(l.VolumeMissing(name, c.By), refuse(Unknown, "No such volume: %s", name).Refusal)
+		}
+		if c.Round != 0 && (o.Transfer != nil || !l.isRound(o.Home, c.Round)) {
+			return refuse(Conflict, "the drain of host %s has changed", l.nodeName(o.Home)).Refusal
 		}
 		if pin := l.FindPin(o, c.To, p); pin != nil {
 			return l.RefusePinned(o, pin)
@@ -273,6 +283,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 		o = o.with(Instance{Node: t.To, ID: o.Name})
 		o.Backup = o.Backup.withoutCopies(l.at)
 	}
+	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
 		o.Home = t.From
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once

@@ -1,6 +1,8 @@
 package notice
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -83,4 +85,28 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 			host, e.By, when, command("ddocker move "+p.Name)))
 	told[0].Due = e.Due
 	return told
+}
+
+// listDrainedVolumes returns the notices about volumes that a drain has moved, or cannot move.
+func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
+	for _, o := range l.Objects(ledger.Volume) {
+		was := o.Transferred
+		hasMoved := was != nil && was.DrainedBy != "" && was.Why == ""
+		if !hasMoved && o.Holdup == nil || !r.Gets(o.Owner) {
+			continue
+		}
+		name := cmp.Or(l.VolumeNames(o.Owner)[o.Name], o.Name)
+		tell := func(event protocol.NoticeEvent, at time.Time, text Text) {
+			list = append(list, Notice{Topic: string(event) + "/volume/" + o.Name, Event: event, At: at, User: o.Owner, Text: say("volume %s %s", name, text)})
+		}
+		if hasMoved {
+			tell(protocol.NoticeMoved, was.At, say("has moved to %s, because %s has drained %s", was.To, was.DrainedBy, was.From))
+		}
+		n, h := l.Node(o.Home), o.Holdup
+		isDrained := n != nil && n.Evacuation != nil && o.Transfer == nil
+		if isDrained && h.Stays() && h.Evacuation == n.Evacuation.ID && h.Kind != ledger.HoldupCancelled {
+			tell(protocol.NoticeNotMoved, h.At, say("stays on %s, which %s has drained: %s", n.Name, n.Evacuation.By, strings.ReplaceAll(h.Why.For(r.Sees), o.Name, name)))
+		}
+	}
+	return list
 }

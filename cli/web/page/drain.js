@@ -47,12 +47,13 @@ export function drainPage(name = 'without a name') {
     const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
       h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && (c.State === 'moved' ? problem('the container did not restart: ' + c.Why) : h('p', sentence(c.Why)))));
     const rest = (words, list) => list && h('p.soft', `${words}: ${list.map(one => one.Name + (one.User && ` (${one.User})`)).join(', ')}.`);
+    const all = [...e.Containers, ...(e.IdleVolumes ?? []).map(v => ({ ...v, Name: 'volume ' + v.Name }))];
     const rank = c => ranks.indexOf(c.State === 'moved' && c.Why ? 'stays' : c.State);
     return [
       h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot move` : ''}.`),
       e.Silent && problem(`${name} does not answer: its containers move when it is back`),
-      e.Containers.length > 0 && fold(e.Containers.toSorted((a, b) => rank(a) - rank(b)), row),
-      rest('Unused volumes that stay on this host', e.Volumes), rest('Backups that are still on this host', e.Backups),
+      all.length > 0 && fold(all.toSorted((a, b) => rank(a) - rank(b)), row),
+      rest('Unused volumes that are still on this host', e.Volumes), rest('Backups that are still on this host', e.Backups),
     ];
   }
 

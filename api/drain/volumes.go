@@ -1,0 +1,142 @@
+package drain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/protocol"
+)
+
+// The containers leave first, with the volumes that only they use. So the other volumes can go where their containers are.
+
+// isOnNetwork reports whether a volume only stands for a directory of a file server.
+func isOnNetwork(o *ledger.Object) bool {
+	s := wish.SpecOf(o.Spec)
+	return s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
+}
+
+// listIdle returns the volumes of a drained node that no container will take along or is using. Running is as for findPhase.
+func listIdle(l *ledger.Ledger, node string, running map[string]bool) []*ledger.Object {
+	n := l.Node(node)
+	if !l.KeepsTransfers() || n == nil || n.Evacuation == nil {
+		return nil
+	}
+	keeps := func(p *ledger.Placement) bool {
+		h := l.HoldupOf(p).In(n.Evacuation)
+		isStuck := h != nil && h.Kind == ledger.HoldupRefused && findPhase(p, running) == phaseStopped
+		return p.IsMigrating() && p.Source() == node || p.Node == node && !isStuck
+	}
+	return slices.DeleteFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
+		_, isMade := o.Instance(node)
+		hasFiles := o.Home == node && isMade && !o.Cache && !isOnNetwork(o)
+		return !hasFiles || o.Transfer != nil || slices.ContainsFunc(l.UsersOf(o), keeps)
+	})
+}
+
+// findRunning is listRunning, but asks no engine where listIdle does not need the answer.
+func (a *Drains) findRunning(ctx context.Context, node string) map[string]bool {
+	mayRun := func(p *ledger.Placement) bool { return len(p.Volumes) > 0 && !p.Rests() && p.Holdup.Stays() }
+	if !a.Hosts.Answers(node) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Placed(node), mayRun) }) {
+		return nil
+	}
+	return a.listRunning(ctx, node)
+}
+
+// moveVolumes moves the idle volumes of this host until ctx ends. It plans one after the other, so that each volume
+// of a project sees where the others go.
+func (r *round) moveVolumes(ctx context.Context) {
+	attempts := map[string]attempt{}
+	isBusy := func(l *ledger.Ledger) bool {
+		return len(slices.DeleteFunc(l.Transferring(), func(o *ledger.Object) bool { return !o.Transfer.Drain || o.Transfer.From != r.Cfg.Self })) >= atOnce
+	}
+	for {
+		running := r.findRunning(ctx, r.Cfg.Self)
+		for _, o := range ledger.See(r.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return listIdle(l, r.Cfg.Self, running) }) {
+			volume := resident{holdup: o.Holdup.In(r.order), last: attempts[o.Name]}
+			if volume.holdup.IsGivenUp() || time.Now().Before(volume.findNextTry(task{verb: verbMove})) {
+				continue
+			}
+			for ledger.See(r.Cfg.Log, isBusy) {
+				if !clock.Tick(ctx, busyPoll) {
+					return
+				}
+			}
+			if ledger.See(r.Cfg.Log, func(l *ledger.Ledger) bool { return l.Object(ledger.Volume, o.Name) == o }) { // or the next list knows better
+				r.detainVolume(ctx, o, r.beginVolume(ctx, o))
+				attempts[o.Name] = attempt{verb: verbMove, at: time.Now(), count: volume.last.count + 1}
+			}
+		}
+		if !clock.Tick(ctx, time.Second) {
+			return
+		}
+	}
+}
+
+func (r *round) beginVolume(ctx context.Context, o *ledger.Object) error {
+	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
+	defer cancel()
+	admin := &fleet.Call{Request: new(http.Request).WithContext(ctx), Caller: fleet.Caller{Name: r.order.By, Role: ledger.Admin}}
+	move, err := r.Volumes.PlanMove(admin, o.Name, "")
+	if err != nil {
+		return err
+	}
+	move.Start.Drain, move.Start.Round = true, r.order.Round
+	if _, err = r.Volumes.BeginMove(ctx, move.Start); err == nil {
+		r.recordMove(protocol.PathVolumeMove, o.Name, o.Owner, move.To)
+	}
+	return err
+}
+
+// detainVolume records the error that keeps a volume here, if there is one and it is news.
+func (r *round) detainVolume(ctx context.Context, o *ledger.Object, err error) {
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	found := ledger.Detain{Volume: o.Name, Node: r.Cfg.Self, Round: r.order.Round, Kind: ledger.HoldupFailed}
+	if status, _ := errors.AsType[*wire.StatusError](err); status != nil && status.Kind == protocol.KindTied {
+		found.Kind = ledger.HoldupTied
+	} else if ledger.RefusalIn(err) != nil {
+		found.Kind = ledger.HoldupRefused
+	}
+	found.Why = ledger.See(r.Cfg.Log, func(l *ledger.Ledger) ledger.Sentence { return fleet.ParseSentence(l, err.Error()) })
+	if isKnown(o.Holdup.In(r.order), &found) {
+		return
+	}
+	if _, err := r.Decide(ctx, ledger.Command{Detain: &found}); err != nil && ctx.Err() == nil {
+		r.Log.Warn("cannot record why a volume has not moved", "volume", o.Name, "err", err)
+	}
+}
+
+// listMovingVolumes returns the volumes that must leave a node by themselves, come to it, or have left it since the order.
+func listMovingVolumes(l *ledger.Ledger, n *ledger.Node, running map[string]bool) (list []protocol.Evacuee) {
+	called := l.AdminVolumeNames()
+	add := func(o *ledger.Object, state protocol.EvacueeState, to, why string) {
+		list = append(list, protocol.Evacuee{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner, State: state, To: to, Why: why})
+	}
+	for _, o := range listIdle(l, n.Node, running) {
+		if h := o.Holdup.In(n.Evacuation); h == nil || h.Kind != ledger.HoldupTied {
+			state, why := describeHoldup(h)
+			add(o, state, "", why)
+		}
+	}
+	for _, o := range l.Objects(ledger.Volume) {
+		switch t, was := o.Transfer, o.Transferred; {
+		case t != nil && (t.From == n.Node || t.To == n.Node):
+			add(o, protocol.EvacueeMoves, l.Node(t.To).Name, "")
+		case was == nil, was.From != n.Name, was.Why != "", o.Home == n.Node:
+		case was.ID > n.Evacuation.ID || was.At.After(n.Evacuation.Since):
+			add(o, protocol.EvacueeMoved, was.To, "")
+		}
+	}
+	slices.SortFunc(list, func(a, b protocol.Evacuee) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
