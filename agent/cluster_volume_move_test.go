@@ -166,18 +166,15 @@ func TestADrainTakesIdleVolumesAlongAndKeepsAProjectTogether(t *testing.T) {
 		}
 		s.createWith("kim", "nb", "used", nil, nil)
 		s.must(s.start())
-		drain := func(h *member, method string) {
-			s.must(s.entry.send(s.soon(), "", method, protocol.FillPath(protocol.PathNodeDrain, h.name), nil, nil))
-		}
-		drain(s.hosts[0], http.MethodPost)
-		drain(s.hosts[1], http.MethodPost)
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeDrain, s.hosts[0].name), "")
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeDrain, s.hosts[1].name), "")
 		s.entry.evacuate(s.far, 0)
 		s.wantDrained(5*time.Second, "db stays", "logs stays")
 
-		drain(s.hosts[1], http.MethodDelete)
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeActivate, s.hosts[1].name), "")
 		s.entry.evacuate(s.far, 0)
 		s.wantDrained(10*time.Second, "db moved", "logs moved")
-		drain(s.hosts[0], http.MethodDelete)
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeActivate, s.hosts[0].name), "")
 		s.remove("kim", "nb")
 		s.wantDrained(10*time.Second, "db moved", "logs moved", "used moved")
 		for _, name := range []string{"db", "logs", "used"} {
@@ -194,7 +191,7 @@ func TestADrainTakesIdleVolumesAlongAndKeepsAProjectTogether(t *testing.T) {
 func TestADrainHeedsTheCancelOfAVolumesMove(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.store("data", "")
-		s.must(s.entry.send(s.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathNodeDrain, s.entry.name), nil, nil))
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeDrain, s.entry.name), "")
 		resume := s.stall(s.hosts[1])
 		s.entry.evacuate(s.far, 0)
 		s.wantDrained(3*time.Second, "data moves")
