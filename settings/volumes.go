@@ -31,7 +31,7 @@ func (s Settings) FollowLimit() int64 {
 // SetsVolumes reports whether the settings say anything about moves or backups of volumes.
 func (s *Settings) SetsVolumes() bool { return s.VolumeFollow != nil || s.VolumeBackup != 0 }
 
-var sizeText = regexp.MustCompile(`^([0-9]{1,18}(?:\.[0-9]+)?) ?(?:([kmgt])(i?)b?|b)$`)
+var sizeText = regexp.MustCompile(`^([0-9]{1,18}|[0-9]{0,18}\.[0-9]+) *(?:([kmgt])(i?)b?|b)$`)
 
 // word returns a string, a number or a truth value as text in lower case. It is empty for a list or an object.
 func (c cursor) word() string {
@@ -40,7 +40,9 @@ func (c cursor) word() string {
 }
 
 // isOff reports whether the value is one of the ways in which people turn a setting off.
-func (c cursor) isOff() bool { return slices.Contains([]string{"0", "off", "false"}, c.word()) }
+func (c cursor) isOff() bool {
+	return slices.Contains([]string{"0", "off", "false", "no", "none", "never"}, c.word())
+}
 
 // size reads bytes with a unit. As in Docker's lists, GB is decimal.
 func (c cursor) size() int64 {
@@ -68,9 +70,12 @@ func formatSize(bytes int64) string {
 	if bytes == 0 {
 		return "off"
 	}
-	units := []string{"B", "kB", "MB", "GB", "TB"}
-	for len(units) > 1 && bytes%1000 == 0 {
-		bytes, units = bytes/1000, units[1:]
+	step, units := int64(1000), []string{"B", "kB", "MB", "GB", "TB"}
+	if bytes%1e6 != 0 && bytes%1024 == 0 {
+		step, units = 1024, []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	}
+	for len(units) > 1 && bytes%step == 0 {
+		bytes, units = bytes/step, units[1:]
 	}
 	return fmt.Sprint(bytes, units[0])
 }

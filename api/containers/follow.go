@@ -40,14 +40,15 @@ func (a *Containers) letFollow(ctx context.Context, o *Order) bool {
 	switch {
 	case !f.isJudged:
 		var names []string
-		var keeps bool
+		var mayHelp bool
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			if len(l.Nodes()) > 1 {
-				names, keeps = namesOf(l.VolumesWithFiles(r)), l.KeepsTransfers()
+				names = namesOf(l.VolumesWithFiles(r))
+				mayHelp = l.KeepsTransfers() && (len(names) > 0 || hasVolumes(l, r.Project))
 			}
 		})
 		f.isJudged, f.prefer, f.verdicts = true, r.Request.Prefer, a.judge(ctx, names, r, nil)
-		if !keeps || len(names) == 0 && r.Project == "" {
+		if !mayHelp {
 			return false
 		}
 		// Try again even if none may move: another create may just have moved them, and the project's may follow now.
@@ -60,6 +61,12 @@ func (a *Containers) letFollow(ctx context.Context, o *Order) bool {
 	}
 	r.Spread = f.spread // the project stays on one host if it can
 	return true
+}
+
+// hasVolumes reports whether a container of the compose project has a volume.
+func hasVolumes(l *ledger.Ledger, project string) bool {
+	o := l.Object(ledger.Project, project)
+	return o != nil && slices.ContainsFunc(l.UsersOf(o), func(p *ledger.Placement) bool { return len(p.Volumes) > 0 })
 }
 
 // judge says whether volumes may follow a reservation that moves with a group.
@@ -84,7 +91,7 @@ func (a *Containers) chooseFollowers(ctx context.Context, o *Order, may func(fle
 		}
 	})
 	slices.Sort(nodes)
-	r.Follow, r.Barred = namesOf(volumesOf(followers)), a.FindHostsWithoutRoom(ctx, nodes, followers)
+	r.Follow, r.Barred = namesIn(followers), a.FindHostsWithoutRoom(ctx, nodes, followers)
 	r.Request.Prefer = slices.Clone(o.following.prefer)
 	cost := func(node string) int64 {
 		size, names := fleet.SumTravel(followers, node)
@@ -101,11 +108,11 @@ func selectVerdicts(all []fleet.Verdict, keep func(fleet.Verdict) bool) []fleet.
 	return slices.DeleteFunc(slices.Clone(all), func(v fleet.Verdict) bool { return !keep(v) })
 }
 
-func volumesOf(verdicts []fleet.Verdict) (volumes []*ledger.Object) {
+func namesIn(verdicts []fleet.Verdict) (names []string) {
 	for _, v := range verdicts {
-		volumes = append(volumes, v.Volume)
+		names = append(names, v.Volume.Name)
 	}
-	return volumes
+	return names
 }
 
 func namesOf(volumes []*ledger.Object) (names []string) {
@@ -118,28 +125,32 @@ func namesOf(volumes []*ledger.Object) (names []string) {
 // findCarried returns the volumes that must follow a group which makes room for an order, and false if one of them cannot. Until
 // the order has tried everything else, only volumes move that have just come for that group.
 func (a *Containers) findCarried(ctx context.Context, group []*ledger.Placement, o *Order) (carried []fleet.Verdict, ok bool) {
-	var names []string
-	isAllowed := true
+	r := &o.Reserve
+	var mounted []string
+	for _, p := range group {
+		mounted = append(mounted, p.Volumes...)
+	}
+	var volumes, own []*ledger.Object
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range group {
-			for _, name := range p.Volumes {
-				if v := l.Object(ledger.Volume, name); l.MovesOnlyWithFiles(v) && !slices.Contains(names, name) {
-					names = append(names, name)
-					isAllowed = isAllowed && p.Project != "" && (o.following.isJudged || hasComeFor(v, group))
-				}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(mounted))) {
+			if v := l.Object(ledger.Volume, name); l.MovesOnlyWithFiles(v) {
+				volumes = append(volumes, v)
 			}
 		}
-		for _, v := range l.VolumesWithFiles(&o.Reserve) { // one that stays would hold the order there all the same
-			isHeld := v.Destination() == group[0].Node && !slices.Contains(o.Reserve.Follow, v.Name)
-			if len(names) > 0 && isHeld && !slices.ContainsFunc(group, func(p *ledger.Placement) bool { return slices.Contains(p.Volumes, v.Name) }) {
-				isAllowed = false
-			}
-		}
+		own = l.VolumesWithFiles(r)
 	})
-	if !isAllowed || len(names) > 0 && slices.ContainsFunc(group, func(p *ledger.Placement) bool { return p.Owner != o.Reserve.Owner }) {
+	if len(volumes) == 0 {
+		return nil, true
+	}
+	isStranger := func(p *ledger.Placement) bool { return p.Project == "" || p.Owner != r.Owner }
+	isSettled := func(v *ledger.Object) bool { return !o.following.isJudged && !hasComeFor(v, group) }
+	holdsOrder := func(v *ledger.Object) bool { // then the copies would be in vain
+		return v.Destination() == group[0].Node && !slices.Contains(mounted, v.Name) && !slices.Contains(r.Follow, v.Name)
+	}
+	if slices.ContainsFunc(group, isStranger) || slices.ContainsFunc(volumes, isSettled) || slices.ContainsFunc(own, holdsOrder) {
 		return nil, false
 	}
-	carried = a.judge(ctx, names, &o.Reserve, group)
+	carried = a.judge(ctx, namesOf(volumes), r, group)
 	return carried, len(selectVerdicts(carried, movesNow)) == len(carried)
 }
 
@@ -148,23 +159,27 @@ func hasComeFor(v *ledger.Object, group []*ledger.Placement) bool {
 	return v.Transfer != nil || v.Transferred != nil && slices.ContainsFunc(group, func(p *ledger.Placement) bool { return !p.Created.After(v.Transferred.At) })
 }
 
+func (o *Order) isFollowedBy(v fleet.Verdict) bool {
+	return v.Volume != nil && slices.Contains(o.Reserve.Follow, v.Volume.Name)
+}
+
 // asQueued returns the order's reservation with the volumes that could follow it in the queue.
 func (o *Order) asQueued() *ledger.Reserve {
 	r := o.Reserve
-	r.Wait, r.Follow = true, namesOf(volumesOf(selectVerdicts(o.following.verdicts, fleet.Verdict.MayFollowLater)))
+	r.Wait, r.Follow = true, namesIn(selectVerdicts(o.following.verdicts, fleet.Verdict.MayFollowLater))
 	return &r
 }
 
 // listOpenHosts returns the hosts to which the rules, networks and volumes of a reservation let it go.
 func listOpenHosts(l *ledger.Ledger, r *ledger.Reserve) (nodes []string) {
 	home, _, refusal := l.RequiredHome(r)
+	if refusal != nil {
+		return nil
+	}
 	for _, h := range l.Hosts() {
 		if _, may := r.Request.Admits(h); may && (home == "" || home == h.ID) && l.WhyUnjoinable(r, h.ID) == "" {
 			nodes = append(nodes, h.ID)
 		}
-	}
-	if refusal != nil {
-		return nil
 	}
 	return nodes
 }
@@ -193,7 +208,7 @@ func (a *Containers) draftFollowers(ctx context.Context, o *Order) {
 func (a *Containers) explainStays(c *fleet.Call, o *Order, err error) error {
 	refusal := ledger.RefusalIn(err)
 	stays := selectVerdicts(o.following.verdicts, func(v fleet.Verdict) bool {
-		if v.Stay == fleet.StayMissing || slices.Contains(o.Reserve.Follow, v.Volume.Name) {
+		if v.Stay == fleet.StayMissing || o.isFollowedBy(v) {
 			return false
 		}
 		// Otherwise the refusal has the reason already.
@@ -231,12 +246,10 @@ func adviseStay(v fleet.Verdict, o *Order) string {
 
 // warnOfVolumes returns a warning for each volume that moves for an order, whose placement is p.
 func (a *Containers) warnOfVolumes(c *fleet.Call, o *Order, p *ledger.Placement) (warnings []string) {
-	moving := slices.Concat(o.following.carried, selectVerdicts(o.following.verdicts, func(v fleet.Verdict) bool {
-		return v.Volume != nil && slices.Contains(o.Reserve.Follow, v.Volume.Name)
-	}))
+	moving := slices.Concat(o.following.carried, selectVerdicts(o.following.verdicts, o.isFollowedBy))
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, v := range l.VolumesWithFiles(&o.Reserve) {
-			if v.Transfer != nil && !slices.Contains(namesOf(volumesOf(moving)), v.Name) { // an earlier create has begun it
+			if v.Transfer != nil && !slices.Contains(namesIn(moving), v.Name) { // an earlier create has begun it
 				moving = append(moving, fleet.Verdict{Volume: v})
 			}
 		}

@@ -90,7 +90,7 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 	next.findShares(a, mates)
 	beside := o.Reserve
 	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
-	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request), Follow: namesOf(volumesOf(carried))}
+	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request), Follow: namesIn(carried)}
 	barred := a.FindHostsWithoutRoom(ctx, move.Candidates, carried)
 	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return barred[node] != "" || o.Reserve.Barred[node] != "" })
 	for _, p := range group {

@@ -157,11 +157,7 @@ func judgeByLedger(l *ledger.Ledger, ask VolumeAsk) Verdict {
 	case !HasOwnFiles(o):
 		return v.stays(StayUnsupported, "volume %s belongs to a plugin or mounts other storage", o.Name)
 	case !l.KeepsTransfers():
-		var old []string
-		for _, n := range l.Behind(ledger.Version) {
-			old = append(old, n.Name)
-		}
-		return v.stays(StayOldHosts, "volume %s can move only when all hosts have this version of ddocker (upgrade %s)", o.Name, cmp.Or(strings.Join(old, ", "), "under way"))
+		return v.stays(StayOldHosts, `volume %s can move only when all hosts have this version of ddocker (see "ddocker nodes")`, o.Name)
 	case ask.For != nil && l.Settings().FollowLimit() == 0:
 		return v.stays(StayOff, "volume %s moves only on request, because the setting volume_follow is off", o.Name)
 	case ask.For != nil && o.Owner != ask.For.Owner:

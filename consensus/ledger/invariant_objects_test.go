@@ -26,7 +26,7 @@ func consistentObjects(t fataler, l *Ledger) {
 			t.Fatalf("%v is stored under the key %v", o.key(), key)
 		}
 		for node := range l.uses[key] {
-			if o.Kind == Volume && !o.Cache && node != o.Home {
+			if o.Kind == Volume && !o.Cache && !o.Filled && node != o.Home {
 				t.Fatalf("volume %s has its home on %s, but is used on %s", o.Name, o.Home, node)
 			}
 		}

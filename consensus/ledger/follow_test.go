@@ -1,0 +1,129 @@
+package ledger
+
+import (
+	"strings"
+	"testing"
+
+	"ddocker/protocol"
+)
+
+// withVolume returns two hosts. On n1, the container "old" of alice has the volume data, and holds nothing.
+func withVolume(t *testing.T, old func(*Reserve)) *Ledger {
+	t.Helper()
+	l := twoHosts(t)
+	must(t, l, Command{Raise: &Raise{Version}})
+	c := mountData("old", "n1")
+	old(c)
+	must(t, l, Command{Reserve: c})
+	must(t, l, Command{Made: &Made{Kind: Volume, Name: "data", Node: "n1", ID: "data"}})
+	must(t, l, Command{Confirm: &Confirm{Placement: "old", Container: "c-old"}})
+	return l
+}
+
+func mountData(id, node string, follow ...string) *Reserve {
+	return &Reserve{Placement: id, Name: id, Image: "debian", Owner: "alice", Volumes: []string{"data"}, Follow: follow, Candidates: []string{node}}
+}
+
+func wantRefused(t *testing.T, l *Ledger, c Command, words string) {
+	t.Helper()
+	if r := do(t, l, c).Refusal; r == nil || !strings.Contains(r.Message, words) {
+		t.Fatalf("got %v, want a refusal with %q", r, words)
+	}
+}
+
+func TestAVolumeFollowsTheFirstReservationThatNamesIt(t *testing.T) {
+	l := withVolume(t, func(*Reserve) {})
+	wantRefused(t, l, Command{Reserve: mountData("a", "n2")}, "volume data is on host gpu1")
+	must(t, l, Command{Reserve: mountData("a", "n2", "data")})
+	first := l.Object(Volume, "data").Transfer
+	if first == nil || first.To != "n2" || first.For != "a" {
+		t.Fatalf("the transfer is %+v", first)
+	}
+	wantRefused(t, l, Command{Reserve: mountData("b", "n1", "data")}, "volume data is moving")
+	wantRefused(t, l, Command{Reserve: mountData("b", "n1")}, "volume data is on host gpu2")
+
+	must(t, l, Command{Release: &Release{Placement: "a"}})
+	must(t, l, Command{Reserve: mountData("b", "n2")})
+	if now := restored(t, l).Object(Volume, "data").Transfer; now.ID != first.ID || now.For != "b" {
+		t.Fatalf("a repeated reservation has made %+v of %+v", now, first)
+	}
+	must(t, l, Command{Release: &Release{Placement: "b"}})
+	must(t, l, Command{Reserve: mountData("c", "n1", "data")})
+	if o := l.Object(Volume, "data"); o.IsAwayFrom("n1") {
+		t.Errorf("a transfer that no container awaits has not given way: %+v", o.Transfer)
+	}
+}
+
+func TestOnlyServicesKeepAVolumeFromTheirProject(t *testing.T) {
+	for name, c := range map[string]struct {
+		oneOff, replaces string
+		stays            bool
+	}{"a service": {stays: true}, "a one-off": {oneOff: "True"}, "a service that is recreated": {replaces: "old"}} {
+		l := withVolume(t, func(r *Reserve) { r.Project, r.Labels = "shop", map[string]string{protocol.LabelOneOff: c.oneOff} })
+		r := mountData("a", "n2", "data")
+		r.Project, r.Apart, r.Replaces = "shop", true, c.replaces
+		if refusal := do(t, l, Command{Reserve: r}).Refusal; (refusal != nil) != c.stays || (l.Object(Volume, "data").Transfer == nil) != c.stays {
+			t.Errorf("%s: %v, %+v", name, refusal, l.Object(Volume, "data"))
+		}
+	}
+}
+
+func TestAWaitingContainerGetsItsVolumeWhenItIsFree(t *testing.T) {
+	for owner, follows := range map[string]bool{"alice": true, "root": false} {
+		l := withVolume(t, func(*Reserve) {})
+		must(t, l, Command{Reserve: mountData("starting", "n1")})
+		r := mountData("a", "n2", "data")
+		wantRefused(t, l, Command{Reserve: r}, "volume data is in use on host gpu1")
+		r.Wait, r.Owner = true, owner
+		must(t, l, Command{Reserve: r})
+		must(t, l, Command{Confirm: &Confirm{Placement: "a", Container: "c-a"}})
+		call := Command{Call: &Call{Placement: "a", Candidates: []string{"n2"}}}
+		wantRefused(t, l, call, "no host")
+		must(t, l, Command{Release: &Release{Placement: "starting"}})
+		if do(t, l, call); (l.Object(Volume, "data").Destination() == "n2") != follows || l.Placement("a").Called() != follows {
+			t.Errorf("%s's container is %v, and alice's volume %+v", owner, l.Placement("a").State(), l.Object(Volume, "data"))
+		}
+	}
+}
+
+func TestNoContainerWaitsBesideAnotherVolumeOfTheName(t *testing.T) {
+	l := withVolume(t, func(*Reserve) {})
+	must(t, l, Command{Made: &Made{Kind: Volume, Name: "data", Node: "n2", ID: "data", Found: true}})
+	r := mountData("a", "n2", "data")
+	r.Wait = true
+	wantRefused(t, l, Command{Reserve: r}, "another volume with the name data")
+}
+
+func TestAVolumeWithFilesAndNoUserKeepsItsHome(t *testing.T) {
+	l := twoHosts(t)
+	must(t, l, Command{Raise: &Raise{Version}})
+	must(t, l, Command{Define: &Define{Kind: Volume, Name: "data", Home: "n1", Owner: "alice"}})
+	r := mountData("a", "n2")
+	r.Filled = r.Volumes
+	wantRefused(t, l, Command{Reserve: r}, "volume data is on host gpu1")
+	r.Follow = r.Volumes
+	must(t, l, Command{Reserve: r})
+	if o := l.Object(Volume, "data"); o.Home != "n1" || o.Destination() != "n2" {
+		t.Errorf("the volume is %+v", o)
+	}
+}
+
+func TestAGroupMovesWithTheVolumesThatFollowIt(t *testing.T) {
+	l := withVolume(t, func(*Reserve) {})
+	for _, id := range []string{"a", "b"} {
+		r := mountData(id, "n1")
+		r.Project = "shop"
+		must(t, l, Command{Reserve: r})
+		must(t, l, Command{Confirm: &Confirm{Placement: id, Container: "c-" + id}})
+	}
+	move := &Move{Placements: []string{"a", "b"}, Candidates: []string{"n2"}}
+	wantRefused(t, l, Command{Move: move}, "volume data cannot move away")
+	move.Follow = []string{"data"}
+	must(t, l, Command{Reserve: mountData("starting", "n1")})
+	wantRefused(t, l, Command{Move: move}, "volume data is in use on host gpu1")
+	must(t, l, Command{Release: &Release{Placement: "starting"}})
+	must(t, l, Command{Move: move})
+	if o := l.Object(Volume, "data"); o.Home != "n1" || o.Destination() != "n2" {
+		t.Errorf("the volume is %+v", o)
+	}
+}
