@@ -54,14 +54,21 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 		a.warnOfShare(w.Header(), t.Placement)
 		a.warnOfAliases(w.Header(), t)
 	}
+	if err != nil && t.Placement.State() == ledger.StateHolding && a.hasVolumesAway(t.Placement) && c.Context().Err() == nil {
+		a.autoRemove(c.Context(), t) // see sendStart
+	}
 	switch {
 	case err != nil:
-		wire.FailWith(w, err)
+		wire.FailWith(w, a.CallVolumes(c).InError(err))
 	case started:
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		a.sendStart(w, c, now)
 	}
+}
+
+func (a *Containers) hasVolumesAway(p *ledger.Placement) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.VolumesAway(p)) > 0 })
 }
 
 // queryJoined marks the start of a client whose create has put the container in line. It starts nothing.

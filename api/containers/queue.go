@@ -19,7 +19,7 @@ func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) {
 		_, err = a.Claim(c.Context(), t, true, ledger.StartDue)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
+		wire.FailWith(w, a.CallVolumes(c).InError(err))
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)

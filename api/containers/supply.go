@@ -2,6 +2,8 @@ package containers
 
 import (
 	"context"
+	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -10,6 +12,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -55,9 +58,10 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		a.Send(answer, c, to.Node, to.Container)
 		return answer
 	}
+	wasAway := a.hasVolumesAway(t.Placement)
 	answer := send(t)
 	// The holder has just tested the GPUs then, and to make the container ready once more would undo a stop.
-	mayBeStopped := answer.Status == http.StatusConflict && c.URL.Query().Has(local.QueryReadied)
+	mayBeStopped := answer.Status == http.StatusConflict && (c.URL.Query().Has(local.QueryReadied) || wasAway)
 	if wantsCards(t.Placement) && !mayBeStopped && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
 		if other, ok := a.findSupply(c.Context(), t); ok {
 			answer = send(other)
@@ -67,11 +71,19 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	if refused && c.Row.Path == fleet.PathStart && a.Refresh(t).Placement.State() == ledger.StateHolding {
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 	}
-	for key, values := range answer.Headers {
-		w.Header()[key] = values
+	a.passAnswer(w, c, answer)
+}
+
+// passAnswer passes on the short answer of a holder. In a refusal of the cluster, volumes get the caller's names.
+func (a *Containers) passAnswer(w http.ResponseWriter, c *fleet.Call, answer *wire.Recorder) {
+	body := answer.Body.Bytes()
+	maps.Copy(w.Header(), answer.Headers)
+	if answer.Headers.Get(protocol.HeaderRefusal) != "" && json.Valid(body) {
+		body = wire.EditString(body, "message", a.CallVolumes(c).InText)
+		w.Header().Del("Content-Length")
 	}
 	w.WriteHeader(answer.Status)
-	w.Write(answer.Body.Bytes())
+	w.Write(body)
 }
 
 // findSupply asks the holder whether the container gets its GPUs. It returns the container that has taken its place

@@ -21,6 +21,10 @@ import (
 // be another container. If there is no room and wait is set, it stands in line. Start says whether the request is
 // the client's start. If so, a container from the line has been started when Claim returns.
 func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
+	t, err := a.claimVolumes(ctx, t, wait, start)
+	if err != nil {
+		return t, err
+	}
 	if p := t.Placement; p.State() == ledger.StateResting {
 		ready, err := a.Readied(ctx, p)
 		full := wire.StatusOf(&ledger.Refusal{Code: ledger.Full})

@@ -41,6 +41,14 @@ type Node interface {
 	SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error
 	RenameContainer(ctx context.Context, container string, send func(id string)) error
 	RemoveContainer(ctx context.Context, container string, force bool, send func(id string)) error
+	// ReadyContainer prepares a start without making it, and GiveUpPlace takes that back.
+	ReadyContainer(ctx context.Context, container string) (id string, err error)
+	GiveUpPlace(ctx context.Context, container string)
+	// ListVolumes returns those of a container that may move. LendVolumes lets the engine copy the container's other files, and
+	// FetchVolumes returns when the files of the volumes are on this node.
+	ListVolumes(ctx context.Context, container string) ([]string, error)
+	LendVolumes(ctx context.Context, names []string, inspection []byte) (done func(), err error)
+	FetchVolumes(ctx context.Context, container string, names []string) error
 	// CheckUnstopped returns an error if a user has stopped a container since it was made ready.
 	CheckUnstopped(container string) error
 	// FreePlaces frees the places of all containers that have ended.

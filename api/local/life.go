@@ -29,6 +29,8 @@ const (
 	HeaderInService = "Ddocker-In-Service"
 	// PathReady makes a container ready that rests or was called from the queue, and returns the ID of the container that will run.
 	PathReady = "/ddocker/local/ready"
+	// PathYield makes a container rest that cannot start for lack of its volumes.
+	PathYield = "/ddocker/local/yield"
 	// PathFree makes a node free the places of its containers that have ended.
 	PathFree = "/ddocker/local/free"
 
@@ -93,29 +95,40 @@ func (l *Local) checkInService(r *http.Request, container string) (err error) {
 type sender func(w http.ResponseWriter, r *http.Request, id string)
 
 func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, restart bool, send sender) error {
-	done := func() {}
-	defer func() { done() }()
-	admit := func() error {
-		if err := l.checkInService(r, container); err != nil { // the start may have waited for a leader, or for the container's stop
+	check := func() error {
+		if err := l.checkInService(r, container); err != nil || !r.URL.Query().Has(QueryReadied) {
 			return err
 		}
-		if r.URL.Query().Has(QueryReadied) {
-			if err := l.Cfg.Node.CheckUnstopped(container); err != nil {
-				return err
-			}
+		return l.Cfg.Node.CheckUnstopped(container)
+	}
+	if err := check(); err != nil { // before any volume is fetched
+		return err
+	}
+	done, sent := func() {}, false
+	defer func() { done() }()
+	admit := func() error {
+		if err := check(); err != nil { // the start may have waited for a leader, a volume, or the container's stop
+			return err
 		}
-		release, err := l.alone(r.Context(), container)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
+		defer cancel()
+		release, err := l.alone(ctx, container)
 		if err == nil {
 			done = release
 		}
 		return err
 	}
-	return l.Cfg.Node.StartContainer(r.Context(), container, restart, admit, func(id string) {
+	err := l.Cfg.Node.StartContainer(r.Context(), container, restart, admit, func(id string) {
+		sent = true
 		// An engine starts the container even if the client has gone. Until it answers, the container must keep its place.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
 		defer cancel()
 		send(w, r.WithContext(ctx), id)
 	})
+	if err == nil && !sent {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
 }
 
 // AdmitClusterStart makes the checks of a user's start for a container that the cluster starts. The caller calls done when the
@@ -129,10 +142,12 @@ func (l *Local) AdmitClusterStart(ctx context.Context, container string) (done f
 
 // ready makes a container ready to start: see PathReady.
 func (l *Local) ready(w http.ResponseWriter, r *http.Request) {
-	answer := func(id string) { wire.Reply(w, http.StatusOK, map[string]string{"Id": id}) }
-	if err := l.Cfg.Node.StartContainer(r.Context(), r.URL.Query().Get("container"), false, func() error { return nil }, answer); err != nil {
+	id, err := l.Cfg.Node.ReadyContainer(r.Context(), r.URL.Query().Get("container"))
+	if err != nil {
 		wire.FailWith(w, err)
+		return
 	}
+	wire.Reply(w, http.StatusOK, map[string]string{"Id": id})
 }
 
 // stopIfNeeded stops a container that a restart recreates, or that may be slow to stop, with the terms of that request.

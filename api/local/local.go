@@ -177,6 +177,10 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.Cfg.Node.FreePlaces(r.Context())
 		w.WriteHeader(http.StatusNoContent)
 		return
+	case PathYield:
+		l.Cfg.Node.GiveUpPlace(r.Context(), r.URL.Query().Get("container"))
+		w.WriteHeader(http.StatusNoContent)
+		return
 	case PathProgress:
 		l.progress(w, r)
 		return

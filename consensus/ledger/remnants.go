@@ -39,6 +39,11 @@ func (l *Ledger) HasRemnant(placement, node string) bool {
 	return slices.ContainsFunc(l.remnants, func(r Remnant) bool { return r.Placement == placement && r.Node == node })
 }
 
+// HasRemnantOf reports whether a migration has left a volume on the node, which must still remove it.
+func (l *Ledger) HasRemnantOf(volume, node string) bool {
+	return slices.ContainsFunc(l.remnants, func(r Remnant) bool { return r.Node == node && slices.Contains(r.Volumes, volume) })
+}
+
 // InTransit reports whether a container of the node, with this ID and the label of this placement, belongs to a migration and
 // not to a user: it is the old one from the switch on, or a new one that is not confirmed.
 func (l *Ledger) InTransit(node, placement, container string, fresh bool) bool {

@@ -209,8 +209,13 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 // If the engine does not answer, the reservation stays as it is, because the container may still
 // appear. Reconcile settles that.
 func (n *Creator) create(p *ledger.Placement, version string, body []byte, listed bool, platform ...string) (status int, reply []byte, err error) {
+	done, err := n.LendForCreate(p, body)
+	if err != nil {
+		return 0, nil, n.ReleaseBusy(p.ID, "%v", err)
+	}
 	n.Cfg.Crash.At(crash.CreateMaking)
 	status, reply, err = n.Cfg.Engine.Create(n.Life, p.Name, version, body, platform...)
+	done()
 	switch {
 	case err != nil:
 		return 0, nil, fmt.Errorf("create %s: the Docker Engine of %s did not answer: %w", p.Name, n.Cfg.Name, err)

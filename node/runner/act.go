@@ -25,7 +25,7 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 		}
 	}
 	switch action {
-	case StopMember, StopPreempted, StopFrozen, StopOwed, Shelve:
+	case StopMember, StopPreempted, StopFrozen, StopOwed, StopUnfilled, Shelve:
 		n.beside(r, Stopping, try)
 	case CopyMost, CopyRest, Arrive:
 		n.beside(r, Moving, try)
@@ -103,6 +103,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.stopFrozen(p, c)
 	case StopOwed:
 		return n.stopOwed(r, p)
+	case StopUnfilled:
+		return n.stopWithoutFiles(p)
 	case Shelve:
 		return n.shelve(*l.Displaced, l.Interrupted)
 	case Sweep:

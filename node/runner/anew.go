@@ -64,7 +64,12 @@ func (n *Runners) createConnected(p *ledger.Placement, body []byte, made crash.S
 	if err != nil {
 		return "", err
 	}
+	done, err := n.Creator.LendForCreate(p, first)
+	if err != nil {
+		return "", err
+	}
 	status, reply, err := n.Cfg.Engine.Create(n.Life, p.Name, "", first)
+	done()
 	if err != nil {
 		return "", fmt.Errorf("create %s: the Docker Engine of %s did not answer: %w", p.Name, n.Cfg.Name, err)
 	}

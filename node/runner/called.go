@@ -77,7 +77,16 @@ func (n *Runners) startCalled(r *runner, p *ledger.Placement, c *engine.Details)
 	if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Called() || !now.ShouldRun() {
 		return nil // the preparation may have taken minutes
 	}
-	if err := n.admitAndStart(id); err != nil {
+	done, err := n.holdVolumes(id)
+	if errors.Is(err, errVolumesAway) {
+		n.beside(r, Fetching, func() { n.fetchCalled(p, id) })
+		return nil
+	}
+	if err == nil {
+		err = n.admitAndStart(id)
+		done()
+	}
+	if err != nil {
 		return n.notStarted(p, c, err)
 	}
 	n.Log.Info("queued container started", "container", p.Name)

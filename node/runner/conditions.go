@@ -143,20 +143,27 @@ func (l *Look) restsAt() (at time.Time, rests bool) {
 	switch {
 	case p.IsStopping(), l.awaitsFreeze() && c.Started != "":
 		return l.Now, true
+	case l.keepsPlaceForVolumes():
+		return l.Now.Add(RestAfter), true // the next look
 	case l.restsEarly():
 		return l.restsEarlyAt(), true
 	}
 	at = cmp.Or(m.Died, m.Ended).Add(RestAfter)
 	if c.Started == "" && p.Job == nil {
-		at = later(at, c.Created.Add(StartWithin))
+		at = later(at, later(c.Created, m.Fetched).Add(StartWithin))
 	}
 	return at, true
+}
+
+// keepsPlaceForVolumes reports whether a start waits for the files of the container's volumes, or its first start will.
+func (l *Look) keepsPlaceForVolumes() bool {
+	return l.Memory.Awaiting > 0 || l.FilesCome && l.Container.Started == "" && !l.Memory.StopAsked
 }
 
 // restsEarly reports whether the placement does not wait for [RestAfter]. Lists show that a container has run out of memory
 // only when it rests.
 func (l *Look) restsEarly() bool {
-	if !l.MayRest || !l.isOver() {
+	if !l.MayRest || !l.isOver() || l.keepsPlaceForVolumes() {
 		return false
 	}
 	if l.PlaceWanted {

@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -34,6 +35,8 @@ type Look struct {
 	DrainDue time.Time
 	// These are the answers of the ledger's methods of the same names.
 	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasLine bool
+	// LacksFiles says that the container has only a placeholder of a volume, and FilesCome that a transfer is under way for it.
+	LacksFiles, FilesCome bool
 	// PlaceWanted says that a request needs the place now.
 	PlaceWanted bool
 	// Current says that the replica shows all that this host has proposed, and WasCurrent that it has done so in this life
@@ -62,6 +65,10 @@ type Memory struct {
 	Killed, Starved bool
 	// StopAsked says that a user has asked for a stop since the container was last prepared for a user's start.
 	StopAsked bool
+	// StopsAsked counts all stops of users, and Awaiting their starts that wait for volumes now.
+	StopsAsked, Awaiting int
+	// Fetched is when a look has last found that the container keeps its place for its volumes.
+	Fetched time.Time
 	// Preempting says that this life of the agent has begun to stop the run for another container.
 	Preempting bool
 	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].
@@ -90,9 +97,12 @@ const (
 	Stopping Tasks = 1 << iota
 	Moving
 	Sweeping
+	Fetching
 )
 
 func (t Tasks) has(kind Tasks) bool { return t&kind != 0 }
+
+func (m *Memory) awaitsVolumes() bool { return m.Awaiting > 0 || m.Tasks.has(Fetching) }
 
 // look reads the memory, then the engine, then the ledger. A task that ends meanwhile still counts as running, so no
 // decision combines its end with a state of the container from before. And the ledger does not grow old while an engine hangs.
@@ -132,6 +142,8 @@ func (l *Look) read(lg *ledger.Ledger, key string) {
 	l.Placement, l.Displaced, l.Remnants, l.DrainDue = p, nil, nil, time.Time{}
 	l.MayRest, l.MayUndoStop = lg.MayRest(p), lg.MayUndoStop(p)
 	l.KeepsJobs, l.KeepsRuns, l.HasLine = lg.KeepsJobs(), lg.KeepsRuns(), lg.HasLine()
+	l.LacksFiles = lacksVolumes(lg, p)
+	l.FilesCome = slices.ContainsFunc(lg.VolumesAway(p), func(o *ledger.Object) bool { return o.Transfer != nil && o.Transfer.For == key })
 	for _, remnant := range lg.Remnants(l.Node) {
 		if remnant.Placement == key {
 			l.Remnants = append(l.Remnants, remnant)
@@ -170,6 +182,9 @@ func (m *Memory) observe(l *Look) {
 	m.Ended = since(l.hasEnded() && !p.Rests(), m.Ended)
 	m.CalledAt = since(p.Called() && c != nil, m.CalledAt)
 	m.StopSeen = since(l.runsInSpiteOfStop(), m.StopSeen)
+	if l.hasEnded() && l.keepsPlaceForVolumes() {
+		m.Fetched = l.Now
+	}
 	if l.Now.Sub(m.Died) > host.ReconcileEvery {
 		m.Died = time.Time{} // the event of its next start may have been lost
 	}

@@ -48,6 +48,7 @@ const (
 	StopPreempted // stop a container that must make room
 	StopFrozen    // stop a container for its move
 	StopOwed      // stop a container that its user has stopped while this host was away
+	StopUnfilled  // stop a container that runs without the files of a volume
 	Shelve        // stop and rename a container that was given up or started elsewhere
 	Sweep         // remove what a move has left on this host
 	CopyMost      // copy the files while the container may run
@@ -94,6 +95,8 @@ func findDue(l *Look) Action {
 	// The container runs and must not. It loses its restart policy first, or the engine could start it again.
 	case l.Displaced != nil && l.Container != nil:
 		return Shelve
+	case l.LacksFiles && l.runs():
+		return StopUnfilled
 	case l.owesStop() && l.runs():
 		return StopOwed
 	case l.owesStop():
@@ -188,7 +191,7 @@ func findDueOfCall(l *Look) Action {
 		return Begin
 	case !p.ShouldRun(), gang != nil && gang.Outcome != nil:
 		return Dismiss
-	case l.Memory.Stops > 0, l.Now.Before(l.clientAwaitedUntil()):
+	case l.Memory.Stops > 0, l.Memory.Tasks.has(Fetching), l.Now.Before(l.clientAwaitedUntil()):
 		return Nothing
 	}
 	return Start

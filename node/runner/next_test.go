@@ -265,6 +265,10 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 			t.Errorf("action %d for a stop from the host's absence, want %d", Next(l), want)
 		}
 	}
+	l.Placement, l.Container, l.LacksFiles = &ledger.Placement{Last: &sched.Grant{}}, &engine.Details{Running: true}, true
+	if counts[StopUnfilled]++; Next(l) != StopUnfilled {
+		t.Errorf("action %d for a container that runs on a placeholder", Next(l))
+	}
 	if at := slices.Index(counts[:], 0); at >= 0 {
 		t.Errorf("action %d is never due", at)
 	}

@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -72,9 +74,43 @@ func (n *Runners) recallOf(container string) Memory {
 	return n.recall(r)
 }
 
-// StartContainer prepares a container for a start or a restart, and calls send. A container that rests gets a place again,
-// and is recreated if it cannot get its new GPUs otherwise. Admit may refuse the start before anything is changed.
+// StartContainer prepares a container for a start or a restart, and calls send when the files of its volumes are here. Admit
+// may refuse the start. Send is not called if another request has started the container while this one waited for the files.
 func (n *Runners) StartContainer(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
+	err := n.startWithVolumes(ctx, container, restart, admit, send)
+	if errors.Is(err, errVolumesAway) {
+		return n.startAfterFetch(container, restart, admit, send)
+	}
+	return err
+}
+
+// startWithVolumes is StartContainer, but returns errVolumesAway instead of waiting. No volume is sealed before send has returned.
+func (n *Runners) startWithVolumes(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
+	done, err := n.holdVolumes(cmp.Or(n.recreatedAs(container), container))
+	if err != nil {
+		return err
+	}
+	defer done()
+	return n.prepareAndSend(ctx, container, restart, admit, send)
+}
+
+// ReadyContainer prepares a container for a start that comes in another request, and returns the container that will run. It
+// asks for the volumes that are away, but does not wait for them.
+func (n *Runners) ReadyContainer(ctx context.Context, container string) (id string, err error) {
+	if err := n.prepareAndSend(ctx, container, false, func() error { return nil }, func(now string) { id = now }); err != nil {
+		return "", err
+	}
+	if p := n.PlacementOf(id); p.State() == ledger.StateHolding { // the runner does it for a called container
+		if err = n.askForVolumes(p, n.listAway(id)); err != nil {
+			n.GiveUpPlace(n.Life, id)
+		}
+	}
+	return id, err
+}
+
+// prepareAndSend calls send in the runner's turn. A container that rests gets a place again before, and is recreated if it
+// cannot get its new GPUs otherwise. Admit may refuse that before anything is changed.
+func (n *Runners) prepareAndSend(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
 	for again := true; again; {
 		r, id, err := n.take(ctx, container)
 		if err != nil {
@@ -87,7 +123,7 @@ func (n *Runners) StartContainer(ctx context.Context, container string, restart 
 	return nil
 }
 
-// startInTurn is StartContainer for a runner whose turn it releases. Again says that the start must be repeated for the
+// startInTurn is prepareAndSend for a runner whose turn it releases. Again says that the start must be repeated for the
 // container id.
 func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, restart bool, admit func() error, send func(string)) (id string, again bool, err error) {
 	if stopped := n.findClusterStop(r); stopped != nil { // afterwards the container has to ask for a place

@@ -270,7 +270,10 @@ func (n *Runners) RepeatStarts(list []engine.Container) {
 			continue
 		}
 		p := n.PlacementOf(c.ID)
-		if p != nil && (p.Job != nil || n.Cards.SupplyOf(p.Place().GPUs).Withheld != "") {
+		isLeftBehind := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { // a restart policy moves no volume
+			return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return o.Destination() != n.Cfg.ID })
+		})
+		if p != nil && (p.Job != nil || isLeftBehind || n.Cards.SupplyOf(p.Place().GPUs).Withheld != "") {
 			continue
 		}
 		if c.Restart != "" || (p != nil && p.Restart != "") {

@@ -36,14 +36,15 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 		n.release(r)
 		return false, err
 	}
-	n.remember(r, func(m *Memory) { m.StopAsked = true })
+	isAwaiting := false
+	n.remember(r, func(m *Memory) { m.StopAsked, m.StopsAsked, isAwaiting = true, m.StopsAsked+1, m.Awaiting > 0 })
 	isRecorded := p.ShouldRun() && !n.PlacementOf(id).ShouldRun()
 	if !n.stopBeside(r, id, send) || p == nil {
 		moved := n.checkUnmoved(id)
 		if moved != nil && isRecorded { // a move has overtaken the signal, but not the stop
 			return true, nil
 		}
-		return p.Called() || p.IsPausedByMove(), moved
+		return p.Called() || p.IsPausedByMove() || isAwaiting, moved
 	}
 	if n.recall(r).Stop == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaderPatience)
@@ -57,10 +58,14 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 // That stop was asked for later than the start, and has been acknowledged. The caller must have the turn.
 func (n *Runners) CheckUnstopped(container string) error {
 	if p := n.PlacementOf(container); p != nil && n.recallOf(container).StopAsked {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`container %s was stopped while host %s prepared its start: "ddocker start %[1]s" starts it`, p.Name, n.Cfg.Name)}
+		return n.refuseStopped(p)
 	}
 	return nil
+}
+
+func (n *Runners) refuseStopped(p *ledger.Placement) error {
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+		`container %s was stopped while host %s prepared its start: "ddocker start %[1]s" starts it`, p.Name, n.Cfg.Name)}
 }
 
 // interruptRestart sends a stop or a signal without the turn, which a restart keeps during its whole grace. The engine orders
@@ -196,8 +201,12 @@ func (n *Runners) undoStop(p *ledger.Placement) error {
 // SignalContainer calls send for a signal that may end a program, or not. The signal counts as a stop if the container ends
 // within its stop timeout, or after a hangup at once. Run is as for [Runners.StopContainer].
 func (n *Runners) SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error {
-	if n.recallOf(container).Restarting {
+	switch m := n.recallOf(container); {
+	case m.Restarting:
 		return n.interruptRestart(container, run, send)
+	case m.awaitsVolumes() && !hangup: // it has no program yet, so Ctrl-C is a stop
+		_, err := n.StopContainer(ctx, container, run, send)
+		return err
 	}
 	r, id, err := n.take(ctx, container)
 	if err != nil {

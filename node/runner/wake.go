@@ -46,7 +46,8 @@ func (n *Runners) NoteEvent(e engine.Event) {
 	case "start":
 		m.Died, m.Ended, m.Readied, m.Terminated = time.Time{}, time.Time{}, time.Time{}, time.Time{}
 		m.Killed, m.Starved, m.Preempting, m.Examined = false, false, false, false
-		if p.Rests() || p.Stopped || p.IsFrozen() { // the cluster has not started it
+		lacksFiles := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return lacksVolumes(l, p) })
+		if p.Rests() || p.Stopped || p.IsFrozen() || lacksFiles { // the cluster has not started it
 			m.RepairFailed = false
 			n.wake(r)
 		}
@@ -159,7 +160,7 @@ func differs(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
 	case c.Name == host.AsideName(p, c.ID), p.FailsOver() && c.Running != p.Seen.Runs:
 		return true
 	case c.Running:
-		return p.Rests() || p.Stopped
+		return p.Rests() || p.Stopped || lacksVolumes(l, p)
 	case p.Rests():
 		return c.Restart != "" || (p.LacksEnd() && !c.Fresh)
 	}

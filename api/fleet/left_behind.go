@@ -1,0 +1,103 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// A container is left behind when one of its volumes has moved to another host. The holder fetches the volume for any start, so
+// the asked node decides whether it may.
+
+// findUnfetchable returns the verdict on the first of these volumes of a placement that is away and may not come to it now, or nil.
+func (a *Fleet) findUnfetchable(ctx context.Context, p *ledger.Placement, names []string) *Verdict {
+	ask, left := VolumeAsk{For: p}, []string(nil)
+	var leaving *Verdict
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, o := range l.VolumesAway(p) {
+			ask.To, ask.Limit = p.Node, l.Settings().FollowLimit()
+			switch pin := l.FindPin(o, p.Node, p); {
+			case !slices.Contains(names, o.Name), o.Destination() == p.Node:
+			case o.Home != p.Node:
+				left = append(left, o.Name)
+			case pin != nil: // otherwise it is taken back, and nothing is copied
+				leaving = &Verdict{Volume: o, Stay: StayPinned, Pin: pin, Why: l.ExplainPin(o, pin) + " to host " + l.Node(pin.Node).Name}
+			}
+		}
+	})
+	if leaving != nil && a.StateOf(ctx, p) != "running" { // otherwise the volume will stay
+		return leaving
+	}
+	for _, v := range a.JudgeVolumes(ctx, left, ask) {
+		if v.Stay != StayNone {
+			return &v
+		}
+	}
+	return nil
+}
+
+// adviseMeeting says how a container that was left behind and its volume come together.
+func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
+	bring := fmt.Sprintf(`"ddocker volume move %s %s" brings the volume to the container`, v.Volume.Name, a.Hosts.Name(p.Node))
+	switch v.Stay {
+	case StayUnreachable:
+		return `see "ddocker nodes", and try again when that host is back`
+	case StayPinned, StayRunning:
+		bring = "once the volume is idle, " + bring
+	}
+	return fmt.Sprintf(`"ddocker start --move %s" starts the container on host %s, or %s`, p.Name, a.Hosts.Name(v.Volume.Destination()), bring)
+}
+
+// claimVolumes refuses the start of a container whose volumes may not come to it. With wait, the container joins the line instead.
+func (a *Fleet) claimVolumes(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
+	p := t.Placement
+	if p == nil || p.HasTurn() || p.IsFrozen() {
+		return t, nil
+	}
+	v := a.findUnfetchable(ctx, p, p.Volumes)
+	if v == nil {
+		return t, nil
+	}
+	if !p.Rests() {
+		a.Request(ctx, wire.Post, p.Node, local.PathYield, url.Values{"container": {p.Container}}, nil) // after an error it keeps its place
+		a.ReadSoon(ctx)
+		p = a.Refresh(t).Placement
+	}
+	advice := a.adviseMeeting(p, v)
+	if p.State() == ledger.StateResting && v.MayFollowLater() {
+		if wait || p.Patient {
+			return a.JoinLine(ctx, p, start)
+		}
+		advice += fmt.Sprintf(`; "ddocker start --wait %s" waits for the volume in the queue`, p.Name)
+	}
+	// With this kind, the commands of earlier releases try a move, too.
+	return t, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindUnfit, Message: fmt.Sprintf(
+		"container %s cannot start on host %s without its volume: %s: %s", p.Name, a.Hosts.Name(p.Node), v.Why, advice)}
+}
+
+// checkFetch returns an error unless these volumes of a placement may come to it, for a copy into them.
+func (a *Fleet) checkFetch(ctx context.Context, p *ledger.Placement, names []string) error {
+	v := a.findUnfetchable(ctx, p, names)
+	if v == nil {
+		return nil
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+		"cannot copy into a volume of container %s on host %s: %s: %s", p.Name, a.Hosts.Name(p.Node), v.Why, a.adviseMeeting(p, v))}
+}
+
+// InError is [VolumeNames.InRefusal] also for the refusal of a host.
+func (names VolumeNames) InError(err error) error {
+	refused, ok := errors.AsType[*wire.StatusError](err)
+	if !ok || refused.Sentence != nil {
+		return names.InRefusal(err)
+	}
+	return &wire.StatusError{Status: refused.Status, Kind: refused.Kind, Message: names.InText(refused.Message)}
+}
