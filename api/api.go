@@ -12,6 +12,7 @@ import (
 	"ddocker/api/drain"
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
+	"ddocker/api/follow"
 	"ddocker/api/images"
 	"ddocker/api/moves"
 	"ddocker/api/notices"
@@ -35,6 +36,7 @@ type API struct {
 	Containers *containers.Containers
 	Moves      *moves.Moves
 	Volumes    *volumes.Volumes
+	Follow     *follow.Guide
 	Why        *why.Explainer
 	Cluster    *cluster.Cluster
 	Drains     *drain.Drains
@@ -50,7 +52,8 @@ func New(cfg fleet.Config) *API {
 	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers)
 	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
-	a.Why = why.New(f, a.Cards, a.Containers, a.Images)
+	a.Follow = &follow.Guide{Fleet: f, Moves: a.Moves}
+	a.Why = why.New(f, a.Cards, a.Containers, a.Images, a.Follow)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Streams.RecallExecs()
 	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
@@ -77,8 +80,8 @@ func (a *API) ForNodes() http.Handler {
 }
 
 // Run works in the background until ctx ends: it closes streams of dead nodes and of users who
-// lost their rights, checks the containers that were running before, moves those of this host if it is drained, and probes hosts that did not
-// answer.
+// lost their rights, checks the containers that were running before, moves those of this host if it is drained,
+// lets its queued ones go elsewhere, and probes hosts that did not answer.
 func (a *API) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -87,6 +90,7 @@ func (a *API) Run(ctx context.Context) error {
 	running.Go(func() { a.Containers.GuardRunning(ctx) })
 	running.Go(func() { a.Local.HangUpOrphans(ctx) })
 	running.Go(func() { a.Drains.Run(ctx) })
+	running.Go(func() { a.Follow.Run(ctx) })
 	running.Go(func() { a.Images.WatchStalls(ctx) })
 	a.Hosts.Run(ctx, &running)
 	return nil

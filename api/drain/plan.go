@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/moves"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -16,7 +17,7 @@ const (
 	longestPause = 5 * time.Minute
 	// The copy of running containers begins so long before the deadline that their bytes could travel at assumedSpeed, in
 	// bytes per second, and leastLead earlier.
-	assumedSpeed = 50e6
+	assumedSpeed = moves.AssumedSpeed
 	leastLead    = time.Minute
 )
 

@@ -136,6 +136,7 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
+	m.NamesHost = slices.ContainsFunc(rules, func(one wish.Rule) bool { return one.NamesHost() })
 	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.containers.HasLostPartner(m.owner, &one) })
 	if err := m.containers.ApplyRules(m.owner, rules, m.p, r); err != nil {
 		return err

@@ -27,7 +27,12 @@ import (
 type PlannedMove struct {
 	protocol.MovePlan
 	Migrate ledger.Migrate
+	// NamesHost says that the container was created for one host.
+	NamesHost bool
 }
+
+// AssumedSpeed is how many bytes a move is expected to copy in a second.
+const AssumedSpeed = 50e6
 
 // planner plans one move.
 type planner struct {

@@ -44,7 +44,7 @@ func (a *Explainer) explainSilence(t ledger.Target, away *fleet.Absence) string 
 	says := ", because " + what + away.Host + ` does not answer (see "ddocker nodes").`
 	for _, advice := range []string{a.AdviseCopy(t.Name), a.AdviseGiveUp(t)} {
 		if words, has := strings.CutPrefix(advice, "; "); has {
-			says += " " + strings.ToUpper(words[:1]) + words[1:] + "."
+			says += " " + capitalize(words) + "."
 		}
 	}
 	return says

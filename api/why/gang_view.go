@@ -141,7 +141,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		_, asked := p.Request.Admits(h)
 		at, known := l.RoomAt(p, h.ID, now)
 		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
-			at, row.Why = retry, row.Why+"; "+h.Name+" is "+skippedWords
+			at, row.Why = retry, row.Why+"; "+h.Name+" is "+describeSkip(p)
 		}
 		suits := asked && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == ""
 		if known && suits && a.Hosts.Answers(h.ID) && slices.ContainsFunc(l.Mates(p), may) {

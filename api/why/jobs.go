@@ -226,7 +226,11 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
 		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
 	case m.State == protocol.JobWaits:
-		m.Why = v.explainBar(p)
+		if m.Why = v.explainBar(p); m.Why == "" && p.Waits() {
+			m.Why = describeLeave(p)
+		}
+	case m.State == protocol.JobRuns && len(v.ledger.VolumesAway(p)) > 0:
+		m.Why = "its volume is moving to host " + m.Host
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
 	case m.State != protocol.JobFailed:

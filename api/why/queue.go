@@ -85,6 +85,7 @@ func (a *Explainer) Line() []Waiter {
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
+			key += fmt.Sprint(p.Volumes, p.Turn.Follows)
 			isBarred := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0 // from some hosts that have room
 			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || isBarred {
 				key += p.ID
@@ -98,8 +99,9 @@ func (a *Explainer) Line() []Waiter {
 			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
 				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
 			}
-			if roams := "; " + roamWords; p.Turn.Roam != nil {
-				row.Why, why = row.Why+roams, waitReasons{why.owner + roams, why.others + roams}
+			if moves := describeLeave(p); moves != "" {
+				moves = "; " + moves
+				row.Why, why = row.Why+moves, waitReasons{why.owner + moves, why.others + moves}
 			}
 			if rows = append(rows, Waiter{row, why}); all.lacks {
 				noteUnaided(l, p, &rows[len(rows)-1], now)
@@ -123,8 +125,13 @@ type outlook struct {
 // aboutToStart is why a container waits that lacks nothing.
 const aboutToStart = "resources are free: it is about to start"
 
-// skippedWords follow "HOST is" while a container waits to be tried there again: see [ledger.Ledger.RetryAt].
-const skippedWords = "skipped for a minute, because it could not prepare this container"
+// describeSkip returns what follows "HOST is" while a container waits to be tried there again: see [ledger.Ledger.RetryAt].
+func describeSkip(p *ledger.Placement) string {
+	if pause := p.RetryPause(); pause > time.Minute {
+		return fmt.Sprintf("skipped for %.0f minutes, because it could not take this container and its files", pause.Minutes())
+	}
+	return "skipped for a minute, because it could not prepare this container"
+}
 
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
@@ -138,7 +145,10 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			}
 		}
 		if len(misfit.Lacks) == 0 {
-			const why = "it gets its address when compose has removed the old container"
+			why := "it gets its address when compose has removed the old container"
+			if len(l.VolumesAway(p)) > 0 {
+				why = `it needs a volume that is on another host: see "ddocker why"`
+			}
 			return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
 		}
 	}
@@ -152,7 +162,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
-			misfit.Lacks, at = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: skippedWords}), retry
+			misfit.Lacks, at = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: describeSkip(p)}), retry
 		}
 		if known && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
 			all.room = &at
@@ -184,6 +194,17 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 
 // roamWords say that a container in line may leave with its files.
 const roamWords = "it moves with its files to the first host that has free resources"
+
+// describeLeave says what moves if a container in line is called to another host, or returns "".
+func describeLeave(p *ledger.Placement) string {
+	switch {
+	case p.Turn.Roam != nil:
+		return roamWords
+	case p.Turn.Follows:
+		return "its volumes follow it to the host that takes it"
+	}
+	return ""
+}
 
 // asRoaming returns a container in line with what it asks of any host.
 func asRoaming(p *ledger.Placement) *ledger.Placement {

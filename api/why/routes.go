@@ -4,6 +4,7 @@ import (
 	"ddocker/api/cards"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/follow"
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -15,11 +16,12 @@ type Explainer struct {
 	cards      *cards.Cards
 	containers *containers.Containers
 	images     *images.Images
+	guide      *follow.Guide
 }
 
 // New returns an Explainer that uses the other packages' parts of the same API.
-func New(f *fleet.Fleet, cards *cards.Cards, containers *containers.Containers, images *images.Images) *Explainer {
-	return &Explainer{Fleet: f, cards: cards, containers: containers, images: images}
+func New(f *fleet.Fleet, cards *cards.Cards, containers *containers.Containers, images *images.Images, guide *follow.Guide) *Explainer {
+	return &Explainer{Fleet: f, cards: cards, containers: containers, images: images, guide: guide}
 }
 
 // Routes returns the routes of explanations, and of the lists of the line and of jobs.

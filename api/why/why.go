@@ -78,12 +78,12 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says += explainRuledOut(l, p)
 			explainNetworks(&x, l, p, sees)
 		})
-		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
+		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 		a.explainFailover(c, &x, t)
 		wire.Reply(w, http.StatusOK, x)
 		return
 	}
-	r := reservationOf(asRoaming(p))
+	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Mates(p) {
@@ -93,6 +93,11 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			for _, h := range l.MayTake(p) {
 				may[h.ID] = true
 			}
+		}
+		anywhere := r
+		if way.exists {
+			anywhere = reservationOf(p)
+			anywhere.Request.Host = ""
 		}
 		if over := l.Gate().CheckHardLimit(p); over != nil {
 			x.Says, x.Verdict = explainHardLimit(over), judgeHardLimit(over)
@@ -108,9 +113,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		for _, mate := range l.Mates(p) {
 			may[mate.Node] = may[mate.Node] || p.Waits()
 		}
-		if x.Hosts = a.reasons(sees, l, r, p, may, now); never(x.Hosts) {
+		if x.Hosts = a.reasons(sees, l, anywhere, p, way.open(l, p, may), now); never(x.Hosts) {
 			x.Verdict = protocol.VerdictNever
 		}
+		markMoves(l, x.Hosts, func(node string) bool { return may[node] && (!p.Waits() || l.MayGetVolumes(p, node)) })
 		if p.Waits() && never(x.Hosts) {
 			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
@@ -127,8 +133,11 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Change = a.change(l, r, p, may, now)
 		}
 	})
+	if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, t) {
+		x.Says += a.CallVolumes(c).InText(way.says)
+	}
 	explainUnsuited(&x, &r.Request)
-	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
+	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 	a.explainFailover(c, &x, t)
 	a.explainTurns(c, &x, p)
 	a.markStopped(c, &x)
@@ -283,6 +292,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	sees := a.Sight(c)
+	way, queued := a.findNewWayOut(c, r)
 	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
 	x.Size, x.Verdict = new(wish.CountRequested(&r.Request)), protocol.VerdictLater
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -290,7 +300,9 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		for _, h := range l.Hosts() {
 			may[h.ID] = true
 		}
-		x.Hosts = a.reasons(sees, l, r, nil, may, now)
+		x.Hosts = a.reasons(sees, l, queued, nil, may, now)
+		home, _, _ := l.RequiredHome(r)
+		markMoves(l, x.Hosts, func(node string) bool { return home == "" || home == node })
 		forwarders, _ := l.PortForwarders(r)
 		maps.DeleteFunc(may, func(id string, _ bool) bool {
 			_, forwards := forwarders[id]
@@ -314,7 +326,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		x.Change = a.change(l, r, nil, may, now)
 	})
 	explainUnsuited(&x, &r.Request)
-	x.Says += a.explainModels(&r.Request) + a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
+	x.Says += a.CallVolumes(c).InText(way.says) + a.explainModels(&r.Request) + a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
 	if waits {
 		a.explainTurns(c, &x, containers.AsWaiter(r))
 	}
@@ -439,7 +451,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			}
 			if p.Waits() && one.Lacks == "-" {
 				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
-					one.Reason, one.Room = "it is "+skippedWords, &retry
+					one.Reason, one.Room = "it is "+describeSkip(p), &retry
 				}
 			}
 			if first := l.KeptFor(h.ID, asks, &r.Request, now); first.IsEarmarked() {

@@ -76,6 +76,7 @@ type Command struct {
 	AdvanceTransfer *AdvanceTransfer `json:"advanceTransfer,omitempty"`
 	AbortTransfer   *AbortTransfer   `json:"abortTransfer,omitempty"`
 	AllowFollow     *AllowFollow     `json:"allowFollow,omitempty"`
+	AllowRoam       *AllowRoam       `json:"allowRoam,omitempty"`
 
 	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
 
@@ -124,7 +125,7 @@ func (c *Command) Overrides() bool {
 		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
-		c.StartTransfer != nil || c.AllowFollow != nil || c.RestoreVolume != nil ||
+		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

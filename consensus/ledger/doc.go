@@ -21,7 +21,7 @@
 //
 //	the machine        ledger, command, level, level16, rights, memory, snapshot, restore, refusal, sentence
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
-//	the queue          line, client_start, jobs, gangs, gang_line, gang_network
+//	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             shares, hard_limit, preempt, earmarks
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
 //	volumes that move  transfers, follow

@@ -10,12 +10,12 @@ import (
 // Volumes follow the containers that get a place on another host. The ledger knows neither their size, nor whether a container
 // without a grant runs. So the proposer says which volumes may follow, and the source has the last word when it seals them.
 
-// AllowFollow says whether these volumes may follow a container in line: see [Turn.Follows]. It changes nothing unless the
-// container waits. Any node may propose it.
+// AllowFollow says whether these volumes may follow containers in line: see [Turn.Follows]. It passes over those that
+// do not wait. Any node may propose it.
 type AllowFollow struct {
-	Placement string   `json:"placement"`
-	Volumes   []string `json:"volumes,omitempty"`
-	Off       bool     `json:"off,omitempty"`
+	Placements []string `json:"placements"`
+	Volumes    []string `json:"volumes,omitempty"`
+	Off        bool     `json:"off,omitempty"`
 }
 
 // PinKind says what keeps a volume from moving.
@@ -241,13 +241,11 @@ func hasVolume(list []MountedVolume, name string) bool {
 }
 
 func (l *Ledger) allowFollow(c *AllowFollow) Result {
-	p := l.placements[c.Placement]
-	if !p.Waits() {
-		return Result{}
+	for _, id := range c.Placements {
+		if p := l.placements[id]; p.Waits() && !c.Off {
+			l.markFilled(except(c.Volumes, func(name *string) bool { return !slices.Contains(p.Volumes, *name) }))
+		}
+		l.changeTurn(id, func(t *Turn) { t.Follows = !c.Off })
 	}
-	if !c.Off {
-		l.markFilled(except(c.Volumes, func(name *string) bool { return !slices.Contains(p.Volumes, *name) }))
-	}
-	l.changeTurn(p.ID, func(t *Turn) { t.Follows = !c.Off })
 	return Result{}
 }

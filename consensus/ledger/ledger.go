@@ -176,6 +176,8 @@ type Placement struct {
 	Run uint64 `json:"run,omitempty"`
 	// Woke is the leader's time when it last got its place again.
 	Woke time.Time `json:"woke,omitzero"`
+	// Fetched is the leader's time when a volume last arrived for it.
+	Fetched time.Time `json:"fetched,omitzero"`
 	// Waited is how long it had stood in line by then.
 	Waited time.Duration `json:"waited,omitempty"`
 	// Why says why the container could not be started when its turn had come.
@@ -425,6 +427,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.abortTransfer(c.AbortTransfer)
 	case c.AllowFollow != nil:
 		return l.allowFollow(c.AllowFollow)
+	case c.AllowRoam != nil:
+		return l.allowRoam(c.AllowRoam)
 	case c.Survey != nil:
 		return l.survey(c.Survey)
 	case c.Mute != nil:

@@ -46,6 +46,8 @@ type Turn struct {
 	Roam *Roam `json:"roam,omitempty"`
 	// Follows says that its volumes that are Filled may move to the host to which it is called.
 	Follows bool `json:"follows,omitempty"`
+	// Declined says that a user has cancelled its move, so that it gets no [AllowRoam].
+	Declined bool `json:"declined,omitempty"`
 }
 
 // Kept returns the nodes that are kept for the container.
@@ -67,7 +69,7 @@ const retryAfter = time.Minute
 
 // failed reports whether the placement's container could not be made on the node a short time ago.
 func (p *Placement) failed(node string, now time.Time) bool {
-	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < retryAfter })
+	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < p.RetryPause() })
 }
 
 // RetryAt returns when a container in line, or its gang, may be called to a node again on which it has failed. It is
@@ -75,7 +77,7 @@ func (p *Placement) failed(node string, now time.Time) bool {
 func (l *Ledger) RetryAt(p *Placement, node string, now time.Time) (at time.Time) {
 	for _, m := range append(l.Mates(p), p) {
 		for _, t := range m.Tried {
-			if end := t.At.Add(retryAfter); t.Node == node && end.After(now) && end.After(at) {
+			if end := t.At.Add(m.RetryPause()); t.Node == node && end.After(now) && end.After(at) {
 				at = end
 			}
 		}
@@ -359,7 +361,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 }
 
 // MayTake returns the hosts on which a container in line may run: first those with the fewest of its [Crowd], and among
-// equals the one that has it. There may be none.
+// equals the one that has its volumes, then the one that has it. There may be none.
 func (l *Ledger) MayTake(p *Placement) []*sched.Host { return l.mayTakeAmong(p, l.hosts) }
 
 // mayTakeAmong is MayTake if there were no other hosts than the container's own and these.
@@ -369,7 +371,7 @@ func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host 
 
 // mayReach is mayTakeAmong without regard to the crowd.
 func (l *Ledger) mayReach(p *Placement, others []*sched.Host) []*sched.Host {
-	return slices.DeleteFunc(l.listHostsFor(p, others), func(h *sched.Host) bool { return !l.MayGetVolumes(p, h.ID) })
+	return l.preferVolumes(p, slices.DeleteFunc(l.listHostsFor(p, others), func(h *sched.Host) bool { return !l.MayGetVolumes(p, h.ID) }))
 }
 
 // listHostsFor is mayReach without regard to the volumes that move by themselves.

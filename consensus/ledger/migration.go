@@ -128,6 +128,8 @@ type Roam struct {
 	Request sched.Request   `json:"request"`
 	By      string          `json:"by,omitempty"`
 	Volumes []MountedVolume `json:"volumes,omitempty"`
+	// Unasked says that it comes from an [AllowRoam].
+	Unasked bool `json:"unasked,omitempty"`
 }
 
 // KeepsMigrations reports whether all nodes read the commands of migration.
@@ -430,7 +432,7 @@ func (p *Placement) resized(r sched.Request) *Placement {
 func (p *Placement) requestOn(node string) sched.Request {
 	r := p.Request
 	if p.Waits() && p.Turn.Roam != nil && node != p.Node {
-		r = p.Turn.Roam.Request
+		r = p.roamingRequest()
 	}
 	r.Host, r.HostReason, r.Only, r.Ports = "", "", nil, nil // rules have led it to its node, or to the nodes of MayTake
 	return r
@@ -481,7 +483,7 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 		p.Preemption = nil
 	}
 	if old.Waits() {
-		p.Turn = &Turn{Since: old.Turn.Since, Rank: old.Turn.Rank, First: old.Turn.First, Stays: old.Turn.Stays, Roam: old.Turn.Roam}
+		p.Turn = &Turn{Since: old.Turn.Since, Rank: old.Turn.Rank, First: old.Turn.First, Stays: old.Turn.Stays, Roam: old.Turn.Roam, Declined: old.Turn.Declined}
 	}
 	done := l.replace(&p)
 	l.putNode(l.nodes[m.Other.Node])
@@ -496,6 +498,6 @@ func (l *Ledger) mayRoam(p *Placement, n *Node) bool {
 // roam begins the migration of a container in line that is granted a place on another node.
 func (l *Ledger) roam(p *Placement, n *Node, grant *sched.Grant) Result {
 	terms := p.Turn.Roam
-	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(terms.Request).Request, Place: *grant, Holds: true}
+	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(p.roamingRequest()).Request, Place: *grant, Holds: true}
 	return l.beginMigration(p, Migration{By: terms.By, Other: to, Volumes: terms.Volumes, Start: true})
 }

@@ -188,7 +188,7 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 			l.noteCancelled(p.ID)
 		}
 		if c.Cancel { // otherwise it would be called away again
-			l.changeTurn(p.ID, func(t *Turn) { t.Roam = nil })
+			l.changeTurn(p.ID, func(t *Turn) { t.Roam, t.Declined = nil, l.KeepsTransfers() })
 		}
 	}
 	return Result{}
@@ -218,6 +218,9 @@ func (l *Ledger) abort(old *Placement, why string) {
 	}
 	p.noteTry(m.Other.Node, l.at)
 	l.endMigration(p, m.Ran, why)
+	if old.RoamsUnasked() {
+		l.returnVictims(old.ID)
+	}
 }
 
 // endMigration replaces a placement by p, a copy from withMigration, without its migration. A container that was frozen

@@ -32,7 +32,7 @@ func withoutCommon(c Command) Command {
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
 	c.SetBackup, c.RestoreVolume, c.Stop = nil, nil, nil
-	c.StartTransfer, c.AbortTransfer, c.AllowFollow = nil, nil, nil
+	c.StartTransfer, c.AbortTransfer, c.AllowFollow, c.AllowRoam = nil, nil, nil, nil
 	if c.Revive != nil && c.Revive.Standby == "" {
 		c.Revive = nil
 	}

@@ -39,8 +39,8 @@ func (l *Ledger) IsComposed(p *Placement) bool {
 // fill their owner's share first, also if they are spare.
 func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
-// HeldSince returns the leader's time when the placement got its present place.
-func (p *Placement) HeldSince() time.Time { return later(p.Created, p.Woke) }
+// HeldSince returns the leader's time when the placement got its present place, and its volumes.
+func (p *Placement) HeldSince() time.Time { return later(later(p.Created, p.Woke), p.Fetched) }
 
 func later(a, b time.Time) time.Time {
 	if b.After(a) {

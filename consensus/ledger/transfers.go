@@ -118,7 +118,7 @@ func (c *Command) ofTransfers() bool {
 	if c.Detain != nil {
 		return c.Detain.Volume != ""
 	}
-	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil
+	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil
 }
 
 // Turn returns the node that has to do the present stage.
@@ -249,7 +249,7 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 		return refuse(Invalid, "node %s cannot take the move of volume %s to the stage %s", l.nodeName(c.Node), c.Volume, c.To)
 	}
 	if c.To == TransferDone {
-		l.endTransfer(old, "", "")
+		l.noteFetched(l.endTransfer(old, "", ""), c.Node)
 		return Result{}
 	}
 	t := *old.Transfer
@@ -288,7 +288,9 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 		o.Home = t.From
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
 			now, turn := *p, *p.Turn
-			turn.Follows, now.Turn = false, &turn
+			if turn.Follows, now.Turn = false, &turn; reason == AbortFailed {
+				now.noteTry(t.To, l.at)
+			}
 			l.replace(&now)
 		}
 	}

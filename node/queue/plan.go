@@ -72,13 +72,20 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 func (f Facts) canCarry(p *ledger.Placement) bool { return !p.NeedsItsHost() || f.Alive(p.Node) }
 
 // mayCall reports whether the node can really take a container in line: it answers, and has its image
-// or can fetch it.
+// and volumes or can fetch them.
 func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Node(node)
 	if h == nil || h.Observed.Node == "" || !f.Alive(node) || !f.canCarry(p) {
 		return false
 	}
 	if l.MayResumeOn(p, node) { // the call would end a container that may have run on there
+		return false
+	}
+	lacksSource := func(name string) bool {
+		o := l.Object(ledger.Volume, name)
+		return o.IsAwayFrom(node) && !f.Alive(o.Home)
+	}
+	if slices.ContainsFunc(p.Volumes, lacksSource) {
 		return false
 	}
 	return node == p.Node || h.HasImage(p.ImageID) || f.CanMove(l, p.ImageID)

@@ -90,19 +90,19 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 // findRoomForNext returns how to make room for the first entry of the line for which that is possible, or nil.
 func (p *planner) findRoomForNext(line []*ledger.Placement) *ledger.Preempt {
 	type kind struct { // the members of a sweep are alike
-		name, node     string
-		stays, stopped bool
+		name, node              string
+		stays, stopped, follows bool
 	}
 	sought := map[kind]bool{}
 	for _, w := range line {
-		k := kind{w.ID, w.Node, w.Turn.Stays, w.WasPreempted()}
+		k := kind{w.ID, w.Node, w.Turn.Stays && !w.RoamsUnasked(), w.WasPreempted(), w.Turn.Follows}
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}
 		if w.IsEarmarked() || sought[k] || len(sought) == maxSought || !p.mayGetRoom(w) {
 			continue
 		}
-		if nodes := p.findHopeful(w); len(nodes) < len(p.l.Entrants(w)) || w.Turn.Stays && !nodes[w.Node] {
+		if nodes := p.findHopeful(w); len(nodes) < len(p.l.Entrants(w)) || k.stays && !nodes[w.Node] {
 			continue
 		}
 		if found := p.findRoom(w); found != nil {

@@ -1,0 +1,90 @@
+package agent
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/protocol"
+)
+
+// submitWithVolume creates a member of a job that needs one GPU and mounts the volume "data". Marks are labels without a value.
+func (s *saved) submitWithVolume(job, index string, marks ...string) {
+	s.t.Helper()
+	name, labels := job, map[string]string{protocol.LabelJob: job}
+	if index != "" {
+		name, labels[protocol.LabelJobIndex] = job+"-"+index, index
+	}
+	for _, label := range marks {
+		labels[label] = ""
+	}
+	gpu := container.Resources{DeviceRequests: []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}}
+	_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels},
+		&container.HostConfig{Binds: []string{"data:/data"}, Resources: gpu}, nil, nil, name)
+	s.must(err)
+}
+
+func (s *saved) hostOf(name string) *member {
+	node := s.entry.placement(name).Node
+	return s.hosts[slices.IndexFunc(s.hosts, func(h *member) bool { return h.inside().ID.NodeID() == node })]
+}
+
+func (s *saved) wantWhy(name, words string, never int) {
+	s.t.Helper()
+	var x protocol.Explanation
+	s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathWhy, name), &x))
+	closed := slices.DeleteFunc(x.Hosts, func(h protocol.HostReason) bool { return !h.Never })
+	if !strings.Contains(x.Says, words) || len(closed) != never {
+		s.t.Errorf("why %s: %s Never: %+v; want %q", name, x.Says, closed, words)
+	}
+}
+
+// retryBehindAnother lets a running job fail, gives its GPU to the container "fill", and queues the job again.
+func (s *saved) retryBehindAnother(name string) (home *member) {
+	s.t.Helper()
+	home = s.hostOf(name)
+	s.exit(name, 1)
+	s.entry.wantJob(10*time.Second, name, "failed: exit code 1")
+	s.entry.mustRun(wanted{name: "fill", gpus: 1, on: home.name})
+	s.must(s.entry.post("/ddocker/queue/"+name+"/join", nil))
+	return home
+}
+
+func TestAPreemptedJobResumesOnAnotherHostWithItsFiles(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0]}
+		s.must(s.entry.configure(w.soon(), `{"limits": {"*": {"grace": "1s"}}}`))
+		s.submitWithVolume("train", "", protocol.LabelSpare)
+		s.entry.wantJob(time.Second, "train", "runs")
+		home := s.hostOf("train")
+		s.write(home, s.entry.placement("train").Container, "checkpoint")
+		_, err := s.entry.create(w.soon(), wanted{name: "urgent", gpus: 1, on: home.name, wait: true})
+		s.must(err)
+		s.eventually("train is preempted", func() bool { return s.entry.placement("train").Waits() })
+		s.wantWhy("train", "it moves with its files to another host with free resources, at the earliest in", 0)
+		s.entry.wantJob(5*time.Second, "train", "waits")
+		s.entry.wantJob(15*time.Second, "train", "runs")
+		p, now := s.entry.placement("train"), s.hostOf("train")
+		if s.wantFiles(now, p.Container, "checkpoint"); now == home || p.Job.Retried != 0 {
+			t.Errorf("it runs on %s, after %d retries", now.name, p.Job.Retried)
+		}
+	})
+}
+
+func TestARetriedJobStaysIfItNamesItsHost(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0]}
+		_, err := s.entry.create(w.soon(), wanted{name: "train", gpus: 1, on: "n2", labels: protocol.LabelJob + "=train"})
+		s.must(err)
+		s.entry.wantJob(time.Second, "train", "runs")
+		s.retryBehindAnother("train")
+		s.entry.wantJob(20*time.Second, "train", "waits")
+		s.wantWhy("train", `"ddocker start --wait --move train"`, 0)
+	})
+}

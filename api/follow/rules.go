@@ -1,0 +1,102 @@
+package follow
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/moves"
+	"ddocker/consensus/ledger"
+)
+
+const (
+	// moveOverhead is what a container's move costs besides its bytes: a new container, and two hosts' stages.
+	moveOverhead = 10 * time.Second
+	// calmAfterAbort is how long a volume does not follow again after its transfer has failed.
+	calmAfterAbort = 2 * time.Minute
+)
+
+func copyTime(bytes int64) time.Duration {
+	return time.Duration(float64(bytes) / moves.AssumedSpeed * float64(time.Second))
+}
+
+// ResumeAt returns from when a container in line may make the planned move unasked, and false if it never may.
+func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (time.Time, bool) {
+	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return carries(move, name) })
+	switch {
+	case !l.KeepsTransfers(), !p.MayRoamUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
+		return time.Time{}, false
+	case !l.CouldWake(p):
+		return time.Time{}, true
+	}
+	return p.Turn.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
+}
+
+func carries(move *moves.PlannedMove, volume string) bool {
+	return slices.ContainsFunc(move.Migrate.Volumes, func(v ledger.MountedVolume) bool { return v.Name == volume })
+}
+
+// ListVolumes returns the volumes that must follow a container in line to its own host, or to another that it may get to.
+func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) {
+	for _, name := range p.Volumes {
+		o := l.Object(ledger.Volume, name)
+		if o == nil || o.Cache || !fleet.HasOwnFiles(o) {
+			continue
+		}
+		ties := p.Request.Host == "" && (o.Filled || o.Users > 1)
+		if p.WaitsWithFiles() { // a volume of its own moves with it
+			ties = (p.MayRoamUnasked() || p.Turn.Roam != nil) && o.Users > 1
+		}
+		if ties || o.IsAwayFrom(p.Node) {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// FollowAt returns from when an idle volume of this size may follow a container in line, and false if a user has cancelled
+// its move during this turn.
+func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int64) (at time.Time, may bool) {
+	since := p.Turn.Since
+	if last := o.Transferred; last != nil {
+		if last.Reason == ledger.AbortCancelled && last.At.After(since) {
+			return at, false
+		}
+		if since = later(since, last.At); last.Reason == ledger.AbortFailed {
+			at = last.At.Add(calmAfterAbort)
+		}
+	}
+	if bytes <= l.Settings().FollowLimit() || !couldRunOn(l, p, o.Home) {
+		return at, true
+	}
+	// The members of a sweep have all waited long. Without this, they would take the volume away whenever its host is full.
+	for _, user := range l.UsersOf(o) {
+		if user.End != nil {
+			since = later(since, user.End.At)
+		}
+	}
+	return later(at, since.Add(copyTime(bytes))), true
+}
+
+// couldRunOn reports whether waiting for room on the node can help a container in line.
+func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
+	h := l.Host(node)
+	if h == nil || !isOpenFor(l, p, node) {
+		return false
+	}
+	_, admitted := p.Request.Admits(h)
+	mayLeave := !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
+	return node == p.Node || admitted && mayLeave
+}
+
+// isOpenFor reports whether the node takes containers, and is large enough for this one.
+func isOpenFor(l *ledger.Ledger, p *ledger.Placement, node string) bool {
+	return l.Host(node).Closed == "" && l.CouldHold(node, &ledger.Reserve{Request: p.Request})
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

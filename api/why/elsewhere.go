@@ -1,0 +1,165 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"ddocker/api/fleet"
+	"ddocker/api/follow"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// measurePatience is how long an explanation waits for the size of files. Without it, it names no time.
+const measurePatience = 3 * time.Second
+
+// wayOut says whether a container without a place could get to the hosts that lack its files. Says has sentences for its owner.
+type wayOut struct {
+	exists bool
+	says   string
+}
+
+// findWayOut examines what keeps a resting container on its host.
+func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) {
+	var volumes []*ledger.Object
+	var matters, isTied bool
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !p.Displaced
+		if isTied = l.WhyTied(p) != ""; p.Waits() {
+			volumes = follow.ListVolumes(l, p)
+		}
+	})
+	if !matters {
+		return way
+	}
+	way = a.findVolumesWay(c, p, volumes)
+	if p.Waits() && !p.WaitsWithFiles() {
+		way.exists = way.exists && !isTied && p.Request.Host == ""
+		return way
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), measurePatience)
+	defer cancel()
+	move, err := a.guide.PlanMove(ctx, p)
+	var at time.Time
+	var resumes bool
+	if err == nil {
+		a.Cfg.Log.View(func(l *ledger.Ledger) { at, resumes = follow.ResumeAt(l, p, move) })
+	}
+	switch way.exists = !follow.IsTied(err); {
+	case p.IsDoneJob(), p.Waits() && p.Turn.Roam != nil:
+	case !way.exists:
+		way.says += " " + capitalize(err.Error()) + "."
+	case resumes:
+		way.says += fmt.Sprintf(" Unless host %s takes it first, it moves with its files to another host with free resources%s.", a.Hosts.Name(p.Node), describeDelay(at))
+	case ledger.RefusalIn(err) == nil:
+		way.says += fmt.Sprintf(` To move it with its files to the first host that has free resources, use "ddocker start --wait --move %s".`, p.Name)
+	}
+	return way
+}
+
+// findVolumesWay says whether and when volumes follow a container in line, which may be a draft.
+func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes []*ledger.Object) wayOut {
+	way := wayOut{exists: len(volumes) > 0}
+	var names []string
+	for _, o := range volumes {
+		if o.Transfer == nil { // see explainVolumes
+			names = append(names, o.Name)
+		}
+	}
+	for _, v := range a.JudgeVolumes(c.Context(), names, fleet.VolumeAsk{For: p, Patience: measurePatience}) {
+		o := v.Volume
+		if o == nil { // it has been removed meanwhile
+			continue
+		}
+		var at time.Time
+		var may bool
+		a.Cfg.Log.View(func(l *ledger.Ledger) { at, may = follow.FollowAt(l, p, o, v.Size.Bytes()) })
+		home := a.Hosts.Name(o.Home)
+		switch {
+		case v.Stay == fleet.StayOff, !may:
+			way.says += fmt.Sprintf(` Volume %s is on host %s, and does not follow it: move the volume with "ddocker volume move %[1]s HOST".`, o.Name, home)
+		case v.Stay == fleet.StayNone:
+			way.says += fmt.Sprintf(" Volume %s is on host %s, and can follow it to another host%s.", o.Name, home, describeDelay(at))
+		case v.Stay == fleet.StayUnmeasured:
+			way.says += fmt.Sprintf(" Volume %s is on host %s, and can follow it once it has waited as long as the copy would take.", o.Name, home)
+		case v.MayFollowLater(), v.Stay == fleet.StayUnreachable:
+			way.says += " " + capitalize(v.Why) + ", so it can follow only later."
+		default:
+			way.exists, way.says = false, way.says+" "+capitalize(v.Why)+"."
+		}
+	}
+	return way
+}
+
+// findNewWayOut is findWayOut for a create. If there is a way, it also returns the reservation as the queue would treat it.
+func (a *Explainer) findNewWayOut(c *fleet.Call, r *ledger.Reserve) (wayOut, *ledger.Reserve) {
+	var volumes []*ledger.Object
+	var follows bool
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if l.KeepsTransfers() && l.NodeCount() > 1 && l.RoomFor(r, time.Now(), l.NodeIDs()) == "" {
+			volumes, follows = l.VolumesWithFiles(r), l.Settings().FollowLimit() > 0
+		}
+	})
+	draft := r.DraftForVolumes()
+	draft.Request, draft.Turn = r.Request, &ledger.Turn{Since: time.Now()}
+	way := a.findVolumesWay(c, draft, volumes)
+	if way.exists = way.exists && follows; !way.exists {
+		return way, r
+	}
+	queued := *r
+	queued.Wait, queued.Follow = true, r.Volumes
+	return way, &queued
+}
+
+// open returns the nodes in may, and those to which the way leads.
+func (way wayOut) open(l *ledger.Ledger, p *ledger.Placement, may map[string]bool) map[string]bool {
+	all := maps.Clone(may)
+	for _, h := range l.Hosts() {
+		all[h.ID] = may[h.ID] || way.exists && l.WhyUnjoinable(&ledger.Reserve{Networks: p.Networks, Apart: p.Apart}, h.ID) == ""
+	}
+	return all
+}
+
+// markMoves gives a reason to the hosts that have room, and cannot take a container as long as its files are elsewhere.
+func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node string) bool) {
+	for i, h := range hosts {
+		if h.OnlyRoom && h.Reason == "" && h.Lacks == "-" && !takes(l.NodeNamed(h.Host).Node) {
+			hosts[i].Reason, hosts[i].Room = "its files must move there first", nil
+		}
+	}
+}
+
+// explainVolumes returns sentences about those volumes of a container that are moving, and those that its next start needs.
+func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says string) {
+	away := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) })
+	names := a.CallVolumes(c)
+	moving := a.DescribeTransfers(c.Context(), away, names)
+	for _, o := range away {
+		pin := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Pin { return l.FindPin(o, p.Node, p) })
+		switch m, moves := moving[o.Name]; {
+		case moves:
+			says += " Its " + m.String() + "."
+		case p.Waits(): // see findVolumesWay
+		case pin != nil && pin.Kind == ledger.PinUser:
+			says += fmt.Sprintf(` Its volume %s is in use on host %s: "ddocker start --move %s" starts the container there.`, names.Of(o.Name), a.Hosts.Name(pin.Node), p.Name)
+		default:
+			says += fmt.Sprintf(" Its volume %s is on host %s, and has to move back before it starts.", names.Of(o.Name), a.Hosts.Name(o.Home))
+		}
+	}
+	return says
+}
+
+// describeDelay returns the end of a sentence about what is allowed from a time on.
+func describeDelay(at time.Time) string {
+	if wait := time.Until(at); wait >= time.Second {
+		return ", at the earliest in " + strings.ToLower(units.HumanDuration(wait))
+	}
+	return ""
+}
+
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

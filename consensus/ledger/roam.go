@@ -1,0 +1,94 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// A container in line may be called away from its files: a job takes them along, and volumes follow. The host on which it
+// waits knows the sizes and ties, and gives the permissions.
+
+// retryCopyAfter replaces retryAfter for a container whose next try would copy files unasked.
+const retryCopyAfter = 10 * time.Minute
+
+// AllowRoam sets the unasked [Turn.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container
+// still waits in the turn that began at Since. Any node may propose it.
+type AllowRoam struct {
+	Placement string    `json:"placement"`
+	Container string    `json:"container"`
+	Since     time.Time `json:"since"`
+	Roam      *Roam     `json:"roam,omitempty"`
+}
+
+// WaitsWithFiles reports whether the placement waits, and its container can leave its host only by a migration.
+func (p *Placement) WaitsWithFiles() bool { return p.Waits() && (p.Turn.Stays || p.Written) }
+
+// MayRoamUnasked reports whether the placement is a job in line about whose host no user has decided during this turn.
+func (p *Placement) MayRoamUnasked() bool {
+	if !p.WaitsWithFiles() || p.Job == nil || p.Gang() != nil || p.IsMigrating() {
+		return false
+	}
+	return !p.Turn.Declined && (p.Turn.Roam == nil || p.Turn.Roam.Unasked)
+}
+
+// RoamsUnasked reports whether the placement has a Roam from [AllowRoam].
+func (p *Placement) RoamsUnasked() bool {
+	return p.HasTurn() && p.Turn.Roam != nil && p.Turn.Roam.Unasked
+}
+
+func (l *Ledger) allowRoam(c *AllowRoam) Result {
+	p, roam := l.placements[c.Placement], c.Roam
+	if !p.MayRoamUnasked() || p.Container != c.Container || !p.Turn.Since.Equal(c.Since) {
+		return Result{}
+	}
+	if roam != nil {
+		if err := roam.Request.Check(); err != nil {
+			return refuse(Invalid, "invalid request for container %s: %v", p.Name, err)
+		}
+		roam = new(*roam)
+		roam.Unasked = true
+	}
+	l.changeTurn(p.ID, func(t *Turn) { t.Roam = roam })
+	return Result{}
+}
+
+// roamingRequest returns what a placement with a Roam asks of other nodes. An unasked move must not undo a later update.
+func (p *Placement) roamingRequest() sched.Request {
+	r := p.Turn.Roam.Request
+	if p.RoamsUnasked() {
+		r.MilliCPU, r.Cores, r.Memory = p.Request.MilliCPU, p.Request.Cores, p.Request.Memory
+	}
+	return r
+}
+
+// RetryPause returns how long the placement is not called to a node again on which it has failed.
+func (p *Placement) RetryPause() time.Duration {
+	if p.RoamsUnasked() || p.HasTurn() && p.Turn.Follows {
+		return retryCopyAfter
+	}
+	return retryAfter
+}
+
+// preferVolumes puts the hosts first that have the placement's volumes. Otherwise the members of a sweep would call
+// their volume back to the host on which they were made.
+func (l *Ledger) preferVolumes(p *Placement, hosts []*sched.Host) []*sched.Host {
+	for _, o := range l.VolumesAway(p) {
+		if at := slices.IndexFunc(hosts, func(h *sched.Host) bool { return h.ID == o.Destination() }); at > 0 {
+			hosts = slices.Concat(hosts[at:at+1], hosts[:at], hosts[at+1:])
+		}
+	}
+	return hosts
+}
+
+// noteFetched restarts the time limits of the containers that have held their places while a volume came to the node.
+func (l *Ledger) noteFetched(o *Object, node string) {
+	for _, old := range l.UsersOf(o) {
+		if old.Node == node && !old.Rests() {
+			p := *old
+			p.Fetched = l.at.UTC()
+			l.replace(&p)
+		}
+	}
+}
