@@ -13,6 +13,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/internal/systemd"
+	"ddocker/machine/engine/freezer"
 	"ddocker/machine/gpu"
 	"ddocker/network/mesh/names"
 )
@@ -40,7 +41,7 @@ const defaultDataDir, defaultSocket = "/var/lib/ddocker", "/run/ddocker/ddocker.
 
 // Commands returns the commands that run the agent and its parts. Version is that of ddocker.
 func Commands(version string) []*cobra.Command {
-	return []*cobra.Command{agentCommand(version), nvmlCommand(), deviceCommand(), dismantleCommand()}
+	return []*cobra.Command{agentCommand(version), nvmlCommand(), freezeCommand(), deviceCommand(), dismantleCommand()}
 }
 
 // nvmlCommand returns the hidden command that the agent runs to read GPUs. NVIDIA's library may
@@ -50,6 +51,16 @@ func nvmlCommand() *cobra.Command {
 		Use: "nvml-child", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return gpu.Child(c.Context(), c.OutOrStdout())
+		},
+	}
+}
+
+// freezeCommand returns the hidden command that freezes containers for the agent, and thaws them whatever becomes of the agent.
+func freezeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: freezer.Command, Hidden: true, Args: cobra.MinimumNArgs(1), SilenceUsage: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			return freezer.Child(c.InOrStdin(), c.OutOrStdout(), args[0], args[1:])
 		},
 	}
 }
@@ -72,6 +83,9 @@ func agentCommand(version string) *cobra.Command {
 				return err
 			}
 			systemd.Protect()
+			if err := freezer.ThawAll(freezer.Notes); err != nil {
+				cfg.Logger.Error("containers that were paused for a backup may still be frozen", "err", err)
+			}
 			err = runAgent(c.Context(), cfg)
 			// If the agent did not get as far as its stored sockets, the engine must answer in containers.
 			names.New(names.Config{Logger: cfg.Logger}).Close()

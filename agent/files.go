@@ -28,6 +28,10 @@ func (a *agent) buildFiles() {
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Ballast: a.Cfg.Disks == nil,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
+		Pauser: a.engine,
+		CheckPause: func(ctx context.Context, from files.Source, writers []string) error {
+			return a.node.CheckPause(ctx, from, writers)
+		},
 	})
 }
 

@@ -28,11 +28,12 @@ func newBackup(a *app) *cobra.Command {
 		Short: "List backups, or back up a container to another host",
 		Long: "With a TIME from 10m to 366d, back up the container's files and unshared volumes to another host at that interval. " +
 			"\"now\" makes a backup at once and waits for it. \"off\" stops the backups and deletes them.\n\n" +
-			"The container is not paused. If files change during a backup, the backup is marked inconsistent, and the last consistent backup is kept too.\n\n" +
+			"If files keep changing during a backup, the backup is marked inconsistent, and the last consistent backup is kept too. " +
+			"With --pause, this and later backups pause the container for a moment instead.\n\n" +
 			"Without a NAME, list your backups. The backup of a lost container stays after \"ddocker rm\", until you use \"off\".\n\n" +
 			"If the container's host is dead, \"ddocker start --from-backup\" restores the container. \"ddocker cp --from-backup\" reads single files. " +
 			"To back up the cluster's settings and users, see \"ddocker raft snapshot\".",
-		Example:           "  ddocker backup nb 24h\n  ddocker backup nb now\n  ddocker backup nb",
+		Example:           "  ddocker backup nb 24h\n  ddocker backup db 24h --pause\n  ddocker backup nb now\n  ddocker backup nb",
 		Args:              named(0, 2, 1),
 		ValidArgsFunction: a.completeBackup,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -40,13 +41,15 @@ func newBackup(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			query, err := readPause(c, cluster, args)
 			switch {
+			case err != nil:
 			case len(args) == 0:
 				err = a.listBackups(c.Context(), cluster, list)
 			case len(args) == 2 && args[1] == "off":
 				err = a.endBackup(c.Context(), cluster, args[0], force, list)
 			default:
-				err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""), list)
+				err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""), query, list)
 			}
 			if refusalKind(err) == protocol.KindNoRoute {
 				return errors.New("the agent is too old for backups: " + adviseUpgrade)
@@ -55,22 +58,27 @@ func newBackup(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&force, "force", false, `With "off": delete the backup even if it is the last copy of the files`)
+	c.Flags().Bool("pause", false, pauseUsage)
 	list.formatFlag(c)
 	list.truncFlag(c)
 	return c
 }
 
-func (a *app) backUp(ctx context.Context, cluster *connection, name, what string, l listing) (err error) {
+func (a *app) backUp(ctx context.Context, cluster *connection, name, what string, query url.Values, l listing) (err error) {
 	path, is := protocol.FillPath(protocol.PathBackup, name), protocol.Backup{}
-	switch what {
-	case "":
+	switch {
+	case what == "" && len(query) == 0:
 		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
-	case "now":
-		if err = cluster.awaitAnswer(ctx, path, url.Values{"now": {"1"}}, nil, &is); err == nil && is.Why != "" {
+	case what == "now":
+		query.Set("now", "1")
+		if err = cluster.awaitAnswer(ctx, path, query, nil, &is); err == nil && is.Why != "" {
 			err = errors.New("the backup of " + name + " failed: " + oneLine(is.Why))
 		}
 	default:
-		err = cluster.decode(ctx, http.MethodPost, path, url.Values{"every": {what}}, &is)
+		if what != "" {
+			query.Set("every", what)
+		}
+		err = cluster.decode(ctx, http.MethodPost, path, query, &is)
 	}
 	if err != nil {
 		return err
@@ -150,7 +158,7 @@ func judgeCopy(name string, is *protocol.Backup, now time.Time) (lines []string)
 		lines = append(lines, "The backup is inconsistent: "+is.Changed+" changed during the backup, so a database may be corrupt.", kept,
 			fmt.Sprintf(`For a consistent backup, run "ddocker backup %s now" while the container is stopped or writes nothing.`, name))
 	}
-	return lines
+	return append(lines, describePause("ddocker backup "+name, is)...)
 }
 
 // rateCopy returns one word for a copy.

@@ -25,6 +25,9 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 	if err == nil && request.Config.Labels[protocol.LabelBackup] != "" {
 		err = requireFeature(ctx, c, protocol.FeatureBackup, "--backup")
 	}
+	if pause := request.Config.Labels[protocol.LabelBackupPause]; err == nil && pause != "" && pause != "false" {
+		err = requireFeature(ctx, c, protocol.FeaturePause, "--pause")
+	}
 	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
 		err = requireFeature(ctx, c, protocol.FeatureFailover, "--failover")
 	}

@@ -28,6 +28,7 @@ func (a *app) addClusterFlags(c *cobra.Command, o *createOptions) {
 	f.BoolVar(&o.code.yes, "yes", false, "Send the directory even if it is over "+formatCodeSize(largeCode))
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backupUsage)
+	f.BoolVar(&o.pause, "pause", false, "With --backup: pause it for up to 5 seconds if a backup needs that to be consistent")
 	f.StringVar(&o.failover, "failover", "", "Start it on another host when its machine has been unreachable for a while, or with --failover=`DELAY` for that long (default: 10s; 2m for a job; 10m with --backup)")
 	f.Lookup("failover").NoOptDefVal = "true"
 	o.patienceFlags(c)
@@ -70,7 +71,7 @@ var failoverValue = regexp.MustCompile(`^(?i)(\d{1,6}|([\d.]+(s|sec|m|min|h|d))+
 // checkFailover refuses a --failover whose value would be lost.
 func (a *app) checkFailover(c *cobra.Command, o *createOptions) error {
 	flags := c.Flags()
-	if flags.Changed("failover") && o.failover == "" { // mostly from a variable that was not set
+	if flags.Changed("failover") && o.failover == "" && !o.pause { // mostly from a variable that was not set
 		return errors.New("--failover= is empty: write --failover, or name a delay, as in --failover=5m")
 	}
 	if next := flags.Arg(0); failoverValue.MatchString(next) && a.Args[len(a.Args)-flags.NArg()-1] == "--failover" {
@@ -89,6 +90,9 @@ func (o *createOptions) allLabels() map[string]string {
 		if value != "" {
 			labels[label] = value
 		}
+	}
+	if o.pause {
+		labels[protocol.LabelBackupPause] = "true"
 	}
 	o.labels(labels)
 	return labels
@@ -129,7 +133,7 @@ func (a *app) checkTimes(ctx context.Context, cluster connection, o *createOptio
 	if o.time == "" && o.backup == "" && o.failover == "" {
 		return nil
 	}
-	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, failover: o.failover, patience: o.patience}
+	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, pause: o.pause, failover: o.failover, patience: o.patience}
 	trial.request.Config, trial.request.HostConfig = &container.Config{}, &container.HostConfig{AutoRemove: o.request.HostConfig.AutoRemove}
 	err := a.whyNew(ctx, &cluster, trial, &protocol.Explanation{})
 	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusBadRequest {

@@ -16,6 +16,7 @@ type createOptions struct {
 	patience
 	serviceType, backup string
 	failover            string
+	pause               bool
 	hosts, secrets      []string // arguments of --node and --secret
 	ports, image, name  string
 	code                codeFlags

@@ -4,7 +4,7 @@ import "time"
 
 // The paths of a container's backup. They also take the name of a lost container, and of a removed one that has a copy.
 const (
-	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, and "now", which waits for a new
+	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, [QueryPause], and "now", which waits for a new
 	// copy. A DELETE ends the backup; it needs the query "force" if the copy may be the last one of the container's files.
 	PathBackup = "/ddocker/containers/{}/backup"
 	// PathRevive answers with a [Revival]. A POST with its Copy as the query "copy" carries that out, and returns when the
@@ -27,6 +27,11 @@ const LabelOneOff = "com.docker.compose.oneoff"
 // Backup is the state of the copies of a container.
 type Backup struct {
 	Every string
+	// Pause says that copies may pause the containers that write to the files. Paused is how long the last copy has done so, and
+	// NoPause why it is inconsistent all the same.
+	Pause   bool          `json:",omitempty"`
+	Paused  time.Duration `json:",omitempty"`
+	NoPause NoPause       `json:",omitempty"`
 	// Copy is the last complete one. Its Host is empty if there is none.
 	Copy
 	// Changed names files that changed while they were copied; it is not in lists. Sound is the last copy that was not

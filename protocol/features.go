@@ -14,7 +14,8 @@ const (
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
 	FeatureBackup      Feature = "backup"       // LabelBackup
 	FeatureFailover    Feature = "failover"     // LabelFailover
+	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeaturePause)

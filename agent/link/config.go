@@ -35,6 +35,7 @@ type Config struct {
 	Stores          *consensus.Stores
 	DialEngine      func(context.Context) (net.Conn, error)
 	CPUTime         func(container string) (time.Duration, error)
+	Freeze          func(ctx context.Context, ids []string) (thaw func() error, err error)
 	Machine         host.Machine
 	Disks           files.Disks
 	Listener        net.Listener

@@ -15,9 +15,10 @@ func DescribeBackup(l *ledger.Ledger, p *ledger.Placement) *protocol.Backup {
 	if p.Backup == nil {
 		return nil
 	}
-	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every)}
+	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every), Pause: p.Backup.Pause}
 	if all := l.CopiesOf(p); len(all) > 0 {
 		is.Copy, is.Lacks = DescribeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
+		is.Paused, is.NoPause = all[0].Paused, all[0].NoPause
 		for _, v := range all[0].Shared {
 			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
 		}
@@ -39,7 +40,7 @@ func DescribeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) protoco
 	}
 }
 
-// showBackup makes the label say how often the container is copied now.
+// showBackup makes the labels say how the container is copied now.
 func showBackup(inspection []byte, p *ledger.Placement) []byte {
 	return wire.Edit(inspection, "Config/Labels", func(text []byte) []byte {
 		labels := wire.Row{}
@@ -48,6 +49,9 @@ func showBackup(inspection []byte, p *ledger.Placement) []byte {
 		}
 		if delete(labels, protocol.LabelBackup); p.Backup != nil {
 			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
+		}
+		if delete(labels, protocol.LabelBackupPause); p.Backup != nil && p.Backup.Pause {
+			labels[protocol.LabelBackupPause] = wire.Raw("true")
 		}
 		return wire.Raw(labels)
 	})

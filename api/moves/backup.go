@@ -109,6 +109,10 @@ func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	if query.Has("every") {
 		set.Every, err = wish.ParseBackup(query.Get("every"))
 	}
+	if err == nil && query.Has(protocol.QueryPause) {
+		set.Pause = new(bool)
+		*set.Pause, err = wish.ParsePause(query.Get(protocol.QueryPause))
+	}
 	switch {
 	case err != nil:
 		wire.FailWith(w, wire.Invalid("%s", err))

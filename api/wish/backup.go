@@ -3,6 +3,7 @@ package wish
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,6 +25,28 @@ func (w *Wish) Backup() (time.Duration, error) {
 	default:
 		return ParseBackup(text)
 	}
+}
+
+// ReadPause reports whether the labels of a container or volume let its backup pause the writers.
+func ReadPause(labels map[string]string) (bool, error) {
+	text, set := labels[protocol.LabelBackupPause]
+	if !set {
+		return false, nil
+	}
+	pause, err := ParsePause(text)
+	if pause && labels[protocol.LabelBackup] == "" {
+		return false, errors.New("only a backup can pause: add --backup 24h, which is the label ddocker.backup=24h, or leave out --pause (the label ddocker.backup.pause)")
+	}
+	return pause && labels[protocol.LabelBackup] != "off", err
+}
+
+// ParsePause reads whether a backup may pause.
+func ParsePause(text string) (bool, error) {
+	pause, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, fmt.Errorf("%q does not say whether a backup may pause: write true or false", text)
+	}
+	return pause, nil
 }
 
 // ParseBackup reads the time between two copies.

@@ -26,6 +26,8 @@ const finalCopyPause = 10 * time.Second
 // Backup is what the ledger knows about the copies of a container or a volume. It is never modified.
 type Backup struct {
 	Every time.Duration `json:"every"`
+	// Pause says that the owner lets a copy pause the containers that write to the files.
+	Pause bool `json:"pause,omitempty"`
 	// Began is the leader's time when a user began it for an existing container. It is not recorded below level 16.
 	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
@@ -67,6 +69,8 @@ type SetBackup struct {
 	Every     time.Duration `json:"every,omitempty"`
 	Off       bool          `json:"off,omitempty"`
 	Now       bool          `json:"now,omitempty"`
+	// Pause, unless it is nil, changes that of the Backup.
+	Pause *bool `json:"pause,omitempty"`
 	// Volume, here and in the other commands, names a volume in place of Placement. Last is the stage of a lost or removed
 	// volume's copy, which Off deletes.
 	Volume string `json:"volume,omitempty"`
@@ -104,12 +108,25 @@ func (c *Command) ofBackups() bool {
 		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil })
 }
 
+// ofPauses reports whether the command has something of backups that pause.
+func (c *Command) ofPauses() bool {
+	switch {
+	case c.SetBackup != nil:
+		return c.SetBackup.Pause != nil && *c.SetBackup.Pause
+	case c.Deposit != nil && c.Deposit.Copy != nil:
+		return c.Deposit.Copy.Paused != 0 || c.Deposit.Copy.NoPause != ""
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil && lost.Placement.Backup.Pause })
+	}
+	return c.Reserve != nil && c.Reserve.Pause
+}
+
 // newBackup returns the Backup of a new placement, which may be nil.
-func newBackup(every time.Duration) *Backup {
+func newBackup(every time.Duration, pause bool) *Backup {
 	if every <= 0 {
 		return nil
 	}
-	return &Backup{Every: every}
+	return &Backup{Every: every, Pause: pause}
 }
 
 // BackupBegan returns since when the placement's present container should have a copy. It must have a Backup.
@@ -234,6 +251,9 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	}
 	if c.Every > 0 {
 		b.Every = c.Every
+	}
+	if c.Pause != nil {
+		b.Pause = *c.Pause
 	}
 	if c.Now {
 		b.Asked = l.index

@@ -32,6 +32,9 @@ type Copy struct {
 	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
 	Consistency protocol.Consistency `json:"consistency,omitempty"`
 	Changed     string               `json:"changed,omitempty"`
+	// Paused is how long the writers stood still for it. NoPause says why it is inconsistent although its backup may pause.
+	Paused  time.Duration    `json:"paused,omitempty"`
+	NoPause protocol.NoPause `json:"no_pause,omitempty"`
 	// Omitted is what it lacks besides Shared and Binds.
 	Omitted []protocol.Omission `json:"omitted,omitempty"`
 	Loss    Loss                `json:"loss,omitempty"`
@@ -317,7 +320,7 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		if old.Backup.Began.IsZero() { // the label has left the compose file
 			return
 		}
-		b.Every, b.Began = old.Backup.Every, old.Backup.Began
+		b.Every, b.Pause, b.Began = old.Backup.Every, old.Backup.Pause, old.Backup.Began
 	}
 	if node := old.Backup.Keeper.Node; node != "" {
 		b.Keeper = l.newKeeper(node, p)

@@ -187,7 +187,7 @@ func (l *Ledger) displace(p *Placement) {
 	}
 	l.give(d.Container, p.Owner)
 	if p.Backup != nil {
-		p.Backup = &Backup{Every: p.Backup.Every, Began: p.Backup.Began}
+		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}
 	}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
 		aside := *twin

@@ -150,7 +150,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofTransfers(), c.ofVolumeBackups(), c.Configure != nil && c.Configure.SetsVolumes():
+	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21
 	case c.ofLevel20():
 		return level20

@@ -101,7 +101,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
-		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup),
+		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
 		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids,
 	}
 	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {

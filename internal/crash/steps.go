@@ -100,6 +100,12 @@ const (
 	CommitUnclaimed Step = "commit.unclaimed" // holder: the claim is released, the entry node does not know why
 )
 
+// Steps of the pause for a backup, all at its source.
+const (
+	FreezeBegun Step = "freeze.begun" // the writers are frozen, and nothing is read
+	FreezeRead  Step = "freeze.read"  // everything is read, and they are still frozen
+)
+
 // Steps of a container's backup, and of the start of its copy. That has the steps of a migration from MigrateSwitched on, too.
 const (
 	BackupBegun    Step = "backup.begun"    // keeper: it has the image, and has copied nothing
@@ -187,6 +193,7 @@ func Steps() []Step {
 		[]Step{TransferSealing, TransferSealed, TransferCopied, TransferSwitched, TransferInstalling, TransferInstalled, TransferDone, TransferDropping},
 		[]Step{LendBegun, LendEnded},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
+		[]Step{FreezeBegun, FreezeRead},
 		[]Step{BackupBegun, BackupCopied, BackupDropping, ShelveFound, ShelveStopped, ShelveRenamed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,
 			ImagePublished, ImageNamed, ImageKept, ImageFailed, ImageScrapped},

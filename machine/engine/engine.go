@@ -37,6 +37,8 @@ type Config struct {
 	Dial func(ctx context.Context) (net.Conn, error)
 	// CPUTime replaces the control groups in [Engine.CPUTime], for an engine that is simulated. It may be nil.
 	CPUTime func(container string) (time.Duration, error)
+	// Freeze replaces the control groups in [Engine.Pause], likewise.
+	Freeze func(ctx context.Context, ids []string) (thaw func() error, err error)
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -48,8 +50,10 @@ type Engine struct {
 	remote    bool // dial goes to a TCP address
 	transport *http.Transport
 	log       *slog.Logger
-	root      string                                        // directory with /proc and /sys; "/" in production
-	cpuTime   func(container string) (time.Duration, error) // see Config
+	root      string                                                                 // directory with /proc and /sys; "/" in production
+	cpuTime   func(container string) (time.Duration, error)                          // see Config
+	freeze    func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
+	pauses    pauses
 	inspected inspectCache
 	aliasing  chan struct{} // has an entry while the aliases of cards are changed
 	doubts    chan struct{} // see Doubts
@@ -87,6 +91,10 @@ func New(cfg Config) (*Engine, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	e := &Engine{dial: dial, local: local, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
+	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
+	if e.freeze = cfg.Freeze; e.freeze == nil {
+		e.freeze = e.freezeGroups
+	}
 	e.transport = &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)

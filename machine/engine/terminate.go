@@ -39,6 +39,7 @@ func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) 
 }
 
 func (e *Engine) stopAll(ctx context.Context, id string, grace time.Duration, soon bool, done Signalled, note func(Signalled)) error {
+	defer e.pauses.admit(ctx, id)() // frozen programs could not use their grace
 	if others := e.findUnreached(ctx, id); others != nil {
 		defer others.Close()
 		if done == SignalledNone {

@@ -28,6 +28,7 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	to.Scheme, to.Host = "http", "docker"
 	out := req.WithContext(req.Context()) // a shallow copy: the caller's request stays as it is
 	out.URL, out.Host = &to, "docker"
+	defer rt.e.admitRequest(req)()
 	ended := rt.e.watchRequest(req)
 	resp, err := rt.e.send(out)
 	ended(resp)

@@ -98,7 +98,7 @@ func (s *Store) connectHere(st *stream, _ string, q question) error {
 	here, there := net.Pipe()
 	context.AfterFunc(st.ctx, func() { here.Close() })
 	st.in, st.Writer, st.logDriver = here, here, dirs.Log.Driver
-	go send(there, dirs, q.Volumes)
+	go s.send(st.ctx, there, dirs, q)
 	return nil
 }
 
@@ -109,6 +109,9 @@ func (s *Store) connectThere(st *stream, node string, q question) error {
 	if q.Volume != "" {
 		query.Set("name", q.Volume)
 		query.Set("transfer", strconv.FormatUint(q.Transfer, 10))
+	}
+	if q.Pause {
+		query.Set("pause", "1")
 	}
 	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathSend+"?"+query.Encode(), body)
 	if err != nil {

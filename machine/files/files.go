@@ -52,6 +52,8 @@ type Pull struct {
 	// Atomic keeps the stage's last complete pass as it is until this one is complete. The pass is repeated to find out
 	// whether the files fit each other.
 	Atomic bool
+	// Pause lets an atomic pass ask the source to pause the writers, if the files never stand still.
+	Pause bool
 	// Basis, unless it is empty, is another stage of this host with an earlier atomic pass. It stays as it is, and shares its
 	// unchanged files with this one.
 	Basis string
@@ -65,6 +67,8 @@ type Pulled struct {
 	Bytes int64
 	// Change is nil if an atomic pass has left a state that the source had at one moment.
 	Change *Change
+	// Pause is zero unless one was asked for and needed.
+	Pause Pause
 }
 
 // ErrNoRoom means that the disk of this host is too full for a stage.

@@ -153,7 +153,9 @@ type intake struct {
 	pulled     *Pulled
 
 	logDriver string
-	count     *tree.Count // nil unless the pass is atomic
+	count     *tree.Count   // nil unless the pass is atomic
+	reading   time.Duration // of the latest pass, without the log
+	pausing   bool          // the pass asks for a pause
 }
 
 // fill receives the files, for an atomic pass repeatedly.
@@ -166,6 +168,11 @@ func (in *intake) fill(ctx context.Context) error {
 	repeat := func() (outcomes, error) { return in.receive(ctx, nil) }
 	if in.pulled.Change, err = repeatUntilUnchanged(ctx, in.pass.Parts.Volumes, first, time.Since(began), repeat); err != nil {
 		return err
+	}
+	if in.pulled.Change != nil && in.pass.Pause {
+		if err := in.receivePaused(ctx); err != nil {
+			return err
+		}
 	}
 	count, err := in.r.count(ctx, in.generation, in.pass.Parts.Volumes)
 	in.count = &count
@@ -186,12 +193,15 @@ func (in *intake) findBasis() *record {
 // receive is one pass over all parts. Basis may be nil.
 func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) {
 	container, parts := in.pass.From.Container, partsOf(in.pass.Parts.Volumes)
-	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.From.Volume, in.pass.From.Transfer, in.pass.Parts, in.r.Storage.Remap})
+	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.From.Volume, in.pass.From.Transfer, in.pass.Parts, in.r.Storage.Remap, in.pausing})
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	seen := make(outcomes, len(parts))
+	if in.pausing {
+		parts = withoutLog(parts)
+	}
+	began, seen := time.Now(), make(outcomes, len(parts))
 	for i, p := range parts {
 		target := tree.Target{Dir: in.r.path(in.generation, p), Index: in.r.index(in.generation, p), Origin: container, Report: in.report, Outcome: &seen[i]}
 		target.CheckRoom = in.watchRoom(target.Dir)
@@ -203,8 +213,14 @@ func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) 
 		} else if err != nil {
 			return nil, fmt.Errorf("copy the files of container %.12s to %s: %w", container, in.cfg.Name, p.explain(err))
 		}
+		if p.name != partLog {
+			in.reading = time.Since(began)
+		}
 	}
 	in.logDriver = from.logDriver
+	if in.pausing {
+		return seen, in.askVerdict(from)
+	}
 	return seen, nil
 }
 

@@ -36,6 +36,7 @@ type question struct {
 	Transfer  uint64 `json:"-"`
 	Parts
 	Remap string `json:"remap,omitempty"` // of the engine that is to get them
+	Pause bool   `json:"-"`               // see [Store.sendPaused]
 }
 
 // failure is the body of a reply with an error.
@@ -102,7 +103,7 @@ func refuse(w http.ResponseWriter, err error) {
 func (s *Store) serveFiles(w http.ResponseWriter, r *http.Request) {
 	conn := servedConn{r.Body, w, http.NewResponseController(w)}
 	query := r.URL.Query()
-	q := question{Container: query.Get("container"), Volume: query.Get("name"), Parts: Parts{query["volume"]}, Remap: query.Get("remap")}
+	q := question{Container: query.Get("container"), Volume: query.Get("name"), Parts: Parts{query["volume"]}, Remap: query.Get("remap"), Pause: query.Has("pause")}
 	q.Transfer, _ = strconv.ParseUint(query.Get("transfer"), 10, 64) // 0 without one
 	if err := conn.control.EnableFullDuplex(); err != nil {
 		refuse(w, err)
@@ -117,7 +118,7 @@ func (s *Store) serveFiles(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set(headerLogDriver, dirs.Log.Driver)
 	conn.control.Flush()
-	send(conn, dirs, q.Volumes)
+	s.send(r.Context(), conn, dirs, q)
 }
 
 type servedConn struct {

@@ -100,11 +100,15 @@ func checkRemap(here, there string) error {
 
 // send sends the parts, and tells the receiver of an error. Then it waits until that closes the connection, because
 // closing it here could lose the last bytes.
-func send(conn io.ReadWriter, dirs engine.Directories, volumes []string) {
-	for _, p := range partsOf(volumes) {
+func (s *Store) send(ctx context.Context, conn io.ReadWriter, dirs engine.Directories, q question) {
+	defer io.Copy(io.Discard, conn)
+	if q.Pause {
+		s.sendPaused(ctx, conn, dirs, q)
+		return
+	}
+	for _, p := range partsOf(q.Volumes) {
 		if tree.Send(conn, sourceOf(dirs, p)) != nil {
 			break
 		}
 	}
-	io.Copy(io.Discard, conn)
 }

@@ -18,7 +18,7 @@ import (
 	"ddocker/machine/files/tree"
 )
 
-// Config configures a Store. Only Crash and Logger may be missing.
+// Config configures a Store. Crash and Logger may be missing, and so may Pauser and CheckPause if no pass asks for a pause.
 type Config struct {
 	// Self is this node's ID. Name is its name, for errors.
 	Self, Name string
@@ -28,6 +28,9 @@ type Config struct {
 	Inspect func(ctx context.Context, container string) ([]byte, error)
 	ImageID func(ctx context.Context, engineID string) (string, error)
 	Disks   Disks
+	// CheckPause returns an error unless a pass may pause these containers, which are all that can write to this host's files.
+	CheckPause func(ctx context.Context, from Source, writers []string) error
+	Pauser     Pauser
 	// IsForeign, unless it is nil, reports whether a stage that has lost its record must be left alone.
 	IsForeign func(stage string) bool
 	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.

@@ -123,7 +123,7 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 		return nil, err
 	}
 	n.Cfg.Crash.At(crash.BackupBegun)
-	pulled, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: next.Stage, Basis: basis, From: from, Parts: parts, Atomic: true})
+	pulled, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: next.Stage, Basis: basis, From: from, Parts: parts, Atomic: true, Pause: p.Backup.Pause})
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +140,7 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 	for _, at := range size.Mounts {
 		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
 	}
+	made.Paused, made.NoPause = pulled.Pause.Took, pulled.Pause.Failure
 	if made.Consistency = protocol.Consistent; pulled.Change != nil {
 		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
 	}

@@ -71,6 +71,7 @@ func TestEveryStepOnRealEngines(t *testing.T) {
 		case "join", "leave", "vote":
 			r.member(way, step)
 		case "migrate", "backup", "shelve": // see TestAMoveSurvivesEveryStep and TestABackupSurvivesEveryStep
+		case "freeze": // see TestNothingStaysFrozenAfterACrash
 		default:
 			r.container(way, step)
 		}

@@ -26,6 +26,7 @@ type box struct {
 	started, finished  time.Time
 	exit, pid          int
 	failure            string   // why the last start failed
+	frozen             bool     // see Freeze
 	starved            bool     // its last run has run out of memory
 	gpus               []string // UUIDs of the cards that the last start gave it
 	cpu                cpuUse

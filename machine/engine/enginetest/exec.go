@@ -118,6 +118,8 @@ func (t *Twin) begin(e *exec, id string) reply {
 		return refuse(http.StatusConflict, "Error: Exec command %s has already run", id)
 	case !e.in.running:
 		return refuse(http.StatusConflict, "Container %s is not running", e.in.id)
+	case e.in.frozen:
+		return refuse(http.StatusInternalServerError, "OCI runtime exec failed: cannot exec in a paused container")
 	}
 	e.started, e.running = true, true
 	return reply{http.StatusOK, nil}
