@@ -176,6 +176,7 @@ var floors = map[string]int{
 	"network/mesh/names":    3,
 	"consensus/ledger":      2,
 	"machine/engine/inside": 2,
+	"machine/freezer":       2,
 	"machine/accounts":      2,
 	"network/firewall":      2,
 	"trust/audit":           3,

@@ -13,7 +13,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/internal/systemd"
-	"ddocker/machine/engine/freezer"
+	"ddocker/machine/freezer"
 	"ddocker/machine/gpu"
 	"ddocker/network/mesh/names"
 )

@@ -64,7 +64,7 @@ func describeInconsistent(b BackupFault) complaint {
 	}
 	return complaint{
 		Problem: fmt.Sprintf("the backup of %s %s: its files change while they are copied", withOwner(b.Name, b.Owner), has),
-		Advice:  fmt.Sprintf(`its owner can run "ddocker backup %s now" while the container writes nothing`, b.Name),
+		Advice:  fmt.Sprintf(`its owner can run "ddocker backup %s now" while the container writes nothing, or add --pause`, b.Name),
 		Note:    true,
 	}
 }

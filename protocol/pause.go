@@ -37,7 +37,7 @@ func (n NoPause) Error() string {
 	case NoPauseDisturbed:
 		return "a container was started, stopped or changed at that moment, or another process wrote to the files"
 	case NoPauseFailed:
-		return "the host could not pause the containers (its agent's log may say why)"
+		return "the host could not pause the containers (its agent's log says why)"
 	}
 	return string(n) // of a later release
 }

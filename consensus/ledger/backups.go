@@ -118,7 +118,7 @@ func (c *Command) ofPauses() bool {
 	case c.Inherit != nil:
 		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil && lost.Placement.Backup.Pause })
 	}
-	return c.Reserve != nil && c.Reserve.Pause
+	return c.Reserve != nil && (c.Reserve.Pause || len(c.Reserve.VolumePauses) > 0)
 }
 
 // newBackup returns the Backup of a new placement, which may be nil.

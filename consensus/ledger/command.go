@@ -290,10 +290,11 @@ type Reserve struct {
 	Start ClientStart `json:"start,omitempty"`
 	// Backup is how often its files are copied to another host; 0: never.
 	Backup time.Duration `json:"backup,omitempty"`
-	// Pause is that of its [Backup].
-	Pause bool `json:"pause,omitempty"`
 	// VolumeBackups has the same for the volumes that it creates, where its mounts say so.
 	VolumeBackups map[string]time.Duration `json:"volumeBackups,omitempty"`
+	// Pause is that of its [Backup]. VolumePauses names those of VolumeBackups that may pause.
+	Pause        bool     `json:"pause,omitempty"`
+	VolumePauses []string `json:"volumePauses,omitempty"`
 	// Failover and UsualDelay are as in Placement.
 	Failover   time.Duration `json:"failover,omitempty"`
 	UsualDelay bool          `json:"usualDelay,omitempty"`

@@ -34,7 +34,7 @@ type Copy struct {
 	Changed     string               `json:"changed,omitempty"`
 	// Paused is how long the writers stood still for it. NoPause says why it is inconsistent although its backup may pause.
 	Paused  time.Duration    `json:"paused,omitempty"`
-	NoPause protocol.NoPause `json:"no_pause,omitempty"`
+	NoPause protocol.NoPause `json:"noPause,omitempty"`
 	// Omitted is what it lacks besides Shared and Binds.
 	Omitted []protocol.Omission `json:"omitted,omitempty"`
 	Loss    Loss                `json:"loss,omitempty"`

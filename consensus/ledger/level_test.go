@@ -109,6 +109,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing")                                                           // see since
 	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Move.Follow")                                                                              // see since
 	later = append(later, "Reserve.Barred", "Move.Beside.Barred")                                                                                             // not in the JSON
+	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see since
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}

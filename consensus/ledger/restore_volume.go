@@ -83,7 +83,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	was, keeper := *plan.Of, plan.Copy.Node
 	if plan.Lost != nil {
 		l.dropLastCopy(c.Stage)
-	} else if old := l.chooseBackup(plan.Of, 0); old.Transfer != nil && old.Transfer.Stage != TransferSwitched {
+	} else if old := l.chooseBackup(plan.Of, 0, nil); old.Transfer != nil && old.Transfer.Stage != TransferSwitched {
 		l.endTransfer(old, AbortCancelled, "its backup was restored")
 	}
 	for _, p := range plan.Containers {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"ddocker/protocol"
@@ -116,7 +117,8 @@ func (l *Ledger) settleBackup(name string) {
 	}
 	switch {
 	case isPeriod || label == "off":
-		l.chooseBackup(o, every)
+		pause, _ := strconv.ParseBool(spec.Labels[protocol.LabelBackupPause]) // false without the label
+		l.chooseBackup(o, every, &pause)
 	case o.Backup != nil:
 		l.changeBackup(o, func(b *Backup) { b.Every = usual })
 	case usual > 0:
@@ -140,16 +142,17 @@ func (l *Ledger) settleMountedBackups(c *Reserve) {
 	for _, name := range c.Volumes {
 		o := l.Object(Volume, name)
 		if every, isChosen := c.VolumeBackups[name]; isChosen && o.Index == l.index && !o.Cache {
-			l.chooseBackup(o, every)
+			l.chooseBackup(o, every, new(slices.Contains(c.VolumePauses, name)))
 		}
 		l.settleBackup(name)
 	}
 }
 
-// chooseBackup records the owner's own period, or with 0 that the volume is to have no backup. It returns the changed volume.
-func (l *Ledger) chooseBackup(old *Object, every time.Duration) *Object {
+// chooseBackup records the owner's own period, or with 0 that the volume is to have no backup. Pause is that of
+// [SetBackup]. It returns the changed volume.
+func (l *Ledger) chooseBackup(old *Object, every time.Duration, pause *bool) *Object {
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
-	b.Every, b.Usual = every, false
+	b.Every, b.Usual, b.Pause = every, false, *cmp.Or(pause, &b.Pause)
 	if o.Backup, o.NoBackup = &b, every == 0; o.NoBackup {
 		o.Backup = nil
 	}
@@ -169,14 +172,16 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 	case o.IsReviving():
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
 	case c.Off:
-		l.chooseBackup(o, 0)
+		l.chooseBackup(o, 0, nil)
 		return Result{}
 	case o.WhyNoBackup() != "":
 		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
 	case c.Every > 0:
-		o = l.chooseBackup(o, c.Every)
+		o = l.chooseBackup(o, c.Every, c.Pause)
 	case o.Backup == nil || o.Backup.Every == 0:
 		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
+	case c.Pause != nil && *c.Pause != o.Backup.Pause: // a backup from the settings never pauses, so it becomes the owner's own
+		o = l.chooseBackup(o, o.Backup.Every, c.Pause)
 	}
 	return l.changeBackup(o, func(b *Backup) {
 		if c.Now {

@@ -7,14 +7,13 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/internal/clock"
-	"ddocker/machine/engine/freezer"
+	"ddocker/machine/freezer"
 	"ddocker/protocol"
 )
 
@@ -149,7 +148,6 @@ func (e *Engine) Pause(ctx context.Context, ids []string) (resume func() (time.D
 	thaw, err := e.freeze(ctx, ids)
 	if err != nil {
 		release()
-		e.log.Warn("containers were not paused for a backup", "err", err)
 		return nil, err
 	}
 	began := time.Now()
@@ -189,7 +187,7 @@ func (e *Engine) freezeGroups(ctx context.Context, ids []string) (thaw func() er
 		}
 		group := freezer.FindGroup(e.root, string(process{e.root, in.State.Pid}.read("cgroup")), id)
 		if group == "" {
-			return nil, fmt.Errorf("container %s: %w", strings.TrimPrefix(in.Name, "/"), protocol.NoPauseUnsupported)
+			return nil, protocol.NoPauseUnsupported
 		}
 		groups = append(groups, group)
 	}

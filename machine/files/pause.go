@@ -13,8 +13,8 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
-	"ddocker/machine/engine/freezer"
 	"ddocker/machine/files/tree"
+	"ddocker/machine/freezer"
 	"ddocker/protocol"
 )
 
@@ -68,6 +68,7 @@ func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, dirs engine.
 		failure = errors.Join(broken, failure)
 	}
 	if failure != nil && !errors.As(failure, &verdict.Failure) {
+		s.cfg.Logger.Warn("containers were not paused for a backup", "err", failure)
 		verdict.Failure = protocol.NoPauseFailed
 	}
 	if _, err := io.ReadFull(conn, make([]byte, 1)); err == nil {
@@ -79,11 +80,11 @@ func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, dirs engine.
 func (s *Store) pauseWriters(ctx context.Context, q question) (resume func() (time.Duration, error), err error) {
 	ctx, cancel := context.WithTimeout(ctx, pausePatience)
 	defer cancel()
-	writers, err := s.cfg.Pauser.FindWriters(ctx, q.Container, q.Volumes, "")
+	writers, err := s.cfg.Pauser.FindWriters(ctx, q.Container, q.Volumes, q.Volume)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.cfg.CheckPause(ctx, Source{Node: s.cfg.Self, Container: q.Container}, writers); err != nil {
+	if err := s.cfg.CheckPause(ctx, Source{Node: s.cfg.Self, Container: q.Container, Volume: q.Volume}, writers); err != nil {
 		return nil, err
 	}
 	var turns []func()

@@ -20,7 +20,9 @@ func (n *Backups) CheckPause(ctx context.Context, from files.Source, writers []s
 func checkPause(l *ledger.Ledger, from files.Source, writers []string) error {
 	var backup *ledger.Backup
 	var owner string
-	if p := l.PlacementOf(from.Container); p != nil {
+	if o := l.Object(ledger.Volume, from.Volume); o != nil {
+		backup, owner = o.Backup, o.Owner
+	} else if p := l.PlacementOf(from.Container); p != nil {
 		backup, owner = p.Backup, p.Owner
 	}
 	switch {

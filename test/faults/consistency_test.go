@@ -4,11 +4,13 @@ package faults
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"ddocker/internal/crash"
 	"ddocker/test/lab"
 )
 
@@ -46,7 +48,8 @@ func TestEveryCopyOfABusyProgramIsSoundOrMarked(t *testing.T) {
 			defer h.DDocker(t, "rm", "-f", "-v", p.name)
 			h.DDocker(t, "exec", p.name, "sh", "-c", "until [ -e /dev/shm/ready ]; do sleep 0.1; done")
 			h.DDocker(t, "backup", p.name, "24h")
-			copyRepeatedly(t, h, p.name, p.check)
+			t.Run("running", func(t *testing.T) { copyRepeatedly(t, h, p.name, p.check) })
+			t.Run("paused", func(t *testing.T) { copyPaused(t, h, p.name, p.check) })
 		})
 	}
 }
@@ -80,6 +83,45 @@ func copyRepeatedly(t *testing.T, h *lab.Host, name string, check func(dir strin
 	t.Logf("%d of %d copies are marked, and %d of those are broken", marked, copies, broken)
 	if marked == 0 || marked == copies {
 		t.Error("only one verdict has occurred")
+	}
+}
+
+func copyPaused(t *testing.T, h *lab.Host, name string, check func(dir string) error) {
+	h.DDocker(t, "exec", name, "sh", "-c", "echo 0.005 >/dev/shm/next; busybox mv /dev/shm/next /dev/shm/pause")
+	paused := 0
+	for i := range 5 {
+		said, dir := h.DDocker(t, "backup", name, "now", "--pause"), filepath.Join(t.TempDir(), "data")
+		h.DDocker(t, "cp", "--from-backup", name+":/data", dir)
+		if err := check(dir); err != nil || strings.Contains(said, "inconsistent") {
+			t.Errorf("copy %d: %v\n%s", i, err, said)
+		}
+		paused += strings.Count(said, "were paused for")
+	}
+	if paused == 0 {
+		t.Error("no copy has needed a pause")
+	}
+}
+
+func TestNothingStaysFrozenAfterACrash(t *testing.T) {
+	r := &rounds{Lab: raise(t).Lab, t: t}
+	h := r.Host(1)
+	h.DDocker(t, "run", "-d", "--name", "busy", "--node", "h2", "busybox", "sh", "-c", "while :; do echo $RANDOM >/n; sleep 0.005; done")
+	h.DDocker(t, "backup", "busy", "24h")
+	h.DDocker(t, "backup", "busy", "now")
+	for _, step := range []crash.Step{crash.FreezeBegun, crash.FreezeRead} {
+		r.arm(2, step)
+		os.Remove(r.flag(2))
+		client := h.Command(t.Context(), "ddocker", "backup", "busy", "now", "--pause")
+		if err := client.Start(); err != nil {
+			t.Fatal(err)
+		}
+		(&traveller{rounds: r}).awaitDeath(2, step)
+		if got := r.Host(2).Run("timeout", "3", "docker", "exec", "busy", "true"); got.Code != 0 {
+			t.Errorf("after %s: %+v", step, got)
+		}
+		r.Host(2).StartAgent(t)
+		client.Wait() // it may have failed
+		r.whole(3)
 	}
 }
 
