@@ -154,6 +154,7 @@ var floors = map[string]int{
 	"node":                  10,
 	"node/runner":           9,
 	"node/backups":          8,
+	"node/volumes":          8,
 	"node/create":           8,
 	"node/objects":          7,
 	"node/ports":            7,

@@ -68,6 +68,7 @@ func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
 func (a *agent) dropStages(ctx context.Context, left bool) {
 	for a.files.FreeBallast(ctx) {
 	}
+	a.node.Volumes.SettleAfterLeaving(ctx, left)
 	last := a.lastCopies.Load()
 	stages, err := a.files.Stages()
 	for _, stage := range stages {

@@ -19,6 +19,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 			n.Log.Debug("no space held in reserve on Docker's disk", "err", err)
 		}
 		stages, err = n.Cfg.Files.Stages()
+		n.InBackground("sweep volumes", func() error { return n.Volumes.SweepVolumes(stages) })
 		n.InBackground("verify backups", n.Backups.VerifyCopies)
 	}
 	n.Backups.AdoptCopies(stages)

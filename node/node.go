@@ -20,6 +20,7 @@ import (
 	"ddocker/node/ports"
 	"ddocker/node/queue"
 	"ddocker/node/runner"
+	"ddocker/node/volumes"
 )
 
 // Node is the part of an agent that works on its own machine.
@@ -29,6 +30,7 @@ type Node struct {
 	*ports.Ports
 	*create.Creator
 	*backups.Backups
+	*volumes.Volumes
 	*queue.Leader
 	*runner.Runners
 	Cards    *cards.Cards
@@ -49,6 +51,7 @@ func New(cfg host.Config) *Node {
 	h := host.New(cfg)
 	n := &Node{Host: h, Cards: cards.New(h), Images: images.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
 	n.Objects = objects.New(h, n.Networks)
+	n.Volumes = volumes.New(h, n.Objects)
 	n.Creator = create.New(n.Cards, n.Images, n.Objects, n.Ports)
 	n.Backups = backups.New(h, n.Images, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
@@ -72,6 +75,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Images.EvictLoop(ctx) })
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })
+	running.Go(func() { n.Volumes.EndLoans(ctx) })
 	n.Go(n.Cards.SweepTrials) // removes what a trial in an earlier life of the agent has left
 	<-ctx.Done()
 	n.Mu.Lock()
@@ -157,6 +161,7 @@ func (n *Node) followLedger(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed, verdicts := n.Cfg.Changed(), n.Cfg.Machines.Changed()
 		hasLine := ledger.See(n.Cfg.Log, (*ledger.Ledger).HasLine)
+		n.Volumes.FollowTransfers()
 		n.Runners.FollowLedger()
 		n.Backups.WatchBackups()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {

@@ -32,12 +32,17 @@ func (t *Things) ofLevel20() bool {
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.IsLeft() || o.Object.Public })
 }
 
+// ofTransfers reports whether the records have something of volumes that move by themselves.
+func (t *Things) ofTransfers() bool {
+	return slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Filled })
+}
+
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby
 	if p.Migration, p.Migrated = nil, nil; p.HasTurn() {
 		turn := *p.Turn
-		turn.Roam, p.Turn = nil, &turn
+		turn.Roam, turn.Follows, p.Turn = nil, false, &turn
 	}
 }
 

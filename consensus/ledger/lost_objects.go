@@ -168,6 +168,9 @@ func (l *Ledger) missObjects(n *Node, refs []ObjectRef) {
 		if i, here := o.Instance(n.Node); !here || i.ID != ref.ID {
 			continue
 		}
+		if o = l.missDuringTransfer(o, n); o == nil {
+			continue
+		}
 		record, ok := l.lostInstance(o, n)
 		if ok {
 			lost = append(lost, record)

@@ -62,6 +62,8 @@ type Object struct {
 	NoBackup bool    `json:"noBackup,omitempty"`
 	// Holdup says why an evacuation has not moved a volume.
 	Holdup *Holdup `json:"holdup,omitempty"`
+	// Vacated has, by the names of hosts, the latest transfer that has taken the volume from there up to its switch.
+	Vacated map[string]uint64 `json:"vacated,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`

@@ -32,7 +32,10 @@ func withoutCommon(c Command) Command {
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
 	c.SetBackup, c.RestoreVolume, c.Stop = nil, nil, nil
-	c.StartTransfer, c.AbortTransfer, c.AllowFollow, c.AllowRoam = nil, nil, nil, nil
+	c.StartTransfer, c.AllowFollow, c.AllowRoam = nil, nil, nil
+	if c.AbortTransfer != nil && c.AbortTransfer.Node == "" {
+		c.AbortTransfer = nil
+	}
 	if c.Revive != nil && c.Revive.Standby == "" {
 		c.Revive = nil
 	}
@@ -123,10 +126,13 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if d := c.Detain; d != nil {
 		says(d.Node)
 	}
+	if a := c.AbortTransfer; a != nil {
+		says(a.Node)
+	}
 	if a := c.AdvanceTransfer; a != nil {
 		says(a.Node)
 	}
-	c.Detain, c.AdvanceTransfer = nil, nil
+	c.Detain, c.AdvanceTransfer, c.AbortTransfer = nil, nil, nil
 	if e := c.Entrust; e != nil {
 		says(e.Node)
 	}

@@ -24,7 +24,8 @@ const (
 	TransferDone     TransferStage = "done"     // the source may delete its files; this stage is not stored
 )
 
-func (s TransferStage) next() TransferStage {
+// Next returns the stage that follows.
+func (s TransferStage) Next() TransferStage {
 	switch s {
 	case TransferSealing:
 		return TransferCopying
@@ -96,12 +97,14 @@ type AdvanceTransfer struct {
 	To       TransferStage `json:"to"`
 }
 
-// AbortTransfer ends a transfer before its switch. Any node may propose it.
+// AbortTransfer ends a transfer before its switch. Any node may propose it. After the switch, only the target can, as
+// Node: it says that it has not got the files into the volume, and never will.
 type AbortTransfer struct {
 	Volume   string      `json:"volume"`
 	Transfer uint64      `json:"transfer"`
 	Why      string      `json:"why"`
 	Reason   AbortReason `json:"reason"`
+	Node     string      `json:"node,omitempty"`
 }
 
 // KeepsTransfers reports whether all nodes read the commands that move volumes.
@@ -109,6 +112,9 @@ func (l *Ledger) KeepsTransfers() bool { return l.level >= level21 }
 
 // ofTransfers reports whether the command needs [Ledger.KeepsTransfers].
 func (c *Command) ofTransfers() bool {
+	if c.Inherit != nil {
+		return c.Inherit.ofTransfers()
+	}
 	if c.Reserve != nil {
 		return len(c.Reserve.Follow)+len(c.Reserve.Filled) > 0
 	}
@@ -128,6 +134,9 @@ func (t *Transfer) Turn() string {
 	}
 	return t.To
 }
+
+// Involves reports whether the transfer, which may be nil, leads from or to the node.
+func (t *Transfer) Involves(node string) bool { return t != nil && (t.From == node || t.To == node) }
 
 // Destination returns the node that has the volume's files, or is getting them.
 func (o *Object) Destination() string {
@@ -242,7 +251,7 @@ func (l *Ledger) findTransfer(name string, id uint64) *Object {
 
 func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	old := l.findTransfer(c.Volume, c.Transfer)
-	if old == nil || c.To != old.Transfer.Stage.next() {
+	if old == nil || c.To != old.Transfer.Stage.Next() {
 		return Result{}
 	}
 	if c.Node != old.Transfer.Turn() {
@@ -257,7 +266,13 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	o := old.withTransfer(&t)
 	if c.To == TransferSwitched {
 		o = o.with(Instance{Node: t.To, ID: o.Name})
-		o.Home, o.Backup = t.To, o.Backup.moved()
+		if _, has := o.Instance(t.From); has { // a placeholder is not found
+			o = o.with(Instance{Node: t.From, ID: o.Name})
+		}
+		o.Home, o.Backup, o.Vacated = t.To, o.Backup.moved(), map[string]uint64{l.nodeName(t.From): t.ID}
+		for host, id := range old.Vacated {
+			o.Vacated[host] = cmp.Or(o.Vacated[host], id)
+		}
 	}
 	l.putVolume(o)
 	return Result{}
@@ -268,7 +283,7 @@ func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 	if o == nil {
 		return Result{}
 	}
-	if o.Transfer.Stage == TransferSwitched {
+	if o.Transfer.Stage == TransferSwitched && c.Node != o.Transfer.To {
 		return refuse(Conflict, "volume %s has arrived on host %s already", o.Name, l.nodeName(o.Home))
 	}
 	l.endTransfer(o, cmp.Or(c.Reason, AbortFailed), cmp.Or(c.Why, "it was cancelled"))
@@ -285,7 +300,12 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	}
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
-		o.Home = t.From
+		if l.nodes[t.From] != nil {
+			o.Home, o.Vacated = t.From, maps.Clone(o.Vacated)
+			if delete(o.Vacated, l.nodeName(t.From)); len(o.Vacated) == 0 {
+				o.Vacated = nil
+			}
+		}
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
 			now, turn := *p, *p.Turn
 			if turn.Follows, now.Turn = false, &turn; reason == AbortFailed {
@@ -307,4 +327,56 @@ func (l *Ledger) abortTransfersAround(n *Node) {
 			l.endTransfer(o, AbortFailed, "host "+n.Name+" was removed from the cluster")
 		}
 	}
+}
+
+// missDuringTransfer returns the volume whose instance the node's engine has lost, or nil if the transfer settles that: the target
+// makes its volume again, and gives the source its home back if its stage has gone, too.
+func (l *Ledger) missDuringTransfer(o *Object, n *Node) *Object {
+	switch t := o.Transfer; {
+	case t == nil:
+	case t.To == n.Node:
+		return nil
+	case t.From == n.Node && t.Stage != TransferSwitched:
+		return l.endTransfer(o, AbortFailed, "the Docker Engine of host "+n.Name+" no longer has it")
+	}
+	return o
+}
+
+// refuseLeaveInTransfer refuses to let a host leave by itself while it has sealed files, or is getting the only ones.
+func (l *Ledger) refuseLeaveInTransfer(n *Node) *Refusal {
+	for _, o := range l.Transferring() {
+		if o.Transfer.Involves(n.Node) {
+			return refuse(Conflict, `volume %s is moving from or to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, n.Name).Refusal
+		}
+	}
+	return nil
+}
+
+// Fate is what a host must do with the files that it has sealed.
+type Fate uint8
+
+// The fates.
+const (
+	FateKeep   Fate = iota // they are moving, or the volume is lost and they may be all that is left of it
+	FateUnseal             // nothing proves that they have arrived
+	FateDelete             // they have
+)
+
+// FateOfSealed decides about the files of a volume that a node has sealed for a transfer. Host is the node's name, which it keeps
+// if it is removed and joins again.
+func (l *Ledger) FateOfSealed(volume string, transfer uint64, node, host string) Fate {
+	o := l.VolumeNamed(volume)
+	if o == nil {
+		return FateUnseal
+	}
+	t, hasSwitched := o.Transfer, o.Vacated[host] == transfer
+	switch {
+	case t != nil && (t.From == node && !hasSwitched || t.ID == transfer):
+		return FateKeep
+	case !hasSwitched, o.Home == node && t == nil:
+		return FateUnseal
+	case l.Object(Volume, volume) == nil:
+		return FateKeep
+	}
+	return FateDelete
 }

@@ -28,6 +28,7 @@ const (
 	suffixKept     = ".kept-"              // and that time: a lent directory in which a container has run
 	suffixSealed   = ".sealed-"            // and the ID of a transfer: the files that are leaving
 	suffixGone     = ".gone-"              // and that ID: files that are being deleted
+	suffixMoved    = ".moved-here"         // an empty file, once the cluster has brought files here
 	suffixArriving = ".arriving"           // files that are being copied from a stage on another file system
 )
 
@@ -189,6 +190,7 @@ func (s *Store) HoldVolumes(ctx context.Context, names []string) (done func(), e
 
 // Lend is like [Store.HoldVolumes], but the placeholders among the volumes are empty directories until done is called. Then
 // the engine can create a container with them, or copy the container's other files. What it writes to them is deleted.
+// "NAME/PATH" in place of a name also makes that directory, for a mount with a subpath.
 func (s *Store) Lend(ctx context.Context, names []string) (done func(), err error) {
 	return s.holdAll(ctx, names, true)
 }
@@ -216,7 +218,8 @@ func (s *Store) holdAll(ctx context.Context, names []string, lend bool) (done fu
 		held = nil
 	}
 	for _, name := range names {
-		if err := s.holdOne(ctx, name, lend); err != nil {
+		name, subpath, _ := strings.Cut(name, "/")
+		if err := s.holdOne(ctx, name, subpath, lend); err != nil {
 			done()
 			return nil, s.classify(err)
 		}
@@ -226,7 +229,7 @@ func (s *Store) holdAll(ctx context.Context, names []string, lend bool) (done fu
 }
 
 // holdOne changes a hold only in the volume's turn, like release.
-func (s *Store) holdOne(ctx context.Context, name string, lend bool) error {
+func (s *Store) holdOne(ctx context.Context, name, subpath string, lend bool) error {
 	done, err := s.takeTurn(ctx, volumeTurn(name))
 	if err != nil {
 		return err
@@ -247,6 +250,12 @@ func (s *Store) holdOne(ctx context.Context, name string, lend bool) error {
 			return err
 		}
 		h.lent = dir
+	}
+	if h.lent != "" && subpath != "" {
+		if root, err := os.OpenRoot(path); err == nil {
+			root.MkdirAll(subpath, 0o755) // the engine refuses the mount if this fails
+			root.Close()
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

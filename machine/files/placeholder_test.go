@@ -83,7 +83,7 @@ func TestAVolumeMovesFromItsSealToAPlaceholder(t *testing.T) {
 		checkTree(t, want, from)
 		wantError(t, "a seal under a container", w.from.Seal(ctx, "home", 8), files.ErrInUse)
 		must(t, w.to.Seal(ctx, "home", 9), w.to.DropSealed(ctx, "home", 9))
-		if left, _ := os.ReadDir(filepath.Dir(to)); len(left) != 1 {
+		if left, _ := os.ReadDir(filepath.Dir(to)); len(left) != 2 { // the link, and the note of its arrival
 			t.Errorf("the emptied volume has %v", left)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -71,7 +72,9 @@ func (s *Store) seal(ctx context.Context, name string, v engine.Volume, transfer
 	if err != nil {
 		return err
 	}
-	s.cfg.Crash.At(crash.TransferSealing)
+	if err := s.reach(ctx, crash.TransferSealing); err != nil {
+		return err
+	}
 	if err := dir.link(); err != nil {
 		return err
 	}
@@ -165,6 +168,9 @@ func (s *Store) Placeholders(ctx context.Context) (map[string]Placeholder, error
 
 // Tidy ends the loan of a placeholder that a crash has interrupted, and deletes what a crash has left of dropped files.
 func (s *Store) Tidy(ctx context.Context, name string) error {
+	if all, err := s.Placeholders(ctx); !all[name].Untidy { // a loan that is under way may last long
+		return err
+	}
 	var dir volumeDir
 	if err := s.dropFiles(ctx, name, 0, func(v engine.Volume) error { dir = volumeDir(v.Dir); return dir.link() }); err != nil {
 		return err
@@ -195,6 +201,9 @@ func (s *Store) InstallVolume(ctx context.Context, stage, name string) error {
 				return errors.Join(err, durable.Sync(dir.parent()))
 			}
 		}
+		if err := s.makePlaceholder(name, v); err != nil { // first, so that no empty volume stands in for a stage that is lost
+			return err
+		}
 		if !r.Whole || !isWholeVolume(r.Volumes) || !r.hasParts() {
 			return s.incomplete(stage)
 		}
@@ -204,23 +213,20 @@ func (s *Store) InstallVolume(ctx context.Context, stage, name string) error {
 		if err := errors.Join(checkRemap(v.Remap, r.Storage.Remap), r.prune(ctx)); err != nil { // other generations have hard links to the files
 			return err
 		}
-		if err := s.makePlaceholder(name, v); err != nil {
-			return err
-		}
 		w := swap{Staged: r.path(r.Generation, partsOf(r.Volumes)[0]), Target: v.Dir}
-		if err := s.moveIn(r, w); !errors.Is(err, unix.EXDEV) {
+		if err := s.moveIn(ctx, r, w); !errors.Is(err, unix.EXDEV) {
 			return err
 		}
 		arriving := v.Dir + suffixArriving
 		if err := s.copyTree(ctx, w, w.Staged, arriving); err != nil {
 			return errors.Join(err, tree.Remove(context.WithoutCancel(ctx), arriving))
 		}
-		return s.moveIn(r, swap{Staged: arriving, Target: v.Dir})
+		return s.moveIn(ctx, r, swap{Staged: arriving, Target: v.Dir})
 	})
 }
 
 // moveIn notes the directory's identity before it becomes the volume's, so that a repetition recognizes it.
-func (s *Store) moveIn(r *record, w swap) (err error) {
+func (s *Store) moveIn(ctx context.Context, r *record, w swap) (err error) {
 	dir := volumeDir(w.Target)
 	if w.StagedID, err = tree.Identify(w.Staged); err != nil {
 		return err
@@ -229,6 +235,11 @@ func (s *Store) moveIn(r *record, w swap) (err error) {
 	if err := errors.Join(tree.CopyLabel(dir.parent(), w.Staged), s.writeRecord(r)); err != nil {
 		return fmt.Errorf("put the files into the volume: %w", err)
 	}
-	s.cfg.Crash.At(crash.TransferInstalling)
+	if err := errors.Join(os.WriteFile(w.Target+suffixMoved, nil, 0o600), durable.Sync(filepath.Dir(dir.parent()))); err != nil { // the engine does not sync a new volume
+		return err
+	}
+	if err := s.reach(ctx, crash.TransferInstalling); err != nil {
+		return err
+	}
 	return dir.replaceBy(w.Staged)
 }

@@ -25,6 +25,8 @@ type VolumeFacts struct {
 	// IsPlaceholder says that the node has none of the files, and Sealed for which transfer it has sealed them, if it has.
 	IsPlaceholder bool   `json:"isPlaceholder,omitempty"`
 	Sealed        uint64 `json:"sealed,omitempty"`
+	// WasMoved says that the cluster has brought the files to this node.
+	WasMoved bool `json:"wasMoved,omitempty"`
 	// HasMounts says that the volume cannot move: see [ErrMounted].
 	HasMounts bool `json:"hasMounts,omitempty"`
 	// Remap is that of [engine.Storage]. Files move only between hosts that have the same.
@@ -81,6 +83,7 @@ func (s *Store) findVolume(ctx context.Context, name string) (facts VolumeFacts,
 		path = dir.beside(suffixSealed, facts.Sealed)
 	}
 	id, err := tree.Identify(path)
+	facts.WasMoved = exists(v.Dir + suffixMoved)
 	facts.Identity = fmt.Sprintf("%s %d %d", name, id.Inode, id.Born)
 	return facts, path, err
 }

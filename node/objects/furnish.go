@@ -13,7 +13,7 @@ import (
 )
 
 // Furnish creates the networks and volumes that a placement uses and this engine lacks. So far they
-// are on another host, or nowhere.
+// are on another host, or nowhere. A volume whose files are on another host gets a placeholder.
 func (n *Objects) Furnish(p *ledger.Placement) error {
 	if len(p.Networks)+len(p.Volumes) == 0 {
 		return nil
@@ -29,6 +29,9 @@ func (n *Objects) Furnish(p *ledger.Placement) error {
 	}
 	for _, name := range p.Volumes {
 		n.clear(ctx, ledger.Volume, name)
+		if err := n.ensurePlaceholder(ctx, name); err != nil {
+			return host.Busy("%v", err)
+		}
 	}
 	for _, o := range n.lacking(p) {
 		if err := n.make(ctx, o); err != nil {
@@ -72,7 +75,7 @@ func (n *Objects) lacking(p *ledger.Placement) (list []*ledger.Object) {
 		for kind, names := range map[ledger.Kind][]string{ledger.Network: p.Networks, ledger.Volume: p.Volumes} {
 			for _, name := range names {
 				o := l.Object(kind, name)
-				if o == nil || len(o.Spec) == 0 {
+				if o == nil || len(o.Spec) == 0 || o.Transfer != nil {
 					continue
 				}
 				if _, ok := o.Instance(n.Cfg.ID); !ok || !o.Fits(n.Cfg.ID) && o.Span.BlockOf(n.Cfg.ID) != ledger.NoBlock {
@@ -204,28 +207,38 @@ type objectHere struct {
 	used       bool // by a container of this node, which may be lost
 	arriving   bool // containers that use it are moving to its home, which may still fail
 	leftBehind bool // see [ledger.Ledger.IsLeftBehind]
+	// awaitedElsewhere says that this node is its home, and that containers on other hosts have its placeholder.
+	awaitedElsewhere bool
 }
 
 func (n *Objects) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		leftovers = l.Leftovers(n.Cfg.ID)
-		awaited := map[ledger.Kind]map[string]bool{ledger.Network: {}, ledger.Volume: {}} // by lost containers
-		for _, lost := range l.MissingByHost()[n.Cfg.Name].Containers {
-			for kind, names := range map[ledger.Kind][]string{ledger.Network: lost.Placement.Networks, ledger.Volume: lost.Placement.Volumes} {
-				for _, name := range names {
-					awaited[kind][name] = true
-				}
-			}
-		}
+		awaited := n.findAwaited(l)
 		for _, kind := range []ledger.Kind{ledger.Network, ledger.Volume} {
 			for _, o := range l.Objects(kind) {
 				if _, ok := o.Instance(n.Cfg.ID); ok || o.Home == n.Cfg.ID {
-					mine = append(mine, objectHere{o, l.UsedOn(o, n.Cfg.ID) || awaited[kind][o.Name], l.Arriving(o), l.IsLeftBehind(o, n.Cfg.ID)})
+					isAway := func(p *ledger.Placement) bool { return p.Node != n.Cfg.ID }
+					elsewhere := o.Filled && o.Home == n.Cfg.ID && !l.Arriving(o) && slices.ContainsFunc(l.UsersOf(o), isAway)
+					mine = append(mine, objectHere{o, l.UsedOn(o, n.Cfg.ID) || awaited[kind][o.Name], l.Arriving(o), l.IsLeftBehind(o, n.Cfg.ID), elsewhere})
 				}
 			}
 		}
 	})
 	return mine, leftovers
+}
+
+// findAwaited returns the names of the networks and volumes that this host's lost containers use.
+func (n *Objects) findAwaited(l *ledger.Ledger) map[ledger.Kind]map[string]bool {
+	awaited := map[ledger.Kind]map[string]bool{ledger.Network: {}, ledger.Volume: {}}
+	for _, lost := range l.MissingByHost()[n.Cfg.Name].Containers {
+		for kind, names := range map[ledger.Kind][]string{ledger.Network: lost.Placement.Networks, ledger.Volume: lost.Placement.Volumes} {
+			for _, name := range names {
+				awaited[kind][name] = true
+			}
+		}
+	}
+	return awaited
 }
 
 // nameless has the objects whose home is this node and that its engine lacks,
@@ -256,6 +269,10 @@ func forgetNamed(seen nameless, mine []objectHere) nameless {
 func (n *Objects) settleObject(ctx context.Context, o objectHere, id string) error {
 	here, known := o.Instance(n.Cfg.ID)
 	switch {
+	case o.Transfer.Involves(n.Cfg.ID): // the transfer finds out what is missing
+		return nil
+	case known && id == "" && o.awaitedElsewhere:
+		return n.missVolume(o.Name)
 	case known && id == "" || known && o.Kind == ledger.Network && id != here.ID:
 		return n.recordUnmade(ctx, o.Kind, o.Name, here.ID)
 	case known && o.Home != n.Cfg.ID && !o.used && !o.arriving && !here.Found:
@@ -301,6 +318,11 @@ func (n *Objects) discard(ctx context.Context, f ledger.Leftover) error {
 		if err := n.Cfg.Engine.RemoveNetwork(ctx, f.ID); err != nil && !engine.IsNotFound(err) {
 			return err
 		}
+		return n.recordUnmade(ctx, f.Kind, f.Name, f.ID)
+	}
+	if is, err := n.removePlaceholder(ctx, f.ID); err != nil {
+		return err
+	} else if is { // SettlePlaceholders looks after one that stays
 		return n.recordUnmade(ctx, f.Kind, f.Name, f.ID)
 	}
 	found, err := n.Cfg.Engine.DiscardVolume(ctx, f.ID)

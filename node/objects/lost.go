@@ -165,6 +165,11 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 	if inv.Volumes, complete, err = n.Cfg.Engine.ListVolumes(ctx); err != nil {
 		return nil, err
 	}
+	if n.Cfg.Files != nil && len(inv.Volumes) > 0 {
+		if inv.Placeholders, err = n.Cfg.Files.Placeholders(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if inv.Networks, err = n.Cfg.Engine.Networks(ctx); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/files"
 	"ddocker/node/host"
 )
 
@@ -16,6 +17,8 @@ type Inventory struct {
 	// Networks and Volumes have the engine's IDs by name. Partial says that Volumes may lack some.
 	Networks, Volumes map[string]string
 	Partial           bool
+	// Placeholders are those of the Volumes that have no live files.
+	Placeholders map[string]files.Placeholder
 	// Started has the last start of the containers in Expected.Paused by ID, as their engine writes it.
 	Started map[string]string
 }
@@ -136,6 +139,9 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		ref := lost.Ref()
 		// A volume has no ID but its name. On another data directory, that name means another volume.
 		same := ref.Kind == ledger.Network || mounted[[3]string{lost.Host, ref.Name, lost.Object.Owner}] || mayBeHere(l, n, lost, inv.Storage)
+		if p, is := inv.Placeholders[ref.Name]; is && p.Sealed == 0 && ref.Kind == ledger.Volume {
+			continue // it has none of the lost files
+		}
 		if same && inv.has(ref.ObjectRef) && l.MayAdoptObject(n.Node, lost) {
 			adopt.Objects = append(adopt.Objects, ref)
 		}

@@ -1,0 +1,158 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/protocol"
+)
+
+// shuttle is a cluster with the volume "home", which has one file. The machine entry never has a part in its moves.
+type shuttle struct {
+	*saved
+	from, to *member
+	text     string // of the file
+}
+
+func withShuttle(t *testing.T, test func(s *shuttle)) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		s := &shuttle{saved: &saved{world: w, entry: w.hosts[0]}, from: w.hosts[1], to: w.hosts[2]}
+		config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.from.name}}
+		_, err := s.entry.docker().ContainerCreate(w.soon(), config, &container.HostConfig{Binds: []string{"home:/data"}}, nil, nil, "first")
+		s.must(err)
+		s.fill("thesis")
+		s.must(s.entry.docker().ContainerRemove(w.soon(), "first", container.RemoveOptions{}))
+		test(s)
+	})
+}
+
+func (s *shuttle) fill(text string) {
+	v, err := s.from.disks.Volume(s.soon(), "home")
+	s.must(err)
+	s.must(os.WriteFile(v.Dir+"/work", []byte(text), 0o600))
+	s.text = text
+}
+
+func (s *shuttle) volume() *ledger.Object {
+	return ledger.See(s.entry.inside().Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, "home") })
+}
+
+func (s *shuttle) propose(c ledger.Command) {
+	s.t.Helper()
+	_, err := s.entry.inside().node.Record(c)
+	s.must(err)
+}
+
+func (s *shuttle) begin() {
+	s.t.Helper()
+	s.propose(ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: s.to.inside().ID.NodeID()}})
+}
+
+// holdAt keeps the machine that reaches the step there until release is called. Reached is closed by then.
+func (s *shuttle) holdAt(step crash.Step) (reached chan struct{}, release func()) {
+	reached, released := make(chan struct{}), make(chan struct{})
+	s.onStep = func(_ *member, at crash.Step) {
+		if at == step && !isClosed(reached) {
+			close(reached)
+			<-released
+		}
+	}
+	return reached, func() { close(released) }
+}
+
+func isClosed(c chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// wantHome waits until the file is on that machine, and no machine has anything else of the volume but an aborted stage.
+func (s *shuttle) wantHome(home *member) *ledger.Transferred {
+	s.t.Helper()
+	s.eventually("only "+home.name+" has the volume", func() bool {
+		o := s.volume()
+		if o == nil || o.Transfer != nil || len(o.On) != 1 || o.Home != home.inside().ID.NodeID() {
+			return false
+		}
+		text, _ := os.ReadFile(home.twin.VolumeDirs()["home"] + "/work")
+		return string(text) == s.text && !slices.ContainsFunc(s.hosts, func(h *member) bool {
+			return h != home && h.twin.VolumeDirs()["home"] != "" || o.Transferred.Why == "" && len(s.stagesOn(h)) > 0
+		})
+	})
+	return s.volume().Transferred
+}
+
+func TestAVolumeMovesWhateverDiesAtWhicheverStep(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		all := slices.DeleteFunc(steps("transfer"), func(step crash.Step) bool { return strings.HasPrefix(string(step), "log.") })
+		for _, step := range append(all, crash.MigrateReceived, crash.MigrateRecorded) {
+			s.fill(string(step))
+			dead := s.crashAt(step, 1, s.from, s.to)
+			s.begin()
+			select {
+			case h := <-dead:
+				h.forget()
+				h.start()
+			case <-time.After(time.Minute):
+				t.Fatalf("no machine reaches %s", step)
+			}
+			s.whole()
+			if end := s.wantHome(s.to); end.Why != "" {
+				t.Errorf("after %s: %+v", step, end)
+			}
+			s.from, s.to = s.to, s.from
+		}
+	})
+}
+
+func TestAVolumeStaysIfItsMoveFails(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		wantWhy := func(words string) {
+			t.Helper()
+			if end := s.wantHome(s.from); !strings.Contains(end.Why, words) {
+				t.Errorf("the move has ended with %+v, want %q", end, words)
+			}
+		}
+		s.to.disks.SetFull(true)
+		s.begin()
+		wantWhy("not enough disk space")
+		s.to.disks.SetFull(false)
+
+		docker := s.from.engine()
+		_, err := docker.ContainerCreate(s.soon(), &container.Config{Image: busybox, Cmd: []string{"sleep", "1000"}}, &container.HostConfig{Binds: []string{"home:/data"}}, nil, nil, "plain")
+		s.must(err)
+		s.must(docker.ContainerStart(s.soon(), "plain", container.StartOptions{}))
+		s.begin()
+		wantWhy("a container uses it")
+		s.must(docker.ContainerRemove(s.soon(), "plain", container.RemoveOptions{Force: true}))
+
+		reached, release := s.holdAt(crash.TransferSwitched)
+		s.begin()
+		<-reached
+		s.must(os.RemoveAll(filepath.Join(s.stagesOn(s.to)[0], "1")))
+		release()
+		wantWhy("no complete copy")
+
+		dead := s.to.crashAt(crash.TransferCopied, 1)
+		s.begin()
+		(<-dead).forget()
+		s.eventually("the source gives up", func() bool { return s.volume().Transfer == nil })
+		s.to.start()
+		s.whole()
+		wantWhy("does not answer")
+		if len(s.stagesOn(s.to)) != 1 {
+			t.Error("the target has not kept the files for the next move")
+		}
+	})
+}

@@ -1,0 +1,219 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/node/host"
+)
+
+// A volume whose files are on another host is a placeholder here: see docs/dev/files.md. Placeholders are made and removed only
+// under Furnishing, after a look at the ledger. So a volume that has just arrived without files does not become one again.
+
+// labelsTimeout is how long a new placeholder waits for the labels that its volume has on another engine.
+const labelsTimeout = 2 * time.Second
+
+// needsPlaceholder reports whether the object, which may be nil, is a volume that this host has neither live nor sealed.
+func (n *Objects) needsPlaceholder(o *ledger.Object) bool {
+	return o != nil && o.Filled && o.Home != n.Cfg.ID && n.Cfg.Files != nil
+}
+
+// EnsurePlaceholder gives the engine the placeholder of a volume that is on another host. Any other volume stays as it is.
+func (n *Objects) EnsurePlaceholder(ctx context.Context, name string) error {
+	if err := n.Furnishing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.Furnishing.Release()
+	n.clear(ctx, ledger.Volume, name)
+	return n.ensurePlaceholder(ctx, name)
+}
+
+func (n *Objects) ensurePlaceholder(ctx context.Context, name string) error {
+	o := n.Object(ledger.Volume, name)
+	if !n.needsPlaceholder(o) {
+		return nil
+	}
+	err := n.Cfg.Files.MakePlaceholder(ctx, name)
+	if engine.IsNotFound(err) {
+		var facts files.VolumeFacts
+		if len(o.Spec) == 0 && n.Cfg.Peers.Alive(o.Home) {
+			soon, cancel := context.WithTimeout(ctx, labelsTimeout)
+			facts, _ = n.Cfg.Files.ExamineVolume(soon, o.Home, name, -1) // a container can do without the labels
+			cancel()
+		}
+		if err = n.createVolume(ctx, o, facts); err == nil {
+			err = n.Cfg.Files.MakePlaceholder(ctx, name)
+		}
+	}
+	isLeaving := func(r ledger.Remnant) bool { return slices.Contains(r.Volumes, name) }
+	if errors.Is(err, files.ErrHasFiles) && !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Remnants(n.Cfg.ID), isLeaving) }) {
+		return host.Final(n.refuseNamesake(name))
+	}
+	if i, known := o.Instance(n.Cfg.ID); err != nil || known && !i.Found {
+		return err
+	}
+	return n.recordMade(ctx, o, ledger.Instance{ID: name})
+}
+
+// createVolume creates a volume as its user has specified it, or else as another engine has it. One that exists stays as it is.
+func (n *Objects) createVolume(ctx context.Context, o *ledger.Object, like files.VolumeFacts) error {
+	body := o.Spec
+	if len(body) == 0 {
+		body, _ = json.Marshal(map[string]any{"Name": o.Name, "Labels": like.Labels, "DriverOpts": like.Options}) // cannot fail
+	}
+	status, reply, err := n.Cfg.Engine.CreateVolume(ctx, body)
+	if err == nil && status != host.StatusCreated {
+		var refused struct{ Message string }
+		json.Unmarshal(reply, &refused) // without a message, the error has none either
+		err = errors.New(refused.Message)
+	}
+	if err != nil {
+		return fmt.Errorf("create volume %s on host %s: %w", o.Name, n.Cfg.Name, err)
+	}
+	return nil
+}
+
+// Receive makes the files of a volume's stage those of the volume, whose home this host must be by now. It may be repeated.
+func (n *Objects) Receive(ctx context.Context, o *ledger.Object, stage string) error {
+	if err := n.Furnishing.Acquire(ctx); err != nil { // also waits for a call that has seen the former home
+		return err
+	}
+	var like files.VolumeFacts
+	if staged, err := n.Cfg.Files.Staged(stage); err == nil && staged.Volume != nil { // InstallVolume judges the stage
+		like = *staged.Volume
+	}
+	err := n.createVolume(ctx, o, like)
+	n.Furnishing.Release()
+	if err != nil {
+		return err
+	}
+	return n.Cfg.Files.InstallVolume(ctx, stage, o.Name)
+}
+
+// AwaitVolumes is [files.Store.HoldVolumes] for volumes that the ledger has on this host. Just after a transfer was aborted,
+// it unseals them first.
+func (n *Objects) AwaitVolumes(ctx context.Context, names []string) (done func(), err error) {
+	if n.Cfg.Files == nil {
+		return func() {}, nil
+	}
+	if done, err = n.Cfg.Files.HoldVolumes(ctx, names); !errors.Is(err, files.ErrPlaceholder) {
+		return done, err
+	}
+	for _, name := range names {
+		if n.Object(ledger.Volume, name).IsAwayFrom(n.Cfg.ID) {
+			return nil, err
+		}
+		if err := n.SettleSealed(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	return n.Cfg.Files.HoldVolumes(ctx, names)
+}
+
+// SettleSealed gives a volume its sealed files back or deletes them, if it has such files and their transfer has ended.
+func (n *Objects) SettleSealed(ctx context.Context, name string) error {
+	if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); !is {
+		return err
+	}
+	facts, err := n.Cfg.Files.ExamineVolume(ctx, n.Cfg.ID, name, -1)
+	if engine.IsNotFound(err) || err == nil && facts.Sealed == 0 {
+		return nil
+	}
+	if err == nil {
+		err = n.CatchUp() // the replica must know the transfer; that this has ended then stays true
+	}
+	if err != nil {
+		return err
+	}
+	return n.CarryOutFate(ctx, name, facts.Sealed)
+}
+
+// CarryOutFate does with sealed files what [ledger.Ledger.FateOfSealed] says. The replica must not be older than their transfer.
+func (n *Objects) CarryOutFate(ctx context.Context, name string, transfer uint64) error {
+	switch ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Fate { return l.FateOfSealed(name, transfer, n.Cfg.ID, n.Cfg.Name) }) {
+	case ledger.FateUnseal:
+		return n.Cfg.Files.Unseal(ctx, name, transfer)
+	case ledger.FateDelete:
+		n.Cfg.Crash.At(crash.TransferDone)
+		return n.Cfg.Files.DropSealed(ctx, name, transfer)
+	}
+	return nil
+}
+
+// SettlePlaceholders makes the ledger and the engine agree on the listed placeholders.
+func (n *Objects) SettlePlaceholders(ctx context.Context, listed map[string]files.Placeholder) (err error) {
+	if len(listed) == 0 {
+		return nil
+	}
+	if err := n.Furnishing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.Furnishing.Release()
+	for name, p := range listed {
+		if p.Sealed == 0 {
+			err = errors.Join(err, n.settlePlaceholder(ctx, name))
+		}
+	}
+	return err
+}
+
+func (n *Objects) settlePlaceholder(ctx context.Context, name string) error {
+	var o *ledger.Object
+	var isNeeded, isMoving bool
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		o, isNeeded = l.Object(ledger.Volume, name), n.findAwaited(l)[ledger.Volume][name]
+		if lost := l.LostVolume(name); lost != nil { // without the placeholder its name would be taken for free
+			isNeeded = isNeeded || lost.Host == n.Cfg.Name
+		}
+		isNeeded = isNeeded || l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID)
+		isMoving = o != nil && l.Arriving(o)
+	})
+	switch {
+	case isMoving:
+		return nil
+	case o != nil && o.Home == n.Cfg.ID:
+		facts, err := n.Cfg.Files.ExamineVolume(ctx, n.Cfg.ID, name, -1)
+		if err != nil || !facts.IsPlaceholder || n.Object(ledger.Volume, name) != o {
+			return err
+		}
+		return n.missVolume(name)
+	case isNeeded:
+		return n.ensurePlaceholder(ctx, name) // records it
+	}
+	if _, err := n.removePlaceholder(ctx, name); err != nil || o == nil {
+		return err
+	}
+	if _, known := o.Instance(n.Cfg.ID); !known {
+		return nil
+	}
+	return n.recordUnmade(ctx, ledger.Volume, name, name)
+}
+
+// missVolume records that the home of a volume lacks its files. Otherwise a container could get an empty volume in its place.
+func (n *Objects) missVolume(name string) error {
+	storage, _ := n.knownStorage()
+	return n.recordMiss(ledger.Miss{Node: n.Cfg.ID, Was: storage, Now: storage, Objects: []ledger.ObjectRef{{Kind: ledger.Volume, Name: name, ID: name}}})
+}
+
+// removePlaceholder reports whether a volume is a placeholder. If so it removes it, unless a container has it or files lie beside it.
+func (n *Objects) removePlaceholder(ctx context.Context, name string) (is bool, err error) {
+	if n.Cfg.Files == nil {
+		return false, nil
+	}
+	if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); !is {
+		return false, err
+	}
+	all, err := n.Cfg.Files.Placeholders(ctx)
+	if p, still := all[name]; err == nil && still && p.IsBare() {
+		_, err = n.Cfg.Engine.RemoveVolume(ctx, name)
+	}
+	return true, err
+}

@@ -1,0 +1,272 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/internal/crash"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/node/host"
+)
+
+const (
+	// patience is how long a stage may fail, or the other host may be silent, until the transfer is aborted.
+	patience = 30 * time.Second
+	// maxRenewals is how often a try that fails after it has received files begins the patience anew.
+	maxRenewals = 20
+	// askEvery is how often the host whose turn it is has to answer.
+	askEvery = 5 * time.Second
+)
+
+// takePart does this host's stages of a transfer, and watches the other host in between, until the transfer has ended.
+func (n *Volumes) takePart(j *job) {
+	for j.ctx.Err() == nil {
+		if n.CatchUp() != nil { // a replica that is behind shows stages that are over
+			clock.Tick(j.ctx, host.LookEvery)
+			continue
+		}
+		o := n.find(j)
+		if o == nil {
+			return
+		}
+		do := n.awaitOther
+		if o.Transfer.Turn() == n.Cfg.ID {
+			do = n.doStage
+		}
+		if err := do(j, o); err != nil && j.ctx.Err() == nil {
+			n.Log.Warn("volume not moved", "volume", o.Name, "stage", o.Transfer.Stage, "err", err)
+			n.abort(j, o, err)
+		}
+	}
+}
+
+// find returns the job's volume, or nil if its transfer has ended.
+func (n *Volumes) find(j *job) *ledger.Object {
+	if o := n.Objects.Object(ledger.Volume, j.volume); o != nil && o.Transfer != nil && o.Transfer.ID == j.transfer {
+		return o
+	}
+	return nil
+}
+
+func (n *Volumes) isStillAt(j *job, stage ledger.TransferStage) bool {
+	o := n.find(j)
+	return o != nil && o.Transfer.Stage == stage && j.ctx.Err() == nil
+}
+
+// abort proposes the end of a transfer until its stage is over. After the switch only the target may, and only without the files.
+func (n *Volumes) abort(j *job, o *ledger.Object, why error) {
+	c := ledger.AbortTransfer{Volume: o.Name, Transfer: j.transfer, Why: why.Error(), Reason: ledger.AbortFailed}
+	if errors.Is(why, files.ErrInUse) {
+		c.Reason = ledger.AbortInUse
+	}
+	isSwitched := o.Transfer.Stage == ledger.TransferSwitched
+	if isSwitched {
+		c.Node = n.Cfg.ID
+	}
+	// After the switch the stage goes first: the proposal may be applied late, and nothing must be installed by then.
+	var err error
+	if isSwitched || errors.Is(why, files.ErrNoRoom) {
+		err = n.Cfg.Files.Drop(j.ctx, StageName(o.Name))
+	}
+	if err == nil || !isSwitched {
+		_, err = n.Record(ledger.Command{AbortTransfer: &c})
+	}
+	if err != nil {
+		clock.Tick(j.ctx, host.LookEvery)
+	}
+}
+
+// awaitOther returns when the other host has done its stage. It fails if that host is silent or has no leader, while this one has.
+func (n *Volumes) awaitOther(j *job, o *ledger.Object) error {
+	other, stage := o.Transfer.Turn(), o.Transfer.Stage
+	ctx, cancel := context.WithCancel(j.ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	silent := make(chan error, 1)
+	if stage != ledger.TransferSwitched { // the target may have the files in use
+		watching.Go(func() { silent <- n.watchHost(ctx, other) })
+	}
+	for changed := n.Cfg.Changed(); n.isStillAt(j, stage); changed = n.Cfg.Changed() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case err := <-silent:
+			return err
+		}
+	}
+	return nil
+}
+
+// watchHost returns nil when ctx ends, and an error before that if a node cannot do its part.
+func (n *Volumes) watchHost(ctx context.Context, node string) error {
+	for heard := time.Now(); clock.Sleep(ctx, askEvery); {
+		ask, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
+		isAlive := n.Cfg.Peers.Alive(node)
+		answers := isAlive && (n.Cfg.HasLeader == nil || n.Cfg.HasLeader(ask, node))
+		cancel()
+		switch {
+		case answers, ctx.Err() != nil, n.ReadLedger() != nil:
+			heard = time.Now()
+		case time.Since(heard) < patience:
+		case isAlive:
+			return fmt.Errorf("host %s does not reach the cluster's leader", n.HostName(node))
+		default:
+			return fmt.Errorf("host %s does not answer", n.HostName(node))
+		}
+	}
+	return nil
+}
+
+// doStage repeats this host's work on a stage until the ledger shows another. It fails if that is hopeless.
+func (n *Volumes) doStage(j *job, o *ledger.Object) error {
+	t, work := o.Transfer, n.seal
+	switch t.Stage {
+	case ledger.TransferCopying:
+		work = n.copyFiles
+	case ledger.TransferSwitched:
+		work = n.install
+	}
+	var failing time.Time
+	for renewals := 0; n.isStillAt(j, t.Stage); clock.Tick(j.ctx, host.LookEvery) {
+		before := j.received.Load()
+		err := work(j, o)
+		if err == nil {
+			n.advance(j, t.Stage)
+			return nil
+		}
+		if failing.IsZero() || j.received.Load() > before && renewals < maxRenewals {
+			failing, renewals = time.Now(), renewals+1
+		}
+		isHopeless := isFinal(err) || time.Since(failing) >= patience
+		if t.Restore != nil { // its abort gives the backup up
+			isHopeless = errors.Is(err, files.ErrIncomplete)
+		}
+		if isHopeless && (t.Stage != ledger.TransferSwitched || n.isUninstalled(j, err)) {
+			return err
+		}
+		n.Log.Debug("volume not moved yet", "volume", o.Name, "stage", t.Stage, "err", err)
+	}
+	return nil
+}
+
+func isFinal(err error) bool {
+	for _, kind := range []error{files.ErrInUse, files.ErrMounted, files.ErrPlaceholder, files.ErrIncomplete} {
+		if errors.Is(err, kind) {
+			return true
+		}
+	}
+	return host.IsFinal(err) || engine.IsNotFound(err)
+}
+
+// isUninstalled reports whether an installation that has failed is known to have given the volume no files.
+func (n *Volumes) isUninstalled(j *job, failure error) bool {
+	facts, err := n.Cfg.Files.ExamineVolume(j.ctx, n.Cfg.ID, j.volume, -1)
+	return errors.Is(failure, files.ErrHasFiles) || engine.IsNotFound(err) || err == nil && facts.IsPlaceholder
+}
+
+// advance proposes the end of a stage until the ledger has it, or the transfer has ended.
+func (n *Volumes) advance(j *job, from ledger.TransferStage) {
+	c := ledger.AdvanceTransfer{Volume: j.volume, Transfer: j.transfer, Node: n.Cfg.ID, To: from.Next()}
+	for n.isStillAt(j, from) {
+		if _, err := n.Record(ledger.Command{AdvanceTransfer: &c}); err != nil {
+			clock.Tick(j.ctx, host.LookEvery)
+		}
+	}
+}
+
+func (n *Volumes) seal(j *job, o *ledger.Object) error {
+	ctx, cancel := context.WithTimeout(j.ctx, patience) // it waits for a start or a cp
+	defer cancel()
+	if err := n.Cfg.Files.Seal(ctx, o.Name, j.transfer); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.TransferSealed)
+	return nil
+}
+
+// copyFiles pulls the sealed files. It measures them meanwhile, so that the walk does not delay the first byte.
+func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
+	if err := n.Objects.SettleSealed(j.ctx, o.Name); err != nil { // the volume may have left only just now
+		return err
+	}
+	if err := n.Objects.EnsurePlaceholder(j.ctx, o.Name); err != nil {
+		return err
+	}
+	slots := n.copies
+	if o.Transfer.Drain {
+		slots = n.drainCopies
+	}
+	if err := slots.Acquire(j.ctx); err != nil {
+		return err
+	}
+	defer slots.Release()
+	ctx, cancel := context.WithCancelCause(j.ctx)
+	var measuring sync.WaitGroup
+	defer measuring.Wait()
+	defer cancel(nil)
+	if !j.admitted.Load() {
+		measuring.Go(func() {
+			if err := n.admit(ctx, j, o); errors.Is(err, files.ErrNoRoom) {
+				cancel(err)
+			}
+		})
+	}
+	from, before := files.Source{Node: o.Transfer.From, Volume: o.Name, Transfer: j.transfer}, j.received.Load()
+	if _, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: StageName(o.Name), From: from, Report: func(bytes int64) { j.received.Store(before + bytes) }}); err != nil {
+		if full := context.Cause(ctx); full != nil {
+			return full
+		}
+		return err
+	}
+	n.Cfg.Crash.At(crash.TransferCopied)
+	return nil
+}
+
+// admit measures a volume, and checks that the disk has room for it beside what the other copies will still bring.
+func (n *Volumes) admit(ctx context.Context, j *job, o *ledger.Object) error {
+	facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Transfer.From, o.Name, 0)
+	if err != nil {
+		return err
+	}
+	j.expected.Store(facts.Size.Bytes())
+	if err := n.admitting.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.admitting.Release()
+	n.mu.Lock()
+	for _, other := range n.jobs {
+		if other.admitted.Load() {
+			facts.Size.Volumes += max(0, other.expected.Load()-other.received.Load())
+		}
+	}
+	n.mu.Unlock()
+	err = n.Cfg.Files.CheckRoom(ctx, StageName(o.Name), facts.Size)
+	j.admitted.Store(err == nil)
+	return err
+}
+
+func (n *Volumes) install(j *job, o *ledger.Object) error {
+	j.received.Store(j.expected.Load()) // the stage may have had some of it
+	n.Cfg.Crash.At(crash.TransferSwitched)
+	stage, restore := StageName(o.Name), o.Transfer.Restore
+	if restore != nil {
+		stage = restore.Stage
+	}
+	if restore != nil && restore.Other != "" {
+		if err := n.Cfg.Files.Unshare(j.ctx, restore.Other); err != nil {
+			return err
+		}
+	}
+	if err := n.Objects.Receive(j.ctx, o, stage); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.TransferInstalled)
+	return nil
+}
