@@ -20,10 +20,19 @@ import (
 
 const backupUsage = "Back up its files and volumes to another host this often, such as 24h"
 
+// backupKind is what differs between the backups of containers and those of volumes.
+type backupKind struct {
+	// idle completes "run this command while …".
+	noun, command, idle         string
+	listPath, path, archivePath string
+}
+
+func containerBackups() backupKind {
+	return backupKind{"container", "ddocker backup", "the container is stopped or writes nothing", protocol.PathBackups, protocol.PathBackup, protocol.PathBackupArchive}
+}
+
 func newBackup(a *app) *cobra.Command {
-	var force bool
-	var list listing
-	c := &cobra.Command{
+	return a.addBackupRun(containerBackups(), containerNames, &cobra.Command{
 		Use:   "backup [NAME [TIME | now | off]]",
 		Short: "List backups, or back up a container to another host",
 		Long: "With a TIME from 10m to 366d, back up the container's files and unshared volumes to another host at that interval. " +
@@ -33,29 +42,31 @@ func newBackup(a *app) *cobra.Command {
 			"Without a NAME, list your backups. The backup of a lost container stays after \"ddocker rm\", until you use \"off\".\n\n" +
 			"If the container's host is dead, \"ddocker start --from-backup\" restores the container. \"ddocker cp --from-backup\" reads single files. " +
 			"To back up the cluster's settings and users, see \"ddocker raft snapshot\".",
-		Example:           "  ddocker backup nb 24h\n  ddocker backup db 24h --pause\n  ddocker backup nb now\n  ddocker backup nb",
-		Args:              named(0, 2, 1),
-		ValidArgsFunction: a.completeBackup,
-		RunE: func(c *cobra.Command, args []string) error {
-			cluster, err := a.connect()
-			if err != nil {
-				return err
-			}
-			query, err := readPause(c, cluster, args)
-			switch {
-			case err != nil:
-			case len(args) == 0:
-				err = a.listBackups(c.Context(), cluster, list)
-			case len(args) == 2 && args[1] == "off":
-				err = a.endBackup(c.Context(), cluster, args[0], force, list)
-			default:
-				err = a.backUp(c.Context(), cluster, args[0], strings.Join(args[1:], ""), query, list)
-			}
-			if refusalKind(err) == protocol.KindNoRoute {
-				return errors.New("the agent is too old for backups: " + adviseUpgrade)
-			}
+		Example: "  ddocker backup nb 24h\n  ddocker backup db 24h --pause\n  ddocker backup nb now\n  ddocker backup nb",
+	})
+}
+
+// addBackupRun completes the command for the backups of a kind.
+func (a *app) addBackupRun(kind backupKind, names nameSource, c *cobra.Command) *cobra.Command {
+	var force bool
+	var list listing
+	c.Args, c.ValidArgsFunction = named(0, 2, 1), a.completeBackup(names)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		cluster, err := a.connect()
+		if err != nil {
 			return err
-		},
+		}
+		query, err := readPause(c, cluster, args)
+		switch {
+		case err != nil:
+		case len(args) == 0:
+			err = a.listBackups(c.Context(), cluster, kind, list)
+		case len(args) == 2 && args[1] == "off":
+			err = a.endBackup(c.Context(), cluster, kind, args[0], force, list)
+		default:
+			err = a.backUp(c.Context(), cluster, kind, args[0], strings.Join(args[1:], ""), query, list)
+		}
+		return kind.explainOldAgent(err)
 	}
 	c.Flags().BoolVar(&force, "force", false, `With "off": delete the backup even if it is the last copy of the files`)
 	c.Flags().Bool("pause", false, pauseUsage)
@@ -64,8 +75,18 @@ func newBackup(a *app) *cobra.Command {
 	return c
 }
 
-func (a *app) backUp(ctx context.Context, cluster *connection, name, what string, query url.Values, l listing) (err error) {
-	path, is := protocol.FillPath(protocol.PathBackup, name), protocol.Backup{}
+func (k backupKind) explainOldAgent(err error) error {
+	switch {
+	case refusalKind(err) != protocol.KindNoRoute:
+		return err
+	case k == volumeBackups():
+		return errors.New("the agent is too old for backups of volumes: " + adviseUpgrade)
+	}
+	return errors.New("the agent is too old for backups: " + adviseUpgrade)
+}
+
+func (a *app) backUp(ctx context.Context, cluster *connection, kind backupKind, name, what string, query url.Values, l listing) (err error) {
+	path, is := protocol.FillPath(kind.path, name), protocol.Backup{}
 	switch {
 	case what == "" && len(query) == 0:
 		err = cluster.decode(ctx, http.MethodGet, path, nil, &is)
@@ -80,21 +101,23 @@ func (a *app) backUp(ctx context.Context, cluster *connection, name, what string
 		}
 		err = cluster.decode(ctx, http.MethodPost, path, query, &is)
 	}
+	if err == nil || kind == volumeBackups() { // the name of a volume never means an earlier one while a newer one has it
+		defer a.tellLastCopies(ctx, cluster, kind, name)
+	}
 	if err != nil {
 		return err
 	}
-	defer a.tellLastCopies(ctx, cluster, name)
 	if l.isPlain() {
-		writeBackup(a.Stdout, name, &is, time.Now())
+		writeBackup(a.Stdout, kind, name, &is, time.Now())
 		return nil
 	}
 	list, listed := []protocol.ListedBackup{}, protocol.ListedBackup{Name: name}
-	cluster.get(ctx, protocol.PathBackups, nil, &list) // an older agent has no such list
+	cluster.get(ctx, kind.listPath, nil, &list) // an older agent has no such list
 	if i := findBackup(list, name, &is); i >= 0 {
 		listed = list[i]
 	}
 	listed.Backup = is
-	return write(a.Stdout, backupTable(), l, []backupRow{newBackupRow(&listed, l.words(a.Stdout))})
+	return write(a.Stdout, backupTable(kind), l, []backupRow{newBackupRow(&listed, l.words(a.Stdout))})
 }
 
 // findBackup returns the index of a container's backup in the list, or -1. A lost container may have the same name.
@@ -118,13 +141,17 @@ func (c *connection) awaitAnswer(ctx context.Context, path string, query url.Val
 	return understand(path, text, value)
 }
 
-func writeBackup(w io.Writer, name string, is *protocol.Backup, now time.Time) {
+func writeBackup(w io.Writer, kind backupKind, name string, is *protocol.Backup, now time.Time) {
 	state := "There is no backup yet."
 	if is.Host != "" {
 		state = fmt.Sprintf("%s has %s, %s.", is.Host, describeCopy(is.At, now), diskSize(is.Bytes))
 	}
-	fmt.Fprintln(w, oneLine(fmt.Sprintf("%s is backed up every %s. %s", name, is.Every, state)))
-	for _, line := range judgeCopy(name, is, now) {
+	period := "is backed up every " + is.Every
+	if is.Every == "off" {
+		period = "gets no more backups, because the setting volume_backup is off"
+	}
+	fmt.Fprintln(w, oneLine(fmt.Sprintf("%s %s. %s", name, period, state)))
+	for _, line := range judgeCopy(kind, name, is, now) {
 		fmt.Fprintln(w, oneLine(line))
 	}
 	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
@@ -139,7 +166,7 @@ func writeBackup(w io.Writer, name string, is *protocol.Backup, now time.Time) {
 }
 
 // judgeCopy returns the lines that say how far the newest copy can be trusted.
-func judgeCopy(name string, is *protocol.Backup, now time.Time) (lines []string) {
+func judgeCopy(kind backupKind, name string, is *protocol.Backup, now time.Time) (lines []string) {
 	if is.Damaged {
 		lines = append(lines, "The backup is damaged: "+is.Host+" has lost some of its files.")
 	}
@@ -156,9 +183,9 @@ func judgeCopy(name string, is *protocol.Backup, now time.Time) (lines []string)
 			}
 		}
 		lines = append(lines, "The backup is inconsistent: "+is.Changed+" changed during the backup, so a database may be corrupt.", kept,
-			fmt.Sprintf(`For a consistent backup, run "ddocker backup %s now" while the container is stopped or writes nothing.`, name))
+			fmt.Sprintf(`For a consistent backup, run "%s %s now" while %s.`, kind.command, name, kind.idle))
 	}
-	return append(lines, describePause("ddocker backup "+name, is)...)
+	return append(lines, describePause(kind.command+" "+name, is)...)
 }
 
 // rateCopy returns one word for a copy.

@@ -105,12 +105,14 @@ func namesWhere(ctx context.Context, c *connection, want func(*containerSummary)
 	return names, err
 }
 
-// completeBackup completes a container, and then what to do with its backup.
-func (a *app) completeBackup(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	if len(args) == 1 {
-		return []string{"now", "off", "24h"}, cobra.ShellCompDirectiveNoFileComp
+// completeBackup completes a container or volume, and then what to do with its backup.
+func (a *app) completeBackup(names nameSource) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 1 {
+			return []string{"now", "off", "24h"}, cobra.ShellCompDirectiveNoFileComp
+		}
+		return a.completeNames(1, names)(c, args, typed)
 	}
-	return a.completeNames(1, containerNames)(c, args, typed)
 }
 
 // gpuRequests returns a value of --gpus for one GPU of any model, and of each model in the cluster.

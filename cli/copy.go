@@ -33,6 +33,9 @@ func (a *app) extendCopy(docker command.Cli, c *cobra.Command) {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		from, isFrom := parsePlace(args[0], a.System)
 		to, isTo := parsePlace(args[1], a.System)
+		if backup.kind = containerBackups(); c.Parent().Name() == "volume" { // see newVolumeCopy
+			backup.kind = volumeBackups()
+		}
 		reading, err := backup.reading(c.Context(), from.container)
 		if err != nil {
 			return err
@@ -40,7 +43,7 @@ func (a *app) extendCopy(docker command.Cli, c *cobra.Command) {
 		explain := func(failed error) error {
 			if failed != nil && backup.fromBackup { // the file may be in the copy of an earlier container of that name
 				if cluster, err := a.connect(); err == nil {
-					a.tellLastCopies(c.Context(), cluster, from.container)
+					a.tellLastCopies(c.Context(), cluster, backup.kind, from.container)
 				}
 			}
 			return backup.explain(failed)

@@ -18,6 +18,7 @@ const consistentUsage = "With --from-backup: use the last consistent backup"
 type backupSource struct {
 	fromBackup, consistent bool
 
+	kind      backupKind
 	container string
 	head      answerHead // of the last answer about the source
 }
@@ -26,7 +27,7 @@ type backupSource struct {
 type backupKey struct{}
 
 func (b *backupSource) addFlags(c *cobra.Command) {
-	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the source container's backup")
+	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the backup of the source")
 	c.Flags().BoolVar(&b.consistent, "consistent", false, consistentUsage)
 }
 
@@ -50,7 +51,7 @@ func redirectToBackup(r *http.Request) {
 	if b, ok := r.Context().Value(backupKey{}).(*backupSource); ok && strings.HasSuffix(r.URL.Path, "/archive") {
 		query := r.URL.Query()
 		query.Set(protocol.QueryConsistent, strconv.FormatBool(b.consistent))
-		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(protocol.PathBackupArchive, b.container), "", query.Encode()
+		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(b.kind.archivePath, b.container), "", query.Encode()
 	}
 }
 

@@ -82,7 +82,7 @@ func (a *app) addDocker(root *cobra.Command) {
 	a.extendLogin(all["login"])
 	a.extendLogout(all["logout"])
 	a.extendTop(all["top"])
-	a.extendVolume(docker, all["volume"])
+	a.extendVolume(docker, all["volume"], all["cp"])
 	a.addListFormats(root)
 	a.addListFormats(all["container"])
 	if df, _, err := all["system"].Find([]string{"df"}); err == nil {

@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-// backupRow is the backup of one container, as templates and --format json see it.
+// backupRow is the backup of one container or volume, as templates and --format json see it.
 type backupRow struct {
 	Name, ID, Owner, State, Every, Host, Age, Size, Note string
 
@@ -58,51 +58,57 @@ func newBackupRow(b *protocol.ListedBackup, words turns.Words) backupRow {
 	return row
 }
 
-func backupTable() table {
+func backupTable(kind backupKind) table {
+	state := strings.ToUpper(kind.noun)
 	return table{
 		columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",
-		titles:  titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": "CONTAINER", "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
+		titles:  titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": state, "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
 		screen: []column{
 			{title: "NAME", cell: "{{.Name}}"}, {title: "ID", cell: "{{.ID}}", drop: 1}, {title: "USER", cell: "{{.Owner}}", drop: 2},
-			{title: "CONTAINER", cell: "{{.State}}"}, {title: "EVERY", cell: "{{.Every}}", drop: 3}, {title: "STORED ON", cell: "{{.Host}}"},
+			{title: state, cell: "{{.State}}"}, {title: "EVERY", cell: "{{.Every}}", drop: 3}, {title: "STORED ON", cell: "{{.Host}}"},
 			{title: "AGE", cell: "{{.Age}}"}, {title: "SIZE", cell: "{{.Size}}", drop: 4}, {title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
 		},
 	}
 }
 
-func (a *app) listBackups(ctx context.Context, cluster *connection, l listing) error {
+func (a *app) listBackups(ctx context.Context, cluster *connection, kind backupKind, l listing) error {
 	var list []protocol.ListedBackup
-	if err := cluster.get(ctx, protocol.PathBackups, nil, &list); err != nil {
+	if err := cluster.get(ctx, kind.listPath, nil, &list); err != nil {
 		return err
 	}
 	rows := make([]backupRow, len(list))
 	for i := range list {
 		rows[i] = newBackupRow(&list[i], l.words(a.Stdout))
 	}
-	return write(a.Stdout, backupTable(), l, rows)
+	return write(a.Stdout, backupTable(kind), l, rows)
 }
 
-// tellLastCopies names the copies of the lost and removed containers that have a name or ID. A newer container of that name
+// tellLastCopies names the copies of the lost and removed containers or volumes that have a name or ID. A newer one of that name
 // would hide them.
-func (a *app) tellLastCopies(ctx context.Context, cluster *connection, ref string) {
+func (a *app) tellLastCopies(ctx context.Context, cluster *connection, kind backupKind, ref string) {
 	var list []protocol.ListedBackup
-	cluster.get(ctx, protocol.PathBackups, nil, &list) // an older agent has no such list
+	cluster.get(ctx, kind.listPath, nil, &list) // an older agent has no such list
 	for _, b := range list {
 		isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
+		if kind == volumeBackups() && strings.HasPrefix(b.Name, ref+"-on-") {
+			isNamed = true
+		}
 		if isGone && isNamed && b.Host != "" {
 			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" restores the container`, b.ID)
-			if b.Done {
+			if kind == volumeBackups() {
+				advice = fmt.Sprintf(`"ddocker volume restore %.12s" restores it, and "ddocker volume backup %.12[1]s off --force" deletes it`, b.ID)
+			} else if b.Done {
 				advice = fmt.Sprintf(`"ddocker cp --from-backup %.12s:PATH ." reads its files`, b.ID)
 			}
-			fmt.Fprintf(a.Stderr, "The %s container %s (%.12s) has %s on %s, which is no longer updated: %s.\n", b.State, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, advice)
+			fmt.Fprintf(a.Stderr, "The %s %s %s (%.12s) has %s on %s, which is no longer updated: %s.\n", b.State, kind.noun, b.Name, b.ID, describeCopy(b.At, time.Now()), b.Host, advice)
 		}
 	}
 }
 
 // endBackup ends a backup. On a terminal it asks before it removes what may be the last copy.
-func (a *app) endBackup(ctx context.Context, cluster *connection, name string, force bool, l listing) error {
-	path := protocol.FillPath(protocol.PathBackup, name)
+func (a *app) endBackup(ctx context.Context, cluster *connection, kind backupKind, name string, force bool, l listing) error {
+	path := protocol.FillPath(kind.path, name)
 	err := cluster.delete(ctx, path, forced(force))
 	if refusalKind(err) == protocol.KindLastCopy && isTerminal(a.Stdin) {
 		fmt.Fprintf(a.Stderr, "WARNING! This deletes what may be the last copy of the files of %s.\n", name)
@@ -114,7 +120,7 @@ func (a *app) endBackup(ctx context.Context, cluster *connection, name string, f
 		fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
 	}
 	var x protocol.Explanation
-	if err == nil && cluster.get(ctx, protocol.FillPath(protocol.PathWhy, name), nil, &x) == nil && x.Failover != nil {
+	if err == nil && kind == containerBackups() && cluster.get(ctx, protocol.FillPath(protocol.PathWhy, name), nil, &x) == nil && x.Failover != nil {
 		fmt.Fprintf(a.Stderr, "Without a backup, %s fails over without the files that it has written, and not at all if it has a local volume: see \"ddocker why %[1]s\".\n", name)
 	}
 	return err

@@ -106,10 +106,14 @@ func (a *app) printDeparture(d protocol.Departure) {
 	if len(d.Copied) > 0 {
 		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, strings.Join(d.Copied, ", "))
 	}
+	volumes := slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool { return slices.Contains(d.CopiedVolumes, name) })
+	if len(d.CopiedVolumes) > 0 {
+		fmt.Fprintf(a.Stderr, "Volumes on %s with a backup on another host, for \"ddocker volume restore NAME\": %s\n", d.Node, strings.Join(d.CopiedVolumes, ", "))
+	}
 	for _, of := range []struct {
 		what  string
 		names []string
-	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", d.Volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
+	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
 		if len(of.names) > 0 {
 			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, oneLine(strings.Join(of.names, ", ")))
 		}

@@ -42,7 +42,7 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 		}
 		if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 			if o.fromBackup {
-				a.tellLastCopies(ctx, cluster, name)
+				a.tellLastCopies(ctx, cluster, containerBackups(), name)
 			}
 			return cmp.Or(failed, err)
 		}
@@ -79,7 +79,7 @@ func (a *app) orFromBackup(ctx context.Context, o *startOptions, start func(name
 			fate = ""
 		}
 		fmt.Fprintf(a.Stderr, "%s is on %s now.%s\n", offer.Name, offer.To, fate)
-		a.tellLastCopies(ctx, cluster, offer.Name)
+		a.tellLastCopies(ctx, cluster, containerBackups(), offer.Name)
 		return start(name)
 	}
 }

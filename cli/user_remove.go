@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,12 +87,25 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 		}
 	case o.purge:
 		left, failed = a.purgeThings(ctx, cluster, left)
+		failed = cmp.Or(failed, purgeVolumeCopies(ctx, cluster, name))
 	}
 	if a.printThings(name+" leaves behind:", left); len(left) > 0 {
 		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\nTo delete them instead, see --purge in \"ddocker user rm --help\".\n", shellWord(name))
 	}
 	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still gives access. To end that, run on the host: sudo gpasswd -d %s ddocker\n", name, shellWord(name))
 	return failed
+}
+
+// purgeVolumeCopies deletes the backups that have outlived a user's volumes.
+func purgeVolumeCopies(ctx context.Context, cluster *connection, user string) (err error) {
+	var list []protocol.ListedBackup
+	cluster.get(ctx, protocol.PathVolumeBackups, nil, &list) // an older agent has no such list
+	for _, b := range list {
+		if b.Owner == user && b.State == protocol.BackupRemoved && b.ID != "" {
+			err = cmp.Or(err, cluster.delete(ctx, protocol.FillPath(protocol.PathVolumeBackup, b.ID), forced(true)))
+		}
+	}
+	return err
 }
 
 // purgeThings deletes things, and returns those that are left. It keeps what all users' containers get.

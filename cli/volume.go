@@ -8,11 +8,11 @@ import (
 )
 
 // extendVolume adds the cluster's own subcommands to docker's "volume".
-func (a *app) extendVolume(docker command.Cli, volume *cobra.Command) {
+func (a *app) extendVolume(docker command.Cli, volume, cp *cobra.Command) {
 	if ls, _, err := volume.Find([]string{"ls"}); err == nil {
 		a.extendVolumeList(docker, ls)
 	}
-	volume.AddCommand(newVolumeMove(a))
+	volume.AddCommand(newVolumeMove(a), newVolumeBackup(a), newVolumeRestore(a), newVolumeCopy(a, cp))
 }
 
 func volumeNames(ctx context.Context, c *connection) (names []string, err error) {

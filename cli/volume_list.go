@@ -14,15 +14,15 @@ import (
 )
 
 // volumeRow is a row of "volume ls".
-type volumeRow struct{ Driver, Name, Scope, Mountpoint, Host, Owner, Move string }
+type volumeRow struct{ Driver, Name, Scope, Mountpoint, Host, Owner, Move, Backup string }
 
 // ownVolumeField matches the fields of a volumeRow that docker's templates lack.
-var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move)\b[^"]`)
+var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move|Backup)\b[^"]`)
 
 // extendVolumeList adds hosts, owners and moves to docker's "volume ls". A pipe gets docker's columns, on which scripts
 // rely, and the moves go to standard error.
 func (a *app) extendVolumeList(docker command.Cli, c *cobra.Command) {
-	c.Long = "List volumes. A terminal also shows their hosts, owners and moves. Templates can use .Host .Owner .Move with .Name .Driver .Scope .Mountpoint."
+	c.Long = "List volumes. A terminal also shows their hosts, owners, moves, and the age of their backups. Templates can use .Host .Owner .Move .Backup with .Name .Driver .Scope .Mountpoint."
 	usual := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l := listing{format: c.Flag("format").Value.String()}
@@ -45,7 +45,7 @@ func (a *app) extendVolumeList(docker command.Cli, c *cobra.Command) {
 		}
 		var rows []volumeRow
 		for _, v := range list.Volumes {
-			v.Host, v.Owner = v.Ddocker.Node, v.Ddocker.Owner
+			v.Host, v.Owner, v.Backup = v.Ddocker.Node, v.Ddocker.Owner, describeBackupAge(v.Ddocker.Backup)
 			if m := v.Ddocker.Move; m != nil {
 				if v.Move = m.Status(); isDefault && l.fitsTo(a.Stdout) == 0 {
 					fmt.Fprintln(a.Stderr, oneLine(m.String()))
@@ -61,6 +61,7 @@ func (a *app) extendVolumeList(docker command.Cli, c *cobra.Command) {
 				{title: "VOLUME NAME", cell: "{{.Name}}"},
 				{title: "HOST", cell: `{{or .Host "-"}}`, optional: true},
 				{title: "OWNER", cell: `{{or .Owner "-"}}`, optional: true, drop: 1},
+				{title: "BACKUP", cell: "{{.Backup}}", optional: true, drop: 1},
 				{title: "MOVE", cell: "{{.Move}}", optional: true, prose: true},
 			},
 		}, l, rows)

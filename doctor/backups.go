@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -13,8 +14,9 @@ const copyPatience = time.Hour
 
 const copyClock = "2006-01-02 15:04 UTC"
 
-// BackupFault is a backup that does not protect its container as it should.
+// BackupFault is a backup that does not protect its container or volume as it should.
 type BackupFault struct {
+	Kind        ledger.Kind
 	Name, Owner string
 	Failure     *ledger.BackupFailure // nil if it is only late
 	Copied      time.Time             // zero if there is no copy
@@ -23,37 +25,50 @@ type BackupFault struct {
 	Done         bool // the container is a job that has succeeded
 }
 
-// FindBackupFaults returns the backups that fail, are late or stay inconsistent, by the nodes of their containers.
+// FindBackupFaults returns the backups that fail, are late or stay inconsistent, by the nodes that have the originals.
 func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
 	faults := map[string][]BackupFault{}
-	for _, p := range l.BackedUp() {
-		fault, late := BackupFault{Name: p.Name, Owner: p.Owner, Failure: p.Backup.Failure, Done: p.IsDoneJob()}, false
-		if c := l.CopyOf(p); c != nil {
+	called := l.AdminVolumeNames()
+	for _, s := range l.Subjects() {
+		b, is := s.BackupRecord(), s.Thing()
+		if b == nil {
+			continue
+		}
+		p, isContainer := s.(*ledger.Placement)
+		fault, late := BackupFault{Kind: is.Kind, Name: is.Name, Owner: is.Owner, Failure: b.Failure, Done: isContainer && p.IsDoneJob()}, false
+		if !isContainer {
+			fault.Name = cmp.Or(called[is.Key], is.Key)
+		}
+		if c := l.CopyOf(s); c != nil {
 			fault.Copied = c.At
-			late = now.Sub(c.At) > max(p.Backup.Every, 2*c.Took)+2*c.Took+copyPatience
-		} else if l.IsBackupDue(p, now) {
-			late = now.Sub(p.BackupBegan()) > copyPatience
+			late = now.Sub(c.At) > max(b.Every, 2*c.Took)+2*c.Took+copyPatience && !l.CopiesAway(p, c)
+		} else if l.IsBackupDue(s, now) {
+			late = now.Sub(s.BackupBegan()) > copyPatience
 		}
 		if !late && fault.Failure == nil {
-			fault.Copied, fault.Inconsistent = staysInconsistent(l, p, now)
+			fault.Copied, fault.Inconsistent = staysInconsistent(l, s, now)
 		}
 		if late || fault.Failure != nil || fault.Inconsistent {
-			faults[p.Node] = append(faults[p.Node], fault)
+			faults[s.Holder()] = append(faults[s.Holder()], fault)
 		}
 	}
 	return faults
 }
 
 // staysInconsistent reports whether a backup has gone a whole period without a consistent copy, and returns the time of the last one.
-func staysInconsistent(l *ledger.Ledger, p *ledger.Placement, now time.Time) (last time.Time, stays bool) {
-	if c := l.CopyOf(p); c == nil || c.Consistency != protocol.Inconsistent {
+func staysInconsistent(l *ledger.Ledger, s ledger.Subject, now time.Time) (last time.Time, stays bool) {
+	if c := l.CopyOf(s); c == nil || c.Consistency != protocol.Inconsistent {
 		return time.Time{}, false
 	}
-	sound, _ := l.ChooseCopy(p, true) // the refusal says that there is none
+	sound, _ := l.ChooseCopy(s, true) // the refusal says that there is none
 	if sound == nil {
-		return time.Time{}, now.Sub(p.BackupBegan()) > copyPatience
+		return time.Time{}, now.Sub(s.BackupBegan()) > copyPatience
 	}
-	return sound.At, now.Sub(sound.At) > p.Backup.Every+copyPatience
+	return sound.At, now.Sub(sound.At) > s.Copying().Every+copyPatience
+}
+
+func (b BackupFault) title() string {
+	return withOwner(ledger.Belonging{Kind: b.Kind, Name: b.Name}.Title(), b.Owner)
 }
 
 // describeInconsistent returns a note, because a database that never stops writing would keep a complaint for good.
@@ -63,8 +78,8 @@ func describeInconsistent(b BackupFault) complaint {
 		has = "was last consistent at " + b.Copied.UTC().Format(copyClock)
 	}
 	return complaint{
-		Problem: fmt.Sprintf("the backup of %s %s: its files change while they are copied", withOwner(b.Name, b.Owner), has),
-		Advice:  fmt.Sprintf(`its owner can run "ddocker backup %s now" while the container writes nothing, or add --pause`, b.Name),
+		Problem: fmt.Sprintf("the backup of %s %s: its files change while they are copied", b.title(), has),
+		Advice:  fmt.Sprintf(`its owner can run "%s %s now" while the container writes nothing, or add --pause`, ledger.BackupCommand(b.Kind), b.Name),
 		Note:    true,
 	}
 }
@@ -85,14 +100,16 @@ func faultyBackups(c *Cluster) (all []complaint) {
 				state = "has been failing since " + b.Failure.Since.UTC().Format(copyClock)
 			}
 			x := complaint{
-				Problem: fmt.Sprintf("the backup of %s %s, and %s", withOwner(b.Name, b.Owner), state, has),
-				Advice:  fmt.Sprintf(`run "ddocker backup %s now" to try again and see why it fails`, b.Name),
+				Problem: fmt.Sprintf("the backup of %s %s, and %s", b.title(), state, has),
+				Advice:  fmt.Sprintf(`run "%s %s now" to try again and see why it fails`, ledger.BackupCommand(b.Kind), b.Name),
 			}
 			if b.Failure != nil {
 				x.Problem += ": " + b.Failure.Why
 			}
 			switch {
 			case h.Alive || b.Copied.IsZero():
+			case b.Kind == ledger.Volume:
+				x.Advice = fmt.Sprintf(`bring the host back, or restore the backup with "ddocker volume restore %s"`, b.Name)
 			case b.Done:
 				x.Advice = fmt.Sprintf(`bring the host back, or read the job's results with "ddocker cp --from-backup %s:PATH ."`, b.Name)
 			default:

@@ -22,6 +22,8 @@ type MissingThing struct {
 	Backup string
 	// Done says that this container is a job that has succeeded.
 	Done bool
+	// HasOwnBackup says that a volume has a backup of its own.
+	HasOwnBackup bool
 }
 
 // FindMissing returns what is listed as lost, by the names of the hosts.
@@ -39,8 +41,8 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 		}
 		for _, o := range lacks.Volumes {
 			name := cmp.Or(called[o.Name], o.Name)
-			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name}
-			if p := copies[o]; p != nil {
+			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name, HasOwnBackup: l.CopyOf(o) != nil}
+			if p := copies[o]; p != nil && !thing.HasOwnBackup {
 				thing.Backup, thing.Done = ledger.Short(p.Container), p.IsDoneJob()
 			}
 			m.Volumes = append(m.Volumes, thing)
@@ -54,7 +56,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 // command, because only an administrator knows whether they are gone for good.
 func missingData(c *Cluster) (found []complaint) {
 	for _, h := range c.Hosts {
-		var what, commands, backups, results []string
+		var what, commands, backups, results, restores []string
 		restored := map[string]bool{}
 		for _, kind := range []struct {
 			plural, giveUp string
@@ -64,6 +66,8 @@ func missingData(c *Cluster) (found []complaint) {
 			for _, thing := range kind.things {
 				names = append(names, withOwner(thing.Name, thing.Owner))
 				switch {
+				case thing.HasOwnBackup:
+					restores = append(restores, thing.Ref)
 				case thing.Backup == "":
 					refs = append(refs, thing.Ref)
 				case restored[thing.Backup]:
@@ -91,7 +95,10 @@ func missingData(c *Cluster) (found []complaint) {
 		if len(backups) > 0 {
 			advice += ", restore what has a backup: ddocker start --from-backup " + shell(backups[:min(len(backups), maxGivenUp)]...)
 		}
-		if len(backups)+len(results) > 0 && len(commands) > 0 {
+		if len(restores) > 0 {
+			advice += `, "ddocker volume restore NAME" restores each of the volumes ` + some(restores)
+		}
+		if len(backups)+len(results)+len(restores) > 0 && len(commands) > 0 {
 			advice += " ; the rest has no backup"
 		}
 		if len(commands) > 0 {

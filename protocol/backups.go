@@ -18,13 +18,21 @@ const (
 	QueryDiscard = "discard"
 )
 
-// LabelBackup says how often a container's files are copied to another host, such as 24h.
+// The paths of volumes' backups, which work as those for containers. They also take the name or ID of a copy whose volume is gone.
+const (
+	PathVolumeBackups       = "/ddocker/volume-backups"
+	PathVolumeBackup        = "/ddocker/volumes/{}/backup"
+	PathVolumeRestore       = "/ddocker/volumes/{}/restore"
+	PathVolumeBackupArchive = "/ddocker/volumes/{}/backup-archive"
+)
+
+// LabelBackup says how often the files of a container or volume are copied to another host, such as 24h.
 const LabelBackup = "ddocker.backup"
 
 // LabelOneOff is "True" on the containers of "compose run", which have no backup and no failover.
 const LabelOneOff = "com.docker.compose.oneoff"
 
-// Backup is the state of the copies of a container.
+// Backup is the state of the copies of a container or a volume.
 type Backup struct {
 	Every string
 	// Pause says that copies may pause the containers that write to the files. Paused is how long the last copy has done so, and
@@ -127,7 +135,7 @@ func (o Omission) String() string {
 	return o.Path + " (" + why + ")"
 }
 
-// Revival is the offer to replace a container whose host is dead by its copy.
+// Revival is the offer to replace a container or volume whose host is dead by its copy.
 type Revival struct {
 	Name string
 	// From is its host, and Since when that fell silent, if known. Lost says that it has lost the container, or was removed.
@@ -156,4 +164,6 @@ type Revival struct {
 	Replaced, Beside map[string]string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`
+	// GivenUp are the containers that the restore of a volume gives up.
+	GivenUp []string `json:",omitempty"`
 }

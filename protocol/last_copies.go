@@ -17,7 +17,7 @@ const (
 	BackupRemoved     BackupState = "removed" // after it was lost
 )
 
-// ListedBackup is a backup with its container.
+// ListedBackup is a backup with its container, or with its volume. ID is that of the copy then.
 type ListedBackup struct {
 	Name, ID, Owner string
 	State           BackupState

@@ -49,5 +49,7 @@ type Departure struct {
 	Images     []string          // names of images that no other host has
 	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
 	Copied     []string          `json:",omitempty"` // names of those of its containers that have a copy on another host
-	Warnings   []string          `json:",omitempty"`
+	// CopiedVolumes is Copied for Volumes.
+	CopiedVolumes []string `json:",omitempty"`
+	Warnings      []string `json:",omitempty"`
 }

@@ -10,4 +10,8 @@ type ObjectFacts struct {
 	Confined string `json:",omitempty"`
 	// Move is set while a volume is moving.
 	Move *VolumeMove `json:",omitempty"`
+	// Lost says that Node is out of the cluster, or lacks the volume.
+	Lost bool `json:",omitempty"`
+	// Backup is set for a volume that has one. It has only the period, the time of the copy, and since when backups fail.
+	Backup *Backup `json:",omitempty"`
 }

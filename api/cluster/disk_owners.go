@@ -128,8 +128,8 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		}
 		of(l.VolumeOwner(on.ID, v.Name, mounters[v.Name])).Volumes += max(0, v.UsageData.Size)
 	}
-	for _, p := range fleet.ListCopiesOn(l, on.ID) {
-		of(p.Owner).Backups += l.CopyOn(p, on.ID).Bytes
+	for _, s := range fleet.ListCopiesOn(l, on.ID) {
+		of(s.Thing().Owner).Backups += l.CopyOn(s, on.ID).Bytes
 	}
 	for owner, size := range d.imagesByOwner(l) {
 		of(owner).Images += size

@@ -40,11 +40,14 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 				d.Networks = append(d.Networks, o.Name)
 			case ledger.Volume:
 				d.Volumes = append(d.Volumes, cmp.Or(called[o.Name], o.Name))
+				if c := l.CopyOf(o); c != nil && c.Node != n.Node {
+					d.CopiedVolumes = append(d.CopiedVolumes, cmp.Or(called[o.Name], o.Name))
+				}
 			}
 		}
 		d.Images = append(d.Images, l.OnlyImages(n.Node)...)
-		for _, p := range fleet.ListCopiesOn(l, n.Node) {
-			d.Backups = append(d.Backups, p.Name)
+		for _, s := range fleet.ListCopiesOn(l, n.Node) {
+			d.Backups = append(d.Backups, s.Thing().Title())
 		}
 	})
 	return d

@@ -10,33 +10,34 @@ import (
 	"ddocker/protocol"
 )
 
-// DescribeBackup returns the state of a placement's backup as far as other users may see it, or nil.
-func DescribeBackup(l *ledger.Ledger, p *ledger.Placement) *protocol.Backup {
-	if p.Backup == nil {
+// DescribeBackup returns the state of a subject's backup as far as other users may see it, or nil.
+func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
+	b := s.BackupRecord()
+	if b == nil {
 		return nil
 	}
-	is := &protocol.Backup{Every: wish.FormatBackup(p.Backup.Every), Pause: p.Backup.Pause}
-	if all := l.CopiesOf(p); len(all) > 0 {
-		is.Copy, is.Lacks = DescribeCopy(l, p, all[0]), slices.Clone(all[0].Binds)
+	is := &protocol.Backup{Every: wish.FormatBackup(b.Every), Pause: b.Pause}
+	if all := l.CopiesOf(s); len(all) > 0 {
+		is.Copy, is.Lacks = DescribeCopy(l, s, all[0]), slices.Clone(all[0].Binds)
 		is.Paused, is.NoPause = all[0].Paused, all[0].NoPause
 		for _, v := range all[0].Shared {
 			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
 		}
 		if len(all) > 1 {
-			is.Sound = new(DescribeCopy(l, p, all[1]))
+			is.Sound = new(DescribeCopy(l, s, all[1]))
 		}
 	}
-	if f := p.Backup.Failure; f != nil {
+	if f := b.Failure; f != nil {
 		is.Failing = f.Since
 	}
 	return is
 }
 
-// DescribeCopy returns what clients are told about one copy of a placement.
-func DescribeCopy(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) protocol.Copy {
+// DescribeCopy returns what clients are told about one copy of a subject.
+func DescribeCopy(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy) protocol.Copy {
 	return protocol.Copy{
 		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
-		AtHome: c.Node == p.Node && l.Placement(p.ID) != nil,
+		AtHome: c.Node == s.Holder() && l.Subject(s.Keys()) != nil,
 	}
 }
 

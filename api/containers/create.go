@@ -256,6 +256,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Pause, err = wish.ReadPause(w.Labels); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	if o.Reserve.VolumeBackups, o.Reserve.VolumePauses, err = w.VolumeBackups(); err != nil {
+		return nil, wire.Invalid("%s", err)
+	}
 	if o.Reserve.Failover, err = w.Failover(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}

@@ -129,8 +129,8 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 				volumes = append(volumes, protocol.Belonging{Name: v.Name})
 			}
 		}
-		for _, p := range fleet.ListCopiesOn(l, node) {
-			backups = append(backups, protocol.Belonging{Name: p.Name, User: p.Owner})
+		for _, s := range fleet.ListCopiesOn(l, node) {
+			backups = append(backups, protocol.Belonging{Name: s.Thing().Title(), User: s.Thing().Owner})
 		}
 	})
 	return volumes, backups

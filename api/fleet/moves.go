@@ -18,9 +18,15 @@ func IsCopiedAhead(p *ledger.Placement, e *ledger.Evacuation, now time.Time) boo
 	return p.Migration.Early && !p.IsFrozen() && !e.IsDue(now)
 }
 
-// ListCopiesOn returns the placements, also the lost ones, of which the node has a copy.
-func ListCopiesOn(l *ledger.Ledger, node string) []*ledger.Placement {
-	return slices.DeleteFunc(l.KeptOn(node), func(p *ledger.Placement) bool { return l.CopyOn(p, node) == nil })
+// ListCopiesOn returns the containers and volumes, also the lost ones, of which the node has a copy.
+func ListCopiesOn(l *ledger.Ledger, node string) (list []ledger.Subject) {
+	for _, p := range l.KeptOn(node) {
+		list = append(list, p)
+	}
+	for _, o := range l.VolumesKeptOn(node) {
+		list = append(list, o)
+	}
+	return slices.DeleteFunc(list, func(s ledger.Subject) bool { return l.CopyOn(s, node) == nil })
 }
 
 // AwaitResumed returns a container when no move has it frozen or paused, or when ctx ends.

@@ -120,7 +120,7 @@ func (r *Route) Audited() bool {
 	switch r.Path {
 	case PathWait, "/containers/{}/resize", "/exec/{}/resize", protocol.PathWhyNew:
 		return false
-	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
+	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, protocol.PathVolumeBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
 	}
 	return r.Method != wire.Get && r.Method != wire.Head

@@ -173,6 +173,13 @@ func (a *Fleet) AwaitPlacement(ctx context.Context, id string, done func(*ledger
 	return last, err
 }
 
+// AwaitVolume waits until look is done with a volume, or fails. The volume is nil when it is lost or removed.
+func (a *Fleet) AwaitVolume(ctx context.Context, name string, look func(*ledger.Object) (done bool, err error)) error {
+	return a.watch(ctx, "", func(*ledger.Placement) (bool, error) {
+		return look(ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, name) }))
+	})
+}
+
 // AwaitMates waits until done is true for all members of a placement's gang.
 func (a *Fleet) AwaitMates(ctx context.Context, p *ledger.Placement, done func(*ledger.Placement) bool) error {
 	return a.watch(ctx, p.ID, func(*ledger.Placement) (bool, error) {

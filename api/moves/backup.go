@@ -62,11 +62,11 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 	return list
 }
 
-// chooseCopy returns the copy of a placement that a call asks for.
-func (a *Moves) chooseCopy(c *fleet.Call, p *ledger.Placement) (has *ledger.Copy, err error) {
+// chooseCopy returns the copy of a subject that a call asks for.
+func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
-		if has, refusal = l.ChooseCopy(p, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
+		if has, refusal = l.ChooseCopy(s, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
 			err = refusal
 		}
 	})
@@ -97,15 +97,10 @@ func (a *Moves) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
 	wire.Reply(w, http.StatusOK, is)
 }
 
-// setBackup begins or changes a backup, or asks for a copy and waits for it.
-func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
-	p, ok := a.findBackedUp(w, c)
-	if !ok {
-		return
-	}
+// readSetBackup returns the change of a backup that a call asks for, without its subject.
+func readSetBackup(c *fleet.Call) (set ledger.SetBackup, err error) {
 	query := c.URL.Query()
-	set := ledger.SetBackup{Placement: p.ID, Now: wire.ParseBool(query.Get("now"))}
-	var err error
+	set.Now = wire.ParseBool(query.Get("now"))
 	if query.Has("every") {
 		set.Every, err = wish.ParseBackup(query.Get("every"))
 	}
@@ -113,9 +108,22 @@ func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 		set.Pause = new(bool)
 		*set.Pause, err = wish.ParsePause(query.Get(protocol.QueryPause))
 	}
-	switch {
+	if err != nil {
+		return set, wire.Invalid("%s", err)
+	}
+	return set, nil
+}
+
+// setBackup begins or changes a backup, or asks for a copy and waits for it.
+func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
+	p, ok := a.findBackedUp(w, c)
+	if !ok {
+		return
+	}
+	set, err := readSetBackup(c)
+	switch set.Placement = p.ID; {
 	case err != nil:
-		wire.FailWith(w, wire.Invalid("%s", err))
+		wire.FailWith(w, err)
 		return
 	case set.Every > 0 && p.Displaced:
 		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it was given up or replaced: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)

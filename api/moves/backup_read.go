@@ -35,45 +35,51 @@ func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	x := files.Excerpt{Path: c.URL.Query().Get("path")}
+	x := files.Excerpt{Stage: has.Stage}
 	var omitted []protocol.Omission
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		x.Stage, omitted = has.Stage, listOmitted(l, p, has)
+		omitted = listOmitted(l, p, has)
 		for _, v := range l.OwnVolumesIn(p, has) {
 			x.Volumes = append(x.Volumes, v.At)
 		}
 	})
-	if err := checkCopied(p.Name, x, omitted); err != nil {
+	if err := a.sendCopy(w, c, p.Thing(), has, x, omitted); err != nil {
 		wire.FailWith(w, err)
-		return
+	}
+}
+
+// sendCopy answers with the path in a copy that the call names, unless it returns an error.
+func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, of ledger.Belonging, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) error {
+	x.Path = c.URL.Query().Get("path")
+	if err := checkCopied(of, x, omitted); err != nil {
+		return err
 	}
 	archive, err := a.Cfg.Files.Read(c.Context(), has.Node, x)
 	if err != nil {
-		wire.FailWith(w, a.explainUnread(p, has, x.Path, err))
-		return
+		return a.explainUnread(of, has, x.Path, err)
 	}
 	defer archive.Close()
 	var head bytes.Buffer
 	first, err := tar.NewReader(io.TeeReader(archive, &head)).Next()
 	if err != nil {
-		wire.FailWith(w, a.explainUnread(p, has, x.Path, err))
-		return
+		return a.explainUnread(of, has, x.Path, err)
 	}
 	w.Header().Set("X-Docker-Container-Path-Stat", encodePathStat(x.Path, first))
 	if c.Method == wire.Head {
-		return
+		return nil
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
-	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(p.Name, has, x, omitted)))
+	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(of, has, x, omitted)))
 	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}
+	return nil
 }
 
 // checkCopied returns an error if the path is in a mount that the copy lacks. The layer has only the empty mount point there.
-func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) error {
+func checkCopied(of ledger.Belonging, x files.Excerpt, omitted []protocol.Omission) error {
 	if x.Path == "" {
-		return wire.Invalid("the path is missing: write %s:PATH", name)
+		return wire.Invalid("the path is missing: write %s:PATH", of.Name)
 	}
 	at := path.Clean("/" + x.Path)
 	for _, o := range omitted {
@@ -81,19 +87,22 @@ func checkCopied(name string, x files.Excerpt, omitted []protocol.Omission) erro
 			return wish.BelowAny(at, []string{volume}) && wish.BelowAny(volume, []string{o.Path})
 		}
 		if o.Path != "" && wish.BelowAny(at, []string{o.Path}) && !slices.ContainsFunc(x.Volumes, isNested) {
-			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the backup of container %s does not include %s", name, o)}
+			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the backup of %s %s does not include %s", of.Kind, of.Name, o)}
 		}
 	}
 	return nil
 }
 
-func (a *Moves) explainUnread(p *ledger.Placement, has *ledger.Copy, at string, err error) error {
-	if errors.Is(err, errdefs.ErrNotFound) {
+func (a *Moves) explainUnread(of ledger.Belonging, has *ledger.Copy, at string, err error) error {
+	if errors.Is(err, errdefs.ErrNotFound) && of.Kind == ledger.Volume {
 		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
-			"the backup of container %s has no file %s: a backup contains the volumes and what the container has written, but not the files of the image", p.Name, at)}
+			"the backup of volume %s has no file %s: the path begins at the volume, not at its mount point in a container", of.Name, at)}
+	} else if errors.Is(err, errdefs.ErrNotFound) {
+		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
+			"the backup of container %s has no file %s: a backup contains the volumes and what the container has written, but not the files of the image", of.Name, at)}
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
-		`cannot read the backup of container %s on host %s (see "ddocker nodes" and "ddocker backup %s"): %s`, p.Name, a.Hosts.Name(has.Node), p.Name, err)}
+		`cannot read the backup of %s %s on host %s (see "ddocker nodes" and "%s %s"): %s`, of.Kind, of.Name, a.Hosts.Name(has.Node), ledger.BackupCommand(of.Kind), of.Name, err)}
 }
 
 func encodePathStat(at string, first *tar.Header) string {
@@ -105,7 +114,7 @@ func encodePathStat(at string, first *tar.Header) string {
 }
 
 // warnOfCopy returns what the reader of an excerpt should know, or "".
-func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) string {
+func warnOfCopy(of ledger.Belonging, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) string {
 	below := func(o protocol.Omission) bool {
 		return o.Path != "" && wish.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
 	}
@@ -120,5 +129,5 @@ func warnOfCopy(name string, has *ledger.Copy, x files.Excerpt, omitted []protoc
 	default:
 		return ""
 	}
-	return fmt.Sprintf(`the backup of %s UTC %s: see "ddocker backup %s"`, has.At.Format(time.DateTime), flaw, name)
+	return fmt.Sprintf(`the backup of %s UTC %s: see "%s %s"`, has.At.Format(time.DateTime), flaw, ledger.BackupCommand(of.Kind), of.Name)
 }

@@ -1,5 +1,5 @@
 // Package moves serves the routes that take a container's files to another host: moves, backups,
-// and the start of a backup's copy in place of its container.
+// and the start of a backup's copy in place of its container. The backups of volumes share that code.
 //
 // The largest part is the plan of a move. It finds what ties the container to its host, and which
 // hosts can take it. The package then only proposes commands and reports on them: the hosts copy

@@ -134,7 +134,7 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) err
 		err = json.Unmarshal(described.Inspection, &in)
 	}
 	if err != nil {
-		return a.explainUnread(&plan.Before.Placement, plan.Copy, "/", err)
+		return a.explainUnread(plan.Before.Placement.Thing(), plan.Copy, "/", err)
 	}
 	refused, err := a.findRefusedRights(c.Caller, c, in.HostConfig)
 	if len(refused) > 0 {

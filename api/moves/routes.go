@@ -7,7 +7,7 @@ import (
 	"ddocker/protocol"
 )
 
-// Moves serves the routes that move containers, and those of their backups.
+// Moves serves the routes that move containers, and those of the backups of containers and volumes.
 type Moves struct {
 	*fleet.Fleet
 	containers *containers.Containers
@@ -32,5 +32,15 @@ func (a *Moves) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Verb: a.readBackup},
 		{Method: wire.Get, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
 		{Method: wire.Post, Path: protocol.PathRevive, May: fleet.OwnContainer, Verb: a.revive},
+
+		// The name may be that of a removed volume's copy, so findVolume checks the right.
+		{Method: wire.Get, Path: protocol.PathVolumeBackups, May: fleet.Lists, Verb: a.listVolumeBackups},
+		{Method: wire.Get, Path: protocol.PathVolumeBackup, May: fleet.Lists, Verb: a.withVolume(a.inspectVolumeBackup)},
+		{Method: wire.Post, Path: protocol.PathVolumeBackup, May: fleet.Lists, Verb: a.withVolume(a.setVolumeBackup)},
+		{Method: wire.Del, Path: protocol.PathVolumeBackup, May: fleet.Lists, Verb: a.withVolume(a.endVolumeBackup)},
+		{Method: wire.Head, Path: protocol.PathVolumeBackupArchive, May: fleet.Lists, Verb: a.withVolume(a.readVolumeBackup)},
+		{Method: wire.Get, Path: protocol.PathVolumeBackupArchive, May: fleet.Lists, Verb: a.withVolume(a.readVolumeBackup)},
+		{Method: wire.Get, Path: protocol.PathVolumeRestore, May: fleet.Lists, Verb: a.withVolume(a.restoreVolume)},
+		{Method: wire.Post, Path: protocol.PathVolumeRestore, May: fleet.Lists, Verb: a.withVolume(a.restoreVolume)},
 	}
 }

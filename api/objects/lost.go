@@ -99,7 +99,9 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 			continue
 		}
 		r["Labels"] = wire.Raw(wire.WithOwner(is.Labels, lost.Object.Owner))
-		r["Ddocker"] = wire.Raw(map[string]any{"Node": lost.Host, "Owner": lost.Object.Owner, "Lost": true})
+		facts := a.factsOf(&lost.Object)
+		facts.Node, facts.Lost = lost.Host, true
+		r["Ddocker"] = wire.Raw(facts)
 		names.InVolume(r)
 		rows, warnings = append(rows, r), append(warnings, "volumes of host "+lost.Host+" are listed, but are missing")
 	}

@@ -31,6 +31,8 @@ type Found struct {
 	Node   string
 	ID     string         // the engine's ID
 	Object *ledger.Object // nil if it was made with plain docker
+	// IsMissing says that the engine has turned out not to have it.
+	IsMissing bool
 }
 
 // pathOf returns Docker's path for an object.
@@ -194,7 +196,12 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		a.PreferAsked(&r)
 	}
 	define := ledger.Define{Kind: kind, Name: name, Owner: a.Who(c).Name, Spec: body}
-	if kind == ledger.Network {
+	if kind == ledger.Volume {
+		var err error
+		if define.BackedUp, err = asksForBackup(name, body); err != nil {
+			return nil, err
+		}
+	} else {
 		var err error
 		if define.Subnets, define.Confined, err = wish.Subnets(body); err != nil {
 			return nil, wire.Invalid("%s", err)
@@ -355,8 +362,8 @@ func (a *Objects) dropObject(ctx context.Context, c *fleet.Call, kind ledger.Kin
 	}
 	answer, err := a.Request(ctx, wire.Del, f.Node, c.VersionedPath(pathOf(kind, f.ID)), query, nil)
 	if err == nil && f.Object != nil && (answer.Status/100 == 2 || answer.Status == http.StatusNotFound) {
-		err = a.undefine(ctx, f)
-		if answer.Status == http.StatusNotFound {
+		f.IsMissing = answer.Status == http.StatusNotFound
+		if err = a.undefine(ctx, f); f.IsMissing {
 			answer.Status = http.StatusNoContent
 			answer.Body.Reset()
 		}
@@ -383,6 +390,7 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 // if that has already happened.
 func (a *Objects) undefine(ctx context.Context, f Found) error {
 	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Done: []string{f.Node}}
+	gone.Missing = f.IsMissing && f.Object.Backup != nil
 	if _, err := a.Decide(ctx, ledger.Command{Undefine: &gone}); err != nil && !wire.IsUnknown(err) {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -72,6 +73,15 @@ func (a *Objects) factsOf(o *ledger.Object) protocol.ObjectFacts {
 	about := protocol.ObjectFacts{Node: a.Hosts.Name(o.Home), Owner: o.Owner, Confined: o.WhyConfined()}
 	if o.Kind == ledger.Network {
 		about.Hosts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.HostNamesOf(o) })
+	}
+	if b := o.Backup; b != nil {
+		about.Backup = &protocol.Backup{Every: wish.FormatBackup(b.Every)}
+		if c := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.CopyOf(o) }); c != nil {
+			about.Backup.At = c.At
+		}
+		if b.Failure != nil {
+			about.Backup.Failing = b.Failure.Since
+		}
 	}
 	return about
 }

@@ -8,7 +8,7 @@ import (
 	"ddocker/protocol"
 )
 
-// Volumes serves the routes that move volumes, and those of their backups.
+// Volumes serves the routes that move volumes.
 type Volumes struct {
 	*fleet.Fleet
 	Objects    *objects.Objects

@@ -1,6 +1,7 @@
 package wish
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -49,6 +50,40 @@ func ParsePause(text string) (bool, error) {
 	return pause, nil
 }
 
+// VolumeBackup reads the labels of a volume. The period is 0 for "off", and without the label.
+func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, err error) {
+	if text, isSet := labels[protocol.LabelBackup]; isSet && text != "off" {
+		if every, err = ParseBackup(text); err != nil {
+			return 0, false, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, err)
+		}
+	}
+	pause, err = ReadPause(labels)
+	return every, pause, err
+}
+
+// VolumeBackups returns the periods that the labels in the container's mounts give to new volumes, by the volumes' names, and the
+// names of those that may pause.
+func (w *Wish) VolumeBackups() (periods map[string]time.Duration, pauses []string, err error) {
+	periods = map[string]time.Duration{}
+	for _, m := range w.HostConfig.Mounts {
+		driver, labels := m.VolumeOptions.DriverConfig, m.VolumeOptions.Labels
+		isPlain := m.Source != "" && cmp.Or(driver.Name, "local") == "local" && driver.Options["device"] == ""
+		every, pause, err := VolumeBackup(labels)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case every > 0 && !isPlain:
+			return nil, nil, fmt.Errorf("the volume at %s can have no backup: that needs a name, the driver local and no device", m.Target)
+		case isPlain && labels[protocol.LabelBackup] != "":
+			periods[m.Source] = every
+		}
+		if pause {
+			pauses = append(pauses, m.Source)
+		}
+	}
+	return periods, pauses, nil
+}
+
 // ParseBackup reads the time between two copies.
 func ParseBackup(text string) (time.Duration, error) {
 	d, ok := settings.ParseBackupPeriod(text)
@@ -60,6 +95,9 @@ func ParseBackup(text string) (time.Duration, error) {
 
 // FormatBackup writes what ParseBackup reads.
 func FormatBackup(d time.Duration) string {
+	if d == 0 {
+		return "off"
+	}
 	if day := 24 * time.Hour; d > day && d%day == 0 {
 		return fmt.Sprint(int(d/day), "d")
 	}

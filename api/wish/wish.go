@@ -52,6 +52,7 @@ type MountWish struct{ Type, Source, Target string }
 type mountRequest struct {
 	MountWish
 	VolumeOptions struct {
+		Labels       map[string]string
 		DriverConfig struct {
 			Name    string
 			Options map[string]string

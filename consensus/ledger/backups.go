@@ -138,6 +138,9 @@ func (p *Placement) BackupBegan() time.Time {
 	return slices.MaxFunc(times, time.Time.Compare)
 }
 
+// BackupBegan returns since when the volume should have a copy. It must have a Backup.
+func (o *Object) BackupBegan() time.Time { return o.Backup.Began }
+
 // BackedUp returns the placements that have a Backup, sorted by ID.
 func (l *Ledger) BackedUp() []*Placement {
 	return slices.DeleteFunc(l.Copied(), func(p *Placement) bool { return p.Backup == nil })
@@ -299,7 +302,7 @@ func (l *Ledger) entrust(c *Entrust) Result {
 func (l *Ledger) newKeeper(node string, s Subject) Keeper {
 	placement, volume := s.Keys()
 	if volume != "" {
-		return Keeper{node, fmt.Sprint(VolumeBackupStage(volume), "-", l.index)}
+		return Keeper{node, fmt.Sprint(volumeBackupStage(volume), "-", l.index)}
 	}
 	return Keeper{node, fmt.Sprint(BackupStages, placement, "-", l.index)}
 }
@@ -327,7 +330,7 @@ func (l *Ledger) deposit(c *Deposit) Result {
 			b.Asked = 0
 		}
 		if c.Copy != nil {
-			if isVolume && b.Directory.IsRecreatedAs(c.Directory) {
+			if isVolume && !b.IsOf(c.Directory.Node, c.Directory.ID) {
 				l.keepLastCopy(o)
 				b.Copy, b.Sound = nil, nil
 			}

@@ -92,7 +92,7 @@ func (b *Backup) inStage(stage string) *Copy {
 
 // CopiesOf returns the copies that hosts of the cluster have of a subject, newest first. It may be lost, or a nil pointer.
 func (l *Ledger) CopiesOf(s Subject) []*Copy {
-	if s.backup() == nil {
+	if s.BackupRecord() == nil {
 		return nil
 	}
 	return l.KeptCopies(s)
@@ -183,7 +183,7 @@ func (b *Backup) changeCopy(stage string, change func(*Backup, *Copy)) bool {
 
 // changeVolumeCopy changes the copy in a stage, which is of the named volume or of a lost one.
 func (l *Ledger) changeVolumeCopy(volume, stage string, change func(*Backup, *Copy)) {
-	if o := l.Object(Volume, volume); o.backup().inStage(stage) != nil {
+	if o := l.Object(Volume, volume); o.BackupRecord().inStage(stage) != nil {
 		l.changeBackup(o, func(b *Backup) { b.changeCopy(stage, change) })
 		return
 	}

@@ -134,7 +134,7 @@ func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostV
 // node, so it must [Adopt] them.
 func (l *Ledger) StrayCopies() (stages []string) {
 	for s := range l.SubjectsOrLost() {
-		for _, c := range s.backup().Recorded() {
+		for _, c := range s.BackupRecord().Recorded() {
 			if l.nodes[c.Node] == nil {
 				stages = append(stages, c.Stage)
 			}
@@ -164,7 +164,7 @@ func (l *Ledger) adoptCopies(node string, stages []string) {
 		l.lost[i].Placement = *adopt(&l.lost[i].Placement)
 	}
 	for _, s := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter
-		for _, c := range s.backup().Recorded() {
+		for _, c := range s.BackupRecord().Recorded() {
 			if _, volume := s.Keys(); volume != "" && l.nodes[c.Node] == nil && slices.Contains(stages, c.Stage) {
 				l.changeVolumeCopy(volume, c.Stage, func(_ *Backup, c *Copy) { c.Node = node })
 			}

@@ -41,21 +41,29 @@ func (l *Ledger) callVolume(o *Object) string {
 // isPublic reports whether admins call a volume what its owner calls it.
 func (o *Object) isPublic(called string) bool { return o.Public || o.Name == called }
 
+// NameOnceLeft returns what a volume, which may be lost, will be called when it has given up the name by which it is called.
+func (l *Ledger) NameOnceLeft(o *Object, called string) string {
+	host := l.nodeName(o.Home)
+	if lost := l.LostVolume(o.Name); lost != nil {
+		host = lost.Host
+	}
+	return l.findAlias(NameWithHost(called, host), l.volumeNamesFor(o.Owner))
+}
+
 // leaveVolume takes from a volume the name that its owner calls it. A lost one goes off the lists until it is back.
 func (l *Ledger) leaveVolume(name, called string) {
-	leave := func(o *Object, host string) {
+	leave := func(o *Object) {
 		if o.Formerly != called {
-			alias := l.findAlias(NameWithHost(called, host), l.volumeNamesFor(o.Owner))
-			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, alias
+			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, l.NameOnceLeft(o, called)
 		}
 	}
 	if old := l.Object(Volume, name); old != nil {
 		o := *old
-		leave(&o, l.nodeName(o.Home))
+		leave(&o)
 		l.objects[o.key()] = &o
 	} else if at, held := l.lostVolumes[name]; held {
 		all := slices.Clone(l.lostObjects)
-		leave(&all[at].Object, all[at].Host)
+		leave(&all[at].Object)
 		all[at].Quiet = true
 		l.setLostObjects(all)
 	}

@@ -208,7 +208,7 @@ func (l *Ledger) dropLostObjects(refs []LostRef) {
 	}
 	var copies []LostObject
 	for _, lost := range l.LastVolumeCopies() {
-		if o, b := &lost.Object, lost.Object.Backup; drop[lost.Ref()] && l.Object(Volume, o.Name).backup().inStage(b.Copy.Stage) == nil {
+		if o, b := &lost.Object, lost.Object.Backup; drop[lost.Ref()] && l.Object(Volume, o.Name).BackupRecord().inStage(b.Copy.Stage) == nil {
 			copies = append(copies, l.asLastCopy(o, b.Copy, b.Sound))
 		}
 	}

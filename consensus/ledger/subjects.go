@@ -3,6 +3,7 @@ package ledger
 import (
 	"iter"
 	"slices"
+	"time"
 )
 
 // Subject is what a backup copies: the container of a *[Placement], or the volume of an *[Object]. Either may be lost.
@@ -15,11 +16,12 @@ type Subject interface {
 	Holder() string
 	// Thing returns its kind, its owner and what the owner calls it.
 	Thing() Belonging
+	// BackupBegan returns since when it should have a copy.
+	BackupBegan() time.Time
 	// IsReviving reports whether one of its copies is being restored.
 	IsReviving() bool
-
-	// backup is Copying without a bare copy. The receiver may be nil.
-	backup() *Backup
+	// BackupRecord is Copying without a bare copy. The receiver may be nil.
+	BackupRecord() *Backup
 }
 
 // Keys implements [Subject].
@@ -33,7 +35,8 @@ func (p *Placement) Thing() Belonging {
 	return Belonging{Kind: KindContainer, Key: p.ID, Name: p.Name, Owner: p.Owner}
 }
 
-func (p *Placement) backup() *Backup {
+// BackupRecord implements [Subject].
+func (p *Placement) BackupRecord() *Backup {
 	if p == nil {
 		return nil
 	}
@@ -57,11 +60,20 @@ func (o *Object) Thing() Belonging {
 // IsReviving implements [Subject]. The object may be nil.
 func (o *Object) IsReviving() bool { return o != nil && o.Transfer != nil && o.Transfer.Restore != nil }
 
-func (o *Object) backup() *Backup {
+// BackupRecord implements [Subject].
+func (o *Object) BackupRecord() *Backup {
 	if o == nil {
 		return nil
 	}
 	return o.Backup
+}
+
+// Title returns the name of a container, or "volume NAME".
+func (b Belonging) Title() string {
+	if b.Kind == Volume {
+		return "volume " + b.Name
+	}
+	return b.Name
 }
 
 // BackupCommand returns the command that shows and changes the backups of things of a kind.

@@ -294,7 +294,7 @@ func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Object {
 	t, o := old.Transfer, old.withTransfer(nil)
 	o.Transferred = &Transferred{ID: t.ID, From: l.nodeName(t.From), To: l.nodeName(t.To), At: l.at.UTC(), Why: why, Reason: reason}
-	if t.Restore != nil { // the copy is used up
+	if t.Restore != nil && reason == "" { // the copy is used up
 		o = o.with(Instance{Node: t.To, ID: o.Name})
 		o.Backup = o.Backup.withoutCopies(l.at)
 	}

@@ -20,8 +20,8 @@ import (
 // VolumeBackupStages begins the names of the stages with backups of volumes. Older releases leave such stages alone.
 const VolumeBackupStages = "kept-volume-"
 
-// VolumeBackupStage returns what the names of the stages with a volume's backups begin with.
-func VolumeBackupStage(volume string) string {
+// volumeBackupStage returns what the names of the stages with a volume's backups begin with.
+func volumeBackupStage(volume string) string {
 	return fmt.Sprintf("%s%.8x", VolumeBackupStages, sha256.Sum256([]byte(volume)))
 }
 
@@ -31,8 +31,13 @@ type Directory struct {
 	ID   string `json:"id"`
 }
 
-// IsRecreatedAs reports whether a volume has another directory although it has not moved.
-func (d Directory) IsRecreatedAs(now Directory) bool { return d.Node == now.Node && d.ID != now.ID }
+// IsOf reports whether a volume's directory on a node may be the one that the backup has copied. ID is empty for a placeholder.
+func (b *Backup) IsOf(node, id string) bool {
+	return id != "" && (b.Directory.Node != node || b.Directory.ID == id)
+}
+
+// NoVolumeKeeper says why no host has got the backup of a volume.
+const NoVolumeKeeper = `a backup needs another host that is up and not drained: see "ddocker nodes"`
 
 // ofVolumeBackups reports whether the command has something of the backups of volumes.
 func (c *Command) ofVolumeBackups() bool {
@@ -47,6 +52,8 @@ func (c *Command) ofVolumeBackups() bool {
 		return c.Verify.Volume != ""
 	case c.Reserve != nil:
 		return len(c.Reserve.VolumeBackups) > 0
+	case c.Define != nil:
+		return c.Define.BackedUp
 	case c.Undefine != nil:
 		return c.Undefine.Missing
 	case c.Inherit != nil:
@@ -77,6 +84,15 @@ func (l *Ledger) LastVolumeCopies() (list []*LostObject) {
 }
 
 func (o *LostObject) hasCopy() bool { return o.Object.Backup != nil && o.Object.Backup.Copy != nil }
+
+// VolumesKeptOn returns the volumes, also lost and removed ones, of which the node has a copy.
+func (l *Ledger) VolumesKeptOn(node string) []*Object {
+	list := l.BackedUpVolumes()
+	for _, lost := range l.LastVolumeCopies() {
+		list = append(list, &lost.Object)
+	}
+	return slices.DeleteFunc(list, func(o *Object) bool { return l.CopyOn(o, node) == nil })
+}
 
 // ID returns what selects a volume's copy in a command if the name means another volume.
 func (c *Copy) ID() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(c.Stage))) }

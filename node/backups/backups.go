@@ -1,4 +1,4 @@
-// Package backups keeps copies of other hosts' containers on this host, and chooses the keepers for this host's own.
+// Package backups keeps copies of other hosts' containers and volumes on this host, and chooses the keepers for this host's own.
 package backups
 
 import (
@@ -32,19 +32,29 @@ type Backups struct {
 	passes map[lane]pass
 }
 
-// lane is a sequence of copies. A bare copy has its own, so that it does not wait for hours behind a backup.
+// lane is a sequence of copies. A bare copy has its own, so that it does not wait for hours behind a backup. So have
+// volumes, of which thousands may be due at once.
 type lane string
 
-func laneOf(p *ledger.Placement) lane {
-	if p.Backup == nil {
-		return "bare copy"
+const (
+	laneBackup lane = "backup"
+	laneBare   lane = "bare copy"
+	laneVolume lane = "backup of a volume"
+)
+
+func laneOf(s ledger.Subject) lane {
+	switch p, isContainer := s.(*ledger.Placement); {
+	case !isContainer:
+		return laneVolume
+	case p.Backup == nil:
+		return laneBare
 	}
-	return "backup"
+	return laneBackup
 }
 
 // pass is a copy that is being made.
 type pass struct {
-	of     *ledger.Placement
+	of     ledger.Subject
 	cancel context.CancelCauseFunc
 }
 

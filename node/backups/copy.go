@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -18,61 +19,119 @@ import (
 	"ddocker/protocol"
 )
 
-// backUpAll makes a copy that is due, and the bare copies that are due after it.
-func (n *Backups) backUpAll(due *ledger.Placement) error {
-	for made := map[string]bool{}; due != nil && !made[due.ID]; {
-		if err := n.backUp(due); err != nil || due.Backup != nil {
+// backUpAll makes a copy that is due. In the lanes that may have many, it goes on with those that are due after it.
+func (n *Backups) backUpAll(due ledger.Subject) error {
+	for made := map[string]bool{}; due != nil && !made[due.Thing().Key]; {
+		if err := n.backUp(due); err != nil || laneOf(due) == laneBackup {
 			return err
 		}
-		made[due.ID] = true
-		n.Cfg.Log.View(func(l *ledger.Ledger) { due = n.findDueCopies(l, l.Copied(), time.Now())[laneOf(due)] })
+		made[due.Thing().Key] = true
+		n.Cfg.Log.View(func(l *ledger.Ledger) { due = n.findDueCopies(l, l.Subjects(), time.Now())[laneOf(due)] })
 	}
 	return nil
 }
 
-// backUp renews this host's copy of a container, and records how that has ended.
-func (n *Backups) backUp(due *ledger.Placement) error {
+// backUp renews this host's copy of a subject, and records how that has ended.
+func (n *Backups) backUp(due ledger.Subject) (err error) {
 	if err := n.ReadLedger(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(n.Life)
 	defer cancel(nil)
-	p := n.beginPass(due, cancel)
-	if p == nil {
+	s := n.beginPass(due, cancel)
+	if s == nil {
 		return nil
 	}
-	next := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(p.Copying()) })
-	made, err := n.copyFiles(ctx, p, next)
+	deposit := ledger.Deposit{Asked: s.Copying().Asked}
+	deposit.Placement, deposit.Volume = s.Keys()
+	deposit.Keeper = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(s.Copying()) })
+	switch s := s.(type) {
+	case *ledger.Placement:
+		deposit.Copy, err = n.copyContainer(ctx, s, deposit.Keeper)
+	case *ledger.Object:
+		err = n.copyVolume(ctx, s, &deposit)
+	}
 	n.mu.Lock()
-	delete(n.passes, laneOf(p))
+	delete(n.passes, laneOf(s))
 	n.swept = nil
 	n.mu.Unlock()
-	deposit := ledger.Deposit{Placement: p.ID, Keeper: next, Asked: p.Copying().Asked, Copy: made}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	} else if err != nil {
-		n.Log.Warn("backup failed", "container", p.Name, "err", err)
+		n.Log.Warn("backup failed", logSubject(s), "err", err)
 		deposit.Why, deposit.Unfit = err.Error(), host.IsFinal(err)
 	}
 	_, err = n.Record(ledger.Command{Deposit: &deposit})
 	return err
 }
 
-// beginPass returns the placement if its copy is still due, and notes that it is being made.
-func (n *Backups) beginPass(due *ledger.Placement, cancel context.CancelCauseFunc) *ledger.Placement {
+func logSubject(s ledger.Subject) slog.Attr {
+	return slog.String(string(s.Thing().Kind), s.Thing().Name)
+}
+
+// beginPass returns the subject if its copy is still due, and notes that it is being made.
+func (n *Backups) beginPass(due ledger.Subject, cancel context.CancelCauseFunc) ledger.Subject {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if p := l.Placement(due.ID); n.mayCopy(l, p, due) && l.IsBackupDue(p, time.Now()) {
-			n.passes[laneOf(p)] = pass{p, cancel}
+		if s := l.Subject(due.Keys()); n.mayCopy(l, s, due) && l.IsBackupDue(s, time.Now()) {
+			n.passes[laneOf(s)] = pass{s, cancel}
 		}
 	})
 	return n.passes[laneOf(due)].of
 }
 
-// copyFiles makes a stage equal to a container. The copies that the ledger has stay as they are meanwhile.
-func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledger.Keeper) (*ledger.Copy, error) {
-	began, from := time.Now(), files.Source{Node: p.Node, Container: p.Container}
+// findBasis returns the stage of this host's last copy of a subject, or next if there is none.
+func (n *Backups) findBasis(s ledger.Subject, next string) string {
+	if last := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.CopyOn(s, n.Cfg.ID) }); last != nil {
+		return last.Stage
+	}
+	return next
+}
+
+// pullCopy makes the pass of a backup, and notes its results in made. The copies that the ledger has stay as they are meanwhile.
+// It calls provide before and after the pass, for what the copy needs besides its files.
+func (n *Backups) pullCopy(ctx context.Context, s ledger.Subject, pass files.Pull, made *ledger.Copy, provide func() error) error {
+	began := time.Now()
+	size, err := n.Cfg.Files.Measure(ctx, pass.From, pass.Parts)
+	if err != nil {
+		return err
+	}
+	if err := n.Cfg.Files.CheckRoom(ctx, pass.Basis, size); err != nil {
+		return err
+	}
+	if err := provide(); err != nil {
+		return err
+	}
+	n.Cfg.Crash.At(crash.BackupBegun)
+	pass.Atomic, pass.Pause = true, s.Copying().Pause
+	pulled, err := n.Cfg.Files.Pull(ctx, pass)
+	if err != nil {
+		return err
+	}
+	if err := provide(); err != nil { // only a recorded copy protects its image
+		return err
+	}
+	n.Cfg.Crash.At(crash.BackupCopied)
+	n.Log.Info("backup made", logSubject(s), "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
+	made.Took, made.Bytes = time.Since(began), size.Bytes()
+	if pass.Stage == s.Copying().Keeper.Stage { // the ledger keeps no verdict yet
+		made.Omitted = nil
+		return nil
+	}
+	for _, at := range size.Mounts {
+		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
+	}
+	made.Paused, made.NoPause = pulled.Pause.Took, pulled.Pause.Failure
+	if made.Consistency = protocol.Consistent; pulled.Change != nil {
+		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
+	}
+	return nil
+}
+
+// copyContainer makes a stage equal to a container.
+func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next ledger.Keeper) (*ledger.Copy, error) {
+	from := files.Source{Node: p.Node, Container: p.Container}
 	described, err := n.Cfg.Files.Describe(ctx, from)
 	if err != nil {
 		return nil, err
@@ -82,13 +141,7 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 		return nil, err
 	}
 	var made *ledger.Copy
-	basis := next.Stage
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if last := l.CopyOn(p, n.Cfg.ID); last != nil {
-			basis = last.Stage
-		}
-		made, err = PlanCopy(l, p, &has)
-	})
+	n.Cfg.Log.View(func(l *ledger.Ledger) { made, err = PlanCopy(l, p, &has) })
 	if err != nil {
 		return nil, err
 	}
@@ -106,44 +159,22 @@ func (n *Backups) copyFiles(ctx context.Context, p *ledger.Placement, next ledge
 		return made, nil
 	}
 	keepNames := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.MountedVolume { // a restore gives the others private names
-		return slices.DeleteFunc(slices.Clone(made.Volumes), func(v ledger.MountedVolume) bool { return l.MayGiveUp() && l.NameOldUser(n.Cfg.ID, v.Name) != "" })
+		return slices.DeleteFunc(slices.Clone(made.Volumes), func(v ledger.MountedVolume) bool {
+			return l.MayGiveUp() && l.NameOldUser(n.Cfg.ID, v.Name) != "" || l.Object(ledger.Volume, v.Name).IsAwayFrom(n.Cfg.ID)
+		})
 	})
 	if _, err := n.Objects.CheckNoNamesakes(keepNames); err != nil { // the start of the copy asks again
 		return nil, err
 	}
-	parts := host.PartsOf(&ledger.Migration{Volumes: made.Volumes})
-	size, err := n.Cfg.Files.Measure(ctx, from, parts)
+	pass := files.Pull{Stage: next.Stage, Basis: n.findBasis(p, next.Stage), From: from, Parts: host.PartsOf(&ledger.Migration{Volumes: made.Volumes})}
+	err = n.pullCopy(ctx, p, pass, made, func() error {
+		_, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Cfg.Files.CheckRoom(ctx, basis, size); err != nil {
-		return nil, err
-	}
-	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil {
-		return nil, err
-	}
-	n.Cfg.Crash.At(crash.BackupBegun)
-	pulled, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: next.Stage, Basis: basis, From: from, Parts: parts, Atomic: true, Pause: p.Backup.Pause})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node); err != nil { // only a recorded copy protects its image
-		return nil, err
-	}
-	n.Cfg.Crash.At(crash.BackupCopied)
-	n.Log.Info("backup made", "container", p.Name, "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
-	made.Took, made.Bytes, made.Image = time.Since(began), size.Bytes(), described.Image
-	if next == p.Backup.Keeper { // the ledger keeps no verdict yet
-		made.Omitted = nil
-		return made, nil
-	}
-	for _, at := range size.Mounts {
-		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
-	}
-	made.Paused, made.NoPause = pulled.Pause.Took, pulled.Pause.Failure
-	if made.Consistency = protocol.Consistent; pulled.Change != nil {
-		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
-	}
+	made.Image = described.Image
 	return made, nil
 }
 
@@ -185,6 +216,8 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 	switch {
 	case l.HasLastCopyOfVolume(p):
 		return nil, fmt.Errorf("one of its volumes is lost, and a new backup would replace the last copy of those files: %s", l.AdviseRestore(p))
+	case l.CopiesAway(p, l.CopyOf(p)):
+		return nil, errors.New(`one of its volumes has moved to another host, and a new backup would lack those files: start the container, or see "ddocker volume backup --help"`)
 	case has.AutoRemove:
 		return nil, errors.New("it runs with --rm, so it is deleted with its files when it exits")
 	case has.Joins:

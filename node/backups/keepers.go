@@ -14,7 +14,7 @@ import (
 	"ddocker/sched"
 )
 
-// A holder chooses the keepers of its containers' backups. A keeper makes one copy at a time: see copy.go.
+// A holder chooses the keepers of its containers' and volumes' backups. A keeper makes one copy at a time: see copy.go.
 
 // KeeperPatience is how long a keeper may be silent until another host gets the copy. A container that fails over is
 // unprotected meanwhile, so its backup waits only for a reboot, and its bare copy only for a restart of the agent.
@@ -24,9 +24,9 @@ const (
 	barePatience    = 5 * time.Second
 )
 
-func patienceOf(p *ledger.Placement) time.Duration {
-	switch {
-	case p.Backup == nil:
+func patienceOf(s ledger.Subject) time.Duration {
+	switch p, _ := s.(*ledger.Placement); {
+	case laneOf(s) == laneBare:
 		return barePatience
 	case p.FailsOver():
 		return standbyPatience
@@ -44,17 +44,17 @@ func (n *Backups) WatchBackups() {
 	}
 	n.looked, n.urged = now, urged
 	var entrusts []ledger.Entrust
-	var due map[lane]*ledger.Placement
+	var due map[lane]ledger.Subject
 	var needed []string
 	var displaced string
 	n.mu.Lock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		list := l.Copied()
+		list := l.Subjects()
 		n.silent = findSilent(list, n.silent, n.Cfg.Peers.Alive, now)
 		entrusts = PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
 		due, needed = n.findDueCopies(l, list, now), NeededStages(l, n.Cfg.ID)
 		for _, pass := range n.passes {
-			if !n.mayCopy(l, l.Placement(pass.of.ID), pass.of) {
+			if !n.mayCopy(l, l.Subject(pass.of.Keys()), pass.of) {
 				pass.cancel(errOvertaken)
 			}
 		}
@@ -83,24 +83,25 @@ func (n *Backups) WatchBackups() {
 	}
 }
 
-// calm is a ledger that has only bare copies, all of them in order. Nothing is due while it stays and their hosts answer.
+// calm is a ledger that has only backups of volumes, and bare copies that are in order. While it stays and their hosts answer,
+// nothing becomes due that cannot wait for a minute.
 type calm struct {
 	index uint64 // 0 if the ledger is not calm
 	hosts map[string]bool
 }
 
-func findCalm(l *ledger.Ledger, list []*ledger.Placement) calm {
+func findCalm(l *ledger.Ledger, list []ledger.Subject) calm {
 	is := calm{l.Index(), map[string]bool{}}
-	for _, p := range list {
-		if p.Backup != nil || p.Bare.Failure != nil || l.StandbyCopy(p) == nil {
+	for _, s := range list {
+		if p, ok := s.(*ledger.Placement); ok && (p.Backup != nil || p.Bare.Failure != nil || l.StandbyCopy(p) == nil) {
 			return calm{}
 		}
-		is.hosts[p.Node], is.hosts[p.Bare.Keeper.Node] = true, true
+		is.hosts[s.Holder()], is.hosts[cmp.Or(s.Copying().Keeper.Node, s.Holder())] = true, true
 	}
 	return is
 }
 
-// isStillCalm spares an agent at rest the look at each container that fails over, but for one in a minute.
+// isStillCalm spares an agent at rest the look at each subject, but for one in a minute.
 func (n *Backups) isStillCalm(index uint64, now time.Time) bool {
 	if index == 0 || index != n.calm.index || now.Sub(n.looked) >= host.ReconcileEvery {
 		return false
@@ -113,11 +114,11 @@ func (n *Backups) isStillCalm(index uint64, now time.Time) bool {
 	return true
 }
 
-// findSilent returns since when the holders and keepers of the placements have not answered.
-func findSilent(list []*ledger.Placement, before map[string]time.Time, alive func(string) bool, now time.Time) map[string]time.Time {
+// findSilent returns since when the holders and keepers of the subjects have not answered.
+func findSilent(list []ledger.Subject, before map[string]time.Time, alive func(string) bool, now time.Time) map[string]time.Time {
 	silent := map[string]time.Time{}
-	for _, p := range list {
-		for _, node := range []string{p.Node, p.Copying().Keeper.Node} {
+	for _, s := range list {
+		for _, node := range []string{s.Holder(), s.Copying().Keeper.Node} {
 			if node != "" && !alive(node) {
 				silent[node] = cmp.Or(before[node], now)
 			}
@@ -126,34 +127,39 @@ func findSilent(list []*ledger.Placement, before map[string]time.Time, alive fun
 	return silent
 }
 
-// PlanKeepers returns the changes of keepers that the containers of a holder need. Silent says since when nodes have not answered.
+// PlanKeepers returns the changes of keepers that the subjects of a holder need. Silent says since when nodes have not answered.
 func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
-	all, kept := l.Copied(), map[string]int{}
-	for _, p := range all {
-		kept[p.Copying().Keeper.Node]++
+	all, kept := l.Subjects(), map[string]int{}
+	for _, s := range all {
+		kept[s.Copying().Keeper.Node]++
 	}
-	for _, p := range all {
-		if p.Node != holder || !p.IsMade() || p.IsMigrating() {
+	for _, s := range all {
+		if s.Holder() != holder || !l.CanCopy(s) {
 			continue
 		}
-		b := p.Copying()
+		b, change := s.Copying(), ledger.Entrust{Node: holder}
+		if change.Placement, change.Volume = s.Keys(); b.Usual && b.Every == 0 { // that ends it
+			list = append(list, change)
+			continue
+		}
 		since, away := silent[b.Keeper.Node]
-		isAwaited := now.Sub(since) < patienceOf(p) && b.Asked == 0 && len(l.KeptCopies(p)) > 0
+		isAwaited := now.Sub(since) < patienceOf(s) && b.Asked == 0 && len(l.KeptCopies(s)) > 0
 		usable := l.Node(b.Keeper.Node) != nil && b.Keeper.Node != holder && (!away || isAwaited)
-		isPausing := b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(p, now)
-		if isPausing || usable && mayRemainKeeper(l, p, l.Node(b.Keeper.Node)) {
+		isPausing := b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(s, now)
+		if isPausing || usable && mayRemainKeeper(l, s, l.Node(b.Keeper.Node)) {
 			continue
 		}
-		change := ledger.Entrust{Placement: p.ID, Node: holder, Keeper: chooseKeeper(l, p, alive, kept)}
-		switch {
+		switch change.Keeper = chooseKeeper(l, s, alive, kept); {
 		case change.Keeper != "" && change.Keeper != b.Keeper.Node:
 			kept[change.Keeper]++
 		case usable:
 			continue
 		case len(b.Unfit) > 0:
 			change.Why = b.Failure.Why
-		case p.Backup == nil:
+		case laneOf(s) == laneBare:
 			continue // nothing has failed, and the next host that can run it gets the copy at once
+		case laneOf(s) == laneVolume:
+			change.Why = ledger.NoVolumeKeeper
 		default:
 			change.Why = `a backup needs another available host that could run the container, with the same GPU model and size: see "ddocker nodes"`
 		}
@@ -162,46 +168,66 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 	return list
 }
 
-// mayRemainKeeper reports whether a node could start the copy of a placement, by a failover if that is asked for.
-func mayRemainKeeper(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node) bool {
+// mayRemainKeeper reports whether a node could restore the copy of a subject, by a failover if that is asked for.
+func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
+	p, isContainer := s.(*ledger.Placement)
 	switch {
 	case p.FailsOver():
 		return n.Closed() == "" && l.WhyNoStandby(p, n) == ""
 	case n.Closed() != "":
-		return n.Drained == "" && p.Backup.Failure == nil // its trouble may pass before the next copy is due
+		return n.Drained == "" && s.Copying().Failure == nil // its trouble may pass before the next copy is due
+	case !isContainer:
+		return true
 	}
 	_, isAvoided := l.RulesOut(p, n)
 	return !isAvoided && l.CouldRunCopy(p, n)
 }
 
-// chooseKeeper returns the best keeper for a placement, or "". Kept counts the copies by node. A backup is worth having even
-// on a host that the container's rules exclude.
-func chooseKeeper(l *ledger.Ledger, p *ledger.Placement, alive func(string) bool, kept map[string]int) (best string) {
-	b, crowd, rules := p.Copying(), l.CrowdOf(p), p.Request
-	rules.Host = ""
+// chooseKeeper returns the best keeper for a subject, or "". Kept counts the copies by node.
+func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
+	b := s.Copying()
+	p, isContainer := s.(*ledger.Placement)
 	var least []int
 	for _, n := range l.Nodes() {
 		isOpen := alive(n.Node) && n.Closed() == ""
-		if n.Node == p.Node || !isOpen || slices.Contains(b.Unfit, n.Node) || !l.CouldRunCopy(p, n) {
+		if n.Node == s.Holder() || !isOpen || slices.Contains(b.Unfit, n.Node) {
 			continue
 		}
-		_, admitted := rules.Admits(l.Host(n.Node))
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
-		_, isAvoided := crowd.RulesOut(n.Node)
-		cost := []int{unless(admitted && !isAvoided), unless(!hasLost), unless(l.CopyOn(p, n.Node) != nil), crowd.Count(n.Node), kept[n.Node]}
-		if p.FailsOver() {
-			if admitted = l.WhyNoStandby(p, n) == ""; !admitted && p.Backup == nil {
-				continue
-			}
-			_, hasRoom := sched.Fit(l.Host(n.Node), &rules)
-			isApart := n.Zone() == "" || n.Zone() != l.Node(p.Node).Zone()
-			cost = []int{unless(admitted), cost[1], cost[2], unless(isApart), unless(hasRoom), crowd.Count(n.Node), kept[n.Node]}
+		cost := []int{unless(!hasLost), unless(l.CopyOn(s, n.Node) != nil)}
+		if isContainer {
+			cost = rateKeeper(l, p, n, cost)
 		}
-		if best == "" || slices.Compare(cost, least) < 0 {
+		if cost == nil {
+			continue
+		}
+		if cost = append(cost, kept[n.Node]); best == "" || slices.Compare(cost, least) < 0 {
 			best, least = n.Node, cost
 		}
 	}
 	return best
+}
+
+// rateKeeper adds to the cost of a node's copies what matters for the start of a container there. It returns nil if the node will
+// not do. A backup is worth having even on a host that the container's rules exclude.
+func rateKeeper(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node, ofCopies []int) []int {
+	if !l.CouldRunCopy(p, n) {
+		return nil
+	}
+	crowd, rules := l.CrowdOf(p), p.Request
+	rules.Host = ""
+	if !p.FailsOver() {
+		_, admitted := rules.Admits(l.Host(n.Node))
+		_, isAvoided := crowd.RulesOut(n.Node)
+		return slices.Concat([]int{unless(admitted && !isAvoided)}, ofCopies, []int{crowd.Count(n.Node)})
+	}
+	admitted := l.WhyNoStandby(p, n) == ""
+	if !admitted && p.Backup == nil {
+		return nil
+	}
+	_, hasRoom := sched.Fit(l.Host(n.Node), &rules)
+	isApart := n.Zone() == "" || n.Zone() != l.Node(p.Node).Zone()
+	return slices.Concat([]int{unless(admitted)}, ofCopies, []int{unless(isApart), unless(hasRoom), crowd.Count(n.Node)})
 }
 
 func unless(good bool) int {
@@ -221,51 +247,60 @@ func (n *Backups) entrust() error {
 	})
 	n.mu.Unlock()
 	for i := range list {
-		if _, err := n.Record(ledger.Command{Entrust: &list[i]}); err != nil {
+		command := ledger.Command{Entrust: &list[i]}
+		if volume := list[i].Volume; n.isMountedElsewhere(volume) {
+			command = ledger.Command{SetBackup: &ledger.SetBackup{Volume: volume, Off: true}}
+		}
+		if _, err := n.Record(command); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// findDueCopies returns the placement of which this node should make a copy next, for each lane that has one.
-func (n *Backups) findDueCopies(l *ledger.Ledger, list []*ledger.Placement, now time.Time) map[lane]*ledger.Placement {
-	order := func(p *ledger.Placement) []int64 {
+// findDueCopies returns the subject of which this node should make a copy next, for each lane that has one.
+func (n *Backups) findDueCopies(l *ledger.Ledger, list []ledger.Subject, now time.Time) map[lane]ledger.Subject {
+	order := func(s ledger.Subject) []int64 {
 		var last time.Time
-		if f := p.Copying().Failure; f != nil {
+		if f := s.Copying().Failure; f != nil {
 			last = f.At
-		} else if c := l.CopyOf(p); c != nil {
+		} else if c := l.CopyOf(s); c != nil {
 			last = c.At
 		}
-		return []int64{int64(unless(p.Copying().Asked != 0)), last.Unix()}
+		return []int64{int64(unless(s.Copying().Asked != 0)), last.Unix()}
 	}
-	due := map[lane]*ledger.Placement{}
-	for _, p := range list {
-		if first := due[laneOf(p)]; n.mayCopy(l, p, p) && l.IsBackupDue(p, now) && (first == nil || slices.Compare(order(p), order(first)) < 0) {
-			due[laneOf(p)] = p
+	due := map[lane]ledger.Subject{}
+	for _, s := range list {
+		if first := due[laneOf(s)]; n.mayCopy(l, s, s) && l.IsBackupDue(s, now) && (first == nil || slices.Compare(order(s), order(first)) < 0) {
+			due[laneOf(s)] = s
 		}
 	}
 	return due
 }
 
-// errOvertaken means that a copy is not wanted any more, or that the container has moved or its host has fallen silent.
+// errOvertaken means that a copy is not wanted any more, or that its subject has moved or its host has fallen silent.
 var errOvertaken = errors.New("the backup was cancelled or is no longer needed")
 
-// mayCopy reports whether this node may go on with the copy of a placement, which may be nil by now.
-func (n *Backups) mayCopy(l *ledger.Ledger, now, began *ledger.Placement) bool {
-	if now == nil || now.Copying() == nil {
+// mayCopy reports whether this node may go on with the copy of a subject, which may be nil by now.
+func (n *Backups) mayCopy(l *ledger.Ledger, now, began ledger.Subject) bool {
+	if now == nil || now.Copying() == nil || now.Copying().Keeper.Node != n.Cfg.ID {
 		return false
 	}
-	isWanted := now.Copying().Keeper.Node == n.Cfg.ID && l.NextStage(now.Copying()) == l.NextStage(began.Copying())
-	isUnmoved := now.Container == began.Container && now.Node != n.Cfg.ID && !now.IsFrozen()
-	return isWanted && isUnmoved && n.Cfg.Peers.Alive(now.Node) && !l.HasRemnant(now.ID, n.Cfg.ID)
+	isWanted := now == began || l.NextStage(now.Copying()) == l.NextStage(began.Copying())
+	if !isWanted || now.Holder() == n.Cfg.ID || !n.Cfg.Peers.Alive(now.Holder()) {
+		return false
+	}
+	if p, ok := now.(*ledger.Placement); ok {
+		return p.Container == began.(*ledger.Placement).Container && !p.IsFrozen() && !l.HasRemnant(p.ID, n.Cfg.ID)
+	}
+	return now.Holder() == began.Holder() && l.CanCopy(now)
 }
 
-// NeededStages returns the stages of backups that a node must not remove. The result is not nil.
+// NeededStages returns the stages of backups that a node must not remove, sorted. The result is not nil.
 func NeededStages(l *ledger.Ledger, node string) []string {
 	stages := []string{}
-	for p := range l.CopiedOrLost() {
-		if b := p.Copying(); b.Keeper.Node == node && (l.Placement(p.ID) != nil || l.CopyOn(p, node) != nil) {
+	for s := range l.SubjectsOrLost() {
+		if b := s.Copying(); b.Keeper.Node == node && (l.Subject(s.Keys()) != nil || l.CopyOn(s, node) != nil) {
 			stages = append(stages, l.NextStage(b).Stage)
 		}
 	}
@@ -279,39 +314,43 @@ func NeededStages(l *ledger.Ledger, node string) []string {
 	return slices.Compact(stages)
 }
 
-// keptCopy is a copy with its placement, which may be lost.
+// keptCopy is a copy with its subject, which may be lost.
 type keptCopy struct {
 	*ledger.Copy
-	of *ledger.Placement
+	of ledger.Subject
 }
 
 // listCopies returns the copies that may be on a node. A host that has joined again is another node, so a copy on one that
 // has gone counts for all.
 func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
-	for p := range l.CopiedOrLost() {
-		for _, c := range p.Copying().Recorded() {
+	for s := range l.SubjectsOrLost() {
+		for _, c := range s.Copying().Recorded() {
 			if c.Node == node || l.Node(c.Node) == nil {
-				list = append(list, keptCopy{c, p})
+				list = append(list, keptCopy{c, s})
 			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b keptCopy) int { return cmp.Compare(a.of.ID, b.of.ID) })
+	slices.SortFunc(list, func(a, b keptCopy) int { return cmp.Compare(a.Stage, b.Stage) })
 	return list
 }
 
-// IsForeignStage reports whether a stage is the backup of a container that the cluster does not know. It may be the last copy,
-// as after the loss of all data directories.
+// IsForeignStage reports whether a stage is the backup of a container or volume that the cluster does not know. It may be the
+// last copy, as after the loss of all data directories.
 func (n *Backups) IsForeignStage(stage string) bool {
-	placement, isBackup := ledger.StagedPlacement(stage)
-	return isBackup && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+	return isBackupStage(stage) && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		placement, _ := ledger.StagedPlacement(stage)
 		return !l.Placement(placement).IsMade() && !slices.Contains(NeededStages(l, n.Cfg.ID), stage)
 	})
+}
+
+func isBackupStage(stage string) bool {
+	return strings.HasPrefix(stage, ledger.BackupStages) || strings.HasPrefix(stage, ledger.VolumeBackupStages)
 }
 
 // sweepBackups removes the copies that the ledger does not have on this host.
 func (n *Backups) sweepBackups() error {
 	stages, err := n.Cfg.Files.Stages() // listed first: a stage is made after the ledger has it
-	if stages = slices.DeleteFunc(stages, func(s string) bool { return !strings.HasPrefix(s, ledger.BackupStages) }); err == nil && len(stages) > 0 {
+	if stages = slices.DeleteFunc(stages, func(s string) bool { return !isBackupStage(s) }); err == nil && len(stages) > 0 {
 		err = n.ReadLedger()
 	}
 	if err != nil {
@@ -324,7 +363,7 @@ func (n *Backups) sweepBackups() error {
 		}
 	})
 	for _, stage := range stages {
-		if err == nil && !slices.Contains(needed, stage) {
+		if _, isNeeded := slices.BinarySearch(needed, stage); err == nil && !isNeeded {
 			n.Cfg.Crash.At(crash.BackupDropping)
 			err = n.Cfg.Files.Drop(n.Life, stage)
 		}

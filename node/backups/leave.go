@@ -6,14 +6,18 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 )
 
-// originalTimeout is how long a host that leaves waits for the holders of its copies.
-const originalTimeout = 5 * time.Second
+// A host that leaves asks about maxAsked of its copies at a time, and waits originalTimeout for each holder.
+const (
+	maxAsked        = 32
+	originalTimeout = 5 * time.Second
+)
 
 // FindLastCopies returns the stages that this host must keep when it leaves the cluster, because no new copy could replace them.
 // Without force it refuses if the cluster could still start one of them.
@@ -26,43 +30,69 @@ func (n *Backups) FindLastCopies(ctx context.Context, force bool) (stages []stri
 		return nil, err
 	}
 	copied := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) })
-	copied = slices.DeleteFunc(copied, func(c keptCopy) bool { return c.of.Backup == nil || !slices.Contains(has, c.Stage) })
-	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
-	defer cancel()
+	copied = slices.DeleteFunc(copied, func(c keptCopy) bool { return laneOf(c.of) == laneBare || !slices.Contains(has, c.Stage) })
 	shown := make([]bool, len(copied))
 	var asking sync.WaitGroup
-	for i, c := range copied {
-		asking.Go(func() { shown[i] = n.isShown(ctx, c.of) })
+	var next atomic.Int64
+	for range maxAsked {
+		asking.Go(func() {
+			for i := int(next.Add(1)) - 1; i < len(copied); i = int(next.Add(1)) - 1 {
+				shown[i] = n.isShown(ctx, copied[i].of)
+			}
+		})
 	}
 	asking.Wait()
-	var names, busy []string
+	names, busy := map[ledger.Kind][]string{}, map[ledger.Kind][]string{}
 	for i, c := range copied {
-		if shown[i] && c.Copy == c.of.Backup.Sound && c.Loss != ledger.CopyMissing && c.Node == n.Cfg.ID {
-			stages, busy = append(stages, c.Stage), append(busy, c.of.Name)
+		is := c.of.Thing()
+		if shown[i] && c.Copy == c.of.Copying().Sound && c.Loss != ledger.CopyMissing && c.Node == n.Cfg.ID {
+			stages, busy[is.Kind] = append(stages, c.Stage), append(busy[is.Kind], is.Name)
 		}
 		if shown[i] {
 			continue
 		}
-		ref := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.CopyRef(c.of) })
-		if stages = append(stages, c.Stage); c.Node == n.Cfg.ID && !slices.Contains(names, ref) {
-			names = append(names, ref)
+		if p, ok := c.of.(*ledger.Placement); ok {
+			is.Name = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.CopyRef(p) })
+		}
+		if stages = append(stages, c.Stage); c.Node == n.Cfg.ID && !slices.Contains(names[is.Kind], is.Name) {
+			names[is.Kind] = append(names[is.Kind], is.Name)
 		}
 	}
-	if len(names) > 0 && !force {
-		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`host %s has the backups of containers that no reachable host has (%s): wait for their hosts, or restore each with "ddocker start --from-backup NAME" and move it away. `+
-				`With --force the backups stay in Docker's "ddocker-stages" directories on this host, and cannot be restored until the host joins again`, n.Cfg.Name, strings.Join(names, ", "))}
-	}
-	if len(busy) > 0 && !force {
-		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-			`host %s has the last consistent backups of containers (%s): drain the host, and run "ddocker backup NAME now" while each container is stopped or writes nothing. `+
-				`With --force these backups stay in Docker's "ddocker-stages" directories on this host`, n.Cfg.Name, strings.Join(busy, ", "))}
+	for _, of := range []struct {
+		kind          ledger.Kind
+		restore, idle string
+	}{
+		{ledger.KindContainer, "ddocker start --from-backup", "each container is stopped or writes nothing"},
+		{ledger.Volume, "ddocker volume restore", "no container writes to the volume"},
+	} {
+		if len(names[of.kind]) > 0 && !force {
+			return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+				`host %s has the backups of %ss that no reachable host has (%s): wait for their hosts, or restore each with "%s NAME" and move it away. `+
+					`With --force the backups stay in Docker's "ddocker-stages" directories on this host, and cannot be restored until the host joins again`,
+				n.Cfg.Name, of.kind, strings.Join(names[of.kind], ", "), of.restore)}
+		}
+		if len(busy[of.kind]) > 0 && !force {
+			return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+				`host %s has the last consistent backups of %ss (%s): drain the host, and run "%s NAME now" while %s. `+
+					`With --force these backups stay in Docker's "ddocker-stages" directories on this host`,
+				n.Cfg.Name, of.kind, strings.Join(busy[of.kind], ", "), ledger.BackupCommand(of.kind), of.idle)}
+		}
 	}
 	return stages, nil
 }
 
-// isShown reports whether the holder of a placement, which may be lost, has its container and its volumes now.
-func (n *Backups) isShown(ctx context.Context, p *ledger.Placement) bool {
+// isShown reports whether the holder of a subject, which may be lost, has all its files now.
+func (n *Backups) isShown(ctx context.Context, s ledger.Subject) bool {
+	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
+	defer cancel()
+	if o, ok := s.(*ledger.Object); ok {
+		if now := n.Objects.Object(ledger.Volume, o.Name); now == nil || now.Index != o.Index || !n.Cfg.Peers.Alive(o.Home) {
+			return false
+		}
+		facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, -1)
+		return err == nil && o.Backup.IsOf(o.Home, facts.Identity)
+	}
+	p := s.(*ledger.Placement)
 	if !p.IsMade() || p.IsReviving() || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasLastCopyOfVolume(p) }) {
 		return false
 	}

@@ -42,7 +42,7 @@ func TestAStandbyMeetsTheRulesAndIsPreferablyInAnotherZoneAndWithoutAReplica(t *
 		}
 		do(ledger.Command{Entrust: &list[0]})
 		do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", Keeper: l.NextStage(l.Placement("p").Bare), Copy: &ledger.Copy{Image: "sha256:aa", Setup: "first"}}})
-		if l.IsBackupDue(l.Placement("p"), now.Add(1000*time.Hour)) || findCalm(l, l.Copied()).index == 0 || len(plan()) > 0 {
+		if l.IsBackupDue(l.Placement("p"), now.Add(1000*time.Hour)) || findCalm(l, l.Subjects()).index == 0 || len(plan()) > 0 {
 			t.Errorf("at rest there is work for %+v", l.Placement("p").Bare)
 		}
 		silent[want] = now.Add(-barePatience)

@@ -26,13 +26,13 @@ func (n *Backups) VerifyCopies() (err error) {
 			continue
 		}
 		began := time.Now()
-		if began.Before(before[c.Stage]) && (c.of.Backup == nil || n.isStaged(c.Stage)) {
+		if began.Before(before[c.Stage]) && (laneOf(c.of) == laneBare || n.isStaged(c.Stage)) {
 			checks[c.Stage] = before[c.Stage]
 			continue
 		}
 		found := n.Cfg.Files.Verify(n.Life, c.Stage)
 		pause := min(verifyShare*time.Since(began), verifyEvery)
-		if c.of.Backup == nil {
+		if laneOf(c.of) == laneBare {
 			pause = max(pause, verifyBare)
 		}
 		if failed := n.recordLoss(c, found); failed != nil {
@@ -63,15 +63,16 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 	if loss == c.Loss {
 		return nil
 	}
-	command := ledger.Command{Verify: &ledger.Verify{Placement: c.of.ID, Keeper: c.Keeper, Loss: loss}}
+	placement, volume := c.of.Keys()
+	command := ledger.Command{Verify: &ledger.Verify{Placement: placement, Volume: volume, Keeper: c.Keeper, Loss: loss}}
 	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) { // all that can be done is a new copy
-		if b := c.of.Backup; n.Placement(c.of.ID) == nil || b.Asked != 0 || b.Failure != nil {
+		if b := c.of.Copying(); n.Placement(placement) == nil || b.Asked != 0 || b.Failure != nil {
 			return nil
 		}
-		command = ledger.Command{SetBackup: &ledger.SetBackup{Placement: c.of.ID, Now: true}}
+		command = ledger.Command{SetBackup: &ledger.SetBackup{Placement: placement, Now: true}}
 	}
 	if loss != "" {
-		n.Log.Warn("this host has lost files of a backup", "container", c.of.Name, "err", found)
+		n.Log.Warn("this host has lost files of a backup", logSubject(c.of), "err", found)
 	}
 	_, err := n.Record(command)
 	return err
@@ -89,7 +90,7 @@ func (n *Backups) AdoptCopies(stages []string) {
 	found = slices.DeleteFunc(found, func(stage string) bool { _, err := n.Cfg.Files.Staged(stage); return err != nil })
 	for len(found) > 0 {
 		if _, err := n.Record(ledger.Command{Adopt: &ledger.Adopt{Node: n.Cfg.ID, Copies: host.TakeRefs(&found)}}); err != nil {
-			n.Log.Warn("this host has backups of containers that the cluster cannot use yet", "err", err)
+			n.Log.Warn("this host has backups that the cluster cannot use yet", "err", err)
 			return
 		}
 	}

@@ -11,21 +11,26 @@ import (
 // backupPatience is how long backups must fail to be news, unless they are more frequent.
 const backupPatience = time.Hour
 
-// tellBackupFailure tells that a container's backups keep failing, and again each day.
-func tellBackupFailure(l *ledger.Ledger, p *ledger.Placement, now time.Time) []Notice {
-	if p.Backup == nil || p.Backup.Failure == nil {
+// tellBackupFailure tells that the backups of a container or volume keep failing, and again each day.
+func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Notice {
+	b := s.BackupRecord()
+	if b == nil || b.Failure == nil {
 		return nil
 	}
-	f := p.Backup.Failure
-	first := f.Since.Add(min(p.Backup.Every, backupPatience))
+	f, is := b.Failure, s.Thing()
+	first := f.Since.Add(min(b.Every, backupPatience))
 	if f.At.Before(first) {
 		return nil
 	}
-	text := say("backups of %s have been failing for %s, and it has no backup", p.Name, sayLength(now.Sub(f.Since)))
-	if c := l.CopyOf(p); c != nil {
-		text = say("backups of %s have been failing for %s, and the last good one is %s old", p.Name, sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
+	text := say("backups of %s have been failing for %s, and it has no backup", is.Title(), sayLength(now.Sub(f.Since)))
+	if c := l.CopyOf(s); c != nil {
+		text = say("backups of %s have been failing for %s, and the last good one is %s old", is.Title(), sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
 	}
-	return tellOwner(p, protocol.NoticeBackup, first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", command("ddocker backup "+p.Name)))
+	at, text := first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", command(ledger.BackupCommand(is.Kind)+" "+is.Name))
+	if p, ok := s.(*ledger.Placement); ok {
+		return tellOwner(p, protocol.NoticeBackup, at, text)
+	}
+	return []Notice{{Topic: string(protocol.NoticeBackup) + "/volume/" + is.Key, Event: protocol.NoticeBackup, At: at, User: is.Owner, Text: text}}
 }
 
 // tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.

@@ -36,6 +36,11 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 			}
 		}
 	}
+	for _, o := range l.BackedUpVolumes() {
+		if r.Gets(o.Owner) {
+			list = append(list, tellBackupFailure(l, o, now)...)
+		}
+	}
 	list = append(list, tellDisplaced(l, r)...)
 	return slices.DeleteFunc(list, func(n Notice) bool { return now.Sub(n.At) > MaxAge })
 }

@@ -1,0 +1,154 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/volume"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// withVolumeBackup runs a test when kim's volume home has a first copy. Her containers nb and twin run with it on far.
+func withVolumeBackup(t *testing.T, test func(t *testing.T, s *saved)) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.admitUsers("kim", "bob")
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[2]}
+		s.wantError(s.runAtHome("nb", s.far.name, "daily"), "is not a time between backups")
+		s.must(s.runAtHome("nb", s.far.name, "1h"))
+		s.must(s.runAtHome("twin", s.far.name, "off"))
+		s.must(os.WriteFile(s.thesis(s.far, "nb"), []byte("first"), 0o600))
+		s.copyHome()
+		test(t, s)
+	})
+}
+
+// runAtHome starts a container that mounts home, and would give it a backup with this period.
+func (s *saved) runAtHome(name, host, period string) error {
+	home := mount.Mount{Type: mount.TypeVolume, Source: "home", Target: "/home", VolumeOptions: &mount.VolumeOptions{Labels: map[string]string{protocol.LabelBackup: period}}}
+	config, docker := &container.Config{Image: busybox}, s.entry.dockerOf("kim")
+	if host != "" {
+		config.Labels = map[string]string{protocol.LabelNode: host}
+	}
+	if _, err := docker.ContainerCreate(s.soon(), config, &container.HostConfig{Mounts: []mount.Mount{home}}, nil, nil, name); err != nil {
+		return err
+	}
+	return docker.ContainerStart(s.soon(), name, container.StartOptions{})
+}
+
+// thesis returns the path of a file in the volume of a container.
+func (s *saved) thesis(h *member, name string) string {
+	s.t.Helper()
+	dirs, err := h.disks.Directories(s.soon(), name, []string{"/home"})
+	s.must(err)
+	return filepath.Join(dirs.Volumes["/home"], "thesis")
+}
+
+func (s *saved) wantThesis(path, want string) {
+	s.t.Helper()
+	if text, err := os.ReadFile(path); string(text) != want {
+		s.t.Errorf("%s has %q, want %q: %v", path, text, want, err)
+	}
+}
+
+func (s *saved) aboutHome(user, method, path, query string, into any) error {
+	return s.entry.send(s.soon(), user, method, protocol.FillPath(path, "home")+"?"+query, nil, into)
+}
+
+// copyHome makes a copy, and returns the machine that has it.
+func (s *saved) copyHome() *member {
+	s.t.Helper()
+	var is protocol.Backup
+	if s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", &is)); is.Why != "" || is.Consistency != protocol.Consistent || is.Every != "1h" || is.AtHome {
+		s.t.Fatalf("no copy: %+v", is)
+	}
+	return s.named(is.Host)
+}
+
+func (s *saved) restoreHome() (offer protocol.Revival) {
+	s.t.Helper()
+	s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
+	s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil))
+	return offer
+}
+
+func (s *saved) removeUsersOfHome() {
+	for _, name := range []string{"nb", "twin"} {
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), name, container.RemoveOptions{Force: true}))
+	}
+}
+
+func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.wantError(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", nil), "ddocker volume cp --from-backup home:/PATH")
+		for _, path := range []string{protocol.PathVolumeBackup, protocol.PathVolumeBackupArchive, protocol.PathVolumeRestore} {
+			s.wantError(s.aboutHome("bob", http.MethodGet, path, "path=/", nil), "belongs to kim")
+		}
+		old := s.thesis(s.far, "nb")
+		s.must(os.WriteFile(old, []byte("after the copy"), 0o600))
+		s.split(s.far)
+		s.eventually("a create names the copy", func() bool {
+			return strings.Contains(fmt.Sprint(s.runAtHome("third", "", "1h")), "ddocker volume restore home")
+		})
+		s.wantError(s.aboutHome("kim", http.MethodDelete, protocol.PathVolumeBackup, "", nil), "may be the last copy")
+		offer := s.restoreHome()
+		if !slices.Equal(offer.GivenUp, []string{"nb", "twin"}) || offer.Replaced["home"] != "home-on-n3" {
+			t.Errorf("the offer is %+v", offer)
+		}
+		s.must(s.runAtHome("nb", "", "off"))
+		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
+
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		if in, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "nb-on-n3"); err != nil || in.State.Running || in.Mounts[0].Name != "home-on-n3" {
+			t.Errorf("the old container is %+v: %v", in, err)
+		}
+		s.wantThesis(old, "after the copy")
+		s.wantStages(s.copyHome())
+	})
+}
+
+func TestABackupStaysWithAVolumeThatMovesToItsKeeper(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.copyHome()
+		s.removeUsersOfHome()
+		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: keeper.inside().Self}})
+		s.must(err)
+		s.eventually("another host has the copy", func() bool {
+			var is protocol.Backup
+			return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is) == nil && is.Host != keeper.name && is.Host != ""
+		})
+		var list []protocol.ListedBackup
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathVolumeBackups, nil, &list)); len(list) != 1 {
+			t.Errorf("the backups are %+v", list)
+		}
+		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false))
+		s.wantStages()
+	})
+}
+
+func TestTheCopyOfAVolumeThatPlainDockerHasRemovedIsRestored(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.removeUsersOfHome()
+		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
+		time.Sleep(sweptWithin)
+		_, err := s.entry.dockerOf("bob").VolumeCreate(s.soon(), volume.CreateOptions{Name: "home"})
+		s.must(err)
+		offer := s.restoreHome()
+		if !offer.Removed || len(offer.Replaced) > 0 {
+			t.Errorf("the offer is %+v", offer)
+		}
+		s.must(s.runAtHome("nb", "", "off"))
+		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
+	})
+}

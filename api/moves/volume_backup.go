@@ -1,0 +1,212 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/api/containers"
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+	"ddocker/protocol"
+)
+
+// backedUpVolume is a volume that a request about backups means.
+type backedUpVolume struct {
+	*ledger.Object
+	// name is the caller's. Lost is set if the volume is lost or removed.
+	name string
+	lost *ledger.LostObject
+}
+
+// listVolumes returns the volumes with a backup that the caller owns, or all for an admin. The lost and removed ones come last,
+// newest first.
+func (a *Moves) listVolumes(c *fleet.Call) (list []backedUpVolume) {
+	who, names := a.Who(c), a.CallVolumes(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, o := range l.BackedUpVolumes() {
+			list = append(list, backedUpVolume{o, names.Of(o.Name), nil})
+		}
+		for _, lost := range l.LastVolumeCopies() {
+			v := backedUpVolume{&lost.Object, names.Of(lost.Object.Name), lost}
+			if lost.Quiet {
+				v.name = cmp.Or(v.Formerly, v.Called())
+			}
+			list = append(list, v)
+		}
+	})
+	return slices.DeleteFunc(list, func(v backedUpVolume) bool { return !who.Admin() && v.Owner != who.Name })
+}
+
+// findVolume returns the volume that has the name in a call. If the caller has none, it returns the volume that had the name
+// last and has left a copy. The ID of a copy selects any of these.
+func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
+	a.ReadSoon(c.Context())
+	name := c.Ref
+	for volume, called := range a.CallVolumes(c) {
+		if called == c.Ref {
+			name = volume
+		}
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if name != c.Ref || !l.HasGivenUpName(name) {
+			v = backedUpVolume{l.VolumeNamed(name), c.Ref, l.LostVolume(name)}
+		}
+	})
+	err = &ledger.Refusal{Code: ledger.Unknown, Message: fmt.Sprintf(`No such volume: %s: see "ddocker volume ls" and "ddocker volume backup"`, c.Ref)}
+	if v.Object != nil {
+		if err = a.May(c, fleet.Owns, &fleet.Thing{Name: "volume " + c.Ref, Owners: []string{v.Owner}, Unknown: ledger.RefusalIn(err)}); err == nil {
+			return v, nil
+		}
+	}
+	earlier := slices.DeleteFunc(a.listVolumes(c), func(v backedUpVolume) bool {
+		hasID := v.Backup.Copy != nil && len(c.Ref) >= 12 && strings.HasPrefix(v.Backup.Copy.ID(), c.Ref)
+		return !hasID && v.name != c.Ref && v.Formerly != c.Ref
+	})
+	switch {
+	case len(earlier) == 0:
+		return v, err
+	case slices.ContainsFunc(earlier, func(v backedUpVolume) bool { return v.Owner != earlier[0].Owner }):
+		return v, wire.Invalid(`several users have a backup of a removed volume %s: use its ID from "ddocker volume backup"`, c.Ref)
+	}
+	return earlier[0], nil
+}
+
+// withVolume returns a verb that finds its volume first, and says refusals with the caller's names.
+func (a *Moves) withVolume(do func(http.ResponseWriter, *fleet.Call, backedUpVolume) error) fleet.Verb {
+	return func(w http.ResponseWriter, c *fleet.Call) {
+		v, err := a.findVolume(c)
+		if err == nil {
+			err = do(w, c, v)
+		}
+		if err != nil {
+			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+		}
+	}
+}
+
+func conflict(format string, args ...any) error {
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(format, args...)}
+}
+
+func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) {
+	a.ReadSoon(c.Context())
+	list := []protocol.ListedBackup{}
+	for _, v := range a.listVolumes(c) {
+		row := protocol.ListedBackup{Name: v.name, Owner: v.Owner, State: protocol.BackupPresent}
+		switch {
+		case v.lost != nil && v.lost.Quiet, v.IsLeft() && !a.Hosts.Answers(v.Home):
+			row.State = protocol.BackupRemoved
+		case v.lost != nil:
+			row.State = protocol.BackupLost
+		case !a.Hosts.Answers(v.Home):
+			row.State = protocol.BackupUnreachable
+		}
+		if v.Backup.Copy != nil {
+			row.ID = v.Backup.Copy.ID()
+		}
+		a.Cfg.Log.View(func(l *ledger.Ledger) { row.Backup = *containers.DescribeBackup(l, v.Object) })
+		list = append(list, row)
+	}
+	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
+	wire.Reply(w, http.StatusOK, list)
+}
+
+func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v backedUpVolume) error {
+	if v.Backup == nil {
+		return conflict(`volume %s has no backup: turn backups on with "ddocker volume backup %[1]s 24h"`, v.name)
+	}
+	var is *protocol.Backup
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		is = containers.DescribeBackup(l, v.Object)
+		if c := l.CopyOf(v.Object); c != nil {
+			is.Changed, is.Omitted = c.Changed, c.Omitted
+		}
+		if f := v.Backup.Failure; f != nil {
+			is.Why = f.Why
+		} else if len(l.NodeIDs()) == 1 && v.lost == nil { // the first try may not have failed yet
+			is.Failing, is.Why = time.Now(), ledger.NoVolumeKeeper
+		}
+	})
+	wire.Reply(w, http.StatusOK, is)
+	return nil
+}
+
+// setVolumeBackup begins or changes a backup, or asks for a copy and waits for it.
+func (a *Moves) setVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	set, err := readSetBackup(c)
+	if err != nil {
+		return err
+	}
+	if v.lost != nil {
+		return conflict(`volume %s is lost or removed, so it cannot be backed up: see "ddocker volume backup"`, v.name)
+	}
+	set.Volume = v.Name
+	if _, err := a.Decide(c.Context(), ledger.Command{SetBackup: &set}); err != nil {
+		return err
+	}
+	err = a.AwaitVolume(c.Context(), v.Name, func(now *ledger.Object) (bool, error) {
+		switch v.Object = now; {
+		case now == nil || now.Backup == nil:
+			return true, conflict("volume %s or its backup was removed meanwhile", v.name)
+		case !set.Now || now.Backup.Asked == 0:
+			return true, nil
+		case a.Gone(now.Home):
+			return true, conflict("host %s does not answer: volume %s will be backed up when the host is back", a.Hosts.Name(now.Home), v.name)
+		case !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.CanCopy(now) }): // that may take hours
+			return true, conflict(`volume %s is moving or being created, and will be backed up after that: see "ddocker volume ls"`, v.name)
+		}
+		return false, nil
+	})
+	if err != nil {
+		return err
+	}
+	return a.inspectVolumeBackup(w, c, v)
+}
+
+// endVolumeBackup ends a backup, and removes its copy.
+func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	set := ledger.SetBackup{Volume: v.Name, Off: true}
+	if copies := v.Backup.Recorded(); len(copies) > 0 {
+		if !wire.ParseBool(c.URL.Query().Get("force")) && !a.isVolumeShown(c.Context(), v) {
+			return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
+				`the backup of volume %s may be the last copy of its files, because no reachable host has them: "ddocker volume restore %s" restores it, `+
+					`and "ddocker volume backup %[2]s off --force" deletes it permanently`, v.name, c.Ref)}
+		}
+		if v.lost != nil {
+			set.Last = copies[0].Stage
+		}
+	}
+	_, err := a.Decide(c.Context(), ledger.Command{SetBackup: &set})
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+// isVolumeShown reports whether a volume's home has the files of which the backup is a copy, or is getting them.
+func (a *Moves) isVolumeShown(ctx context.Context, v backedUpVolume) bool {
+	if v.lost != nil || a.Awake(ctx, v.Home) != nil {
+		return false
+	}
+	facts, err := a.Cfg.Files.ExamineVolume(ctx, v.Home, v.Name, -1)
+	if err != nil || facts.IsPlaceholder {
+		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Arriving(v.Object) })
+	}
+	return v.Backup == nil || v.Backup.IsOf(v.Home, facts.Identity)
+}
+
+// readVolumeBackup answers with files of a copy.
+func (a *Moves) readVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	has, err := a.chooseCopy(c, v.Object)
+	if err != nil {
+		return err
+	}
+	return a.sendCopy(w, c, ledger.Belonging{Kind: ledger.Volume, Name: c.Ref}, has, files.Excerpt{Stage: has.Stage}, has.Omitted)
+}

@@ -1,0 +1,101 @@
+package moves
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"ddocker/api/containers"
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+	"ddocker/protocol"
+)
+
+// restoreVolume offers to replace a volume by its copy, and with a POST does so.
+func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	if v.IsReviving() {
+		return conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home))
+	}
+	has, err := a.chooseCopy(c, v.Object)
+	if err != nil {
+		return err
+	}
+	if c.Method == wire.Post && c.URL.Query().Get("copy") != strconv.FormatUint(has.Index, 10) {
+		return conflict(`the backup of volume %s has changed, or the query "copy" is not the Copy that a GET of this path returns: try again`, v.name)
+	}
+	if a.isVolumeShown(c.Context(), v) {
+		return conflict(`host %s is up and has volume %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[2]s:/PATH ."`, a.Hosts.Name(v.Home), v.name)
+	}
+	if _, err := a.Cfg.Files.StagedOn(c.Context(), has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
+		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), v.name)
+	} else if err != nil || a.Awake(c.Context(), has.Node) != nil {
+		return a.refuseSilentVolumeKeeper(v, has.Node)
+	}
+	var offer *protocol.Revival
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if plan, refusal := l.PlanRestore(has.Stage); refusal != nil {
+			err = refusal
+		} else {
+			offer = describeRestore(l, plan)
+		}
+	})
+	if err == nil && c.Method == wire.Post {
+		err = a.carryOutRestore(c, v, has)
+	}
+	if err == nil {
+		wire.Reply(w, http.StatusOK, offer)
+	}
+	return err
+}
+
+func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
+	has := containers.DescribeCopy(l, plan.Of, plan.Copy)
+	offer := &protocol.Revival{Name: plan.Called, Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
+	if lost := plan.Lost; lost != nil {
+		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Quiet
+	} else {
+		offer.From = l.Node(plan.Of.Home).Name
+	}
+	if plan.Other != nil {
+		offer.Other = new(containers.DescribeCopy(l, plan.Of, plan.Other))
+	}
+	if o := plan.Namesake; o != nil {
+		offer.Replaced = map[string]string{plan.Called: l.NameOnceLeft(o, plan.Called)}
+	}
+	for _, p := range plan.Containers {
+		offer.GivenUp = append(offer.GivenUp, p.Name)
+	}
+	slices.Sort(offer.GivenUp)
+	return offer
+}
+
+// carryOutRestore begins a restore, and waits until the keeper has installed the files.
+func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, has *ledger.Copy) error {
+	result, index, err := a.Cfg.Log.Propose(c.Context(), ledger.Command{RestoreVolume: &ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name}})
+	if err == nil {
+		err = a.Cfg.Log.Wait(c.Context(), index)
+	}
+	if err != nil {
+		return err
+	}
+	return a.AwaitVolume(c.Context(), result.Object.Name, func(now *ledger.Object) (bool, error) {
+		switch {
+		case now == nil || !now.IsReviving() && now.Transferred != nil && now.Transferred.Why != "":
+			return true, conflict(`volume %s was not restored on host %s: see "ddocker volume backup" and "ddocker doctor"`, v.name, a.Hosts.Name(has.Node))
+		case now.IsReviving() && a.Gone(now.Home):
+			return true, a.refuseSilentVolumeKeeper(v, now.Home)
+		}
+		return !now.IsReviving(), nil
+	})
+}
+
+func (a *Moves) refuseSilentVolumeKeeper(v backedUpVolume, keeper string) error {
+	return &wire.StatusError{
+		Status:  http.StatusServiceUnavailable,
+		Message: fmt.Sprintf(`the backup of volume %s is on host %s, which does not answer: see "ddocker nodes"`, v.name, a.Hosts.Name(keeper)),
+	}
+}
