@@ -122,7 +122,7 @@ func TestABackupStaysWithAVolumeThatMovesToItsKeeper(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.copyHome()
 		s.removeUsersOfHome()
-		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: keeper.inside().Self}})
+		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: keeper.inside().ID.NodeID()}})
 		s.must(err)
 		s.eventually("another host has the copy", func() bool {
 			var is protocol.Backup

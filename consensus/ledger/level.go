@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -235,6 +236,12 @@ func (c Command) At(level int) Command {
 	if c.Reserve != nil && level < level14 {
 		r := *c.Reserve
 		r.AutoRemove = false
+		c.Reserve = &r
+	}
+	if c.Reserve != nil && level < level21 {
+		r := *c.Reserve
+		r.VolumeBackups = maps.Clone(r.VolumeBackups)
+		maps.DeleteFunc(r.VolumeBackups, func(_ string, every time.Duration) bool { return every == 0 })
 		c.Reserve = &r
 	}
 	if c.Define != nil && level < level13 {
