@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -97,9 +96,8 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 		old := s.thesis(s.far, "nb")
 		s.must(os.WriteFile(old, []byte("after the copy"), 0o600))
 		s.split(s.far)
-		s.eventually("a create names the copy", func() bool {
-			return strings.Contains(fmt.Sprint(s.runAtHome("third", "", "1h")), "ddocker volume restore home")
-		})
+		time.Sleep(20 * time.Second) // until no create waits for the host
+		s.wantError(s.runAtHome("third", "", "1h"), "ddocker volume restore home")
 		s.wantError(s.aboutHome("kim", http.MethodDelete, protocol.PathVolumeBackup, "", nil), "may be the last copy")
 		offer := s.restoreHome()
 		if !slices.Equal(offer.GivenUp, []string{"nb", "twin"}) || offer.Replaced["home"] != "home-on-n3" {
