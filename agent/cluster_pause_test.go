@@ -52,9 +52,9 @@ func (s *saved) copyWith(path, query string, frozen func()) (is protocol.Backup)
 }
 
 // runWriter starts a container on far that mounts the volume data.
-func (s *saved) runWriter(bind string) string {
+func (s *saved) runWriter(name, bind string) string {
 	s.t.Helper()
-	made, err := s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{bind}}, nil, nil, "")
+	made, err := s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{bind}}, nil, nil, name)
 	s.must(err)
 	s.must(s.entry.dockerOf("kim").ContainerStart(s.soon(), made.ID, container.StartOptions{}))
 	return made.ID
@@ -74,7 +74,7 @@ func TestABackupPausesOnlyIfAskedAndNeverForLong(t *testing.T) {
 		s.keepWriting(s.old)
 		want("without a pause", s.copyWith(path, "pause=false", never), protocol.Inconsistent, "")
 
-		writer, reader := s.runWriter("data:/data"), s.runWriter("data:/data:ro")
+		writer, reader := s.runWriter("second", "data:/data"), s.runWriter("third", "data:/data:ro")
 		session, err := kim.ContainerExecCreate(s.soon(), "nb", container.ExecOptions{Cmd: []string{"true"}})
 		s.must(err)
 		executed := make(chan error, 1)
@@ -91,6 +91,15 @@ func TestABackupPausesOnlyIfAskedAndNeverForLong(t *testing.T) {
 		if err := <-executed; err != nil || is.Paused < time.Second || !is.Pause {
 			t.Errorf("an exec during the pause of %+v: %v", is, err)
 		}
+
+		want("a writer is stopped meanwhile", s.copyWith(path, "", func() {
+			go func() { executed <- kim.ContainerStop(s.soon(), "second", container.StopOptions{}) }()
+			if time.Sleep(time.Second); !s.far.twin.IsFrozen(writer) {
+				t.Error("the stop has not waited")
+			}
+		}), protocol.Consistent, "")
+		s.must(<-executed)
+		s.must(kim.ContainerStart(s.soon(), writer, container.StartOptions{}))
 
 		want("a process of the host writes", s.copyWith(path, "", func() {
 			for until := filetree.Now().Add(20 * time.Millisecond); filetree.Now().Before(until); { // the times of files are not virtual
