@@ -34,7 +34,7 @@ FAILOVERS ?= 40
 STEPS   := WhicheverStep|TestWhoeverDies
 # The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
 # slower, and the other tests run the same code.
-LONG    := TestWhoPausesReadsAll|HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
+LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
