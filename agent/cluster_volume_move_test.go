@@ -15,6 +15,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
 	"ddocker/protocol"
 )
 
@@ -67,11 +68,10 @@ func (s storeroom) move(user, method, name, body string) (plan protocol.MovePlan
 	return plan, err
 }
 
-// stall keeps the next move to a host from ending, until resume is called.
-func (s storeroom) stall(to *member) (resume func()) {
-	s.net.Cut(to.ip, s.far.ip)
-	s.net.Cut(s.far.ip, to.ip)
-	return s.net.Heal
+// stall keeps the next move from ending, until resume is called.
+func (s storeroom) stall() (resume func()) {
+	_, release := (&shuttle{saved: s.saved}).holdAt(crash.TransferCopied)
+	return release
 }
 
 // wantInUse checks that no list, prune or removal takes kim's only volume for unused.
@@ -142,7 +142,7 @@ func TestAVolumeMovesOnRequestAndStaysInUseByWhatItLeavesBehind(t *testing.T) {
 func TestAMovingVolumeIsNeverPrunedAndCanBeCalledBack(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.store("data", "")
-		s.stall(s.hosts[1])
+		resume := s.stall()
 		_, err := s.move("kim", http.MethodPost, "data", `{"host":"n2"}`)
 		s.must(err)
 		var list struct {
@@ -154,6 +154,7 @@ func TestAMovingVolumeIsNeverPrunedAndCanBeCalledBack(t *testing.T) {
 		s.wantInUse("data", "volume move --cancel data")
 		_, err = s.move("kim", http.MethodDelete, "data", "")
 		s.must(err)
+		resume()
 		time.Sleep(time.Second)
 		s.wantOn(s.far, "data")
 	})
@@ -192,7 +193,7 @@ func TestADrainHeedsTheCancelOfAVolumesMove(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.store("data", "")
 		s.entry.postBody(protocol.FillPath(protocol.PathNodeDrain, s.entry.name), "")
-		resume := s.stall(s.hosts[1])
+		resume := s.stall()
 		s.entry.evacuate(s.far, 0)
 		s.wantDrained(3*time.Second, "data moves")
 		_, err := s.move("kim", http.MethodDelete, "data", "")

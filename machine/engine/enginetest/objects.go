@@ -210,8 +210,16 @@ func (t *Twin) listVolumes(c call) reply {
 	if err != nil {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
+	dangling, err := args.GetBoolOrDefault("dangling", false)
+	if err != nil {
+		return refuse(http.StatusBadRequest, "%v", err)
+	}
 	list := volume.ListResponse{Volumes: []*volume.Volume{}}
 	for _, v := range t.objects.volumes {
+		mounts := func(b *box) bool { return b.mounts(v.Name) }
+		if args.Contains("dangling") && dangling == slices.ContainsFunc(slices.Collect(maps.Values(t.containers)), mounts) {
+			continue
+		}
 		if args.Match("name", v.Name) && args.MatchKVList("label", v.Labels) {
 			list.Volumes = append(list.Volumes, v)
 		}
