@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
+
+	"ddocker/protocol"
 )
 
 type startOptions struct {
@@ -47,7 +50,7 @@ func newStart(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.attach, "attach", "a", false, "Attach STDOUT/STDERR")
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
-	c.Flags().BoolVar(&o.move, "move", false, "If the container's host is full or drained, move the container and its files to another host. With --wait, take the first host that frees up")
+	c.Flags().BoolVar(&o.move, "move", false, "If the container's host is full or drained, or its volume is elsewhere, move the container and its files to another host. With --wait, take the first host that frees up")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
@@ -75,8 +78,20 @@ func (a *app) start(ctx context.Context, o *startOptions, names []string) error 
 }
 
 func (c *connection) start(ctx context.Context, name string, head *answerHead) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { // a start has no deadline while it waits for a volume
+		defer cancel(context.DeadlineExceeded)
+		for now := (protocol.Move{Fetches: true}); now.Fetches; {
+			select {
+			case <-time.After(changeTimeout):
+			case <-ctx.Done():
+				return
+			}
+			now = protocol.Move{}
+			c.get(ctx, protocol.FillPath(protocol.PathMove, name), nil, &now) // after an error the time is over
+		}
+	}()
 	return head.withKind(c.docker.ContainerStart(head.record(ctx), name, container.StartOptions{}))
 }
 

@@ -26,6 +26,18 @@ func (a *Containers) holder(w http.ResponseWriter, c *fleet.Call) {
 	}
 }
 
+// upload is holder for a copy into a container. Its refusal may advise to move a volume.
+func (a *Containers) upload(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Locate(w, c, c.Ref)
+	if ok && a.hasVolumesAway(t.Placement) {
+		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
+		a.Send(answer, c, t.Node, t.Container)
+		a.passAnswer(w, c, answer)
+	} else if ok {
+		a.Send(w, c, t.Node, t.Container)
+	}
+}
+
 // start starts or restarts a container.
 func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	if err := a.admitStart(w, c); err != nil {

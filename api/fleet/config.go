@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"time"
 
@@ -45,7 +44,7 @@ type Files interface {
 	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
 	CheckRoomOn(ctx context.Context, node string, size files.Size) error
 	StagedOn(ctx context.Context, node, stage string) (files.Description, error)
-	Read(ctx context.Context, node string, x files.Excerpt) (io.ReadCloser, error)
+	local.Files
 }
 
 // Config has everything that the API works with. A field is required unless its comment says

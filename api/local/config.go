@@ -2,12 +2,14 @@ package local
 
 import (
 	"context"
+	"io"
 	"log/slog"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
 	"ddocker/machine/engine"
+	"ddocker/machine/files"
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
 	"ddocker/machine/usage"
@@ -114,6 +116,12 @@ type Images interface {
 	// MoveName gives the cluster a name that this engine has given to an image on its own. If
 	// another image of the same owner had the name, it loses it.
 	MoveName(ctx context.Context, i ledger.Image) error
+}
+
+// Files reads volumes on any node: see [files.Store].
+type Files interface {
+	IsPlaceholder(ctx context.Context, name string) (bool, error)
+	Read(ctx context.Context, node string, x files.Excerpt) (io.ReadCloser, error)
 }
 
 // ImageIDs translates between the engine's IDs of images and the cluster's.

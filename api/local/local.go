@@ -24,6 +24,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/inside"
 	"ddocker/machine/gpu"
 )
@@ -58,6 +59,11 @@ type Local struct {
 	Buffers *wire.Buffers // shared by this node's proxies
 	Ranges  func(ctx context.Context) (oldest, newest string, err error)
 	GRPC    *httputil.ReverseProxy // to BuildKit
+
+	// Files and CheckFetch serve copies through a container whose volumes are away. CheckFetch returns an error unless these
+	// volumes may come to a placement, which may be nil. The fleet sets both.
+	Files      Files
+	CheckFetch func(ctx context.Context, p *ledger.Placement, volumes []string) error
 
 	// These functions look at the host's files and at a container's. Tests replace them, and IsRoot.
 	IsRoot       bool // the agent runs as root
@@ -213,12 +219,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPost && updatePath.MatchString(path):
 		l.update(w, r, version, updatePath.FindStringSubmatch(path)[1])
 	case archivePath.MatchString(path):
-		if err := l.admitCopy(r, archivePath.FindStringSubmatch(path)[1]); err != nil {
+		if err := l.copyFiles(w, r, container, func(w http.ResponseWriter) { l.pass(w, r, version, path) }); err != nil {
 			wire.FailWith(w, err)
-			return
 		}
-		l.watchUpload(r, archivePath.FindStringSubmatch(path)[1])
-		l.pass(w, r, version, path)
 	case r.Method == http.MethodPost && execPath.MatchString(path):
 		container := execPath.FindStringSubmatch(path)[1]
 		if err := cmp.Or(l.admitEntry(r.Context(), container), l.nameCards(r, container)); err != nil {

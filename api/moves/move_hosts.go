@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/platforms"
 
 	"ddocker/api/containers"
+	"ddocker/api/fleet"
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -42,7 +43,7 @@ func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) 
 	r := &m.Migrate.Request
 	m.Require(ctx, r, wish.LimitNeeds(r))
 	left, most, freed := m.rankHosts(only, resized), maxTargets, false
-	if m.asked.Wait {
+	if m.asked.Wait || len(m.staying) > 0 && m.p.Project != "" { // another service may be choosing its host at the same time
 		most = maxAwaited
 	}
 	var refusal *ledger.Refusal
@@ -220,7 +221,8 @@ func (m *planner) measure(ctx context.Context) error {
 		return nil
 	}
 	var parts files.Parts
-	for _, v := range m.Migrate.Volumes {
+	travelling, _ := m.listTravelling()
+	for _, v := range travelling {
 		parts.Volumes = append(parts.Volumes, v.At)
 	}
 	size, err := m.Cfg.Files.Measure(ctx, files.Source{Node: m.p.Node, Container: m.p.Container}, parts)
@@ -239,6 +241,8 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	if size.Layer += m.lackedImageBytes(node); node == m.p.Node {
 		size.Volumes = 0
 	}
+	following, _ := fleet.SumTravel(m.staying, node)
+	size.Volumes, size.Files = size.Volumes+following.Volumes, size.Files+following.Files
 	err := m.Cfg.Files.CheckRoomOn(ctx, node, size)
 	if err == nil || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported) {
 		return err

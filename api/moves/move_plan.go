@@ -56,6 +56,9 @@ type planner struct {
 	}
 	wish wish.Wish // the same, read like a create
 	size *files.Size
+	// staying are the volumes that follow at its start, and bound is one that cannot leave the other host that has it.
+	staying []fleet.Verdict
+	bound   *fleet.Verdict
 
 	// Ties keep the container on its host. Bars forbid another size there, too. Each has its way out.
 	ties, bars []string
@@ -104,6 +107,9 @@ func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller,
 	case len(m.ties) > 0:
 		target, m.passed = m.p.Node, []string{"it cannot leave " + m.From + ": " + m.nameVolumes(m.ties)[0]}
 	}
+	if target, err = m.bindTarget(target); err != nil {
+		return nil, err
+	}
 	if err := m.chooseTargets(ctx, target, resized); err != nil {
 		return nil, err
 	}
@@ -151,7 +157,10 @@ func (m *planner) inspect(ctx context.Context) error {
 		return err
 	}
 	m.Running = m.inspection.State.Running
-	if !m.Running && ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRest(m.p) }) { // then it needs no room on the target
+	mayBeFreed := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { // then it needs no room on the target, or nothing ties it
+		return !m.Running && l.MayRest(m.p) || l.KeepsTransfers() && l.WhyTied(m.p) != ""
+	})
+	if mayBeFreed {
 		m.Request(ctx, wire.Post, m.p.Node, local.PathFree, nil, nil) // otherwise it is planned with its place
 		return m.readPlacement(ctx, m.p.ID)
 	}
@@ -279,9 +288,11 @@ func (m *planner) complete() {
 	if m.asked.Host != "" && m.inspection.State.Status == container.StateCreated && !m.p.Written { // the line could call it anywhere
 		r.Host, r.HostReason = m.To, "it was moved there before its first start"
 	}
-	for _, v := range m.Migrate.Volumes {
+	travelling, _ := m.listTravelling()
+	for _, v := range travelling {
 		m.Volumes = append(m.Volumes, v.Name)
 	}
+	m.describeStaying(to)
 	for _, o := range m.listOmitted() {
 		m.Warnings = append(m.Warnings, "not moved: "+o.String())
 	}

@@ -276,6 +276,7 @@ func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
 		runNotebook(h, `"Binds":["work:/data"],"Privileged":true`)
 		w.As("alice", ledger.Admin)
 		h.Create("diary", apitest.BodyWithVolume(w.Placement("nb").Volumes[0]))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/diary/start", "")
 		w.As("carol", ledger.Member)
 		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, movePath, `{}`)
 		h.Want(http.StatusForbidden, "belongs to bob", wire.Del, movePath, "")
@@ -285,7 +286,7 @@ func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
 		w.As("bob", ledger.Member)
 		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not allowed for ordinary users")
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary", "")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary?force=1", "")
 		askMove(w, `{}`)
 		w.As("bob", ledger.Member)
 		if m := finishMove(w); m.Stage != protocol.MoveDone || m.By != "" {
@@ -643,29 +644,6 @@ func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 		h.Want(http.StatusOK, "", wire.Del, "/images/model:1?force=1", "")
 		w.Settle()
 		wantRefusal(w, protocol.KindTied, `{}`, "that name means a different image")
-	})
-}
-
-// The manual's way for containers that share a volume.
-func TestTheVolumeOfAProjectMovesWithAContainerOfItsOwn(t *testing.T) {
-	withMoves(t, func(w *apitest.World, h *apitest.Host) {
-		const service = `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"Binds":["pages:/pages"]}}`
-		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"pages","Labels":{"com.docker.compose.project":"shop"}}`)
-		w.Hosts[0].Create("nb", service)
-		w.Hosts[0].Create("editor", service)
-		w.CopyFile("nb", "/pages")
-		wantRefusal(w, protocol.KindTied, `{}`, "container editor uses volume pages, too (for host maintenance, just stop both", "ddocker cp nb:PATH .")
-		for _, name := range []string{"nb", "editor"} {
-			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
-		}
-		h.Create("nb", apitest.BodyWithVolume("pages"))
-		askMove(w, `{"host":"n2"}`)
-		finishMove(w)
-		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb", "")
-		dirs, err := w.Hosts[1].Disks.Directories(w.Context(), w.Hosts[0].Create("web", service), []string{"/pages"})
-		if _, missing := os.Stat(filepath.Join(dirs.Volumes["/pages"], "mine")); err != nil || missing != nil {
-			t.Error(err, missing)
-		}
 	})
 }
 

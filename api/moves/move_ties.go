@@ -85,11 +85,14 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
 		return err
 	}
+	if len(m.bars)+len(m.ties) == 0 {
+		m.examineStaying(ctx)
+	}
 	if err := m.examineMountPoints(ctx); err != nil {
 		return err
 	}
 	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyTied(m.p) }); why != "" && len(m.ties) == 0 {
-		m.addTie("%s (recreate them together on the other host)", why)
+		m.addTie("%s (%s)", why, m.adviseTied())
 	}
 	return nil
 }
@@ -290,7 +293,7 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		}
 		user := slices.IndexFunc(neighbours, func(c container.Summary) bool {
 			mounts := slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
-			return mounts && (c.State == container.StateRunning || !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(c.ID) }))
+			return mounts && (!isStopped(c.State) || !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(c.ID) || mayStayBehind(l, c.ID, m.p, o) }))
 		})
 		const anew = "copy its files into a plain volume, and recreate the container with that volume"
 		switch device := v.Options["device"]; {
@@ -301,6 +304,8 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		case device != "" && (o == nil || len(o.Spec) == 0) && !m.wish.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case device != "": // the target mounts it, too
+		case user >= 0 && ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return mayStayBehind(l, neighbours[user].ID, m.p, o) }):
+			m.addTie("%s uses volume %s, too, and is running (stop it first)", m.nameListed(&neighbours[user]), name)
 		case user >= 0:
 			m.addTie(`%s uses volume %s, too (for host maintenance, just stop both: they keep their files; to recreate them elsewhere, fetch the files with "ddocker cp %s:PATH .")`,
 				m.nameListed(&neighbours[user]), name, m.Name)
@@ -312,9 +317,23 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 	return nil
 }
 
+func isStopped(state container.ContainerState) bool {
+	return !slices.Contains([]container.ContainerState{container.StateRunning, container.StatePaused, container.StateRestarting}, state)
+}
+
+// mayStayBehind reports whether the ledger knows that a container shares a volume, which may be nil, with p. Then the volume can
+// move by itself while both are stopped.
+func mayStayBehind(l *ledger.Ledger, id string, p *ledger.Placement, o *ledger.Object) bool {
+	q := l.PlacementOf(id)
+	if !l.KeepsTransfers() || o == nil || o.Stays || q == nil {
+		return false
+	}
+	return slices.Contains(q.Volumes, o.Name) && slices.Contains(p.Volumes, o.Name)
+}
+
 // examineMountPoints finds the file systems that the host has mounted inside the volumes that travel.
 func (m *planner) examineMountPoints(ctx context.Context) error {
-	if len(m.Migrate.Volumes) == 0 || len(m.bars)+len(m.ties) > 0 {
+	if travelling, _ := m.listTravelling(); len(travelling) == 0 || len(m.bars)+len(m.ties) > 0 {
 		return nil
 	}
 	if err := m.measure(ctx); err != nil {

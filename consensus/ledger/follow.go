@@ -102,7 +102,10 @@ func (p *Placement) SharesProjectWith(q *Placement) bool {
 // hasOtherVolume reports whether the node's engine has, or may still have, other files under the volume's name.
 func (l *Ledger) hasOtherVolume(n *Node, o *Object) bool {
 	i, has := o.Instance(n.Node)
-	return has && i.Found || l.hasNamesake(n, &Reserve{Volumes: []string{o.Name}}) || l.NameOldUser(n.Node, o.Name) != ""
+	if has && i.Found || l.HasRemnantOf(o.Name, n.Node) {
+		return true
+	}
+	return l.hasNamesake(n, &Reserve{Volumes: []string{o.Name}}) || l.NameOldUser(n.Node, o.Name) != ""
 }
 
 // ExplainPin says in words what a pin means, without the names of containers.
@@ -225,7 +228,8 @@ func (l *Ledger) bringVolumes(p *Placement) {
 func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 	return !slices.ContainsFunc(p.Volumes, func(name string) bool {
 		o := l.Object(Volume, name)
-		if !o.IsAwayFrom(node) || o.Destination() == node || p.Turn.Roam.carries(name) && node != p.Node {
+		isCarried := node != p.Node && p.Turn.Roam.carries(name) && l.Travels(p, name)
+		if !o.IsAwayFrom(node) || o.Destination() == node || isCarried {
 			return false
 		}
 		follows := p.Turn.Follows && o.Owner == p.Owner

@@ -112,7 +112,7 @@ type Migrate struct {
 	// Request and Type replace those of the placement, which keeps its ports.
 	Request sched.Request `json:"request"`
 	Type    string        `json:"type,omitempty"`
-	// The others are as in Migration.
+	// The others are as in Migration. Of the volumes, it keeps those for which [Ledger.Travels].
 	By      string          `json:"by,omitempty"`
 	Volumes []MountedVolume `json:"volumes,omitempty"`
 	Start   bool            `json:"start,omitempty"`
@@ -307,6 +307,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 		case key.kind == Network && (o == nil || o.Stays):
 			return "network " + key.name + " was made there with plain docker"
 		case o == nil, o.Cache, l.uses[key][p.Node] == 1, l.mayLeave(p, o):
+		case key.kind == Volume && l.mayLeaveVolume(p, o):
 		case key.kind == Network:
 			return fmt.Sprintf(l.say(sharedNetWords), key.name, l.say(o.whyConfined()))
 		case key.kind == Project:
@@ -350,6 +351,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	crowd, candidates := l.CrowdOf(p), c.Candidates
 	if !slices.Contains(candidates, p.Node) { // otherwise the proposer has weighed a resize in place against a move
 		candidates = slices.SortedStableFunc(slices.Values(candidates), crowd.Compare)
+		slices.SortStableFunc(candidates, l.rankForVolumes(p, c.Volumes))
 	}
 	for _, id := range candidates {
 		n := l.nodes[id]
@@ -472,6 +474,11 @@ func (l *Ledger) migrate(c *Migrate) Result {
 func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 	if m.ID, m.Stage = l.index, MigrationCopying; m.Other.Node == old.Node {
 		m.Volumes = nil // both containers mount the same ones
+	}
+	var staying []MountedVolume
+	m.Volumes, staying = l.SplitVolumes(old, m.Volumes)
+	for _, v := range staying {
+		l.markFilled([]string{v.Name})
 	}
 	m.Renamed = l.planRenames(old, &m)
 	p := *old

@@ -6,6 +6,73 @@ import (
 	"slices"
 )
 
+// Travels reports whether a volume goes along in the placement's migration. Any other stays, and follows at the container's start.
+func (l *Ledger) Travels(p *Placement, volume string) bool {
+	o := l.Object(Volume, volume)
+	if !l.KeepsTransfers() || o == nil || !slices.Contains(p.Volumes, volume) {
+		return true
+	}
+	hasOwnInstance := o.Home != p.Node && !o.Filled
+	return hasOwnInstance || l.uses.count(o.key()) == 1 && !o.IsAwayFrom(p.Node)
+}
+
+// SplitVolumes divides the volumes of a placement by [Ledger.Travels].
+func (l *Ledger) SplitVolumes(p *Placement, volumes []MountedVolume) (travelling, staying []MountedVolume) {
+	return except(volumes, func(v *MountedVolume) bool { return !l.Travels(p, v.Name) }),
+		except(volumes, func(v *MountedVolume) bool { return l.Travels(p, v.Name) })
+}
+
+// mayLeaveVolume reports whether a placement may move away from the other users of a volume. Those that have a place tie it.
+// Only the engine knows whether one without limits runs.
+func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
+	isTravelling := p.IsMigrating() && hasVolume(p.Migration.Volumes, o.Name)
+	if !l.KeepsTransfers() || o.Stays || isTravelling {
+		return false
+	}
+	if o.IsAwayFrom(p.Node) {
+		return true
+	}
+	for _, q := range l.nodes[p.Node].held {
+		if q.ID != p.ID && (q.Called() || l.MayRest(q)) && slices.Contains(q.Volumes, o.Name) {
+			return false
+		}
+	}
+	return true
+}
+
+// rankForVolumes returns the order of nodes that keeps a moving placement with the volumes that do not travel. First come the
+// nodes that have or get such a volume, or a service of its project that mounts one. Then come those that could hold all such services.
+func (l *Ledger) rankForVolumes(p *Placement, volumes []MountedVolume) func(a, b string) int {
+	_, staying := l.SplitVolumes(p, volumes)
+	meets := map[string]bool{}
+	var mates []*Placement
+	for _, v := range staying {
+		o := l.Object(Volume, v.Name)
+		meets[o.Destination()] = true
+		for _, q := range l.UsersOf(o) {
+			switch {
+			case q.ID == p.ID, !p.SharesProjectWith(q):
+			case q.IsMigrating():
+				meets[q.Target()] = true
+			case q.Node != p.Node:
+				meets[q.Node] = true
+			default:
+				mates = append(mates, q)
+			}
+		}
+	}
+	rank := func(node string) int {
+		switch {
+		case meets[node]:
+			return 0
+		case slices.ContainsFunc(mates, func(q *Placement) bool { return !l.CouldHold(node, &Reserve{Request: q.Request}) }):
+			return 2
+		}
+		return 1
+	}
+	return func(a, b string) int { return rank(a) - rank(b) }
+}
+
 // A displaced container keeps the volumes that it mounts on its host, also those that its service has taken back. When such a
 // volume moves from or to that host, the original is left there as after a restore, and the one that travels gets a private name.
 

@@ -146,6 +146,18 @@ func (o *Object) Destination() string {
 	return o.Home
 }
 
+// ReadAt returns the node on which the files of a volume can be read now, or "" for nil. After the switch of a transfer, the
+// target may not have installed them yet.
+func (o *Object) ReadAt() string {
+	switch {
+	case o == nil:
+		return ""
+	case o.Transfer != nil:
+		return cmp.Or(o.Transfer.From, o.Home)
+	}
+	return o.Home
+}
+
 // IsAwayFrom reports whether the object, which may be nil, is a volume of which the node can have only a placeholder now.
 func (o *Object) IsAwayFrom(node string) bool {
 	return o != nil && o.Filled && (o.Home != node || o.Transfer != nil)

@@ -195,20 +195,6 @@ func (s *Store) Lend(ctx context.Context, names []string) (done func(), err erro
 	return s.holdAll(ctx, names, true)
 }
 
-// MakeInLoan makes a directory in a volume if that is a lent placeholder. The engine needs the subpaths that a container mounts.
-func (s *Store) MakeInLoan(name, subpath string) error {
-	h := s.holdOf(name)
-	if h == nil || h.lent == "" {
-		return nil
-	}
-	root, err := os.OpenRoot(string(h.lent))
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	return root.MkdirAll(subpath, 0o755)
-}
-
 func (s *Store) holdAll(ctx context.Context, names []string, lend bool) (done func(), err error) {
 	var held []string
 	done = func() {

@@ -5,19 +5,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/node/host"
 )
 
-// LendVolumes keeps a placement's volumes as they are until done is called, and makes the placeholders among them empty
-// directories. Without that, the engine neither creates the container nor copies any of its files. Container is the body of
-// its create, or its inspection.
+// settlePoll is the time between two looks at a volume that is being installed or removed.
+const settlePoll = 50 * time.Millisecond
+
+// LendVolumes keeps volumes as they are until done is called, and makes the placeholders among them empty directories.
+// Without that, the engine neither creates a container with them nor copies any of its files. Container is the body of its
+// create, or its inspection.
 func (n *Creator) LendVolumes(ctx context.Context, names []string, container []byte) (done func(), err error) {
 	if len(names) == 0 || n.Cfg.Files == nil {
 		return func() {}, nil
-	}
-	if done, err = n.Cfg.Files.Lend(ctx, names); err != nil {
-		return nil, fmt.Errorf("prepare the container's volumes on host %s: %w", n.Cfg.Name, err)
 	}
 	var has struct {
 		HostConfig struct {
@@ -29,24 +32,47 @@ func (n *Creator) LendVolumes(ctx context.Context, names []string, container []b
 	}
 	json.Unmarshal(container, &has) // the engine refuses what cannot be read
 	for _, m := range has.HostConfig.Mounts {
-		if m.VolumeOptions.Subpath == "" || !slices.Contains(names, m.Source) {
-			continue
+		if m.VolumeOptions.Subpath != "" && slices.Contains(names, m.Source) {
+			names = append(slices.Clip(names), m.Source+"/"+m.VolumeOptions.Subpath)
 		}
-		if err := n.Cfg.Files.MakeInLoan(m.Source, m.VolumeOptions.Subpath); err != nil {
-			n.Log.Debug("subpath of a volume not prepared", "volume", m.Source, "err", err) // the engine says that it is missing
-		}
+	}
+	if done, err = n.Cfg.Files.Lend(ctx, names); err != nil {
+		return nil, fmt.Errorf("prepare the container's volumes on host %s: %w", n.Cfg.Name, err)
 	}
 	return done, nil
 }
 
-// LendForCreate is [Creator.LendVolumes] for the create of a placement's container. It returns an error while a move may still
-// remove one of the placeholders: the engine would make an empty volume in its place.
+// LendForCreate is [Creator.LendVolumes] for the create of a placement's container. It first waits for the volumes that the
+// engine may lack in a moment: it would make an empty one in their place.
 func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), err error) {
-	isSwept := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
-		return !slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return l.HasRemnantOf(o.Name, n.Cfg.ID) })
-	})
-	if !isSwept {
-		return nil, fmt.Errorf("host %s has not finished cleaning up after an earlier move", n.Cfg.Name)
+	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
+	defer cancel()
+	if n.hasUnsettled(ctx, p) {
+		for n.hasUnsettled(ctx, p) {
+			if !clock.Sleep(ctx, settlePoll) {
+				return nil, fmt.Errorf("host %s has not finished an earlier move of the container's volumes: try again in a moment", n.Cfg.Name)
+			}
+		}
+		if err := n.Objects.Furnish(p); err != nil {
+			return nil, err
+		}
 	}
 	return n.LendVolumes(n.Life, p.Volumes, body)
+}
+
+// hasUnsettled reports whether a volume is about to be removed as a remnant, or to be installed where no placeholder is.
+func (n *Creator) hasUnsettled(ctx context.Context, p *ledger.Placement) (is bool) {
+	var arriving []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, o := range l.VolumesAway(p) {
+			is = is || l.HasRemnantOf(o.Name, n.Cfg.ID)
+			if o.Home == n.Cfg.ID && o.Transfer.To == n.Cfg.ID {
+				arriving = append(arriving, o.Name)
+			}
+		}
+	})
+	return is || slices.ContainsFunc(arriving, func(name string) bool {
+		isPlaceholder, _ := n.Cfg.Files.IsPlaceholder(ctx, name) // false after an error
+		return !isPlaceholder
+	})
 }

@@ -53,7 +53,6 @@ type Files interface {
 	// HoldVolumes keeps volumes here until done is called, and refuses placeholders. Lend makes those empty directories instead.
 	HoldVolumes(ctx context.Context, names []string) (done func(), err error)
 	Lend(ctx context.Context, names []string) (done func(), err error)
-	MakeInLoan(name, subpath string) error
 	// Seal hides a volume's files behind a placeholder, until Unseal gives them back or DropSealed deletes them. Vacate deletes them at once.
 	Seal(ctx context.Context, name string, transfer uint64) error
 	Unseal(ctx context.Context, name string, transfer uint64) error

@@ -136,14 +136,22 @@ func (n *Objects) refuseNamesake(name string) error {
 		n.Cfg.Name, name, old, old, old, n.NameWithHost(name))
 }
 
-// CheckNoNamesakes returns an error if this engine lists a volume with one of these names. Certain says that its list is complete.
+// CheckNoNamesakes returns an error if this engine lists a volume with one of these names, other than a placeholder.
+// Certain says that its list is complete.
 func (n *Objects) CheckNoNamesakes(volumes []ledger.MountedVolume) (certain bool, err error) {
 	if len(volumes) == 0 {
 		return true, nil
 	}
 	has, certain, err := n.Cfg.Engine.ListVolumes(n.Life)
-	if at := slices.IndexFunc(volumes, func(v ledger.MountedVolume) bool { return has[v.Name] != "" }); at >= 0 {
-		err = host.Final(n.refuseNamesake(volumes[at].Name))
+	for _, v := range volumes {
+		if has[v.Name] == "" {
+			continue
+		}
+		if isPlaceholder, err := n.Cfg.Files.IsPlaceholder(n.Life, v.Name); err != nil {
+			return false, err
+		} else if !isPlaceholder {
+			return certain, host.Final(n.refuseNamesake(v.Name))
+		}
 	}
 	return certain, err
 }

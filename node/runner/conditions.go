@@ -150,7 +150,7 @@ func (l *Look) restsAt() (at time.Time, rests bool) {
 	}
 	at = cmp.Or(m.Died, m.Ended).Add(RestAfter)
 	if c.Started == "" && p.Job == nil {
-		at = later(at, later(c.Created, m.Fetched).Add(StartWithin))
+		at = later(at, later(c.Created, p.Fetched).Add(StartWithin))
 	}
 	return at, true
 }

@@ -67,8 +67,6 @@ type Memory struct {
 	StopAsked bool
 	// StopsAsked counts all stops of users, and Awaiting their starts that wait for volumes now.
 	StopsAsked, Awaiting int
-	// Fetched is when a look has last found that the container keeps its place for its volumes.
-	Fetched time.Time
 	// Preempting says that this life of the agent has begun to stop the run for another container.
 	Preempting bool
 	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].
@@ -182,9 +180,6 @@ func (m *Memory) observe(l *Look) {
 	m.Ended = since(l.hasEnded() && !p.Rests(), m.Ended)
 	m.CalledAt = since(p.Called() && c != nil, m.CalledAt)
 	m.StopSeen = since(l.runsInSpiteOfStop(), m.StopSeen)
-	if l.hasEnded() && l.keepsPlaceForVolumes() {
-		m.Fetched = l.Now
-	}
 	if l.Now.Sub(m.Died) > host.ReconcileEvery {
 		m.Died = time.Time{} // the event of its next start may have been lost
 	}

@@ -157,7 +157,8 @@ func (t *Twin) getArchive(c call, b *box) reply {
 		maps.Copy(files, b.content())
 	}
 	files = files.below(rest)
-	if !there && len(files) == 0 {
+	isAboveVolume := slices.ContainsFunc(b.places, func(p place) bool { return strings.HasPrefix(p.at, strings.TrimSuffix(dir, "/")+"/") })
+	if !there && !isAboveVolume && len(files) == 0 {
 		return refuse(http.StatusNotFound, "Could not find the file %s in container %s", c.FormValue("path"), b.id)
 	}
 	return reply{http.StatusOK, tarball(files.pack())}

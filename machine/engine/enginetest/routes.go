@@ -198,7 +198,7 @@ func write(w http.ResponseWriter, r reply) {
 		w.WriteHeader(r.status)
 	case tarball:
 		w.Header().Set("Content-Type", "application/x-tar")
-		w.Header().Set("X-Docker-Container-Path-Stat", "e30=") // {}: no client of the twin needs more
+		w.Header().Set("X-Docker-Container-Path-Stat", "eyJtb2RlIjoyMTQ3NDgzNjQ4fQ==") // a directory: no client of the twin needs more
 		w.WriteHeader(r.status)
 		w.Write(body)
 	case string:
