@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -178,6 +179,7 @@ func TestACopyReadsAVolumeWhereItIsAndFetchesItForAWrite(t *testing.T) {
 				}
 				names = append(names, m.Name)
 			}
+			slices.Sort(names)
 			w.WantWords(strings.Join(names, " "), want)
 		}
 		h.Want(http.StatusNotFound, "Could not find the file", wire.Get, "/containers/nb/archive?path=/data/none", "")
