@@ -253,6 +253,8 @@ type Reserve struct {
 	Caches []string `json:"caches,omitempty"`
 	// Follow are those of Volumes that may move to the container's host.
 	Follow []string `json:"follow,omitempty"`
+	// InUse says that a container runs on one of them, which the ledger may not know. So this one waits, until [AllowFollow].
+	InUse bool `json:"inUse,omitempty"`
 	// Filled are those of Volumes that have files although no container has used them.
 	Filled []string `json:"filled,omitempty"`
 	// Barred says why nodes cannot take the volumes that follow. Only the proposer has it, and names no such candidate.

@@ -107,7 +107,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
 	later = append(later, "Reserve.Follow", "Move.Beside.Follow", "Configure.VolumeFollow", "Configure.VolumeBackup")                                         // see since
 	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing", "Define.BackedUp")                                        // see since
-	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Move.Follow")                                                                              // see since
+	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Reserve.InUse", "Move.Beside.InUse", "Move.Follow")                                        // see since
 	later = append(later, "Reserve.Barred", "Move.Beside.Barred")                                                                                             // not in the JSON
 	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see since
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {

@@ -73,7 +73,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	})
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
-	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) {
+	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
 		roomy = nil
 	}
 	n, replaces, grant, overLimit := l.allocate(&asks, roomy, &misfit, at)
@@ -114,7 +114,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		turn.Rank = l.rankMember(job, turn.Rank)
 	}
 	if p.HasTurn() {
-		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0
+		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0 && !c.InUse
 	}
 	for _, o := range l.listFilled(c, slices.Concat(c.Follow, c.Filled)) {
 		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled

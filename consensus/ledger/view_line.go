@@ -137,7 +137,7 @@ func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 			list = append(list, n)
 		}
 	}
-	list = slices.DeleteFunc(list, func(n *Node) bool { return l.WhyVolumesStay(c, n.Node) != "" })
+	list = slices.DeleteFunc(list, func(n *Node) bool { return c.InUse || l.WhyVolumesStay(c, n.Node) != "" })
 	if on, _, grant, _ := l.allocate(c, list, &sched.Misfit{}, now); grant != nil {
 		return on.Node
 	}
