@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -154,5 +155,64 @@ func TestAVolumeStaysIfItsMoveFails(t *testing.T) {
 		if len(s.stagesOn(s.to)) != 1 {
 			t.Error("the target has not kept the files for the next move")
 		}
+	})
+}
+
+func TestAHostDoesNotLeaveWithSealedFilesAndBringsThemBackAfterItsRemoval(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		reached, release := s.holdAt(crash.MigrateReceived)
+		s.begin()
+		<-reached
+		s.wantError(s.from.post("/ddocker/leave?force=1", nil), "volume home is moving from or to host n2")
+		s.from.stop()
+		s.hosts = []*member{s.entry, s.to}
+		s.must(os.RemoveAll(s.from.data))
+		s.eventually("the source is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n2?force=1", nil) == nil })
+		release()
+		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home:/data"}}, nil, nil, "")
+		s.wantError(err, "volume home is on host n2, which is no longer in the cluster")
+		s.rejoin(s.from, s.entry, s.entry.token())
+		s.whole()
+		s.eventually("the volume is back", func() bool {
+			text, _ := os.ReadFile(s.from.twin.VolumeDirs()["home"] + "/work")
+			return string(text) == s.text && s.volume() != nil && s.to.twin.VolumeDirs()["home"] == ""
+		})
+	})
+}
+
+func TestARestoreFindsAVolumeThatHasMovedSinceTheSnapshot(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		s.from.runWithVolume("nb", "home", 0)
+		s.must(s.entry.docker().ContainerStop(s.soon(), "nb", container.StopOptions{}))
+		saved := s.entry.save()
+		s.begin()
+		s.eventually("the volume has moved", func() bool { return s.volume().Transfer == nil })
+		for _, h := range s.hosts {
+			h.loseData()
+		}
+		s.found()
+		s.entry.restore(saved)
+		if o := s.volume(); o == nil || o.Home != s.to.inside().ID.NodeID() || !o.Filled {
+			t.Fatalf("the volume is %+v", o)
+		}
+		s.must(s.entry.docker().ContainerStart(s.soon(), "nb", container.StartOptions{}))
+		s.wantHome(s.from)
+	})
+}
+
+func TestNoEmptyVolumeReplacesOneThatItsHomeHasLost(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		s.from.runWithVolume("nb", "home", 0)
+		s.must(s.entry.docker().ContainerStop(s.soon(), "nb", container.StopOptions{}))
+		s.begin()
+		s.eventually("the volume has moved", func() bool { return s.volume().Transfer == nil })
+		disk := s.to.twin.SwapDisk(nil)
+		s.eventually("the volume is lost", func() bool { return s.volume() == nil })
+		s.wantError(s.entry.docker().ContainerStart(s.soon(), "nb", container.StartOptions{}), "volume home is missing on host n3")
+		s.wantError(s.entry.docker().VolumeRemove(s.soon(), "home", false), "in use")
+		s.to.twin.SwapDisk(disk)
+		s.eventually("the volume is back", func() bool { return s.volume() != nil })
+		s.must(s.entry.docker().ContainerStart(s.soon(), "nb", container.StartOptions{}))
+		s.wantHome(s.from)
 	})
 }

@@ -13,13 +13,16 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/files"
 )
 
 // stock is what one engine has.
 type stock struct {
+	node       string
 	containers []container.Summary
 	objects    map[ledger.Kind]map[string]string // the engine's IDs by name
 	partial    bool                              // volumes may be missing from the list
+	facts      map[string]files.VolumeFacts      // of the volumes that may have moved, by name
 	// labelled has the IDs of the containers that a cluster has created: their labels are not those of their image.
 	labelled map[string]bool
 }
@@ -35,6 +38,7 @@ func (a snapshots) takeStock(ctx context.Context, saved *ledger.Ledger) map[stri
 	var asking sync.WaitGroup
 	for _, answer := range a.Hosts.Each(ctx, wire.PathContainers, url.Values{"all": {"1"}}) {
 		s := &stock{objects: map[ledger.Kind]map[string]string{ledger.Volume: {}, ledger.Network: {}}, labelled: map[string]bool{}}
+		s.node, s.facts = answer.ID, map[string]files.VolumeFacts{}
 		if answer.Err != nil || json.Unmarshal(answer.Body, &s.containers) != nil {
 			continue
 		}
@@ -49,6 +53,7 @@ func (a snapshots) takeStock(ctx context.Context, saved *ledger.Ledger) map[stri
 		})
 	}
 	asking.Wait()
+	a.examineVolumes(ctx, stocks, saved)
 	return stocks
 }
 

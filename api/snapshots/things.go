@@ -34,6 +34,7 @@ func (p *plan) restoreThings() {
 	}
 	for i := range all.Objects {
 		all.Objects[i].Host = cmp.Or(renamed[all.Objects[i].Host], all.Objects[i].Host)
+		p.relocateVolume(&all.Objects[i])
 	}
 	p.things.Given, p.sameDisk, p.present, p.named = map[string]string{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	p.restoreContainers(all.Containers)
@@ -236,6 +237,7 @@ func (p *plan) trustLabels() {
 				ref, id := ledger.ObjectRef{Kind: kind, Name: name}, s.objects[kind][name]
 				switch owner := users[ref]; {
 				case known[ref] || p.now.Object(kind, name) != nil || isEngines(kind, name):
+				case kind == ledger.Volume && s.facts[name].IsPlaceholder:
 				case owner != "" && owner != noUser:
 					o := ledger.Object{Kind: kind, Name: name, ID: id, Owner: owner, Stays: true, On: []ledger.Instance{{ID: id, Found: true}}}
 					p.things.Objects, known[ref] = append(p.things.Objects, ledger.LostObject{Object: o, Host: host, Storage: p.nodeNamed(host).Storage}), true

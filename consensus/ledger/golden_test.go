@@ -43,7 +43,7 @@ func TestGoldenHistories(t *testing.T) {
 
 // play carries out the commands of a history and returns it with the present results.
 func play(t *testing.T, history []byte) []byte {
-	s := &script{t: t, ledger: New(), at: start()}
+	s := &script{t: t, ledger: New(), at: start(), sealed: map[string]uint64{}}
 	var out bytes.Buffer
 	for lines := bufio.NewScanner(bytes.NewReader(history)); lines.Scan(); {
 		line := lines.Text()

@@ -25,6 +25,9 @@ func consistentObjects(t fataler, l *Ledger) {
 		if key != o.key() {
 			t.Fatalf("%v is stored under the key %v", o.key(), key)
 		}
+		if m := o.Transfer; m != nil && (!o.Filled || !l.transfers[o.Name] || l.nodes[m.To] == nil || (o.Home == m.To) != (m.Stage == TransferSwitched)) {
+			t.Fatalf("volume %s has its home on %s, and the transfer %+v", o.Name, o.Home, m)
+		}
 		for node := range l.uses[key] {
 			if o.Kind == Volume && !o.Cache && !o.Filled && node != o.Home {
 				t.Fatalf("volume %s has its home on %s, but is used on %s", o.Name, o.Home, node)
@@ -41,6 +44,11 @@ func objectState(b *strings.Builder, l *Ledger) {
 		}
 		if l.anchor(o) != "" {
 			b.WriteString(", held there")
+		}
+		if t := o.Transfer; t != nil {
+			fmt.Fprintf(b, ", %s from %s to %s", t.Stage, l.nodeName(t.From), l.nodeName(t.To))
+		} else if t := o.Transferred; t != nil && t.Why != "" {
+			fmt.Fprintf(b, ", not moved to %s: %s", t.To, t.Why)
 		}
 		b.WriteString("\n")
 	}

@@ -237,7 +237,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		p.Preemption = was.Preemption
 	}
 	p.Networks = except(p.Networks, func(name *string) bool { return l.isOthers(Network, *name, node) })
-	p.Volumes = except(p.Volumes, func(name *string) bool { return l.isOthers(Volume, *name, node) })
+	p.Volumes = except(p.Volumes, func(name *string) bool { return l.isOthers(Volume, *name, node) && !l.hasPlaceholderFor(&p, *name) })
 	for _, key := range p.objectKeys() {
 		switch o := l.objects[key]; {
 		case o == nil && (key.kind != Volume || l.LostVolume(key.name) == nil):
@@ -264,6 +264,14 @@ func (l *Ledger) isOthers(kind Kind, name, node string) bool {
 		return !here
 	}
 	return o.Home != node
+}
+
+// hasPlaceholderFor reports whether a returned container mounts a volume whose files have moved to another host, and not an
+// older one of that name.
+func (l *Ledger) hasPlaceholderFor(p *Placement, name string) bool {
+	o := l.Object(Volume, name)
+	isOlder := slices.ContainsFunc(l.SupersededVolumes(p.Node), func(lost *LostObject) bool { return lost.Object.Name == name })
+	return o.Filled && !isOlder && (o.Owner == p.Owner || l.RoleOf(p.Owner) == Admin)
 }
 
 // clashes reports whether a placement on the node holds one of the grant's cores, cards or ports.

@@ -47,6 +47,7 @@ var rights = []struct {
 	{"a volume is restored", Command{RestoreVolume: &RestoreVolume{Stage: "s"}}, true, true},
 	{"a volume is to move", Command{StartTransfer: &StartTransfer{To: "a"}}, true, true},
 	{"a has done its part of that move", Command{AdvanceTransfer: &AdvanceTransfer{Node: "a"}}, true, false},
+	{"a cannot put its files in place", Command{AbortTransfer: &AbortTransfer{Node: "a"}}, true, false},
 	{"the volume does not move after all", Command{AbortTransfer: &AbortTransfer{}}, true, true},
 	{"volumes may follow a queued container", Command{AllowFollow: &AllowFollow{Placements: []string{"p"}}}, true, true},
 	{"a queued job may leave its host", Command{AllowRoam: &AllowRoam{Placement: "p"}}, true, true},

@@ -90,6 +90,7 @@ import (
 // Commands take id=REQUEST. In a word, "_" stands for a space. IMAGE is the part of an ID after
 // "sha256:". With late=N, the node began its list N entries ago.
 type script struct {
+	sealed map[string]uint64 // the transfer for which each host has last sealed a volume
 	t      *testing.T
 	ledger *Ledger
 	former *Ledger // see the command found
@@ -129,6 +130,8 @@ func (s *script) run(words []string) string {
 		return s.runMigration(words[0], a)
 	case "sight", "failover", "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
 		return s.runBackup(words[0], a)
+	case "transfer", "advancetransfer", "aborttransfer", "fate":
+		return s.runTransfer(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()
 		return "ok"

@@ -313,10 +313,11 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
 		if l.nodes[t.From] != nil {
-			o.Home, o.Vacated = t.From, maps.Clone(o.Vacated)
-			if delete(o.Vacated, l.nodeName(t.From)); len(o.Vacated) == 0 {
-				o.Vacated = nil
-			}
+			o.Home = t.From
+		}
+		o.Vacated = maps.Clone(o.Vacated)
+		if maps.DeleteFunc(o.Vacated, func(_ string, id uint64) bool { return id == t.ID }); len(o.Vacated) == 0 {
+			o.Vacated = nil
 		}
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
 			now, turn := *p, *p.Turn
@@ -349,7 +350,11 @@ func (l *Ledger) missDuringTransfer(o *Object, n *Node) *Object {
 	case t.To == n.Node:
 		return nil
 	case t.From == n.Node && t.Stage != TransferSwitched:
-		return l.endTransfer(o, AbortFailed, "the Docker Engine of host "+n.Name+" no longer has it")
+		return l.endTransfer(o, AbortFailed, "the Docker Engine of host "+n.Name+" has lost it")
+	case t.From == n.Node: // no abort must make it the home again
+		sourceless := *t
+		sourceless.From = ""
+		return o.withTransfer(&sourceless)
 	}
 	return o
 }

@@ -35,11 +35,12 @@ const (
 // volumeDir is the path at which an engine expects the files of a volume.
 type volumeDir string
 
-// isPlaceholder is also true if a crash has left neither a directory nor the link. The engine starts nothing then either.
+// isPlaceholder is also true if a crash has left sealed files without the link. The engine starts nothing then either.
 func (d volumeDir) isPlaceholder() bool {
 	target, err := os.Readlink(string(d))
 	if d != "" && errors.Is(err, fs.ErrNotExist) {
-		return exists(d.parent())
+		transfers, _ := d.numbers(suffixSealed) // an admin may have moved the directory away
+		return len(transfers) > 0
 	}
 	return err == nil && target == filepath.Base(string(d))+suffixAway
 }
@@ -113,7 +114,7 @@ func (s *Store) makePlaceholder(name string, v engine.Volume) error {
 		}
 		if err := unix.Rmdir(v.Dir); errors.Is(err, fs.ErrExist) || err == unix.ENOTDIR { // the latter for an admin's link
 			return s.volumeError(name, ErrHasFiles)
-		} else if err != nil {
+		} else if err != nil && err != unix.ENOENT {
 			return err
 		}
 	}

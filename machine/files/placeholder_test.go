@@ -125,3 +125,22 @@ func TestAPlaceholderIsLentUntilItsLastBorrowerIsDone(t *testing.T) {
 		}
 	})
 }
+
+func TestWhatACrashLeavesBesideAPlaceholderIsTidiedUp(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		dir := w.to.makeVolume()
+		must(t, os.Rename(dir, dir+".bak"))
+		if is, err := w.to.IsPlaceholder(ctx, "home"); is || err != nil {
+			t.Errorf("a volume whose directory an admin has moved is taken for a placeholder: %v", err)
+		}
+		must(t, os.Rename(dir+".bak", dir+".gone-3"), w.to.MakePlaceholder(ctx, "home"))
+		_, err := w.to.Lend(ctx, []string{"home/sub/dir"})
+		must(t, err, os.WriteFile(dir+"/sub/dir/of-the-image", nil, 0o600))
+
+		next := files.New(files.Config{Inspect: w.to.engine.Inspect, Disks: w.to})
+		must(t, next.Tidy(ctx, "home"))
+		if left, _ := os.ReadDir(filepath.Dir(dir)); len(left) != 1 {
+			t.Errorf("the placeholder has %v", left)
+		}
+	})
+}

@@ -98,26 +98,6 @@ func (n *Objects) Receive(ctx context.Context, o *ledger.Object, stage string) e
 	return n.Cfg.Files.InstallVolume(ctx, stage, o.Name)
 }
 
-// AwaitVolumes is [files.Store.HoldVolumes] for volumes that the ledger has on this host. Just after a transfer was aborted,
-// it unseals them first.
-func (n *Objects) AwaitVolumes(ctx context.Context, names []string) (done func(), err error) {
-	if n.Cfg.Files == nil {
-		return func() {}, nil
-	}
-	if done, err = n.Cfg.Files.HoldVolumes(ctx, names); !errors.Is(err, files.ErrPlaceholder) {
-		return done, err
-	}
-	for _, name := range names {
-		if n.Object(ledger.Volume, name).IsAwayFrom(n.Cfg.ID) {
-			return nil, err
-		}
-		if err := n.SettleSealed(ctx, name); err != nil {
-			return nil, err
-		}
-	}
-	return n.Cfg.Files.HoldVolumes(ctx, names)
-}
-
 // SettleSealed gives a volume its sealed files back or deletes them, if it has such files and their transfer has ended.
 func (n *Objects) SettleSealed(ctx context.Context, name string) error {
 	if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); !is {

@@ -143,6 +143,8 @@ func (n *Runners) checkArriving(names []string) (arriving bool, err error) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range names {
 			switch o := l.Object(ledger.Volume, name); {
+			case l.LostVolume(name) != nil:
+				err = l.ExplainLost(l.LostVolume(name), "")
 			case !o.IsAwayFrom(n.Cfg.ID):
 			case o.Destination() == n.Cfg.ID:
 				arriving = true
