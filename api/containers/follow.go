@@ -238,7 +238,7 @@ func adviseStay(v fleet.Verdict, o *Order) string {
 	case v.Stay == fleet.StayForeign:
 		return fmt.Sprintf(`: its owner or an administrator can run "ddocker volume move %s HOST"`, name)
 	case v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement):
-		return `: the services that share it move together when they are created again, after "docker compose down"`
+		return fmt.Sprintf(` by another service: to move both, run "docker compose down" and "ddocker volume move %s HOST"`, name)
 	case v.Stay == fleet.StayRunning, v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser:
 		return fmt.Sprintf(`, so it cannot move: see "ddocker ps -a --filter volume=%s"`, name)
 	}
