@@ -42,6 +42,7 @@ var all = []any{
 	protocol.Departure{},
 	protocol.ObjectFacts{},
 	protocol.VolumeMove{},
+	protocol.AwayVolume{},
 	protocol.VolumeMoveRequest{},
 	protocol.DiskRow{},
 	protocol.Disks{},
