@@ -58,6 +58,7 @@ func newVolumeCopy(a *app, cp *cobra.Command) *cobra.Command {
 		Short:   "Copy files from a volume's backup",
 		Example: "  ddocker volume cp --from-backup home:/thesis.tex .\n  ddocker volume cp --from-backup home:/. all-files",
 		Args:    arguments(2, 2),
+		PreRunE: cp.PreRunE,
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, isVolume := parsePlace(args[0], a.System); !isVolume || c.Flag("from-backup").Value.String() != "true" {
 				return errors.New(`write "ddocker volume cp --from-backup NAME:/PATH DEST": the present files of a volume are copied with "ddocker cp", through a container that mounts it`)

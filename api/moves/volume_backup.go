@@ -78,7 +78,7 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	return earlier[0], nil
 }
 
-// withVolume returns a verb that finds its volume first, and says refusals with the caller's names.
+// withVolume returns a verb that finds its volume first.
 func (a *Moves) withVolume(do func(http.ResponseWriter, *fleet.Call, backedUpVolume) error) fleet.Verb {
 	return func(w http.ResponseWriter, c *fleet.Call) {
 		v, err := a.findVolume(c)
@@ -86,7 +86,7 @@ func (a *Moves) withVolume(do func(http.ResponseWriter, *fleet.Call, backedUpVol
 			err = do(w, c, v)
 		}
 		if err != nil {
-			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+			wire.FailWith(w, err)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (a *Moves) setVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 	}
 	set.Volume = v.Name
 	if _, err := a.Decide(c.Context(), ledger.Command{SetBackup: &set}); err != nil {
-		return err
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	err = a.AwaitVolume(c.Context(), v.Name, func(now *ledger.Object) (bool, error) {
 		switch v.Object = now; {
@@ -187,7 +187,7 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 	}
-	return err
+	return a.CallVolumes(c).InRefusal(err)
 }
 
 // isVolumeShown reports whether a volume's home has the files of which the backup is a copy, or is getting them.
