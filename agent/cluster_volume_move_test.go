@@ -115,7 +115,7 @@ func TestAVolumeMovesOnRequestAndStaysInUseByWhatItLeavesBehind(t *testing.T) {
 		s.store("data", "")
 		s.createWith("kim", "nb", "data", nil, nil)
 		s.must(s.start())
-		for body, words := range map[string]string{`{}`: `in use by nb: run \"ddocker stop nb\"`, `{"host":"n9"}`: "No such node"} {
+		for body, words := range map[string]string{`{}`: `in use by container nb: run \"ddocker stop nb\"`, `{"host":"n9"}`: "No such node"} {
 			_, err := s.move("kim", http.MethodPost, "data", body)
 			s.wantError(err, words)
 		}

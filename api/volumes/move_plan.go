@@ -120,7 +120,7 @@ func refuseInUse(l *ledger.Ledger, o *ledger.Object, v fleet.Verdict, host strin
 	}
 	slices.Sort(names)
 	stop := strings.Join(slices.Compact(names), " ")
-	why := fmt.Sprintf(`volume %s is in use by %s: run "ddocker stop %s" first`, o.Name, strings.ReplaceAll(stop, " ", ", "), stop)
+	why := fmt.Sprintf(`volume %s is in use by container %s: run "ddocker stop %s" first`, o.Name, strings.ReplaceAll(stop, " ", " and container "), stop)
 	if len(users) == 1 && users[0].Placement != nil {
 		why += fmt.Sprintf(`, or move both with "ddocker move %s"`, strings.TrimSpace(stop+" "+host))
 	}
@@ -155,7 +155,7 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 		passed = append(passed, a.Hosts.Name(node)+": "+why)
 	}
 	why := cmp.Or(strings.Join(slices.Compact(passed), "; "), "the cluster has no other host")
-	return "", &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: "volume " + o.Name + " cannot move: " + why + `: see "ddocker nodes"`}
+	return "", &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: "volume " + o.Name + " cannot move: " + why}
 }
 
 // rankHosts returns the IDs of the hosts, the best for a volume first.
