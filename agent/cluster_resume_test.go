@@ -2,6 +2,7 @@ package agent
 
 import (
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -86,5 +87,54 @@ func TestARetriedJobStaysIfItNamesItsHost(t *testing.T) {
 		s.retryBehindAnother("train")
 		s.entry.wantJob(20*time.Second, "train", "waits")
 		s.wantWhy("train", `"ddocker start --wait --move train"`, 0)
+	})
+}
+
+func TestAVolumeAboveTheLimitFollowsASweepAndIsNotCalledBack(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0]}
+		s.must(s.entry.configure(w.soon(), `{"volume_follow": "1kB"}`))
+		s.submitWithVolume("prep", "")
+		s.entry.wantJob(time.Second, "prep", "runs")
+		home := s.hostOf("prep")
+		data := strings.Repeat("x", 5000)
+		s.write(home, s.entry.placement("prep").Container, data)
+		s.exit("prep", 0)
+		time.Sleep(time.Second)
+		s.entry.mustRun(wanted{name: "fill", gpus: 1, on: home.name})
+		s.submitWithVolume("fit", "1")
+		s.submitWithVolume("fit", "2")
+		s.entry.wantJob(10*time.Second, "fit", "runs", "waits")
+		s.exit("fill", 0)
+		s.entry.wantJob(20*time.Second, "fit", "runs", "waits")
+		s.wantWhy("fit-2", "Volume data is in use on host", 0)
+		s.exit("fit-1", 0)
+		s.entry.wantJob(10*time.Second, "fit", "done", "runs")
+		now := s.hostOf("fit-2")
+		if text, err := os.ReadFile(s.paths(now, s.entry.placement("fit-2").Container)[1]); now == home || string(text) != data {
+			t.Errorf("fit-2 runs on %s, and has %d bytes: %v", now.name, len(text), err)
+		}
+	})
+}
+
+func TestARetriedJobResumesElsewhereWithAVolumeThatAFinishedStepMounts(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0]}
+		s.submitWithVolume("prep", "")
+		s.entry.wantJob(time.Second, "prep", "runs")
+		s.exit("prep", 0)
+		s.entry.wantJob(time.Second, "prep", "done")
+		s.submitWithVolume("train", "")
+		s.entry.wantJob(time.Second, "train", "runs")
+		s.write(s.hostOf("train"), s.entry.placement("train").Container, "checkpoint")
+		home := s.retryBehindAnother("train")
+		s.wantWhy("train", "Volume data is on host "+home.name+", and can follow it", 0)
+		s.entry.wantJob(20*time.Second, "train", "runs")
+		p, now := s.entry.placement("train"), s.hostOf("train")
+		if s.wantFiles(now, p.Container, "checkpoint"); now == home || p.Fetched.IsZero() || !p.HeldSince().Equal(p.Fetched) {
+			t.Errorf("it runs on %s, and its time counts from %v; its volume came at %v", now.name, p.HeldSince(), p.Fetched)
+		}
 	})
 }

@@ -36,7 +36,7 @@ type finding struct {
 type question struct {
 	subject
 	of    *ledger.Placement
-	hosts []string // the others that could take it
+	hosts []string // the others that could take it, and those that have its volumes; a plan holds while they are the same
 }
 
 // kind is the same for waiters that are alike, such as the members of a sweep.
@@ -91,7 +91,8 @@ func (r *round) decideWaiter(p *ledger.Placement) {
 			hosts = append(hosts, h.ID)
 		}
 	}
-	if len(hosts) == 0 && len(r.l.VolumesAway(p)) == 0 {
+	away := r.l.VolumesAway(p)
+	if len(hosts) == 0 && len(away) == 0 {
 		return
 	}
 	var names []string
@@ -105,7 +106,14 @@ func (r *round) decideWaiter(p *ledger.Placement) {
 	} else if !isUnknown {
 		r.setFollows(p, names)
 	}
-	if p.MayRoamUnasked() && len(hosts) > 0 {
+	switch s := (subject{placement: p.ID}); {
+	case !p.MayRoamUnasked() || len(hosts) == 0:
+	case (stays || isUnknown) && len(away) == 0: // a shared volume ties it for a while; only a plan that has succeeded is kept
+		r.needed[s] = r.known[s].move != nil
+	default:
+		for _, o := range away {
+			hosts = append(hosts, o.Destination())
+		}
 		r.decideRoam(p, hosts)
 	}
 }
@@ -172,26 +180,20 @@ func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
 		return
 	}
 	allow := &ledger.AllowRoam{Placement: p.ID, Container: p.Container, Since: p.Turn.Since}
-	if f.move != nil && r.mayMake(p, f.move) {
+	if f.move != nil {
 		m := &f.move.Migrate
-		allow.Roam = &ledger.Roam{Nodes: slices.Sorted(slices.Values(m.Candidates)), Request: m.Request, By: m.By, Volumes: m.Volumes}
+		if at, may := ResumeAt(r.l, p, f.move); may && !r.now.Before(at) {
+			allow.Roam = &ledger.Roam{Nodes: slices.Sorted(slices.Values(m.Candidates)), Request: m.Request, By: m.By, Volumes: m.Volumes}
+		}
 	}
 	if !isSameRoam(p.Turn.Roam, allow.Roam) {
 		r.commands = append(r.commands, ledger.Command{AllowRoam: allow})
 	}
 }
 
-// mayMake reports whether the time for a job's move has come. The ledger guards only the volumes that are Filled, so a shared
-// one that is not must get its own permission first.
-func (r *round) mayMake(p *ledger.Placement, move *moves.PlannedMove) bool {
-	isUnguarded := func(o *ledger.Object) bool { return !o.Filled && len(r.l.UsersOf(o)) > 1 }
-	at, may := ResumeAt(r.l, p, move)
-	return may && !r.now.Before(at) && !slices.ContainsFunc(ListVolumes(r.l, p), isUnguarded)
-}
-
 func isSameRoam(a, b *ledger.Roam) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Volumes, b.Volumes)
+	return a.By == b.By && slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Volumes, b.Volumes)
 }

@@ -22,7 +22,7 @@ func copyTime(bytes int64) time.Duration {
 
 // ResumeAt returns from when a container in line may make the planned move unasked, and false if it never may.
 func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (time.Time, bool) {
-	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return carries(move, name) })
+	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return slices.Contains(move.Volumes, name) })
 	switch {
 	case !l.KeepsTransfers(), !p.MayRoamUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
 		return time.Time{}, false
@@ -30,10 +30,6 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 		return time.Time{}, true
 	}
 	return p.Turn.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
-}
-
-func carries(move *moves.PlannedMove, volume string) bool {
-	return slices.ContainsFunc(move.Migrate.Volumes, func(v ledger.MountedVolume) bool { return v.Name == volume })
 }
 
 // ListVolumes returns the volumes that must follow a container in line to its own host, or to another that it may get to.
@@ -44,8 +40,8 @@ func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) 
 			continue
 		}
 		ties := p.Request.Host == "" && (o.Filled || o.Users > 1)
-		if p.WaitsWithFiles() { // a volume of its own moves with it
-			ties = (p.MayRoamUnasked() || p.Turn.Roam != nil) && o.Users > 1
+		if p.WaitsWithFiles() {
+			ties = mayLeave(p) && !l.Travels(p, name)
 		}
 		if ties || o.IsAwayFrom(p.Node) {
 			list = append(list, o)
@@ -85,8 +81,11 @@ func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 		return false
 	}
 	_, admitted := p.Request.Admits(h)
-	mayLeave := !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
-	return node == p.Node || admitted && mayLeave
+	return node == p.Node || admitted && mayLeave(p)
+}
+
+func mayLeave(p *ledger.Placement) bool {
+	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
 }
 
 // isOpenFor reports whether the node takes containers, and is large enough for this one.

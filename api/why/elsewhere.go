@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,12 +28,19 @@ type wayOut struct {
 // findWayOut examines what keeps a resting container on its host.
 func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) {
 	var volumes []*ledger.Object
-	var matters, isTied bool
+	var matters, isTied, sharesBusyVolume bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !p.Displaced
-		if isTied = l.WhyTied(p) != ""; p.Waits() {
+		if p.Waits() {
 			volumes = follow.ListVolumes(l, p)
 		}
+		bare := *p
+		bare.Volumes = nil
+		isTied = l.WhyTied(&bare) != ""
+		sharesBusyVolume = !isTied && l.WhyTied(p) != "" && !slices.ContainsFunc(p.Volumes, func(name string) bool {
+			o := l.Object(ledger.Volume, name)
+			return o != nil && (o.Stays || !fleet.HasOwnFiles(o))
+		})
 	})
 	if !matters {
 		return way
@@ -40,6 +48,10 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	way = a.findVolumesWay(c, p, volumes)
 	if p.Waits() && !p.WaitsWithFiles() {
 		way.exists = way.exists && !isTied && p.Request.Host == ""
+		return way
+	}
+	if sharesBusyVolume { // a plan would be refused, but only while the other containers run
+		way.exists = true
 		return way
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), measurePatience)
