@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -210,9 +211,9 @@ func (n *Runners) startAfterFetch(container string, restart bool, admit func() e
 		if err := n.prepareAndSend(n.Life, container, false, check, func(id string) { container = id }); err != nil {
 			return err
 		}
-		before, err1 := n.Cfg.Engine.Details(n.Life, container)
-		names, err2 := n.ListVolumes(n.Life, container)
-		if err := errors.Join(err1, err2); err != nil {
+		before, uninspected := n.Cfg.Engine.Details(n.Life, container)
+		names, unlisted := n.ListVolumes(n.Life, container)
+		if err := cmp.Or(uninspected, unlisted); err != nil {
 			return err
 		}
 		if err := n.fetchVolumes(n.Life, container, names, check); err != nil {
@@ -234,10 +235,15 @@ func (n *Runners) startAfterFetch(container string, restart bool, admit func() e
 	return err
 }
 
-// fetchCalled waits beside the runner for the volumes of a called container. If they do not come, that is not the container's fault.
+// fetchCalled waits beside the runner for the volumes of a called container. If they do not come, it goes back to the queue.
+// After an error that is no refusal, the runner tries again.
 func (n *Runners) fetchCalled(p *ledger.Placement, container string) {
 	errOver := errors.New("the call is over")
-	err := n.fetchVolumes(n.Life, container, p.Volumes, func() error {
+	names, err := n.ListVolumes(n.Life, container)
+	if err != nil {
+		return
+	}
+	err = n.fetchVolumes(n.Life, container, names, func() error {
 		if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Called() || !now.ShouldRun() {
 			return errOver
 		}
@@ -245,7 +251,7 @@ func (n *Runners) fetchCalled(p *ledger.Placement, container string) {
 	})
 	if now := n.Placement(p.ID); ledger.RefusalIn(err) != nil && isSameRun(p, now) && now.Called() {
 		n.sendBack(now, err, len(n.listAway(now.Container)) > 0)
-	} // after other errors the runner tries again
+	}
 }
 
 // GiveUpPlace makes a container rest that has not started for lack of its volumes, so that it can join the queue. One with --rm
