@@ -264,7 +264,7 @@ func (a *Containers) warnOfVolumes(c *fleet.Call, o *Order, p *ledger.Placement)
 		}
 		switch {
 		case p.Waits() && v.Volume.Transfer == nil:
-			warnings = append(warnings, fmt.Sprintf("%s is on host %s, and moves to the host on which %s gets its turn", what, from, p.Name))
+			warnings = append(warnings, fmt.Sprintf("%s is on host %s, and moves to the host on which %s starts", what, from, p.Name))
 		case v.Volume.Home != p.Node:
 			warnings = append(warnings, fmt.Sprintf("%s moves from host %s to host %s", what, from, a.Hosts.Name(p.Node)))
 		}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	aGPU = `,"DeviceRequests":[{"Driver":"nvidia","Count":1,"Capabilities":[["gpu"]]}]`
-	onN2   = `"ddocker.node":"n2"`
-	waits  = `"ddocker.wait":"true"`
+	aGPU  = `,"DeviceRequests":[{"Driver":"nvidia","Count":1,"Capabilities":[["gpu"]]}]`
+	onN2  = `"ddocker.node":"n2"`
+	waits = `"ddocker.wait":"true"`
 )
 
 // withVolumes returns the body of a create with volumes, which are separated by spaces.

@@ -51,6 +51,7 @@ func TestRefusalsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 		for _, user := range []string{"kim", "lee"} {
 			w.As(user, ledger.Member)
 			h.Create(user+"s", body("n1", "1"))
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/"+user+"s/start", "") // or the volume would follow
 		}
 		for _, visibility := range []string{"all", "own"} {
 			w.SetVisibility(visibility)
