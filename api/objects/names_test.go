@@ -56,10 +56,10 @@ func TestRefusalsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 		for _, visibility := range []string{"all", "own"} {
 			w.SetVisibility(visibility)
 			h.Want(http.StatusConflict, "remove ollama: volume is in use", wire.Del, "/volumes/ollama", "")
-			for _, path := range []string{"/containers/create", "/ddocker/why"} {
+			for path, words := range map[string]string{"/containers/create": "volume ollama is on host n1", "/ddocker/why": "Volume ollama is in use on host n1"} {
 				for _, asks := range []string{body("n2", "1"), body("", "3")} {
 					got := h.Ask(wire.Post, path, asks).Body
-					if w.WantWords(got, "volume ollama is on host n1"); strings.Contains(got, "--lee") {
+					if w.WantWords(got, words); strings.Contains(got, "--lee") {
 						t.Errorf("%s has the engine's name: %s", path, got)
 					}
 				}
