@@ -129,10 +129,11 @@ func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
 			h.Create(name, `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"Binds":["`+name+`:/data"]}}`)
 		}
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/idle", "")
+		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"dir","DriverOpts":{"type":"none","o":"bind","device":"/srv"}}`)
 		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.backup":"24h"}}`)
 		w.Settle()
 	}, func(w *apitest.World, show func() protocol.Evacuation) {
-		if e := show(); fmt.Sprint(e.Volumes, e.Backups) != "[{idle alice}] [{nb alice}]" {
+		if e := show(); fmt.Sprint(e.IdleVolumes, e.Volumes, e.Backups) != "[{idle alice moved n2  false}] [{dir alice}] [{nb alice}]" {
 			t.Errorf("%+v", e)
 		}
 		w.Hosts[0].Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, protocol.PathLeave, "")
