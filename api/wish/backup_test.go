@@ -7,10 +7,10 @@ import (
 
 func TestTheLabelOfABackup(t *testing.T) {
 	for body, want := range map[string]string{
-		`"24h"}`: "24h", `"90m"}`: "1h30m", `"7d"}`: "7d", `"10m"}`: "10m", `"off"}`: "0s",
+		`"24h"}`: "24h", `"90m"}`: "1h30m", `"7d"}`: "7d", `"10m"}`: "10m", `"off"}`: "off",
 		`"9m"}`: "from 10m to 366d", `""}`: "from 10m to 366d", `"daily"}`: "from 10m to 366d",
 		`"1d"},"HostConfig":{"AutoRemove":true}`: "with --rm", `"1d","ddocker.job.nodes":"2"}`: "a multi-node job",
-		`"1d","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "0s", `"1d","com.docker.compose.oneoff":"False"}`: "24h",
+		`"1d","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "off", `"1d","com.docker.compose.oneoff":"False"}`: "24h",
 	} {
 		w, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
 		if err != nil {
