@@ -29,6 +29,7 @@ N       ?= 120
 TURNS   ?= 100
 MOVES   ?= 50
 FAILOVERS ?= 40
+VOLUMES ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
@@ -229,7 +230,7 @@ soak: engines
 
 # The seeds are fixed and decide everything, so a commit that passes once passes always.
 sim:
-	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -failovers $(FAILOVERS) -twice 5
+	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -failovers $(FAILOVERS) -volumes $(VOLUMES) -twice 5
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:

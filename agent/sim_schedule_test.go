@@ -22,8 +22,10 @@ type schedule struct {
 	// Cards are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of turns.
 	Cards []int   `json:",omitempty"`
 	Rules []rules `json:",omitempty"`
-	// Rescue befalls the host of a container that has a backup, in a schedule of moves.
+	// Rescue befalls the host of a container that has a backup, in a schedule of moves, or that of a volume.
 	Rescue *fault `json:",omitempty"`
+	// Crash befalls the machine that reaches its step, in a schedule of volumes.
+	Crash *fault `json:",omitempty"`
 }
 
 // weather is the state of the network.
@@ -110,10 +112,10 @@ func ofMembers(s crash.Step) bool {
 	return way == "join" || way == "leave" || way == "vote"
 }
 
-// ofMoves reports whether a step is only reached when the files of a container travel.
+// ofMoves reports whether a step is only reached when the files of a container or a volume travel.
 func ofMoves(s crash.Step) bool {
 	way, _, _ := strings.Cut(string(s), ".")
-	return way == "migrate" || way == "backup" || way == "shelve"
+	return slices.Contains([]string{"migrate", "backup", "shelve", "transfer", "lend", "freeze"}, way)
 }
 
 // draw returns the schedule for a seed.

@@ -49,8 +49,9 @@ type simulation struct {
 	traps    map[*fault]<-chan *member
 	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
 	rivalry  *rivalry             // nil unless the schedule is one of turns
-	caravan  *caravan             // nil unless it is one of moves
+	caravan  *caravan             // nil unless it is one of moves or volumes
 	siege    *siege               // nil unless it is one of failovers
+	depot    *depot               // nil unless it is one of volumes
 
 	mu       sync.Mutex // guards the fields below
 	works    []*work
@@ -87,7 +88,7 @@ type outcome struct {
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule of turns, moves or failovers
+	Counts      map[string]int // of what has happened in a schedule of turns, moves, failovers or volumes
 	Wrong       []string
 }
 
@@ -106,6 +107,8 @@ func (s *simulation) more() *simHost {
 	switch {
 	case s.rivalry != nil:
 		s.rivalry.equip(m, s.plan.Cards[len(s.machines)])
+	case s.depot != nil:
+		s.depot.equip(m, s.plan.Cards[len(s.machines)])
 	case s.caravan != nil:
 		s.caravan.equip(m, s.plan.Cards[len(s.machines)])
 	case s.siege != nil:

@@ -34,10 +34,11 @@ const (
 	turns     = "turns"
 	moves     = "moves"
 	failovers = "failovers"
+	volumes   = "volumes"
 )
 
 func (c *catcher) isSimulator() bool {
-	return c.where == simulator || c.where == turns || c.where == moves || c.where == failovers
+	return slices.Contains([]string{simulator, turns, moves, failovers, volumes}, c.where)
 }
 
 // edit replaces lines of a file.
