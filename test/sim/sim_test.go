@@ -49,6 +49,16 @@ func TestSchedulesOfFailoversMustReachTheirEvents(t *testing.T) {
 	}
 }
 
+func TestSchedulesOfVolumesMustReachTheirSteps(t *testing.T) {
+	s := sum{played: map[string]int{"volumes": enoughVolumes}, counts: map[string]int{"crashes planned at lend.begun": 9}}
+	if err := s.unreached(); err == nil || !strings.Contains(err.Error(), "no crash at lend.begun") {
+		t.Errorf("without a crash: %v", err)
+	}
+	if s.counts["crashes at lend.begun"]++; s.unreached() != nil {
+		t.Errorf("with one: %v", s.unreached())
+	}
+}
+
 func TestThePatchesApplyOnTopOfAMutant(t *testing.T) {
 	r := runner{root: must(lab.Root()), dir: t.TempDir()}
 	entry, mutant := filepath.Join(r.root, "machine/files/tree/entry.go"), filepath.Join(t.TempDir(), "entry.go")

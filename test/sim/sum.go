@@ -98,8 +98,16 @@ func (s *sum) slow() error {
 // enoughFailovers is how many schedules of failovers must reach each of the events that they are for.
 const enoughFailovers = 40
 
-// unreached returns an error if the schedules of failovers have passed because too little has happened in them.
+// enoughVolumes is how many schedules of volumes must have a crash at each of their steps.
+const enoughVolumes = 200
+
+// unreached returns an error if the schedules of failovers or volumes have passed because too little has happened in them.
 func (s *sum) unreached() error {
+	for _, event := range slices.Sorted(maps.Keys(s.counts)) {
+		if step, ok := strings.CutPrefix(event, "crashes planned at "); ok && s.played["volumes"] >= enoughVolumes && s.counts["crashes at "+step] == 0 {
+			return fmt.Errorf("%d schedules of volumes had no crash at %s", s.played["volumes"], step)
+		}
+	}
 	missing := slices.DeleteFunc([]string{
 		"failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
 		"containers that ran twice for a while", "old containers on hosts that came back",
