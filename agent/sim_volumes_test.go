@@ -38,7 +38,11 @@ func drawVolumes(seed uint64) schedule {
 	}
 	isOfRestores := slices.Contains([]crash.Step{crash.TransferSwitched, crash.TransferInstalling, crash.TransferInstalled}, s.Crash.Step)
 	if rng.IntN(30) == 0 || isOfRestores && rng.IntN(4) == 0 {
-		s.Rescue = &fault{Kind: oneOf(rng, sourceDies, sourceReboots, sourceCut), Down: between(rng, 4, 8)}
+		s.Rescue = &fault{Kind: oneOf(rng, sourceDies, sourceReboots, sourceCut), Down: between(rng, 7, 12)}
+	}
+	if s.Rescue == nil && rng.IntN(10) == 0 {
+		s.Crash.Kind = lostDisk
+		return s // another fault could start its agent meanwhile
 	}
 	if rng.IntN(2) == 0 {
 		step := oneOf(rng, oneOf(rng, steps...), oneOf(rng, stepsOf("transfer")...), oneOf(rng, stepsOf("migrate")...))
@@ -98,9 +102,13 @@ func (d *depot) meetStep(h *member, step crash.Step) {
 			d.tookEffect(f)
 		}
 		d.note(-1, "%s at %s of %q, from %s to %s, for %v", f.Kind, step, volume, source.name, target.name, f.Down)
-		if f.Kind == cancelled || f.Kind == meddled {
+		switch f.Kind {
+		case cancelled, meddled:
 			d.meddle(f.Kind, volume)
-		} else {
+		case lostDisk:
+			m.kill()
+			d.meanwhile(func() { time.Sleep(f.Down); d.loseDisk(m) })
+		default:
 			d.strike(f, nil, source, target)
 		}
 	}
@@ -203,12 +211,16 @@ func (d *depot) playVolumes() {
 	d.change(func() { d.busy, d.ambushes = true, []*ambush{{d.plan.Crash, d.plan.Crash.Nth}} })
 	d.resumePrograms()
 	until := time.Now().Add(lodgeFor)
-	opened := d.meanwhile(func() { first.open(v); first.act(until) })
-	for _, u := range []*keeper{second, other} {
+	opened := d.meanwhile(func() { first.open(v) })
+	for _, u := range []*keeper{first, second, other} {
 		d.meanwhile(func() {
-			select { // or they would seldom let the first one reach its step
+			headStart := time.After(between(u.rng, 0.1, 0.8))
+			if u == first || u == second && slices.Contains(stepsOf("freeze"), d.plan.Crash.Step) { // a pause needs a writer
+				headStart = nil
+			}
+			select {
 			case <-opened:
-			case <-time.After(between(u.rng, 0.1, 0.8)):
+			case <-headStart:
 			}
 			u.act(until)
 		})

@@ -30,7 +30,7 @@ type keeper struct {
 
 func (d *depot) newKeeper(id int, salt ...uint64) *keeper { return &keeper{d.newMover(id, salt...), d} }
 
-// act sends random requests about the user's volumes until the time is over.
+// act sends random requests about the user's volumes until the time is over, and at least one.
 func (u *keeper) act(until time.Time) {
 	var all []func(*stash)
 	for _, a := range []struct {
@@ -43,10 +43,11 @@ func (u *keeper) act(until time.Time) {
 	} {
 		all = append(all, slices.Repeat([]func(*stash){a.do}, a.weight)...)
 	}
-	for ; time.Now().Before(until); time.Sleep(between(u.rng, 0, 0.5)) {
+	for goesOn := true; goesOn; goesOn = time.Now().Before(until) {
 		if own := u.listStashes(); len(own) > 0 {
 			oneOf(u.rng, all...)(oneOf(u.rng, own...))
 		}
+		time.Sleep(between(u.rng, 0, 0.5))
 	}
 }
 
@@ -414,14 +415,15 @@ func (u *keeper) rescue(v *stash, f *fault) {
 	u.note(-1, "%s: %s of %s, for %v", f.Kind, homes[0].host.name, v.name, f.Down)
 	u.strike(f, nil, homes[0].host, nil)
 	var offer protocol.Revival
+	by := oneOf(u.rng, slices.DeleteFunc(slices.Clone(u.machines), func(m *simHost) bool { return m == homes[0].host })...)
 	restore := "/ddocker/volumes/" + v.name + "/restore"
-	for end := time.Now().Add(f.Down); u.request(http.MethodGet, restore, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {
+	for end := time.Now().Add(f.Down); u.requestAt(by, f.Down, http.MethodGet, restore, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(end) {
 			return
 		}
 	}
 	u.change(func() { v.restored = true })
-	got := u.request(http.MethodPost, fmt.Sprint(restore, "?copy=", offer.Copy), nil, nil)
+	got := u.requestAt(by, f.Down, http.MethodPost, fmt.Sprint(restore, "?copy=", offer.Copy), nil, nil)
 	u.change(func() { v.restored = got != answerNo })
 	u.run(terms{}, v)
 }

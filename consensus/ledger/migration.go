@@ -224,7 +224,8 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 	case c.Attach != nil:
 		return l.RefuseMigrating(l.placements[c.Attach.Placement])
 	case c.Undefine != nil && c.Undefine.Kind == Volume:
-		if o := l.Object(Volume, c.Undefine.Name); o != nil && o.Transfer != nil {
+		// A transfer may have begun while the engine of its source removed the files. A refusal would not bring them back.
+		if o := l.Object(Volume, c.Undefine.Name); o != nil && o.Transfer != nil && !c.Undefine.precedes(o.Transfer) {
 			return l.RefuseTransferring(o)
 		}
 		return l.refuseMigratingVolumes(c.Undefine.Name)

@@ -212,9 +212,17 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	if c.Missing {
 		l.keepLastCopy(o)
 	}
+	if o.Transfer != nil {
+		o = l.endTransfer(o, AbortCancelled, "it was removed")
+	}
 	l.addLeftovers(o, c.Done)
 	delete(l.objects, key)
 	return Result{}
+}
+
+// precedes reports whether the source of a transfer has removed the volume before any file has left it.
+func (c *Undefine) precedes(t *Transfer) bool {
+	return t.Stage == TransferSealing && slices.Contains(c.Done, t.From)
 }
 
 // addLeftovers records the instances of a deleted object as leftovers, except those on the nodes
