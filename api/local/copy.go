@@ -2,7 +2,6 @@ package local
 
 import (
 	"archive/tar"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,13 +18,7 @@ import (
 )
 
 // A copy holds the container's volumes, so that none moves in the middle of it. Those that are on other hosts are read
-// there, and fetched for a write.
-
-const (
-	// maxPeeked is how many bytes of an upload are searched for the names that it writes, and maxTops how many such names count.
-	maxPeeked = 1 << 20
-	maxTops   = 16
-)
+// there. An upload fetches them if its destination is inside or above their mounts.
 
 // copyFiles serves the archive route of a container. Pass hands the request to the engine.
 func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container string, pass func(http.ResponseWriter)) error {
@@ -79,64 +72,39 @@ func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, containe
 	}
 	isPut := r.Method == http.MethodPut
 	at, err := t.resolve(asked, isPut || strings.HasSuffix(asked, "/") || path.Base(asked) == ".")
-	switch isOutside := len(t.crossed) == 0 && (err != nil || len(t.listAwayBelow(at)) == 0); {
-	case errors.Is(err, fs.ErrNotExist) && !isOutside:
-		return nil, &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("Could not find the file %s in container %s", asked, container)} // Docker's own words
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
-	case isPut:
-		return t.upload(w, r, at, pass)
+	}
+	for _, m := range t.listAwayBelow(at) {
+		t.crossed[m.volume] = true
+	}
+	switch isOutside := len(t.crossed) == 0; {
+	case isOutside && isPut:
+		return nil, t.uploadOutside(w, pass)
 	case isOutside:
 		pass(w)
 		return nil, nil
+	case err != nil:
+		return nil, &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("Could not find the file %s in container %s", asked, container)} // Docker's own words
+	case isPut:
+		return slices.Sorted(maps.Keys(t.crossed)), nil
 	}
 	return nil, t.download(w, r, asked, at)
 }
 
-// upload passes an archive for the directory at to the engine, unless it writes to volumes that are away. It returns those.
-func (t *tree) upload(w http.ResponseWriter, r *http.Request, at string, pass func(http.ResponseWriter)) (needed []string, err error) {
-	for _, top := range peekTops(r) {
-		to, err := t.resolve(path.Join(at, top), true)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		for _, m := range t.listAwayBelow(to) {
-			t.crossed[m.volume] = true
-		}
-	}
-	if len(t.crossed) > 0 {
-		return slices.Sorted(maps.Keys(t.crossed)), nil
-	}
+// uploadOutside passes an archive to the engine. A link below its destination may still lead a member into a volume that is away.
+func (t *tree) uploadOutside(w http.ResponseWriter, pass func(http.ResponseWriter)) error {
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 	pass(answer)
-	for _, m := range t.listAwayBelow("/") { // a later member may have led there
+	for _, m := range t.listAwayBelow("/") {
 		if err := t.checkUnwritten(m); err != nil && answer.Status == http.StatusOK {
-			return nil, err
+			return err
 		}
 	}
 	maps.Copy(w.Header(), answer.Headers)
 	w.WriteHeader(answer.Status)
 	w.Write(answer.Body.Bytes())
-	return nil, nil
-}
-
-// peekTops returns the first parts of the names at the beginning of an upload, and leaves the body whole. "." stands for any name.
-func peekTops(r *http.Request) (tops []string) {
-	var peeked bytes.Buffer
-	members := tar.NewReader(io.TeeReader(io.LimitReader(r.Body, maxPeeked), &peeked))
-	for h, err := members.Next(); err == nil && len(tops) <= maxTops; h, err = members.Next() {
-		if top, _, _ := strings.Cut(path.Clean("/" + h.Name)[1:], "/"); !slices.Contains(tops, top) {
-			tops = append(tops, top)
-		}
-	}
-	r.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(&peeked, r.Body), r.Body}
-	if len(tops) == 0 || len(tops) > maxTops { // it may be compressed
-		return []string{"."}
-	}
-	return tops
+	return nil
 }
 
 // checkUnwritten returns an error if the engine has put a file into the directory that stands for a volume.

@@ -2,6 +2,8 @@ package moves_test
 
 import (
 	"archive/tar"
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -9,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
@@ -169,7 +173,7 @@ func TestACopyReadsAVolumeWhereItIsAndFetchesItForAWrite(t *testing.T) {
 		if err := os.Symlink("/data", w.Hosts[1].Twin.VolumeDirs()["work"]+"/self"); err != nil {
 			t.Fatal(err)
 		}
-		w.CopyFile("nb", "/") // outside the mount
+		w.CopyFile("nb", "/bin") // outside the mount
 		for path, want := range map[string]string{"/data": "data/ data/mine data/self", "/data/self/.": "./ ./mine ./self", "/data/self/mine": "mine", "/": "/data/mine"} {
 			var names []string
 			members := tar.NewReader(strings.NewReader(h.Want(http.StatusOK, "", wire.Get, "/containers/nb/archive?path="+path, "").Body))
@@ -186,6 +190,28 @@ func TestACopyReadsAVolumeWhereItIsAndFetchesItForAWrite(t *testing.T) {
 		wantFilesOn(w, 1, "mine")
 		h.Want(http.StatusOK, "", wire.Put, "/containers/nb/archive?path=/data", string(apitest.TarOf(t, "late", "x")))
 		wantFilesOn(w, 0, "mine", "late")
+	})
+}
+
+func TestAnUploadAboveAMountFetchesTheVolume(t *testing.T) {
+	withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
+		h.Want(http.StatusOK, "", wire.Put, "/containers/nb/archive?path=/", string(apitest.TarOf(t, "big", strings.Repeat("x", 2<<20), "data/late", "x")))
+		wantFilesOn(w, 0, "mine", "late")
+	})
+}
+
+func TestAStartGoesOnWhenItsClientHasTimedOut(t *testing.T) {
+	withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
+		resume := w.Hosts[0].PauseAt(crash.TransferCopied)
+		ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
+		defer cancel()
+		if err := h.CLI("docker-sdk-python").ContainerStart(ctx, "nb", container.StartOptions{}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		resume()
+		wantFilesOn(w, 0, "mine")
+		wantRunning(h, "nb", "true")
 	})
 }
 
