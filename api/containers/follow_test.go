@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
@@ -175,6 +176,17 @@ func TestAVolumeThatWasFilledOnItsHostFollows(t *testing.T) {
 		h.Create("gpu", withVolumes("fresh", "", aGPU))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/gpu/start", "")
 		h.Want(http.StatusOK, "mine", wire.Get, "/containers/gpu/archive?path=/fresh", "")
+	})
+}
+
+func TestACreateWaitsForAnEmptyVolumeSoThatItsImageFillsIt(t *testing.T) {
+	withDataOnN3(t, func(w *apitest.World, h *apitest.Host) {
+		h.Create("first", withVolumes("home", `"ddocker.node":"n3"`, ""))
+		time.AfterFunc(time.Second, w.Hosts[2].PauseAt(crash.TransferSealed))
+		h.Create("gpu", withVolumes("home", onN2, aGPU))
+		if o := volume(w, "home"); o.IsAwayFrom("id-n2") {
+			t.Errorf("the container was created on a placeholder of %+v", o)
+		}
 	})
 }
 

@@ -12,8 +12,12 @@ import (
 	"ddocker/node/host"
 )
 
-// settlePoll is the time between two looks at a volume that is being installed or removed.
-const settlePoll = 50 * time.Millisecond
+const (
+	// settlePoll is the time between two looks at a volume that is being installed or removed.
+	settlePoll = 50 * time.Millisecond
+	// emptyPatience is how long a create waits for volumes that are empty, or may be.
+	emptyPatience = 5 * time.Second
+)
 
 // LendVolumes keeps volumes as they are until done is called, and makes the placeholders among them empty directories.
 // Without that, the engine neither creates a container with them nor copies any of its files. Container is the body of its
@@ -45,6 +49,7 @@ func (n *Creator) LendVolumes(ctx context.Context, names []string, container []b
 // LendForCreate is [Creator.LendVolumes] for the create of a placement's container. It first waits for the volumes that the
 // engine may lack in a moment: it would make an empty one in their place.
 func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), err error) {
+	n.awaitEmpty(p)
 	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 	defer cancel()
 	if n.hasUnsettled(ctx, p) {
@@ -58,6 +63,29 @@ func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), 
 		}
 	}
 	return n.LendVolumes(n.Life, p.Volumes, body)
+}
+
+// awaitEmpty waits for the empty volumes that are moving here. Only at the create does the engine give an empty volume the
+// image's files and their owner.
+func (n *Creator) awaitEmpty(p *ledger.Placement) {
+	ctx, cancel := context.WithTimeout(n.Life, emptyPatience)
+	defer cancel()
+	for _, name := range p.Volumes {
+		for n.mayArriveEmpty(ctx, name) {
+			if !clock.Sleep(ctx, settlePoll) {
+				return
+			}
+		}
+	}
+}
+
+func (n *Creator) mayArriveEmpty(ctx context.Context, name string) bool {
+	o := n.Objects.Object(ledger.Volume, name)
+	if !o.IsAwayFrom(n.Cfg.ID) || o.Destination() != n.Cfg.ID {
+		return false
+	}
+	facts, _ := n.Cfg.Files.ExamineVolume(ctx, o.ReadAt(), name, 1) // it fails at the moment of the seal
+	return facts.Size.Files == 0
 }
 
 // hasUnsettled reports whether a volume is about to be removed as a remnant, or to be installed where no placeholder is.
