@@ -118,7 +118,9 @@ func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
 	if isSlow {
 		facts, err = a.examine(ctx, v.Volume, -1, lookPatience)
 	}
-	v.Size = facts.Size
+	if err == nil {
+		v.Size, v.Size.Remap = facts.Size, &facts.Remap
+	}
 	for _, c := range facts.Users {
 		if c.Running {
 			v.Running = append(v.Running, c.ID)
@@ -228,7 +230,8 @@ func (a *Fleet) FindHostsWithoutRoom(ctx context.Context, nodes []string, volume
 func SumTravel(volumes []Verdict, node string) (size files.Size, names []string) {
 	for _, v := range volumes {
 		if o := v.Volume; o.Home != node && o.Destination() != node {
-			size.Volumes, size.Files, names = size.Volumes+v.Size.Volumes, size.Files+v.Size.Files, append(names, o.Name)
+			size.Volumes, size.Files = size.Volumes+v.Size.Volumes, size.Files+v.Size.Files
+			size.Remap, names = cmp.Or(size.Remap, v.Size.Remap), append(names, o.Name)
 		}
 	}
 	return size, names

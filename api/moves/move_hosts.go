@@ -242,7 +242,7 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 		size.Volumes = 0
 	}
 	following, _ := fleet.SumTravel(m.staying, node)
-	size.Volumes, size.Files = size.Volumes+following.Volumes, size.Files+following.Files
+	size.Volumes, size.Files, size.Remap = size.Volumes+following.Volumes, size.Files+following.Files, following.Remap
 	err := m.Cfg.Files.CheckRoomOn(ctx, node, size)
 	if err == nil || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported) {
 		return err

@@ -35,6 +35,8 @@ type Size struct {
 	Files   int64 `json:"files"`
 	// Mounts are paths in the container at which the host has mounted something inside these parts. No pass enters them.
 	Mounts []string `json:"mounts,omitempty"`
+	// Remap, if it is set, is that of the files' host. A host with another [engine.Storage.Remap] has no room for them.
+	Remap *string `json:"remap,omitempty"`
 }
 
 // Bytes returns the size of all parts.

@@ -19,6 +19,9 @@ const (
 // has already counts as room. Stage may be empty.
 func (s *Store) CheckRoom(ctx context.Context, stage string, size Size) error {
 	storage, err := s.cfg.Disks.Storage(ctx)
+	if err == nil && size.Remap != nil {
+		err = checkRemap(storage.Remap, *size.Remap)
+	}
 	if err != nil {
 		return s.classify(err)
 	}

@@ -396,6 +396,8 @@ func TestRoomIsCheckedWithAReserve(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		const spare = 1<<40 - 2<<30
 		must(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Layer: spare}))
+		must(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Remap: new("")}))
+		checkIs(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Remap: new("100000.100000")}), files.ErrUnsupported)
 		more := files.Size{Layer: spare, Volumes: fileSize}
 		checkIs(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, more), files.ErrNoRoom)
 		checkIs(t, w.to.CheckRoom(ctx, "s-1", more), files.ErrNoRoom)
