@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 // withVolume returns two hosts. On n1, the container "old" of alice has the volume data, and holds nothing.
@@ -125,5 +126,31 @@ func TestAGroupMovesWithTheVolumesThatFollowIt(t *testing.T) {
 	must(t, l, Command{Move: move})
 	if o := l.Object(Volume, "data"); o.Home != "n1" || o.Destination() != "n2" {
 		t.Errorf("the volume is %+v", o)
+	}
+}
+
+func TestADrainKeepsServicesWithAVolumeTogether(t *testing.T) {
+	l := twoHosts(t)
+	must(t, l, Command{Raise: &Raise{Version}})
+	must(t, l, Command{Register: &Register{Node: "n3", Name: "gpu3", Capacity: Capacity{Cores: sched.CPUs(0), Memory: 8}}})
+	for _, node := range []string{"n1", "n2", "n3"} {
+		must(t, l, Command{Survey: &Survey{Node: node}})
+	}
+	must(t, l, Command{Define: &Define{Kind: Network, Name: "front", Owner: "alice", Home: "n1", Subnets: []Subnet{AnySubnet(22)}}})
+	for _, id := range []string{"db", "web"} {
+		r := mountData(id, "n1")
+		r.Project, r.Networks = "shop", []string{"front"}
+		must(t, l, Command{Reserve: r})
+		must(t, l, Command{Confirm: &Confirm{Placement: id, Container: "c-" + id}})
+	}
+	must(t, l, Command{Drain: &Drain{Node: "n1", Move: &Deadline{}}})
+	move := func(id string, to ...string) Command {
+		volumes := []MountedVolume{{Name: "data", At: "/data"}}
+		return Command{Migrate: &Migrate{Placement: id, Container: "c-" + id, Volumes: volumes, Candidates: to, Round: l.Node("n1").Evacuation.Round}}
+	}
+	must(t, l, move("db", "n2"))
+	wantRefused(t, l, move("web", "n3"), "another service that mounts its volume is on host gpu2")
+	if must(t, l, move("web", "n3", "n2")); l.Placement("web").Target() != "n2" {
+		t.Errorf("web moves to %s", l.Placement("web").Target())
 	}
 }

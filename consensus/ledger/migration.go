@@ -349,10 +349,10 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
 	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
 	var overLimit *Refusal
-	crowd, candidates := l.CrowdOf(p), c.Candidates
+	crowd, meeting, candidates := l.CrowdOf(p), l.findMeeting(p, c.Volumes), c.Candidates
 	if !slices.Contains(candidates, p.Node) { // otherwise the proposer has weighed a resize in place against a move
 		candidates = slices.SortedStableFunc(slices.Values(candidates), crowd.Compare)
-		slices.SortStableFunc(candidates, l.rankForVolumes(p, c.Volumes))
+		slices.SortStableFunc(candidates, l.rankForMeeting(meeting))
 	}
 	for _, id := range candidates {
 		n := l.nodes[id]
@@ -363,7 +363,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
-		if why := l.ruleOut(p, n); why != "" {
+		if why := cmp.Or(l.ruleOut(p, n), l.whyParted(meeting, c, id)); why != "" {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
 			continue
 		}

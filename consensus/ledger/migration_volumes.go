@@ -40,32 +40,52 @@ func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 	return true
 }
 
-// rankForVolumes returns the order of nodes that keeps a moving placement with the volumes that do not travel. First come the
-// nodes that have or get such a volume, or a service of its project that mounts one. Then come those that could hold all such services.
-func (l *Ledger) rankForVolumes(p *Placement, volumes []MountedVolume) func(a, b string) int {
+// meeting says where the volumes are that a moving placement leaves behind, and the services of its project that mount them.
+type meeting struct {
+	homes []string     // the nodes that have or get the volumes
+	gone  []string     // the other open nodes that have or get such a service
+	mates []*Placement // the services that are still beside the placement
+}
+
+func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) {
 	_, staying := l.SplitVolumes(p, volumes)
-	meets := map[string]bool{}
-	var mates []*Placement
 	for _, v := range staying {
 		o := l.Object(Volume, v.Name)
-		meets[o.Destination()] = true
+		m.homes = append(m.homes, o.Destination())
 		for _, q := range l.UsersOf(o) {
-			switch {
+			at := q.Node
+			if q.IsMigrating() {
+				at = q.Target()
+			}
+			switch h := l.Host(at); {
 			case q.ID == p.ID, !p.SharesProjectWith(q):
-			case q.IsMigrating():
-				meets[q.Target()] = true
-			case q.Node != p.Node:
-				meets[q.Node] = true
-			default:
-				mates = append(mates, q)
+			case at == p.Node:
+				m.mates = append(m.mates, q)
+			case h != nil && h.Closed == "":
+				m.gone = append(m.gone, at)
 			}
 		}
 	}
+	slices.Sort(m.gone)
+	return m
+}
+
+// whyParted says why a drain must not take the placement to a node, or returns "". It waits for room beside the other services.
+func (l *Ledger) whyParted(m meeting, c *Migrate, node string) string {
+	if c.Round == 0 || len(m.gone) == 0 || slices.Contains(m.gone, node) {
+		return ""
+	}
+	return "another service that mounts its volume is on host " + l.nodeName(m.gone[0])
+}
+
+// rankForMeeting returns the order of nodes that keeps a moving placement with its volumes. First come the nodes that have or get
+// one of them, or a service that mounts it. Then come those that could hold all such services.
+func (l *Ledger) rankForMeeting(m meeting) func(a, b string) int {
 	rank := func(node string) int {
 		switch {
-		case meets[node]:
+		case slices.Contains(m.homes, node), slices.Contains(m.gone, node):
 			return 0
-		case slices.ContainsFunc(mates, func(q *Placement) bool { return !l.CouldHold(node, &Reserve{Request: q.Request}) }):
+		case slices.ContainsFunc(m.mates, func(q *Placement) bool { return !l.CouldHold(node, &Reserve{Request: q.Request}) }):
 			return 2
 		}
 		return 1
