@@ -173,6 +173,15 @@ func TestStartGivesOneReasonOnce(t *testing.T) {
 	}
 }
 
+func TestStartAdvisesAMoveOnce(t *testing.T) {
+	g := newAgent(t)
+	g.refuses("POST /containers/nb/start", protocol.KindUnfit, `volume work is in use: "ddocker start --move nb" starts the container on host gpu3`)
+	g.plansMoves()
+	if got := g.runs(t, "", "start", "nb"); got.code != 1 || strings.Count(got.stderr, "--move") != 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestStartOffersAHostWithRoom(t *testing.T) {
 	const full = "container nb cannot start on host gpu2"
 	g := newAgent(t)

@@ -94,6 +94,9 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	case err != nil:
 		return s.stay(ctx, refusal, false)
 	case !s.o.move && !isTerminal(s.a.Stdin):
+		if strings.Contains(describe(refusal), "start --move") { // it has given that advice already
+			return refusal
+		}
 		err := fmt.Errorf(`%w. %s has enough free resources: "ddocker start --move %s" moves the container there (%s)`, refusal, plan.To, s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
 		if isFull(refusal) {
 			return adviseWait{err}

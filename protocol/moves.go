@@ -107,7 +107,7 @@ type Move struct {
 	Waits     bool        `json:"waits,omitempty"`
 	Unstarted string      `json:"unstarted,omitempty"`
 	GPUs      []NamedCard `json:"gpus,omitempty"`
-	// Fetches says that a volume of the container is moving to its host. Its start waits for that.
+	// Fetches says that a volume of the container is moving to its host, or has just arrived. Its start takes longer then.
 	Fetches bool `json:"fetches,omitempty"`
 	// Watched says that the move has started the container only a moment ago. If it fails soon, Unstarted will say so.
 	Watched bool `json:"watched,omitempty"`

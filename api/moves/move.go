@@ -216,7 +216,8 @@ func (a *Moves) listSilent(p *ledger.Placement) (hosts []string) {
 func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.Move {
 	m := protocol.Move{Stage: stageOf(p), Host: a.Hosts.Name(p.Node)}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		m.Fetches = slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return o.Destination() == p.Node })
+		comes := func(o *ledger.Object) bool { return o.Destination() == p.Node }
+		m.Fetches = slices.ContainsFunc(l.VolumesAway(p), comes) || time.Since(p.Fetched) < startPatience
 		n := l.Node(p.Node)
 		m.Early = p.IsMigrating() && fleet.IsCopiedAhead(p, l.EvacuationOf(p), time.Now())
 		if m.Drained = n != nil && n.Drained != ""; n == nil || m.Stage.IsUnderWay() {
@@ -237,7 +238,7 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 	switch {
 	case m.Stage == protocol.MoveStarting && a.Gone(p.Node) && time.Since(m.Ended) > doubtPatience:
 		m.Stage, m.Unstarted = outcomeOf(p.Migrated), "host "+m.Host+" does not answer, and will start the container when it is back"
-	case m.Stage == protocol.MoveStarting && (m.Fetches || time.Since(p.Fetched) < startPatience):
+	case m.Stage == protocol.MoveStarting && m.Fetches:
 	case m.Stage == protocol.MoveStarting && (time.Since(m.Ended) > startPatience || m.Why != "" && time.Since(m.Ended) > doubtPatience):
 		if m.Stage, m.Runs = outcomeOf(p.Migrated), a.StateOf(ctx, p) == "running"; !m.Runs {
 			m.Unstarted = "host " + m.Host + ` is still trying to start the container (see "ddocker doctor")`
