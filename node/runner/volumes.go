@@ -30,14 +30,12 @@ var (
 	errStarted     = errors.New("another request has started the container")
 )
 
-// lacksFiles reports whether a container of the node cannot be running on the files of a volume, which may be nil. At the first
-// stage of a transfer it can, and then the transfer is aborted.
-func lacksFiles(o *ledger.Object, node string) bool {
-	return o.IsAwayFrom(node) && (o.Home != node || o.Transfer.Stage != ledger.TransferSealing)
-}
-
+// lacksVolumes reports whether a container cannot be running on the files of its volumes. At the first stage of a transfer from
+// its host it can, and then the transfer is aborted.
 func lacksVolumes(l *ledger.Ledger, p *ledger.Placement) bool {
-	return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return lacksFiles(o, p.Node) })
+	return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool {
+		return o.Home != p.Node || o.Transfer.Stage != ledger.TransferSealing
+	})
 }
 
 // ListVolumes returns the volumes of a container that may move, with those that it has from another container.
