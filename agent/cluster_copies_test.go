@@ -53,7 +53,10 @@ func (s *saved) wantInBackup(name, query, want string) {
 
 // whileBusy calls a function while a file in a container's volume keeps changing.
 func (s *saved) whileBusy(h *member, id string, do func()) {
-	path := filepath.Join(filepath.Dir(s.paths(h, id)[1]), "counter")
+	s.whileChanging(filepath.Join(filepath.Dir(s.paths(h, id)[1]), "counter"), do)
+}
+
+func (s *saved) whileChanging(path string, do func()) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	var writing sync.WaitGroup
 	writing.Go(func() {

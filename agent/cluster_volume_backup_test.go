@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
 	"ddocker/protocol"
 )
 
@@ -112,6 +114,11 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 			t.Errorf("the old container is %+v: %v", in, err)
 		}
 		s.wantThesis(old, "after the copy")
+		docker := s.entry.dockerOf("kim")
+		_, err := docker.ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home-on-n3:/home"}}, nil, nil, "reader")
+		s.must(err)
+		s.must(docker.ContainerStart(s.soon(), "reader", container.StartOptions{}))
+		s.wantThesis(s.thesis(s.far, "reader"), "after the copy")
 		s.wantStages(s.copyHome())
 	})
 }
@@ -148,5 +155,50 @@ func TestTheCopyOfAVolumeThatPlainDockerHasRemovedIsRestored(t *testing.T) {
 		}
 		s.must(s.runAtHome("nb", "", "off"))
 		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
+	})
+}
+
+func TestARestoreNeedsRoomForTheOtherCopyAndOutlivesACrash(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		keeper := s.copyHome()
+		s.must(os.RemoveAll(s.stagesOn(keeper)[0]))
+		s.eventually("a wiped copy is made again", func() bool {
+			return slices.ContainsFunc(s.hosts, func(h *member) bool { return len(s.stagesOn(h)) > 0 })
+		})
+		keeper = s.copyHome()
+		s.whileChanging(s.thesis(s.far, "nb")+".tmp", func() { s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", nil)) })
+		s.removeUsersOfHome()
+		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
+		time.Sleep(sweptWithin)
+		var offer protocol.Revival
+		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
+		query := fmt.Sprint("copy=", offer.Copy)
+		keeper.disks.SetFull(true)
+		s.wantError(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query, nil), "--discard-other-copy")
+		keeper.disks.SetFull(false)
+
+		dead := keeper.crashAt(crash.TransferInstalled, 1)
+		s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query+"&discard=1", nil) // its host dies
+		s.awaitDeath(crash.TransferInstalled, dead)
+		s.whole()
+		s.must(s.runAtHome("nb", "", "off"))
+		s.wantStages(s.copyHome())
+		s.wantThesis(s.thesis(keeper, "nb"), "first")
+	})
+}
+
+func TestTheAdministratorIsWarnedBeforeTheSettingsDeleteBackups(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		s.must(s.entry.configure(s.soon(), `{"volume_backup": "24h"}`))
+		s.eventually("the volume has a copy", func() bool { return s.volume().Backup.Copy != nil })
+		for _, path := range []string{protocol.PathTrial, protocol.PathSettings} {
+			var answer struct{ Warnings []string }
+			s.must(s.entry.send(s.soon(), "", http.MethodPost, path, strings.NewReader(`{}`), &answer))
+			s.wantSaid(answer.Warnings, "are deleted an hour after")
+		}
+		time.Sleep(sweptWithin)
+		if b := s.volume().Backup; b == nil || b.Copy == nil {
+			t.Errorf("the backup is %+v", b)
+		}
 	})
 }

@@ -148,7 +148,7 @@ func writeBackup(w io.Writer, kind backupKind, name string, is *protocol.Backup,
 	}
 	period := "is backed up every " + is.Every
 	if is.Every == "off" {
-		period = "gets no more backups, because the setting volume_backup is off"
+		period = fmt.Sprintf(`gets no more backups, because the setting volume_backup is off. Its backup will be deleted, unless you run "%s %s 24h"`, kind.command, name)
 	}
 	fmt.Fprintln(w, oneLine(fmt.Sprintf("%s %s. %s", name, period, state)))
 	for _, line := range judgeCopy(kind, name, is, now) {

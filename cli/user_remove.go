@@ -99,7 +99,9 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 // purgeVolumeCopies deletes the backups that have outlived a user's volumes.
 func purgeVolumeCopies(ctx context.Context, cluster *connection, user string) (err error) {
 	var list []protocol.ListedBackup
-	cluster.get(ctx, protocol.PathVolumeBackups, nil, &list) // an older agent has no such list
+	if err := cluster.get(ctx, protocol.PathVolumeBackups, nil, &list); err != nil && refusalKind(err) != protocol.KindNoRoute {
+		return fmt.Errorf("list the backups of volumes: %w", err)
+	}
 	for _, b := range list {
 		if b.Owner == user && b.State == protocol.BackupRemoved && b.ID != "" {
 			err = cmp.Or(err, cluster.delete(ctx, protocol.FillPath(protocol.PathVolumeBackup, b.ID), forced(true)))

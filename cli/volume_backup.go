@@ -70,15 +70,18 @@ func newVolumeCopy(a *app, cp *cobra.Command) *cobra.Command {
 	return c
 }
 
+// restoreOptions has the flags of "volume restore".
+type restoreOptions struct{ consistent, discard, yes bool }
+
 func newVolumeRestore(a *app) *cobra.Command {
-	var consistent, yes bool
+	var o restoreOptions
 	c := &cobra.Command{
 		Use:   "restore NAME",
 		Short: "Restore a volume from its backup, if it is lost or its host is dead",
 		Long: "The backup becomes the volume NAME on the host that stores it, and backups go on. Nothing is deleted: if the old host comes back, " +
 			"the old volume is there as NAME-on-HOST.\n\n" +
-			"Your containers that mount the old volume are given up, and are kept under other names. " +
-			"Create them again, for example with \"docker compose up -d\", and they get the restored files.",
+			"Your containers that mount the old volume are stopped and renamed, on all hosts. Queued ones that have never run are removed. On a terminal, the command asks first. " +
+			"Create the containers again, for example with \"docker compose up -d\", and they get the restored files.",
 		Example:           "  ddocker volume restore home",
 		Args:              named(1, 1, 1),
 		ValidArgsFunction: a.completeNames(1, volumeNames),
@@ -88,17 +91,18 @@ func newVolumeRestore(a *app) *cobra.Command {
 				return err
 			}
 			defer a.tellLastCopies(c.Context(), cluster, volumeBackups(), args[0])
-			return volumeBackups().explainOldAgent(a.restoreVolume(c.Context(), cluster, args[0], consistent, yes || !isTerminal(a.Stdin)))
+			return volumeBackups().explainOldAgent(a.restoreVolume(c.Context(), cluster, args[0], o))
 		},
 	}
-	c.Flags().BoolVar(&consistent, "consistent", false, "Use the last consistent backup")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask before containers are given up, or a newer volume is renamed")
+	c.Flags().BoolVar(&o.consistent, "consistent", false, "Use the last consistent backup")
+	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "If there are two backups, delete the other one")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before containers are given up, or a newer volume is renamed")
 	return c
 }
 
-func (a *app) restoreVolume(ctx context.Context, cluster *connection, name string, consistent, isAgreed bool) error {
+func (a *app) restoreVolume(ctx context.Context, cluster *connection, name string, o restoreOptions) error {
 	path, offer := protocol.FillPath(protocol.PathVolumeRestore, name), protocol.Revival{}
-	query := url.Values{protocol.QueryConsistent: {strconv.FormatBool(consistent)}}
+	query := url.Values{protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)}}
 	p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}
 	if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 		return err
@@ -106,22 +110,23 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	if older, err := a.prefersConsistent(ctx, p, &offer); err != nil {
 		return err
 	} else if older {
-		return a.restoreVolume(ctx, cluster, name, true, isAgreed)
+		o.consistent = true
+		return a.restoreVolume(ctx, cluster, name, o)
 	}
 	gaps := listGaps(&protocol.Revival{Consistency: offer.Consistency, Damaged: offer.Damaged, Omitted: offer.Omitted, To: offer.To})
 	if old := offer.Replaced[offer.Name]; old != "" {
-		gaps = append(gaps, "The present volume "+offer.Name+" is not deleted: it is called "+old+" from now on, and can be read whenever its host has it.")
+		gaps = append(gaps, fmt.Sprintf(`The present volume %s is not deleted, but renamed to %s. When its host has it, "ddocker run --rm -v %[2]s:/old busybox ls /old" lists its files.`, offer.Name, old))
 	}
 	if len(offer.GivenUp) > 0 {
-		gaps = append(gaps, "These containers mount the old volume, so they are given up and kept under other names: "+strings.Join(offer.GivenUp, ", ")+
-			`. Create them again, for example with "docker compose up -d".`)
+		gaps = append(gaps, "These containers mount the old volume, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
+			`. They are stopped and renamed, or removed if they are queued and have never run. Create them again, for example with "docker compose up -d".`)
 	}
 	for _, gap := range gaps {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To)
 	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
-	if isHarmless || isAgreed {
+	if isHarmless || o.yes || !isTerminal(a.Stdin) {
 		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)
 	} else if yes, err := ask(ctx, p, question{"Restore " + what + "? (default: no): ", "--yes"}, yesOr(false)); err != nil || !yes {
 		return cmp.Or(err, errors.New("nothing was restored"))

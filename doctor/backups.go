@@ -31,7 +31,7 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 	called := l.AdminVolumeNames()
 	for _, s := range l.Subjects() {
 		b, is := s.BackupRecord(), s.Thing()
-		if b == nil {
+		if b == nil || b.IsTurnedOff() {
 			continue
 		}
 		p, isContainer := s.(*ledger.Placement)

@@ -14,7 +14,7 @@ const (
 	PathBackupArchive = "/ddocker/containers/{}/backup-archive"
 	// QueryConsistent makes a GET of PathRevive and PathBackupArchive mean the last copy that is not inconsistent.
 	QueryConsistent = "consistent"
-	// QueryDiscard makes a POST of PathRevive give up the copy that it does not restore.
+	// QueryDiscard makes a POST of PathRevive or PathVolumeRestore give up the copy that it does not restore.
 	QueryDiscard = "discard"
 )
 

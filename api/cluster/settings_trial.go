@@ -117,5 +117,10 @@ func (a *Cluster) warnOfSettings(s *settings.File) []string {
 	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
 		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
+	isFromSettings := func(o *ledger.Object) bool { return o.Backup.Usual && o.Backup.Copy != nil }
+	if s.VolumeBackup == 0 && slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).BackedUpVolumes), isFromSettings) {
+		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made are deleted an hour after it was turned off: `+
+			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
+	}
 	return warnings
 }

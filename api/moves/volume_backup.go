@@ -199,7 +199,7 @@ func (a *Moves) isVolumeShown(ctx context.Context, v backedUpVolume) bool {
 	if err != nil || facts.IsPlaceholder {
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Arriving(v.Object) })
 	}
-	return v.Backup == nil || v.Backup.IsOf(v.Home, facts.Identity)
+	return v.Backup.IsOf(v.Home, facts.Identity)
 }
 
 // readVolumeBackup answers with files of a copy.

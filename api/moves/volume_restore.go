@@ -35,21 +35,24 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	} else if err != nil || a.Awake(c.Context(), has.Node) != nil {
 		return a.refuseSilentVolumeKeeper(v, has.Node)
 	}
+	var plan *ledger.RestorePlan
 	var offer *protocol.Revival
+	var refusal *ledger.Refusal
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if plan, refusal := l.PlanRestore(has.Stage); refusal != nil {
-			err = refusal
-		} else {
+		if plan, refusal = l.PlanRestore(has.Stage); refusal == nil {
 			offer = describeRestore(l, plan)
 		}
 	})
-	if err == nil && c.Method == wire.Post {
-		err = a.carryOutRestore(c, v, has)
+	if refusal != nil {
+		return refusal
 	}
-	if err == nil {
-		wire.Reply(w, http.StatusOK, offer)
+	if c.Method == wire.Post {
+		if err := a.carryOutRestore(c, v, plan); err != nil {
+			return err
+		}
 	}
-	return err
+	wire.Reply(w, http.StatusOK, offer)
+	return nil
 }
 
 func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
@@ -74,8 +77,15 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 }
 
 // carryOutRestore begins a restore, and waits until the keeper has installed the files.
-func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, has *ledger.Copy) error {
-	result, index, err := a.Cfg.Log.Propose(c.Context(), ledger.Command{RestoreVolume: &ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name}})
+func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.RestorePlan) error {
+	has, other := plan.Copy, plan.Other
+	restore := ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name, Discard: wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))}
+	if other != nil && other.Node == has.Node && !restore.Discard { // the keeper must copy the other one, and would wait for room
+		if err := a.Cfg.Files.CheckRoomOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes}); errors.Is(err, files.ErrNoRoom) {
+			return conflict("volume %s has two backups, and the restore cannot keep the other one (%s): free some disk space, or give that backup up with --discard-other-copy", v.name, err)
+		}
+	}
+	result, index, err := a.Cfg.Log.Propose(c.Context(), ledger.Command{RestoreVolume: &restore})
 	if err == nil {
 		err = a.Cfg.Log.Wait(c.Context(), index)
 	}

@@ -59,6 +59,7 @@ func (p *plan) restoreSettings() {
 	if p.own && saved.Stopped == "" && now.Stopped == settings.StoppedRests {
 		next.Stopped = settings.StoppedHolds // which is what no value means
 	}
+	next.VolumeBackup = cmp.Or(saved.VolumeBackup, now.VolumeBackup) // turning it off would delete backups
 	next.Notify = p.restoreWebhooks(saved.Notify, had.Notify, now.Notify)
 	p.add(ledger.Command{Configure: &next})
 	if len(taken) == 0 {

@@ -29,6 +29,7 @@ type Backup struct {
 	// Pause says that the owner lets a copy pause the containers that write to the files.
 	Pause bool `json:"pause,omitempty"`
 	// Began is the leader's time when a user began it for an existing container. It is not recorded below level 16.
+	// With Usual, it is when the settings last changed the period.
 	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
@@ -179,7 +180,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 		pause = min(max(f.At.Sub(f.Since), firstRetry), cmp.Or(pause, retryBackup))
 	}
 	switch {
-	case !l.CanCopy(s):
+	case !l.CanCopy(s), b.IsTurnedOff():
 		return false
 	case b.Asked != 0:
 		return true
@@ -188,7 +189,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
 	case p == nil:
-		return b.Every > 0 && (c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= max(b.Every, 2*c.Took))
+		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= max(b.Every, 2*c.Took)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
@@ -274,10 +275,12 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	if s == nil || s.Copying() == nil || s.Holder() != c.Node || p.IsMigrating() {
 		return Result{}
 	}
-	if old, ok := s.(*Object); ok && old.Backup.Every == 0 && l.CanCopy(s) { // see settleBackup
-		o := *old
-		o.Backup = nil
-		l.putVolume(&o)
+	if old, ok := s.(*Object); ok && old.Backup.IsTurnedOff() {
+		if old.Backup.IsOver(l.at) && l.CanCopy(old) {
+			o := *old
+			o.Backup = nil
+			l.putVolume(&o)
+		}
 		return Result{}
 	}
 	if p.FailsOver() {

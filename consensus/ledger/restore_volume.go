@@ -15,6 +15,8 @@ import (
 type RestoreVolume struct {
 	Stage string `json:"stage"`
 	By    string `json:"by,omitempty"`
+	// Discard gives up the copy that is not restored.
+	Discard bool `json:"discard,omitempty"`
 }
 
 // Restore is what a [Transfer] needs that restores a copy.
@@ -99,7 +101,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 		isPublic = false // to admins, the name means another user's volume
 	}
 	restore := Restore{Stage: c.Stage}
-	if plan.Other != nil {
+	if plan.Other != nil && !c.Discard {
 		l.addLostObjects([]LostObject{l.asLastCopy(&was, plan.Other, nil)})
 		if plan.Other.Node == keeper {
 			restore.Other = plan.Other.Stage

@@ -115,8 +115,19 @@ func (o *Object) WhyNoBackup() string {
 	return ""
 }
 
-// settleBackup gives a volume the backup that its label or the settings ask for, unless its owner has chosen since. A backup that
-// the settings no longer want gets the period 0. Only the home ends it, so the copy of a volume on a dead host stays.
+// keepTurnedOff is how long copies stay after the setting volume_backup was turned off, which may be a mistake in a file.
+const keepTurnedOff = time.Hour
+
+// IsTurnedOff reports whether the settings had asked for a volume's backup, and have stopped asking.
+func (b *Backup) IsTurnedOff() bool { return b.Usual && b.Every == 0 }
+
+// IsOver reports whether a backup that is turned off is due to be deleted. Only the volume's home proposes that, with an
+// [Entrust], so the copy of a volume on a dead host stays.
+func (b *Backup) IsOver(now time.Time) bool {
+	return b.IsTurnedOff() && (b.Copy == nil || now.Sub(b.Began) >= keepTurnedOff)
+}
+
+// settleBackup gives a volume the backup that its label or the settings ask for, unless its owner has chosen since.
 func (l *Ledger) settleBackup(name string) {
 	o := l.Object(Volume, name)
 	if o == nil || !l.KeepsTransfers() || o.NoBackup || o.Backup != nil && !o.Backup.Usual {
@@ -135,9 +146,9 @@ func (l *Ledger) settleBackup(name string) {
 	case isPeriod || label == "off":
 		pause, _ := strconv.ParseBool(spec.Labels[protocol.LabelBackupPause]) // false without the label
 		l.chooseBackup(o, every, &pause)
-	case o.Backup != nil:
-		l.changeBackup(o, func(b *Backup) { b.Every = usual })
-	case usual > 0:
+	case o.Backup != nil && o.Backup.Every != usual:
+		l.changeBackup(o, func(b *Backup) { b.Every, b.Began = usual, l.at.UTC() })
+	case o.Backup == nil && usual > 0:
 		now := *o
 		now.Backup = &Backup{Every: usual, Usual: true, Began: l.at.UTC()}
 		l.putVolume(&now)
@@ -194,7 +205,7 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
 	case c.Every > 0:
 		o = l.chooseBackup(o, c.Every, c.Pause)
-	case o.Backup == nil || o.Backup.Every == 0:
+	case o.Backup == nil || o.Backup.IsTurnedOff():
 		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
 	case c.Pause != nil && *c.Pause != o.Backup.Pause: // a backup from the settings never pauses, so it becomes the owner's own
 		o = l.chooseBackup(o, o.Backup.Every, c.Pause)

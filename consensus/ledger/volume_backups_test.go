@@ -96,7 +96,11 @@ func TestWhichVolumesTheSettingBacksUp(t *testing.T) {
 	if o := l.Object(Volume, "old"); l.CopyOf(o) == nil || l.IsBackupDue(o, start().Add(1000*time.Hour)) {
 		t.Errorf("until its home answers, the backup is %+v", o.Backup)
 	}
-	l.do(Command{Entrust: &Entrust{Volume: "old", Node: "a"}})
+	end := Command{Entrust: &Entrust{Volume: "old", Node: "a"}}
+	l.do(end)
+	want("daily=24h0m0s old=0s own=2h0m0s")
+	data, _ := Encode(end)
+	l.Apply(l.Index()+1, start().Add(keepTurnedOff), data)
 	want("daily=24h0m0s own=2h0m0s")
 }
 

@@ -23,6 +23,7 @@ type Backups struct {
 	displaced string // the newest displaced container
 	urged     uint64 // see [ledger.Ledger.Urged]
 	calm      calm
+	listed    listing
 	// checks belongs to VerifyCopies. It says by stage when the files of a copy are counted next.
 	checks map[string]time.Time
 

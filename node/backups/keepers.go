@@ -45,14 +45,16 @@ func (n *Backups) WatchBackups() {
 	n.looked, n.urged = now, urged
 	var entrusts []ledger.Entrust
 	var due map[lane]ledger.Subject
-	var needed []string
 	var displaced string
 	n.mu.Lock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		list := l.Subjects()
+		if n.listed.index != l.Index() {
+			n.listed = listing{l.Index(), l.Subjects(), NeededStages(l, n.Cfg.ID)}
+		}
+		list := n.listed.subjects
 		n.silent = findSilent(list, n.silent, n.Cfg.Peers.Alive, now)
-		entrusts = PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
-		due, needed = n.findDueCopies(l, list, now), NeededStages(l, n.Cfg.ID)
+		entrusts = PlanKeepers(l, list, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
+		due = n.findDueCopies(l, list, now)
 		for _, pass := range n.passes {
 			if !n.mayCopy(l, l.Subject(pass.of.Keys()), pass.of) {
 				pass.cancel(errOvertaken)
@@ -63,7 +65,7 @@ func (n *Backups) WatchBackups() {
 			displaced = list[len(list)-1].Container
 		}
 	})
-	sweep := n.swept == nil || !slices.Equal(needed, n.swept)
+	sweep := n.swept == nil || !slices.Equal(n.listed.needed, n.swept)
 	if sweep || len(entrusts)+len(due)+len(n.silent) > 0 {
 		n.calm = calm{}
 	}
@@ -81,6 +83,13 @@ func (n *Backups) WatchBackups() {
 	for lane, p := range due {
 		n.InBackground(string(lane), func() error { return n.backUpAll(p) })
 	}
+}
+
+// listing has what takes a walk through all volumes, as it was at an index of the log.
+type listing struct {
+	index    uint64
+	subjects []ledger.Subject
+	needed   []string // see NeededStages
 }
 
 // calm is a ledger that has only backups of volumes, and bare copies that are in order. While it stays and their hosts answer,
@@ -127,9 +136,10 @@ func findSilent(list []ledger.Subject, before map[string]time.Time, alive func(s
 	return silent
 }
 
-// PlanKeepers returns the changes of keepers that the subjects of a holder need. Silent says since when nodes have not answered.
-func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
-	all, kept := l.Subjects(), map[string]int{}
+// PlanKeepers returns the changes of keepers that the subjects of a holder need. All is [ledger.Ledger.Subjects], and silent says
+// since when nodes have not answered.
+func PlanKeepers(l *ledger.Ledger, all []ledger.Subject, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
+	kept := map[string]int{}
 	for _, s := range all {
 		kept[s.Copying().Keeper.Node]++
 	}
@@ -138,8 +148,11 @@ func PlanKeepers(l *ledger.Ledger, holder string, alive func(string) bool, silen
 			continue
 		}
 		b, change := s.Copying(), ledger.Entrust{Node: holder}
-		if change.Placement, change.Volume = s.Keys(); b.Usual && b.Every == 0 { // that ends it
-			list = append(list, change)
+		change.Placement, change.Volume = s.Keys()
+		if b.IsTurnedOff() {
+			if b.IsOver(now) {
+				list = append(list, change)
+			}
 			continue
 		}
 		since, away := silent[b.Keeper.Node]
@@ -187,6 +200,10 @@ func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
 	b := s.Copying()
 	p, isContainer := s.(*ledger.Placement)
+	var crowd *ledger.Crowd
+	if isContainer {
+		crowd = l.CrowdOf(p)
+	}
 	var least []int
 	for _, n := range l.Nodes() {
 		isOpen := alive(n.Node) && n.Closed() == ""
@@ -196,7 +213,7 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
 		cost := []int{unless(!hasLost), unless(l.CopyOn(s, n.Node) != nil)}
 		if isContainer {
-			cost = rateKeeper(l, p, n, cost)
+			cost = rateKeeper(l, p, crowd, n, cost)
 		}
 		if cost == nil {
 			continue
@@ -210,11 +227,11 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 
 // rateKeeper adds to the cost of a node's copies what matters for the start of a container there. It returns nil if the node will
 // not do. A backup is worth having even on a host that the container's rules exclude.
-func rateKeeper(l *ledger.Ledger, p *ledger.Placement, n *ledger.Node, ofCopies []int) []int {
+func rateKeeper(l *ledger.Ledger, p *ledger.Placement, crowd *ledger.Crowd, n *ledger.Node, ofCopies []int) []int {
 	if !l.CouldRunCopy(p, n) {
 		return nil
 	}
-	crowd, rules := l.CrowdOf(p), p.Request
+	rules := p.Request
 	rules.Host = ""
 	if !p.FailsOver() {
 		_, admitted := rules.Admits(l.Host(n.Node))
@@ -243,7 +260,7 @@ func (n *Backups) entrust() error {
 	}
 	n.mu.Lock()
 	list := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Entrust {
-		return PlanKeepers(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, time.Now())
+		return PlanKeepers(l, l.Subjects(), n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, time.Now())
 	})
 	n.mu.Unlock()
 	for i := range list {

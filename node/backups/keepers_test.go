@@ -30,7 +30,7 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 	wantKeeper := func(after time.Duration, want string) {
 		t.Helper()
 		got := "no change"
-		for _, e := range PlanKeepers(l, "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
+		for _, e := range PlanKeepers(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
 			got = e.Keeper
 			do(ledger.Command{Entrust: &e})
 		}

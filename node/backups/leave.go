@@ -83,10 +83,13 @@ func (n *Backups) FindLastCopies(ctx context.Context, force bool) (stages []stri
 
 // isShown reports whether the holder of a subject, which may be lost, has all its files now.
 func (n *Backups) isShown(ctx context.Context, s ledger.Subject) bool {
+	if !n.Cfg.Peers.Alive(s.Holder()) { // each of its many copies would wait
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
 	defer cancel()
 	if o, ok := s.(*ledger.Object); ok {
-		if now := n.Objects.Object(ledger.Volume, o.Name); now == nil || now.Index != o.Index || !n.Cfg.Peers.Alive(o.Home) {
+		if now := n.Objects.Object(ledger.Volume, o.Name); now == nil || now.Index != o.Index {
 			return false
 		}
 		facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, -1)

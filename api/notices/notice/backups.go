@@ -14,7 +14,7 @@ const backupPatience = time.Hour
 // tellBackupFailure tells that the backups of a container or volume keep failing, and again each day.
 func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Notice {
 	b := s.BackupRecord()
-	if b == nil || b.Failure == nil {
+	if b == nil || b.Failure == nil || b.IsTurnedOff() {
 		return nil
 	}
 	f, is := b.Failure, s.Thing()
