@@ -288,7 +288,7 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 			}
 		}
 		a.printBelongings(old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
-		a.printBelongings(unused, "Unused volumes stay on "+e.Host, "They keep their files.")
+		a.printBelongings(unused, "Volumes that stay on "+e.Host, "They keep their files.")
 		a.printBelongings(e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".`)
 	}
 	var failure error

@@ -125,6 +125,7 @@ type mover struct {
 	// startsNext says that the command starts the container itself after the move.
 	startsNext bool
 	ofVolume   bool // name is that of a volume
+	wasStopped bool // when this command began its move
 }
 
 // command returns the command that moves what has the name.
@@ -273,6 +274,7 @@ func (m *mover) finish(ctx context.Context, plan *protocol.MovePlan, dry bool) e
 	if plan.ID == 0 {
 		return nil
 	}
+	m.wasStopped = !plan.Running
 	return m.follow(ctx, protocol.Move{ID: plan.ID, Stage: protocol.MoveCopying, From: plan.From, To: plan.To}, plan.Bytes, plan.Running)
 }
 
@@ -340,6 +342,10 @@ func (m *mover) follow(ctx context.Context, now protocol.Move, bytes int64, ran 
 			break
 		}
 		now = next
+	}
+	if m.wasStopped && now.Succeeded && now.Stage == protocol.MoveDone { // as after any start
+		m.say(m.name + " has run on " + now.Host + ", and exited with code 0")
+		return nil
 	}
 	if failure := moves.DescribeFailure(m.name, &now); failure != "" {
 		return errors.New(oneLine(failure))

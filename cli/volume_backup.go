@@ -96,7 +96,7 @@ func newVolumeRestore(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVar(&o.consistent, "consistent", false, "Use the last consistent backup")
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "If there are two backups, delete the other one")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before containers are given up, or a newer volume is renamed")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "On a terminal, do not ask before containers are given up, or a newer volume is renamed")
 	return c
 }
 

@@ -109,6 +109,8 @@ type Move struct {
 	GPUs      []NamedCard `json:"gpus,omitempty"`
 	// Fetches says that a volume of the container is moving to its host, or has just arrived. Its start takes longer then.
 	Fetches bool `json:"fetches,omitempty"`
+	// Succeeded says that Unstarted is only about an early exit with code 0.
+	Succeeded bool `json:"succeeded,omitempty"`
 	// Watched says that the move has started the container only a moment ago. If it fails soon, Unstarted will say so.
 	Watched bool `json:"watched,omitempty"`
 }

@@ -120,7 +120,7 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 		called := l.AdminVolumeNames()
 		for _, o := range l.SoleObjects(node) {
 			hasFiles := o.Kind == ledger.Volume && !o.Cache && !isOnNetwork(o)
-			if hasFiles && !l.UsedOn(o, node) && !l.IsKeptByOld(o) {
+			if hasFiles && !l.UsedOn(o, node) {
 				volumes = append(volumes, protocol.Belonging{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner})
 			}
 		}

@@ -41,5 +41,6 @@ func (a *Moves) describeRun(ctx context.Context, p *ledger.Placement, m *protoco
 	case p.Job != nil && in.State.ExitCode == 0: // only a job is meant to end
 	case finished.Sub(started) < shortRun:
 		m.Unstarted = fmt.Sprintf("it exited with code %d right after its start%s", in.State.ExitCode, logs)
+		m.Succeeded = in.State.ExitCode == 0
 	}
 }

@@ -20,15 +20,15 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if v.IsReviving() {
 		return conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home))
 	}
+	if a.isVolumeShown(c.Context(), v) {
+		return conflict(`host %s is up and has volume %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[2]s:/PATH ."`, a.Hosts.Name(v.Home), v.name)
+	}
 	has, err := a.chooseCopy(c, v.Object)
 	if err != nil {
 		return err
 	}
 	if c.Method == wire.Post && c.URL.Query().Get("copy") != strconv.FormatUint(has.Index, 10) {
 		return conflict(`the backup of volume %s has changed, or the query "copy" is not the Copy that a GET of this path returns: try again`, v.name)
-	}
-	if a.isVolumeShown(c.Context(), v) {
-		return conflict(`host %s is up and has volume %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[2]s:/PATH ."`, a.Hosts.Name(v.Home), v.name)
 	}
 	if _, err := a.Cfg.Files.StagedOn(c.Context(), has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
 		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), v.name)

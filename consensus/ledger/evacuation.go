@@ -225,6 +225,3 @@ func (l *Ledger) noteVolumeEvacuated(o *Object, t *Transfer) {
 func (l *Ledger) RefuseTransferring(o *Object) *Refusal {
 	return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Transfer.To)).Refusal
 }
-
-// IsKeptByOld reports whether a container that was given up or replaced mounts a volume on its home.
-func (l *Ledger) IsKeptByOld(o *Object) bool { return l.findKeepingHost(o, o.Home, "") == o.Home }

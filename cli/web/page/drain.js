@@ -53,7 +53,7 @@ export function drainPage(name = 'without a name') {
       h('p', { role: 'status' }, `${having('moved')} of ${count(e.Containers.length, 'container')} moved${having('stays') ? `, ${having('stays')} cannot move` : ''}.`),
       e.Silent && problem(`${name} does not answer: its containers move when it is back`),
       all.length > 0 && fold(all.toSorted((a, b) => rank(a) - rank(b)), row),
-      rest('Unused volumes that are still on this host', e.Volumes), rest('Backups that are still on this host', e.Backups),
+      rest('Volumes that are still on this host', e.Volumes), rest('Backups that are still on this host', e.Backups),
     ];
   }
 
