@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,7 @@ type cluster struct {
 	burst     int  // creates of a burst
 	populated bool // the idle containers are there
 	lab       *lab.Lab
+	bin       string  // the program of its agents
 	agents    []*site // the leader comes first
 	plain     []*site
 	engine    map[string]*site // the engines of all hosts, by name
@@ -54,7 +56,7 @@ func (c *cluster) far() string  { return c.agents[2].name }
 
 // newCluster returns a cluster without agents.
 func (b *bench) newCluster(l *lab.Lab) (*cluster, error) {
-	c := &cluster{lab: l, engine: map[string]*site{}, crowd: b.size(30, 3), burst: b.size(30, 2)}
+	c := &cluster{lab: l, bin: b.bin, engine: map[string]*site{}, crowd: b.size(30, 3), burst: b.size(30, 2)}
 	for i, h := range l.Hosts() {
 		s, err := newSite(h.Name(), h.Engine())
 		if err != nil {
@@ -65,6 +67,19 @@ func (b *bench) newCluster(l *lab.Lab) (*cluster, error) {
 		}
 	}
 	return c, nil
+}
+
+// startThree returns a cluster of three voters that run this program.
+func (b *bench) startThree(ctx context.Context, l *lab.Lab, bin string) (*cluster, error) {
+	c, err := b.newCluster(l)
+	if err != nil {
+		return nil, err
+	}
+	c.bin = bin
+	if err := c.startAgents(ctx, 3); err != nil {
+		return nil, err
+	}
+	return c, leaderFirst(ctx, c.agents)
 }
 
 // startAgents starts agents until the first n hosts have one. Host 1 founds the cluster.
@@ -110,7 +125,7 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 	defer cancel()
 	var out, fault bytes.Buffer
 	cmd := exec.CommandContext(ctx, c.lab.Script(), args...)
-	cmd.Env = append(os.Environ(), c.lab.Env()...)
+	cmd.Env = slices.Concat(os.Environ(), c.lab.Env(), []string{"DDOCKER_BIN=" + c.bin})
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &fault, time.Second
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("lab.sh %s: %w\n%s", strings.Join(args, " "), err, fault.String())

@@ -24,7 +24,9 @@ type bench struct {
 	bin    string // path of the program
 	dir    string // directory for temporary files
 	hosts  int    // agents of the row crowd
-	moveMB int    // size of the container of the row moves
+	moveMB int    // size of the container of the row moves, and of the volume of the row volume
+	peakMB int    // size of the larger volume for whose copies that row measures memory
+	before string // the commit with which that row compares a start
 	want   []string
 	out    io.Writer // for the rows
 	failed []string  // names of the rows that could not be measured
@@ -44,7 +46,9 @@ func main() {
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
 	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ","))
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
-	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves this many `MB`; the disk needs seven times as much")
+	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
+	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
+	flag.StringVar(&b.before, "before", "f36cac6d", "in the row volume, compare a start with that of this `commit`")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
 	if b.want = everything; rows != "" {
@@ -104,6 +108,7 @@ const (
 	rowLine     = "line"
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
+	rowVolume   = "volume"
 	rowFailover = "failover"
 	rowEnded    = "ended"
 	rowWeek     = "week"
@@ -114,7 +119,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowMoves, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -224,6 +229,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowScrape, 1, b.scrape),
 		alone(rowJobs, 3, b.jobs),
 		alone(rowMoves, 5, b.migrations),
+		alone(rowVolume, 3, b.volumes),
 		alone(rowFailover, 6, b.failover),
 	}, func(u use) bool { return !slices.ContainsFunc(u.rows, b.wants) })
 	if len(uses) == 0 {
@@ -252,13 +258,7 @@ func (b *bench) plainEngines() int { return b.size(3, 2) }
 
 // onThree measures the rows that compare a cluster of three hosts with plain engines.
 func (b *bench) onThree(ctx context.Context, l *lab.Lab) error {
-	c, err := b.newCluster(l)
-	if err == nil {
-		err = c.startAgents(ctx, 3)
-	}
-	if err == nil {
-		err = leaderFirst(ctx, c.agents)
-	}
+	c, err := b.startThree(ctx, l, b.bin)
 	if err != nil {
 		return err
 	}

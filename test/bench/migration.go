@@ -24,29 +24,28 @@ const movePatience = 20 * time.Minute
 const workScript = `trap exit TERM; nc -ll -p 80 -e echo here &
 while :; do [ ! -e /busy ] || dd if=/dev/urandom of=/work/large bs=1000000 count=%[1]d seek=%[2]d conv=notrunc 2>/dev/null; sleep 1 & wait $!; done`
 
-// mover moves the container "nb" back and forth between two followers. Its client asks the leader.
+// mover moves the container "nb", or a volume, back and forth between two followers. Its client asks the leader.
 type mover struct {
 	*cluster
 	from, to string
 	flush    func() // writes the disks' caches, so that earlier writes do not slow down a transfer
 }
 
-// migrations measures ddocker move.
-func (b *bench) migrations(ctx context.Context, l *lab.Lab) error {
-	c, err := b.newCluster(l)
-	if err == nil {
-		err = c.startAgents(ctx, 3)
-	}
-	if err == nil {
-		err = leaderFirst(ctx, c.agents)
-	}
-	if err != nil {
-		return err
-	}
+func (b *bench) newMover(c *cluster) *mover {
 	m := &mover{cluster: c, from: c.agents[1].name, to: c.agents[2].name, flush: syscall.Sync}
 	if b.n == 1 {
 		m.flush = func() {}
 	}
+	return m
+}
+
+// migrations measures ddocker move.
+func (b *bench) migrations(ctx context.Context, l *lab.Lab) error {
+	c, err := b.startThree(ctx, l, b.bin)
+	if err != nil {
+		return err
+	}
+	m := b.newMover(c)
 	for _, host := range []string{m.from, m.to, c.plain[1].name} {
 		if err := c.limitLink(ctx, host, "1gbit"); err != nil {
 			return err
@@ -60,7 +59,7 @@ func (b *bench) migrations(ctx context.Context, l *lab.Lab) error {
 
 // moveBytes measures the moves of a container with a large writable layer, and their yardsticks.
 func (b *bench) moveBytes(ctx context.Context, m *mover) error {
-	mb, work, unpacked := b.size(b.moveMB, 20), filepath.Join(b.dir, "work"), filepath.Join(b.dir, "unpacked")
+	mb, work := b.size(b.moveMB, 20), filepath.Join(b.dir, "work")
 	defer os.RemoveAll(work)
 	changed := min(20, mb/4)
 	script := fmt.Sprintf(workScript, changed, mb/4)
@@ -85,11 +84,7 @@ func (b *bench) moveBytes(ctx context.Context, m *mover) error {
 	for range b.few() {
 		for _, step := range []func() error{
 			func() error { return m.move(ctx, &stopped, &whole) },
-			func() error { m.flush(); return os.Mkdir(unpacked, 0o700) },
-			func() error {
-				return m.pipe(ctx, &tarred, m.from, m.to, "tar -b 256 -cC "+work+" .", "tar -b 256 -BxC "+unpacked)
-			},
-			func() error { return os.RemoveAll(unpacked) },
+			func() error { return m.tar(ctx, &tarred, work) },
 			func() error { return m.moveBusy(ctx, &running, &pause) },
 		} {
 			if err := step(); err != nil {
@@ -120,9 +115,8 @@ func (b *bench) moveFiles(ctx context.Context, m *mover) error {
 	took, peaks := [2]sample{}, [2]sample{{unit: "MB"}, {unit: "MB"}}
 	for i, n := range []int{files / 10, files} {
 		volume, err := m.engine[m.from].VolumeInspect(ctx, "many")
-		for ; err == nil && written < n; written++ {
-			dir := filepath.Join(volume.Mountpoint, fmt.Sprint(written%2*written/2000)) // half of them share one
-			err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, fmt.Sprint(written)), []byte("x"), 0o644))
+		if err == nil {
+			err, written = writeMany(volume.Mountpoint, written, n, 1), n
 		}
 		if err == nil {
 			err = m.move(ctx, &took[i], &peaks[i])
@@ -134,6 +128,17 @@ func (b *bench) moveFiles(ctx context.Context, m *mover) error {
 	b.ratio(fmt.Sprintf("  %d files ÷ %d files", files, files/10), peaks[1], peaks[0], flat)
 	b.ratio("  the time of those moves", took[1], took[0], 0)
 	return m.on(ctx, m.from, "docker rm nb && docker volume rm many")
+}
+
+// writeMany adds the files with the numbers from first to below end to a directory. Each has size bytes.
+func writeMany(root string, first, end, size int) (err error) {
+	noise, content := rand.NewChaCha8([32]byte{}), make([]byte, size)
+	for i := first; err == nil && i < end; i++ {
+		dir := filepath.Join(root, fmt.Sprint(i%2*i/2000)) // half of them share one
+		noise.Read(content)
+		err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), content, 0o644))
+	}
+	return err
 }
 
 // writeWork makes a directory anew with random bytes: half of them in one file, and half in files of 1 MB.
@@ -160,6 +165,34 @@ func writeWork(dir string, mb int) error {
 // move moves the container. It adds the time of the command, and the memory of the agent that has used most. It returns when the
 // source has removed its copy.
 func (m *mover) move(ctx context.Context, took, peak *sample) error {
+	return m.notePeak(peak, func() error {
+		if err := timed(took, func() error { return m.ddocker(ctx, "move", "nb", m.to) }); err != nil {
+			return err
+		}
+		if err := m.on(ctx, m.to, "docker inspect nb"); err != nil {
+			return err
+		}
+		return m.turnAround(ctx)
+	})
+}
+
+// turnAround waits until the source has no container and no volume left, and makes it the next target.
+func (m *mover) turnAround(ctx context.Context) error {
+	m.from, m.to = m.to, m.from
+	return m.awaitEmpty(ctx, m.to)
+}
+
+// awaitEmpty waits until a host has no container and no volume.
+func (m *mover) awaitEmpty(ctx context.Context, host string) error {
+	ctx, cancel := context.WithTimeout(ctx, movePatience)
+	defer cancel()
+	return lab.Poll(ctx, func() error {
+		return m.on(ctx, host, `left=$(docker ps -aq && docker volume ls -q) && [ -z "$left" ]`)
+	})
+}
+
+// notePeak does a job, and adds the memory of the agent that has used most meanwhile.
+func (m *mover) notePeak(peak *sample, job func() error) error {
 	m.flush()
 	agents, err := m.processes()
 	for _, pid := range agents {
@@ -168,25 +201,25 @@ func (m *mover) move(ctx context.Context, took, peak *sample) error {
 	if err != nil {
 		return err
 	}
-	if err := timed(took, func() error { return m.ddocker(ctx, "move", "nb", m.to) }); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, movePatience)
-	defer cancel()
-	if _, err := m.engine[m.to].ContainerInspect(ctx, "nb"); err != nil {
-		return fmt.Errorf("after the move to %s: %w", m.to, err)
-	}
-	err = lab.Poll(ctx, func() error {
-		return m.on(ctx, m.from, `left=$(docker ps -aq && docker volume ls -q) && [ -z "$left" ]`)
-	})
+	err = job()
 	var most int64
 	for _, pid := range agents {
 		used, fault := memory(pid, "VmHWM")
 		most, err = max(most, used), errors.Join(err, fault)
 	}
 	peak.values = append(peak.values, float64(most)/1e6)
-	m.from, m.to = m.to, m.from
 	return err
+}
+
+// tar adds the time that tar needs to send a directory to the next target.
+func (m *mover) tar(ctx context.Context, took *sample, dir string) error {
+	unpacked, err := os.MkdirTemp(m.lab.Dir, "unpacked-")
+	if err != nil {
+		return err
+	}
+	m.flush()
+	err = m.pipe(ctx, took, m.from, m.to, "tar -b 256 -cC "+dir+" .", "tar -b 256 -BxC "+unpacked)
+	return errors.Join(err, os.RemoveAll(unpacked))
 }
 
 // moveBusy moves the container while it runs and writes. The pause is the longest time in which its port does not answer at the

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strings"
 )
 
 // Root returns the project's directory: the closest one with a go.mod, from the current one up.
@@ -20,6 +21,30 @@ func Root() (string, error) {
 		dir = filepath.Dir(dir)
 	}
 	return "", errors.Join(err, errors.New("run this command inside the module"))
+}
+
+// ErrNoCommit means that the clone is too shallow to have a commit.
+var ErrNoCommit = errors.New("the repository's history lacks it: git fetch --unshallow")
+
+// BuildCommit builds the program as it was at a commit, in dir, and returns its path.
+func BuildCommit(dir, commit string) (string, error) {
+	root, err := Root()
+	if err != nil {
+		return "", err
+	}
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		return "", fmt.Errorf("commit %s: %w", commit, ErrNoCommit)
+	}
+	for _, args := range [][]string{
+		{"git", "-C", root, "archive", "-o", dir + "/source.tar", commit},
+		{"tar", "-C", dir, "-xf", dir + "/source.tar"},
+		{"go", "-C", dir, "build", "-ldflags=-w", "-o", "ddocker", "."},
+	} {
+		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)
+		}
+	}
+	return dir + "/ddocker", nil
 }
 
 // Build builds the program into dir and makes it that of all labs of this process. The program has

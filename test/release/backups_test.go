@@ -4,6 +4,7 @@ package release
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -13,8 +14,8 @@ import (
 // backupRelease is the first release that made backups of containers.
 const backupRelease = "f36cac6d"
 
-// TestBackupsOfAnOlderReleaseAreReadAndRestored restores one copy while an old host is in the cluster, and another after the upgrade.
-func TestBackupsOfAnOlderReleaseAreReadAndRestored(t *testing.T) {
+// TestBackupsAndVolumesOfAnOlderReleaseKeepWorking restores one copy while an old host is in the cluster, and another after the upgrade.
+func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 	old := buildRelease(t, backupRelease)
 	if err := lab.Build(t.TempDir()); err != nil {
 		t.Fatal(err)
@@ -30,6 +31,7 @@ func TestBackupsOfAnOlderReleaseAreReadAndRestored(t *testing.T) {
 		asked.DDocker(t, "exec", name, "sh", "-c", "echo layer >/file; echo "+name+" >/data/file")
 		asked.DDocker(t, "backup", name, "now")
 	}
+	asked.DDocker(t, "run", "--name", "writer", "--label", "ddocker.node=h3", "-v", "home:/home", "busybox", "sh", "-c", "echo thesis >>/home/file")
 	upgradeHost := func(h *lab.Host) {
 		t.Setenv("DDOCKER_BIN", current)
 		h.StopAgent(t)
@@ -53,6 +55,7 @@ func TestBackupsOfAnOlderReleaseAreReadAndRestored(t *testing.T) {
 	upgradeHost(keeper)
 	wantSaid(keeper, "early\n", "cp", "--from-backup", "early:/data/file", "-")
 	wantSaid(keeper, "unverified", "backup", "renewed", "now") // from an old holder
+	checkVolumeStays(t, keeper)
 	holder.StopAgent(t)
 	restore("early")
 
@@ -64,9 +67,57 @@ func TestBackupsOfAnOlderReleaseAreReadAndRestored(t *testing.T) {
 		}
 		return ""
 	})
+	checkVolumeMoves(t, keeper, old, current)
 	holder.StopAgent(t)
 	wantSaid(keeper, "unverified", "backup", "late")
 	restore("late")
 	t.Setenv("DDOCKER_BIN", old) // as a client
 	restore("renewed")
+}
+
+// readHomeOnH2 is the command of a container that needs the volume home on h2.
+const readHomeOnH2 = "run --rm --label ddocker.node=h2 -v home:/home busybox cat /home/file"
+
+// checkVolumeStays asks a new host for the volume home of h3, while h1 and h3 are old.
+func checkVolumeStays(t *testing.T, upgraded *lab.Host) {
+	t.Helper()
+	const namesOldHosts = "upgrade.* h1.* h3"
+	for line, want := range map[string]string{
+		readHomeOnH2:             "volume home.* h3",
+		"volume move home h2":    namesOldHosts,
+		"volume backup home 24h": namesOldHosts,
+		"volume restore home":    namesOldHosts,
+	} {
+		if r := upgraded.Run(strings.Fields("ddocker " + line)...); r.Code == 0 || !regexp.MustCompile(want).MatchString(r.Stderr) {
+			t.Errorf("%s: %q is missing in %+v", line, want, r)
+		}
+	}
+}
+
+// checkVolumeMoves takes that volume to h2 and back after the upgrade. The container writer of the old release still mounts it on h3.
+func checkVolumeMoves(t *testing.T, h *lab.Host, old, current string) {
+	t.Helper()
+	t.Setenv("DDOCKER_BIN", current)
+	eventually(t, "volumes can move", func() string {
+		if r := h.Run("ddocker", "volume", "move", "--dry-run", "home", "h2"); r.Code != 0 {
+			return r.Stderr
+		}
+		return ""
+	})
+	for _, step := range []struct{ client, line, want string }{
+		{old, readHomeOnH2, "thesis\n"},
+		{old, "cp writer:/home/file -", "thesis\n"},
+		{old, "start --attach writer", ""},
+		{current, "volume ls --format {{.Name}}@{{.Host}}", "home@h3"},
+		{current, "volume backup home 24h", ""},
+		{current, "volume backup home now", "h2"},
+		{current, "volume cp --from-backup home:/file -", "thesis\nthesis\n"},
+		{current, "volume move home h2", "h2"},
+		{current, "run --rm -v home:/home busybox cat /home/file", "thesis\nthesis\n"},
+	} {
+		t.Setenv("DDOCKER_BIN", step.client)
+		if out := h.DDocker(t, strings.Fields(step.line)...); !strings.Contains(out, step.want) {
+			t.Errorf("%s: %q is missing in %q", step.line, step.want, out)
+		}
+	}
 }

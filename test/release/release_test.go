@@ -5,9 +5,9 @@
 package release
 
 import (
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -249,18 +249,11 @@ func eventually(t *testing.T, what string, wrong func() string) {
 // buildRelease builds the program at a commit, and returns its path.
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("RELEASE %s WAS NOT TESTED: the repository's history lacks it: git fetch --unshallow", commit)
+	program, err := lab.BuildCommit(t.TempDir(), commit)
+	if errors.Is(err, lab.ErrNoCommit) {
+		t.Skipf("A RELEASE WAS NOT TESTED: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "-o", dir + "/source.tar", commit},
-		{"tar", "-C", dir, "-xf", dir + "/source.tar"},
-		{"go", "-C", dir, "build", "-ldflags=-w", "-o", "ddocker", "."},
-	} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
-	return dir + "/ddocker"
+	return program
 }
