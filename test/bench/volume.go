@@ -54,15 +54,13 @@ func (b *bench) volumes(ctx context.Context, l *lab.Lab) error {
 
 // startAtHome compares a create and start whose volume stays with those in a cluster of an older program.
 func (b *bench) startAtHome(ctx context.Context, c *cluster) (err error) {
-	old := b.bin // enough to see that the row works
-	if b.n > 1 {
-		dir := filepath.Join(b.dir, "before")
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			return err
-		}
-		if old, err = lab.BuildCommit(dir, b.before); err != nil {
-			return err
-		}
+	dir, err := os.MkdirTemp(b.dir, "before-")
+	if err != nil {
+		return err
+	}
+	old, err := lab.BuildCommit(dir, b.before)
+	if err != nil {
+		return err
 	}
 	l, err := lab.Start(3)
 	if err != nil {
