@@ -17,6 +17,9 @@ import (
 
 // restoreVolume offers to replace a volume by its copy, and with a POST does so.
 func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	if err := a.containers.CheckKeeps("backups of volumes", (*ledger.Ledger).KeepsTransfers); err != nil {
+		return err
+	}
 	if v.IsReviving() {
 		return conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home))
 	}
