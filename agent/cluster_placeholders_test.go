@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"archive/tar"
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -8,6 +10,9 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // moveData gives the volume "data" a file, and moves it.
@@ -68,5 +73,100 @@ func TestAContainerThatWasLeftBehindIsRestoredBesideItsVolume(t *testing.T) {
 		s.must(s.start())
 		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
 		s.wantOn(keeper, "data")
+	})
+}
+
+// readThrough checks that cp reads the file of the volume "data" through one of kim's containers.
+func (s storeroom) readThrough(name string) error {
+	archive, _, err := s.entry.dockerOf("kim").CopyFromContainer(s.soon(), name, "/data/work")
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	members := tar.NewReader(archive)
+	members.Next()
+	if text, err := io.ReadAll(members); string(text) != "data" {
+		s.t.Errorf("%s has %q: %v", name, text, err)
+	}
+	return nil
+}
+
+// giveUpLeftBehind lets kim give up a container whose volume "data" has moved, and returns its name when its host is back.
+func (s storeroom) giveUpLeftBehind(meanwhile func()) string {
+	s.createWith("kim", "nb", "data", s.far, nil)
+	s.moveData("kim", s.far, s.hosts[1])
+	s.split(s.far)
+	time.Sleep(sweptWithin)
+	s.remove("kim", "nb")
+	meanwhile()
+	s.net.Heal()
+	time.Sleep(sweptWithin)
+	return "nb-on-" + s.far.name
+}
+
+func TestAGivenUpContainerUsesTheVolumeThatHadLeftIt(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker, old := s.entry.dockerOf("kim"), s.giveUpLeftBehind(func() {})
+		s.must(s.readThrough(old))
+		s.wantWhy(old, "Its volume data is on host "+s.hosts[1].name, 2)
+		s.must(docker.ContainerStart(s.soon(), old, container.StartOptions{}))
+		s.wantOn(s.far, "data")
+		s.must(docker.ContainerRemove(s.soon(), old, container.RemoveOptions{Force: true, RemoveVolumes: true}))
+		s.wantOn(s.far, "data")
+	})
+}
+
+func TestAGivenUpContainerThatHasOutlivedItsVolumeSaysSo(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker := s.entry.dockerOf("kim")
+		old := s.giveUpLeftBehind(func() { s.must(docker.VolumeRemove(s.soon(), "data", false)) })
+		s.wantError(s.readThrough(old), "ddocker volume ls")
+		s.wantError(docker.ContainerStart(s.soon(), old, container.StartOptions{}), "ddocker volume ls")
+		s.remove("kim", old)
+	})
+}
+
+func TestAContainerThatWasNeverStartedLetsItsVolumeGo(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker := s.entry.dockerOf("kim")
+		create := func(name string, on *member) {
+			config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: on.name}}
+			options := &container.HostConfig{Binds: []string{"data:/data"}, AutoRemove: true, Resources: container.Resources{Memory: 64 << 20}}
+			_, err := docker.ContainerCreate(s.soon(), config, options, nil, nil, name)
+			s.must(err)
+		}
+		s.store("data", "")
+		resume := s.stall()
+		create("first", s.hosts[1])
+		_, err := s.move("kim", http.MethodDelete, "data", "")
+		s.must(err)
+		resume()
+		s.eventually("the volume can move", func() bool {
+			_, err := s.move("kim", http.MethodPost, "data", `{"host":"`+s.hosts[1].name+`"}`)
+			return err == nil
+		})
+		if s.wantOn(s.hosts[1], "data"); s.entry.placement("first").Rests() {
+			t.Error("first has lost its place for a volume that it did not have")
+		}
+		create("second", s.hosts[1])
+		_, err = s.move("kim", http.MethodPost, "data", "{}")
+		s.wantError(err, "is in use by container")
+		time.Sleep(15 * time.Second)
+		create("third", s.far)
+		s.wantOn(s.far, "data")
+		s.must(docker.ContainerStop(s.soon(), "third", container.StopOptions{}))
+		s.moveData("kim", s.far, s.entry)
+	})
+}
+
+func TestAContainerWhoseVolumeWasGivenAwayGetsNoAdviceToFetchIt(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.createWith("kim", "nb", "data", s.far, nil)
+		s.moveData("kim", s.far, s.hosts[1])
+		_, err := s.entry.inside().node.Record(ledger.Command{Chown: &ledger.Chown{To: "bob", Kind: ledger.Volume, Keys: []string{"data"}}})
+		s.must(err)
+		time.Sleep(time.Second)
+		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), "until an admin gives its owner all that it uses")
+		s.wantOn(s.hosts[1], "data")
 	})
 }

@@ -178,7 +178,11 @@ func listGaps(offer *protocol.Revival) (gaps []string) {
 		gaps = append(gaps, "A newer volume has the name "+name+". That volume will be kept as "+offer.Replaced[name]+", and "+name+" gets the files of the backup.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Beside)) {
-		gaps = append(gaps, "Volume "+name+" still exists and is left unchanged. The files of "+offer.Name+" are restored to the new volume "+offer.Beside[name]+".")
+		gaps = append(gaps, "Volume "+name+" still exists and is left unchanged. The files of "+offer.Name+" are restored to the new volume "+offer.Beside[name]+
+			". To use the newer files, create a container that mounts "+name+".")
+	}
+	for _, name := range offer.Outdated {
+		gaps = append(gaps, "Volume "+name+" has a newer backup of its own, which this restore does not use: "+`see "ddocker volume backup" and "ddocker volume restore --help".`)
 	}
 	for _, name := range offer.Empty {
 		gaps = append(gaps, "Volume "+name+" is shared with other containers and is not in the backup. "+offer.Name+" gets a new anonymous volume instead.")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -99,8 +100,9 @@ func (a *Fleet) JudgeVolumes(ctx context.Context, names []string, ask VolumeAsk)
 func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
 	judge := func(l *ledger.Ledger) Verdict { return judgeByLedger(l, ask) }
 	v := ledger.See(a.Cfg.Log, judge)
-	if v.Pin != nil && v.Pin.Kind == ledger.PinUser && a.freePlace(ctx, v.Pin.Placement) {
-		v = ledger.See(a.Cfg.Log, judge)
+	for asked := ""; v.Pin != nil && v.Pin.Kind == ledger.PinUser && v.Pin.Placement.ID != asked; v = ledger.See(a.Cfg.Log, judge) {
+		asked = v.Pin.Placement.ID
+		a.freePlace(ctx, v.Pin.Placement, ask.For)
 	}
 	if v.Stay != StayNone && v.Stay != StayPinned {
 		return v
@@ -177,15 +179,19 @@ func HasOwnFiles(o *ledger.Object) bool {
 	return cmp.Or(s.Driver, "local") == "local" && s.DriverOpts["device"] == ""
 }
 
-// freePlace makes a container that has ended a moment ago give its place back. It reports whether the ledger may have changed.
-func (a *Fleet) freePlace(ctx context.Context, p *ledger.Placement) bool {
+// freePlace makes a container give its place back that has ended a moment ago, or whose first start has not come. Asker may be nil.
+func (a *Fleet) freePlace(ctx context.Context, p, asker *ledger.Placement) {
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRest(p) }) || !a.Hosts.Answers(p.Node) {
-		return false
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
-	a.Hosts.Do(ctx, wire.Post, p.Node, local.PathFree, nil) // after an error, the place is freed some seconds later
-	return a.Cfg.Log.Read(ctx) == nil
+	query := url.Values{}
+	if !asker.SharesProjectWith(p) { // compose starts it later
+		query.Set(local.QueryUnstarted, p.ID)
+	}
+	a.Hosts.Do(ctx, wire.Post, p.Node, local.PathFree, query) // after an error, the place is freed later
+	a.Cfg.Log.Read(ctx)
 }
 
 // examine returns [context.DeadlineExceeded] if the volume's host takes longer than patience.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
@@ -46,14 +47,23 @@ func (a *Fleet) findUnfetchable(ctx context.Context, p *ledger.Placement, names 
 
 // adviseMeeting says how a container that was left behind and its volume come together.
 func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
-	bring := fmt.Sprintf(`"ddocker volume move %s %s" brings the volume to the container`, v.Volume.Name, a.Hosts.Name(p.Node))
-	switch v.Stay {
-	case StayUnreachable:
+	if v.Stay == StayUnreachable {
 		return `see "ddocker nodes", and try again when that host is back`
-	case StayPinned, StayRunning:
-		bring = "once the volume is idle, " + bring
 	}
-	return fmt.Sprintf(`"ddocker start --move %s" starts the container on host %s, or %s`, p.Name, a.Hosts.Name(v.Volume.Destination()), bring)
+	var ways []string
+	if !p.Displaced {
+		ways = append(ways, fmt.Sprintf(`"ddocker start --move %s" starts the container on host %s`, p.Name, a.Hosts.Name(v.Volume.Destination())))
+	}
+	bring := fmt.Sprintf(`"ddocker volume move %s %s" brings the volume to the container`, v.Volume.Name, a.Hosts.Name(p.Node))
+	switch {
+	case v.Stay == StayUnsupported, v.Stay == StayPinned && (v.Pin.Kind == ledger.PinOutside || v.Pin.Kind == ledger.PinNamesake):
+		ways = append(ways, fmt.Sprintf(`"ddocker cp %s:PATH ." reads the files of both`, p.Name))
+	case v.Stay == StayPinned, v.Stay == StayRunning:
+		ways = append(ways, "once the volume is idle, "+bring)
+	default:
+		ways = append(ways, bring)
+	}
+	return strings.Join(ways, ", or ")
 }
 
 // claimVolumes refuses the start of a container whose volumes may not come to it. With wait, the container joins the line instead.
@@ -65,6 +75,12 @@ func (a *Fleet) claimVolumes(ctx context.Context, t ledger.Target, wait bool, st
 	v := a.findUnfetchable(ctx, p, p.Volumes)
 	if v == nil {
 		return t, nil
+	}
+	if v.Stay == StayForeign { // no advice works for a container that may not use the volume: see IsStartRefused
+		_, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/archive", nil)
+		if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status == http.StatusForbidden {
+			return t, err
+		}
 	}
 	if !p.Rests() {
 		a.Request(ctx, wire.Post, p.Node, local.PathYield, url.Values{"container": {p.Container}}, nil) // after an error it keeps its place

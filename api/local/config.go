@@ -53,6 +53,8 @@ type Node interface {
 	FetchVolumes(ctx context.Context, container string, names []string) error
 	// CheckUnstopped returns an error if a user has stopped a container since it was made ready.
 	CheckUnstopped(container string) error
+	// FreeUnstarted frees the place of a container that has never run, unless its start is under way.
+	FreeUnstarted(ctx context.Context, placement string)
 	// FreePlaces frees the places of all containers that have ended.
 	FreePlaces(ctx context.Context)
 	// MustStopFirst reports whether a container must stop before it is made ready for a restart.

@@ -31,8 +31,10 @@ const (
 	PathReady = "/ddocker/local/ready"
 	// PathYield makes a container rest that cannot start for lack of its volumes.
 	PathYield = "/ddocker/local/yield"
-	// PathFree makes a node free the places of its containers that have ended.
-	PathFree = "/ddocker/local/free"
+	// PathFree makes a node free the places of its containers that have ended. QueryUnstarted names a placement whose
+	// container does not keep its place for a first start either.
+	PathFree       = "/ddocker/local/free"
+	QueryUnstarted = "unstarted"
 
 	// startTimeout limits how long an engine may take to start a container, and stopTimeout to stop one.
 	startTimeout = 10 * time.Minute

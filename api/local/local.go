@@ -180,6 +180,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.serveTrace(w, r)
 		return
 	case PathFree:
+		if id := r.URL.Query().Get(QueryUnstarted); id != "" {
+			l.Cfg.Node.FreeUnstarted(r.Context(), id)
+		}
 		l.Cfg.Node.FreePlaces(r.Context())
 		w.WriteHeader(http.StatusNoContent)
 		return

@@ -72,6 +72,11 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
+		for _, v := range plan.Copy.Volumes {
+			if o := l.VolumeNamed(v.Name); o != nil && o.Owner == p.Owner && l.CopyOf(o) != nil && l.CopyOf(o).At.After(plan.Copy.At) {
+				offer.Outdated = append(offer.Outdated, called.Of(v.Name))
+			}
+		}
 		for _, other := range l.CopiesOf(p) {
 			if is := containers.DescribeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
 				offer.Other = &is

@@ -391,7 +391,12 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 func (a *Objects) undefine(ctx context.Context, f Found) error {
 	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Done: []string{f.Node}}
 	gone.Missing = f.IsMissing && f.Object.Backup != nil
-	if _, err := a.Decide(ctx, ledger.Command{Undefine: &gone}); err != nil && !wire.IsUnknown(err) {
+	_, err := a.Decide(ctx, ledger.Command{Undefine: &gone})
+	if b := f.Object.Backup; wire.IsUnknown(err) && !gone.Missing && b != nil && b.Copy != nil {
+		// Its host has reported the removal first, which keeps the backup as after plain docker.
+		_, err = a.Decide(ctx, ledger.Command{SetBackup: &ledger.SetBackup{Volume: gone.Name, Last: b.Copy.Stage, Off: true}})
+	}
+	if err != nil && !wire.IsUnknown(err) {
 		return err
 	}
 	a.clear(ctx, f.Object.Kind, f.Object.Name, "")

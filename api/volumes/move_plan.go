@@ -89,6 +89,9 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 	case o.Cache:
 		return refuseTied(why)
 	case v.Stay == fleet.StayUnsupported, isPinnedBy(ledger.PinOutside):
+		if old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(o.Home, o.Name) }); old != "" && v.Stay == fleet.StayPinned {
+			why += " (" + old + ")"
+		}
 		return refuseTied(why + ": to use its files on another host, copy them into a new volume")
 	case v.Stay == fleet.StayUnreachable:
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: why + `: see "ddocker nodes"` + a.CallVolumes(c).InText(a.Objects.AdviseVolume(o.Name))}
@@ -107,7 +110,7 @@ func refuseInUse(l *ledger.Ledger, o *ledger.Object, v fleet.Verdict, host strin
 		users = append(users, t)
 	}
 	for _, p := range l.UsersOf(o) {
-		if v.Pin != nil && (p.ID == v.Pin.Placement.ID || l.MayRest(p)) {
+		if v.Pin != nil && (p.ID == v.Pin.Placement.ID || l.MayRest(p) && p.Node == o.Home) {
 			users = append(users, ledger.Target{Name: p.Name, Placement: p})
 		}
 	}

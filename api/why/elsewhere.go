@@ -149,6 +149,7 @@ func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node st
 // explainVolumes returns sentences about those volumes of a container that are moving, and those that its next start needs.
 func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says string) {
 	away := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) })
+	away = slices.DeleteFunc(away, func(o *ledger.Object) bool { return !a.SeesOf(c, o.Owner) })
 	names := a.CallVolumes(c)
 	moving := a.DescribeTransfers(c.Context(), away, names)
 	for _, o := range away {
@@ -157,10 +158,10 @@ func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says str
 		case moves:
 			says += " Its " + m.String() + "."
 		case p.Waits(): // see findVolumesWay
-		case pin != nil && pin.Kind == ledger.PinUser:
+		case pin != nil && !p.Displaced && pin.Kind == ledger.PinUser:
 			says += fmt.Sprintf(` Its volume %s is in use on host %s: "ddocker start --move %s" starts the container there.`, names.Of(o.Name), a.Hosts.Name(pin.Node), p.Name)
 		default:
-			says += fmt.Sprintf(" Its volume %s is on host %s, and has to move back before it starts.", names.Of(o.Name), a.Hosts.Name(o.Home))
+			says += fmt.Sprintf(" Its volume %s is on host %s, and has to move to host %s before it starts there.", names.Of(o.Name), a.Hosts.Name(o.Home), a.Hosts.Name(p.Node))
 		}
 	}
 	return says

@@ -204,6 +204,9 @@ func (a *Explainer) explainHost(c *fleet.Call, t ledger.Target) string {
 	if h.Stays() && !t.Placement.IsMigrating() && a.ReadsEnv(c, t) {
 		return fmt.Sprintf(" Its host is drained, but it stays there: %s.", a.CallVolumes(c).InText(h.Why.For(a.Sight(c))))
 	}
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.VolumesAway(t.Placement)) > 0 && !t.Placement.HasTurn() }) {
+		return "" // it can move to its volume
+	}
 	r := &t.Placement.Request
 	if r.HostReason == "" || h != nil || t.Placement.Waits() && t.Placement.Turn.Roam != nil || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
 		return ""

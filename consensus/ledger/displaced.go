@@ -23,7 +23,8 @@ type Displaced struct {
 	Placement string `json:"placement"`
 	Name      string `json:"name"`
 	Host      string `json:"host"` // name of the node
-	// Volumes are those that it mounts. Their names may mean those of the copy now. Copied is when that was made.
+	// Volumes are those that it mounts, without placeholders once it has a placement. Their names may mean those of the copy
+	// now. Copied is when that was made.
 	Volumes []string  `json:"volumes,omitempty"`
 	Copied  time.Time `json:"copied"`
 	// Shelved is the leader's time when its node had done so.
@@ -112,7 +113,8 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 		o := l.Object(Volume, name)
 		wasRemoved := o == nil && d != nil && slices.Contains(d.Volumes, name)
 		isElsewhere := o != nil && o.Home != t.Node && !o.Cache
-		if wasRemoved || isElsewhere || o.IsLeft() {
+		hadPlaceholder := o != nil && o.Filled && d != nil && !slices.Contains(d.Volumes, name)
+		if !hadPlaceholder && (wasRemoved || isElsewhere || o.IsLeft()) {
 			owners[name] = l.VolumeOwner(t.Node, name, t.Owner())
 		}
 	}
@@ -177,6 +179,9 @@ func (l *Ledger) displace(p *Placement) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Revival.Left)) {
 		l.leaveVolume(name, m.Revival.Left[name])
+	}
+	for _, v := range m.Volumes {
+		l.settleBackup(v.Name)
 	}
 	if l.MayGiveUp() { // it also mounts those that the copy lacks
 		d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, before.Placement.Volumes))))

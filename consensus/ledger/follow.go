@@ -85,7 +85,8 @@ func (l *Ledger) isAwaited(t *Transfer) bool {
 
 // keepsVolumeFrom reports whether a volume must stay with q although p, which may be nil, needs it elsewhere.
 func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
-	if q.Called() || q.IsMigrating() || q.State() == StateHolding && (!q.IsMade() || l.MayRest(q)) {
+	mayRun := l.MayRest(q) && q.Node == o.Home // elsewhere it has a placeholder, and its start has a transfer
+	if q.Called() || q.IsMigrating() || mayRun || q.State() == StateHolding && !q.IsMade() {
 		return true
 	}
 	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does
@@ -115,7 +116,10 @@ func (l *Ledger) ExplainPin(o *Object, pin *Pin) string {
 	case PinCache:
 		return fmt.Sprintf("volume %s is a cache, and each host has its own", o.Name)
 	case PinOutside:
-		return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster, or a replaced container mounts it", o.Name, host)
+		if o.Stays {
+			return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster", o.Name, host)
+		}
+		return fmt.Sprintf("volume %s stays on host %s: a container that was replaced or given up mounts it", o.Name, host)
 	case PinUser:
 		return fmt.Sprintf("volume %s is in use on host %s", o.Name, host)
 	case PinMoving:
@@ -134,8 +138,11 @@ func (l *Ledger) RefusePinned(o *Object, pin *Pin) *Refusal {
 // findVolumeTie returns the node to which a volume with files ties a reservation, and why. It is "" if the volume may follow.
 // A container that waits can do so anywhere, also while others use the volume.
 func (l *Ledger) findVolumeTie(o *Object, c *Reserve) (node, why string) {
-	if !slices.Contains(c.Follow, o.Name) {
-		return o.Destination(), l.explainHome(o, o.Destination())
+	switch follows := slices.Contains(c.Follow, o.Name); {
+	case !follows && o.Destination() != o.Home:
+		return o.Destination(), fmt.Sprintf(`volume %s is moving to host %s, unless you run "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Destination()))
+	case !follows:
+		return o.Home, l.explainHome(o, o.Home)
 	}
 	pin := l.FindPin(o, "", c.DraftForVolumes())
 	if pin == nil || c.Wait && pin.Kind != PinOutside {

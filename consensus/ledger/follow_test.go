@@ -41,7 +41,7 @@ func TestAVolumeFollowsTheFirstReservationThatNamesIt(t *testing.T) {
 		t.Fatalf("the transfer is %+v", first)
 	}
 	wantRefused(t, l, Command{Reserve: mountData("b", "n1", "data")}, "volume data is moving")
-	wantRefused(t, l, Command{Reserve: mountData("b", "n1")}, "volume data is on host gpu2")
+	wantRefused(t, l, Command{Reserve: mountData("b", "n1")}, "volume data is moving to host gpu2")
 
 	must(t, l, Command{Release: &Release{Placement: "a"}})
 	must(t, l, Command{Reserve: mountData("b", "n2")})

@@ -26,7 +26,7 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	}
 	o, isLeft := *was, l.staysBehind(plan, was)
 	o.Home, o.On, o.Users, o.Formerly = plan.Copy.Node, nil, max(1, o.Users), ""
-	o.Backup = o.Backup.withoutCopies(l.at)
+	o.Backup, o.NoBackup = o.Backup.withoutCopies(l.at), was.NoBackup && !was.IsLeft() // its own restore has turned it off
 	if isLeft || was.IsLeft() || l.isNameInUse(plan, was) {
 		o.rename(l.findPrivateName(called, owner), owner)
 		o.Index = l.index

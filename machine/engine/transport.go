@@ -2,10 +2,13 @@ package engine
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/docker/docker/api/types/versions"
@@ -16,9 +19,9 @@ import (
 const closedIdle = "http: server closed idle connection"
 
 // RoundTripper returns a transport for httputil.ReverseProxy. It sends every request to the engine,
-// whatever the request's scheme and host, over HTTP/1.1, and changes nothing in the bodies. The
-// body of a 101 reply is an io.ReadWriteCloser. There is no time limit, because a stream lasts as
-// long as its client wants: the caller can limit the request's context.
+// whatever the request's scheme and host, over HTTP/1.1, and changes no body but those of
+// explainAway. The body of a 101 reply is an io.ReadWriteCloser. There is no time limit, because a
+// stream lasts as long as its client wants: the caller can limit the request's context.
 func (e *Engine) RoundTripper() http.RoundTripper { return roundTripper{e} }
 
 type roundTripper struct{ e *Engine }
@@ -39,7 +42,31 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	rt.e.observe(resp.Header)
+	if err := explainAway(resp); err != nil {
+		return nil, err
+	}
 	return resp, nil
+}
+
+// AwaySuffix ends the target of the dangling link that stands for a volume whose files are on another host.
+const AwaySuffix = ".is-on-another-host"
+
+// explainAway replaces an engine's error about such a link, which tells a user nothing. It arises for a container that has
+// outlived its volume, so that the cluster does not know where to get the files.
+func explainAway(resp *http.Response) error {
+	const longest = 4096
+	if resp.StatusCode < http.StatusBadRequest || resp.ContentLength <= 0 || resp.ContentLength > longest {
+		return nil
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if bytes.Contains(body, []byte(AwaySuffix)) {
+		body = []byte(`{"message":"the files of one of the container's volumes are not on its host: see \"ddocker volume ls\"; \"ddocker export\" reads the container's other files"}`)
+		resp.ContentLength = int64(len(body))
+		resp.Header.Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return err
 }
 
 // send sends a request. It sends it once more if the engine cannot have seen it, because the idle

@@ -23,13 +23,13 @@ import (
 // A placeholder is a volume whose directory is a dangling link, so that the engine itself starts no container with it. What
 // belongs to it lies beside that link, under the link's name with one of these suffixes, and goes with the engine's volume.
 const (
-	suffixAway     = ".is-on-another-host" // the link's target, which the engine's errors show
-	suffixLent     = ".lent-"              // and a time: the empty directory of a loan, to which suffixAway is a link meanwhile
-	suffixKept     = ".kept-"              // and that time: a lent directory in which a container has run
-	suffixSealed   = ".sealed-"            // and the ID of a transfer: the files that are leaving
-	suffixGone     = ".gone-"              // and that ID: files that are being deleted
-	suffixMoved    = ".moved-here"         // an empty file, once the cluster has brought files here
-	suffixArriving = ".arriving"           // files that are being copied from a stage on another file system
+	suffixAway     = engine.AwaySuffix // the link's target
+	suffixLent     = ".lent-"          // and a time: the empty directory of a loan, to which suffixAway is a link meanwhile
+	suffixKept     = ".kept-"          // and that time: a lent directory in which a container has run
+	suffixSealed   = ".sealed-"        // and the ID of a transfer: the files that are leaving
+	suffixGone     = ".gone-"          // and that ID: files that are being deleted
+	suffixMoved    = ".moved-here"     // an empty file, once the cluster has brought files here
+	suffixArriving = ".arriving"       // files that are being copied from a stage on another file system
 )
 
 // volumeDir is the path at which an engine expects the files of a volume.

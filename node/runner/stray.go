@@ -53,7 +53,10 @@ func (n *Runners) enlist(container string) error {
 	if err != nil {
 		return err
 	}
-	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameHeld(c.Name) || c.Displaced && l.LostNamed(c.Name) != nil }) {
+	isNameTaken := func(l *ledger.Ledger) bool { // a start may have enlisted it meanwhile, under that very name
+		return l.MayEnlist(container) && (l.NameHeld(c.Name) || c.Displaced && l.LostNamed(c.Name) != nil)
+	}
+	if ledger.See(n.Cfg.Log, isNameTaken) {
 		if c.Name, err = n.renameDisplaced(container, n.NameWithHost(c.Name)); err != nil {
 			return err
 		}
@@ -86,6 +89,10 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 	e := &ledger.Enlist{Node: n.Cfg.ID, Image: c.Image, AutoRemove: has.AutoRemove, Volumes: slices.Compact(slices.Sorted(maps.Values(makeup.Volumes)))}
 	e.Placement, e.Container, e.Name, e.Running = identity.NewID(), c.ID, c.Name, c.Running
 	e.Successor = c.Placement
+	placeholders, err := n.listPlaceholders(n.Life, e.Volumes)
+	if err != nil {
+		return nil, err
+	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		successor := l.PlacementOrLost(c.Placement)
 		e.Request, e.Place = planStray(c, &has, successor)
@@ -93,7 +100,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
 		}
 		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); e.Displaced {
-			e.Volumes = nil // as a user it would keep them out of another container's backup
+			e.Volumes = placeholders // the names of its other volumes may mean the successor's
 		} else { // otherwise networks and project are the successor's
 			e.Networks = slices.DeleteFunc(c.Networks, func(name string) bool { return l.Object(ledger.Network, name) == nil })
 			e.Project = c.Labels["com.docker.compose.project"]

@@ -23,6 +23,8 @@ const (
 	// unsealPatience is how long this host may lack files that the ledger shows here, and unsealPoll how often it looks for them.
 	unsealPatience = 30 * time.Second
 	unsealPoll     = 100 * time.Millisecond
+	// startFollows is how long after its create a container counts as about to be started, as by "docker run".
+	startFollows = 10 * time.Second
 )
 
 var (
@@ -123,10 +125,10 @@ func (n *Runners) awaitVolumes(ctx context.Context, names []string, check func()
 		}
 		if arriving {
 			moved = time.Now()
-		} else if lacking, err := n.findPlaceholder(ctx, names); lacking == "" {
+		} else if lacking, err := n.listPlaceholders(ctx, names); len(lacking) == 0 {
 			return err
 		} else if pause = unsealPoll; time.Since(moved) > unsealPatience {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s does not have the files of volume %s: see "ddocker doctor"`, n.Cfg.Name, lacking)}
+			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s does not have the files of volume %s: see "ddocker doctor"`, n.Cfg.Name, lacking[0])}
 		}
 		select {
 		case <-changed:
@@ -158,15 +160,19 @@ func (n *Runners) checkArriving(names []string) (arriving bool, err error) {
 	return arriving, err
 }
 
-func (n *Runners) findPlaceholder(ctx context.Context, names []string) (string, error) {
+// listPlaceholders returns those of the volumes whose files this host does not have.
+func (n *Runners) listPlaceholders(ctx context.Context, names []string) (list []string, err error) {
+	if n.Cfg.Files == nil || !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+		return nil, nil
+	}
 	for _, name := range names {
 		if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); is {
-			return name, nil
+			list = append(list, name)
 		} else if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	return "", nil
+	return list, nil
 }
 
 // FetchVolumes brings volumes of a container to this host, and returns when their files are here. The copy goes on if ctx ends.
@@ -201,6 +207,9 @@ func (n *Runners) startAfterFetch(container string, restart bool, admit func() e
 		if p := n.Placement(r.key); p != nil && n.recall(r).StopsAsked != stops {
 			return n.refuseStopped(p)
 		} else if p == nil && r.key != container {
+			if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(container) }) {
+				return &ledger.Refusal{Code: ledger.Conflict, Message: "the container was given up while its start waited for a volume: create it again, which gives it the volume that has the name now"}
+			}
 			return &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: it was removed while its start waited for a volume"}
 		}
 		return n.movedOn(container)
@@ -271,6 +280,27 @@ func (n *Runners) GiveUpPlace(ctx context.Context, container string) {
 	}
 	if err := n.giveBack(p, has.Restart, nil); err != nil {
 		n.Log.Debug("resources of a container that did not start not released yet", "container", p.Name, "err", err)
+	}
+}
+
+// FreeUnstarted makes a container rest that has never run and whose start is not under way, because its volume is needed elsewhere.
+func (n *Runners) FreeUnstarted(ctx context.Context, placement string) {
+	r := n.use(placement)
+	defer n.leave(r)
+	if r.turn.Acquire(ctx) != nil {
+		return
+	}
+	defer r.turn.Release()
+	l := n.look(ctx, r)
+	if !l.MayRest || !l.hasEnded() || l.Container.Started != "" || l.keepsPlaceForVolumes() {
+		return
+	}
+	ready := later(later(l.Container.Created, l.Placement.Fetched), l.Memory.Readied)
+	if !l.Memory.StopAsked && l.Now.Sub(ready) < startFollows {
+		return
+	}
+	if err := n.giveBack(l.Placement, l.Container.Restart, nil); err != nil {
+		n.Log.Debug("resources of a container that did not start not released yet", "container", l.Placement.Name, "err", err)
 	}
 }
 

@@ -44,7 +44,9 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 			continue
 		}
 		text := say("host %s is back with the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
-		if !isStopped {
+		if d.GivenUp { // the restore of a volume also gives up containers on hosts that were never away
+			text = say("host %s has the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
+		} else if !isStopped {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
 		}
 		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {

@@ -91,7 +91,7 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, o := range l.Objects(ledger.Volume) {
 		was := o.Transferred
-		hasMoved := was != nil && was.DrainedBy != "" && was.Why == ""
+		hasMoved := was != nil && was.DrainedBy != "" && was.Why == "" && !o.IsLeft() // its name has gone to another volume since
 		if !hasMoved && o.Holdup == nil || !r.Gets(o.Owner) {
 			continue
 		}
