@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ddocker/internal/crash"
-	"ddocker/node/runner"
+	"ddocker/node/host"
 )
 
 // The third family of schedules: containers move with their files while programs and users write to them.
@@ -20,7 +20,7 @@ const (
 	// travelFor is how long users and faults act on a cluster.
 	travelFor = 1500 * time.Millisecond
 	// longOutage lasts until a migration has given up.
-	longOutage = runner.MigrationPatience + 10*time.Second
+	longOutage = host.MovePatience + 10*time.Second
 	// journey is how many schedules run on one cluster, one after the other.
 	journey = 20
 	// movers is the number of users.

@@ -54,6 +54,8 @@ func (*noFiles) Retract(context.Context, string) error               { return ni
 func (*noFiles) KeepBallast(context.Context) error                   { return nil }
 func (*noFiles) Stages() ([]string, error)                           { return nil, nil }
 
+func (*noFiles) Placeholders(context.Context) (map[string]files.Placeholder, error) { return nil, nil }
+
 func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 	for name, c := range map[string]struct {
 		trouble func(*nodetest.Host, *noFiles)

@@ -3,9 +3,7 @@ package volumes
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
-	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
@@ -13,15 +11,6 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/node/host"
-)
-
-const (
-	// patience is how long a stage may fail, or the other host may be silent, until the transfer is aborted.
-	patience = 30 * time.Second
-	// maxRenewals is how often a try that fails after it has received files begins the patience anew.
-	maxRenewals = 20
-	// askEvery is how often the host whose turn it is has to answer.
-	askEvery = 5 * time.Second
 )
 
 // takePart does this host's stages of a transfer, and watches the other host in between, until the transfer has ended.
@@ -91,7 +80,7 @@ func (n *Volumes) awaitOther(j *job, o *ledger.Object) error {
 	defer cancel()
 	silent := make(chan error, 1)
 	if stage != ledger.TransferSwitched { // the target may have the files in use
-		watching.Go(func() { silent <- n.watchHost(ctx, other) })
+		watching.Go(func() { silent <- n.WatchOther(ctx, func() (string, bool) { return other, true }) })
 	}
 	for changed := n.Cfg.Changed(); n.isStillAt(j, stage); changed = n.Cfg.Changed() {
 		select {
@@ -99,26 +88,6 @@ func (n *Volumes) awaitOther(j *job, o *ledger.Object) error {
 		case <-ctx.Done():
 		case err := <-silent:
 			return err
-		}
-	}
-	return nil
-}
-
-// watchHost returns nil when ctx ends, and an error before that if a node cannot do its part.
-func (n *Volumes) watchHost(ctx context.Context, node string) error {
-	for heard := time.Now(); clock.Sleep(ctx, askEvery); {
-		ask, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
-		isAlive := n.Cfg.Peers.Alive(node)
-		answers := isAlive && (n.Cfg.HasLeader == nil || n.Cfg.HasLeader(ask, node))
-		cancel()
-		switch {
-		case answers, ctx.Err() != nil, n.ReadLedger() != nil:
-			heard = time.Now()
-		case time.Since(heard) < patience:
-		case isAlive:
-			return fmt.Errorf("host %s does not reach the cluster's leader", n.HostName(node))
-		default:
-			return fmt.Errorf("host %s does not answer", n.HostName(node))
 		}
 	}
 	return nil
@@ -133,18 +102,15 @@ func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 	case ledger.TransferSwitched:
 		work = n.install
 	}
-	var failing time.Time
-	for renewals := 0; n.isStillAt(j, t.Stage); clock.Tick(j.ctx, host.LookEvery) {
+	var tries host.Tries
+	for ; n.isStillAt(j, t.Stage); clock.Tick(j.ctx, host.LookEvery) {
 		before := j.received.Load()
 		err := work(j, o)
 		if err == nil {
 			n.advance(j, t.Stage)
 			return nil
 		}
-		if failing.IsZero() || j.received.Load() > before && renewals < maxRenewals {
-			failing, renewals = time.Now(), renewals+1
-		}
-		isHopeless := isFinal(err) || time.Since(failing) >= patience
+		isHopeless := tries.Fail(j.received.Load() > before) || isFinal(err)
 		if t.Restore != nil { // its abort gives the backup up
 			isHopeless = errors.Is(err, files.ErrIncomplete)
 		}
@@ -182,7 +148,7 @@ func (n *Volumes) advance(j *job, from ledger.TransferStage) {
 }
 
 func (n *Volumes) seal(j *job, o *ledger.Object) error {
-	ctx, cancel := context.WithTimeout(j.ctx, patience) // it waits for a start or a cp
+	ctx, cancel := context.WithTimeout(j.ctx, host.MovePatience) // it waits for a start or a cp
 	defer cancel()
 	if err := n.Cfg.Files.Seal(ctx, o.Name, j.transfer); err != nil {
 		return err
