@@ -189,6 +189,41 @@ func TestADrainTakesIdleVolumesAlongAndKeepsAProjectTogether(t *testing.T) {
 	})
 }
 
+func TestADrainRepeatsAFailedCopyAndTheHostCanLeaveThen(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		to := s.hosts[1]
+		s.store("data", "")
+		s.entry.postBody(protocol.FillPath(protocol.PathNodeDrain, s.entry.name), "")
+		resume := s.stall()
+		s.entry.evacuate(s.far, 0)
+		s.wantDrained(3*time.Second, "data moves")
+		failed := s.object("data").Transfer.ID
+		_, err := s.entry.inside().node.Record(ledger.Command{AbortTransfer: &ledger.AbortTransfer{Volume: "data", Transfer: failed, Reason: ledger.AbortFailed, Why: "bad block"}})
+		s.must(err)
+		resume()
+		s.wantOn(to, "data")
+		s.far.mustPost("/ddocker/leave")
+		s.must(s.awaitEnd(s.far))
+		s.wantOn(to, "data")
+		if sealed, _ := filepath.Glob(s.far.twin.VolumeDirs()["data"] + ".sealed-*"); len(sealed) > 0 {
+			t.Errorf("the host has left with %q", sealed)
+		}
+	})
+}
+
+func TestADrainLeavesAVolumeWithItsContainerThatCannotMove(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.store("data", "")
+		tied := &container.HostConfig{Binds: []string{"data:/data"}}
+		tied.Devices = []container.DeviceMapping{{PathOnHost: "/dev/ttyUSB0", PathInContainer: "/dev/ttyUSB0", CgroupPermissions: "rwm"}}
+		_, err := s.entry.docker().ContainerCreate(s.soon(), &container.Config{Image: busybox}, tied, nil, nil, "logger")
+		s.must(err)
+		s.entry.evacuate(s.far, 0)
+		s.wantDrained(15 * time.Second)
+		s.wantOn(s.far, "data")
+	})
+}
+
 func TestADrainHeedsTheCancelOfAVolumesMove(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.store("data", "")

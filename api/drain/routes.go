@@ -81,10 +81,9 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var resumed map[int]*ledger.Placement
-	running := a.findRunning(c.Context(), n.Node)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		e.Containers, resumed = listEvacuees(l, n, time.Now())
-		e.IdleVolumes = listMovingVolumes(l, n, running)
+		e.IdleVolumes = listMovingVolumes(l, n)
 	})
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group

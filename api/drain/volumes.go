@@ -24,31 +24,23 @@ func isOnNetwork(o *ledger.Object) bool {
 	return s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
 }
 
-// listIdle returns the volumes of a drained node that no container will take along or is using. Running is as for findPhase.
-func listIdle(l *ledger.Ledger, node string, running map[string]bool) []*ledger.Object {
-	n := l.Node(node)
-	if !l.KeepsTransfers() || n == nil || n.Evacuation == nil {
+// listIdle returns the volumes of a drained node that none of its containers mounts. A container that cannot leave keeps its
+// volumes, because it is to start there again.
+func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
+	if !l.KeepsTransfers() {
 		return nil
 	}
-	keeps := func(p *ledger.Placement) bool {
-		h := l.HoldupOf(p).In(n.Evacuation)
-		isStuck := h != nil && h.Kind == ledger.HoldupRefused && findPhase(p, running) == phaseStopped
-		return p.IsMigrating() && p.Source() == node || p.Node == node && !isStuck
+	leaving := map[string]bool{}
+	for _, p := range l.Migrating() {
+		for _, name := range p.Volumes {
+			leaving[name] = leaving[name] || p.Source() == node
+		}
 	}
 	return slices.DeleteFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
 		_, isMade := o.Instance(node)
 		hasFiles := o.Home == node && isMade && !o.Cache && !isOnNetwork(o)
-		return !hasFiles || o.Transfer != nil || slices.ContainsFunc(l.UsersOf(o), keeps)
+		return !hasFiles || o.Transfer != nil || l.UsedOn(o, node) || leaving[o.Name]
 	})
-}
-
-// findRunning is listRunning, but asks no engine where listIdle does not need the answer.
-func (a *Drains) findRunning(ctx context.Context, node string) map[string]bool {
-	mayRun := func(p *ledger.Placement) bool { return len(p.Volumes) > 0 && !p.Rests() && p.Holdup.Stays() }
-	if !a.Hosts.Answers(node) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Placed(node), mayRun) }) {
-		return nil
-	}
-	return a.listRunning(ctx, node)
 }
 
 // moveVolumes moves the idle volumes of this host until ctx ends. It plans one after the other, so that each volume
@@ -59,8 +51,7 @@ func (r *round) moveVolumes(ctx context.Context) {
 		return len(slices.DeleteFunc(l.Transferring(), func(o *ledger.Object) bool { return !o.Transfer.Drain || o.Transfer.From != r.Cfg.Self })) >= atOnce
 	}
 	for {
-		running := r.findRunning(ctx, r.Cfg.Self)
-		for _, o := range ledger.See(r.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return listIdle(l, r.Cfg.Self, running) }) {
+		for _, o := range ledger.See(r.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return listIdle(l, r.Cfg.Self) }) {
 			volume := resident{holdup: o.Holdup.In(r.order), last: attempts[o.Name]}
 			if volume.holdup.IsGivenUp() || time.Now().Before(volume.findNextTry(task{verb: verbMove})) {
 				continue
@@ -117,12 +108,12 @@ func (r *round) detainVolume(ctx context.Context, o *ledger.Object, err error) {
 }
 
 // listMovingVolumes returns the volumes that must leave a node by themselves, come to it, or have left it since the order.
-func listMovingVolumes(l *ledger.Ledger, n *ledger.Node, running map[string]bool) (list []protocol.Evacuee) {
+func listMovingVolumes(l *ledger.Ledger, n *ledger.Node) (list []protocol.Evacuee) {
 	called := l.AdminVolumeNames()
 	add := func(o *ledger.Object, state protocol.EvacueeState, to, why string) {
 		list = append(list, protocol.Evacuee{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner, State: state, To: to, Why: why})
 	}
-	for _, o := range listIdle(l, n.Node, running) {
+	for _, o := range listIdle(l, n.Node) {
 		if h := o.Holdup.In(n.Evacuation); h == nil || h.Kind != ledger.HoldupTied {
 			state, why := describeHoldup(h)
 			add(o, state, "", why)
@@ -130,7 +121,7 @@ func listMovingVolumes(l *ledger.Ledger, n *ledger.Node, running map[string]bool
 	}
 	for _, o := range l.Objects(ledger.Volume) {
 		switch t, was := o.Transfer, o.Transferred; {
-		case t != nil && (t.From == n.Node || t.To == n.Node):
+		case t.Involves(n.Node):
 			add(o, protocol.EvacueeMoves, l.Node(t.To).Name, "")
 		case was == nil, was.From != n.Name, was.Why != "", o.Home == n.Node:
 		case was.ID > n.Evacuation.ID || was.At.After(n.Evacuation.Since):
