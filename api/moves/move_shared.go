@@ -30,8 +30,8 @@ func (m *planner) examineStaying(ctx context.Context) {
 		m.Cfg.Log.View(func(l *ledger.Ledger) {
 			o := l.Object(ledger.Volume, mounted.Name)
 			isHere = o == nil || o.Destination() == m.p.Node
-			if !m.willRun() && !m.asked.DryRun {
-				ask.Limit = -1 // a drain would measure it for each of its containers
+			if followsLater := !m.willRun() || m.asked.Wait && isHere; followsLater && !m.asked.DryRun {
+				ask.Limit = -1 // a drain or the queue would measure it for each of its containers
 			} else if m.willRun() && !isHere && m.asked.Host == "" {
 				ask.Limit = l.Settings().FollowLimit()
 			}

@@ -14,24 +14,24 @@ import (
 
 // Containers on other hosts may mount a volume through placeholders. The engine of its home knows nothing of them.
 
-// isNeededAway reports whether a volume, which may be nil, is moving or has placements on other hosts than its home.
+// isNeededAway reports whether a volume is moving or has placements on other hosts than its home.
 func isNeededAway(l *ledger.Ledger, o *ledger.Object) bool {
-	return o != nil && o.Transfer != nil || countUsersAway(l, o) > 0
+	return o.Transfer != nil || countUsersAway(l, o) > 0
 }
 
-// countUsersAway returns how many placements have a placeholder for a volume, which may be nil.
+// countUsersAway returns how many placements have a placeholder for a volume.
 func countUsersAway(l *ledger.Ledger, o *ledger.Object) int {
-	if o == nil || !o.Filled {
+	if !o.Filled {
 		return 0
 	}
 	return len(slices.DeleteFunc(l.UsersOf(o), func(p *ledger.Placement) bool { return p.Node == o.Home }))
 }
 
-// findNeededAway returns the names of the volumes that are in use although their homes' engines may not see that.
-func (a *Objects) findNeededAway(ctx context.Context) map[string]bool {
+// findNeededAway returns the names of those of the volumes that are in use although their homes' engines may not see that.
+func (a *Objects) findNeededAway(ctx context.Context, volumes ...*ledger.Object) map[string]bool {
 	needed, placeholders := map[string]bool{}, map[ledger.Instance]bool{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, o := range l.Objects(ledger.Volume) {
+		for _, o := range volumes {
 			if isNeededAway(l, o) {
 				needed[o.Name] = true
 				continue
@@ -66,7 +66,7 @@ func (a *Objects) checkUnneededAway(ctx context.Context, o *ledger.Object) error
 		return nil
 	case o.Transfer != nil:
 		return a.RefuseMovingVolume(o)
-	case a.findNeededAway(ctx)[o.Name]: // clients know the engines' status and first words
+	case a.findNeededAway(ctx, o)[o.Name]: // clients know the engines' status and first words
 		return &ledger.Refusal{Code: ledger.Conflict, Message: "remove " + o.Name + `: volume is in use - see "ddocker ps -a --filter volume=` + o.Name + `"`}
 	}
 	return nil
@@ -79,7 +79,7 @@ func (a *Objects) correctDangling(c *fleet.Call, rows []wire.Row) []wire.Row {
 	if len(f["dangling"]) != 1 {
 		return rows
 	}
-	needed := a.findNeededAway(c.Context())
+	needed := a.findNeededAway(c.Context(), ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.Objects(ledger.Volume) })...)
 	isNeeded := func(r wire.Row) bool {
 		o := a.RowObject(ledger.Volume, r)
 		return o != nil && needed[o.Name]

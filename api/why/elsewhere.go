@@ -16,8 +16,12 @@ import (
 	"ddocker/protocol"
 )
 
-// measurePatience is how long an explanation waits for the size of files. Without it, it names no time.
-const measurePatience = 3 * time.Second
+const (
+	// measurePatience is how long an explanation waits for the size of files. Without it, it names no time.
+	measurePatience = 3 * time.Second
+	// tiePatience replaces it if only the ties of a container matter. A plan finds those before it measures anything.
+	tiePatience = time.Second
+)
 
 // wayOut says whether a container without a place could get to the hosts that lack its files. Says has sentences for its owner.
 type wayOut struct {
@@ -54,7 +58,11 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		way.exists = true
 		return way
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), measurePatience)
+	patience := tiePatience
+	if p.MayRoamUnasked() && p.Turn.Roam == nil {
+		patience = measurePatience
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
 	defer cancel()
 	move, err := a.guide.PlanMove(ctx, p)
 	var at time.Time
