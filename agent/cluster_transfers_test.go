@@ -163,7 +163,7 @@ func TestAHostDoesNotLeaveWithSealedFilesAndBringsThemBackAfterItsRemoval(t *tes
 		reached, release := s.holdAt(crash.MigrateReceived)
 		s.begin()
 		<-reached
-		s.wantError(s.from.post("/ddocker/leave?force=1", nil), "volume home is moving from or to host n2")
+		s.wantError(s.from.post("/ddocker/leave", nil), "volume home is moving from or to host n2")
 		s.from.stop()
 		s.hosts = []*member{s.entry, s.to}
 		s.must(os.RemoveAll(s.from.data))
@@ -177,6 +177,45 @@ func TestAHostDoesNotLeaveWithSealedFilesAndBringsThemBackAfterItsRemoval(t *tes
 			text, _ := os.ReadFile(s.from.twin.VolumeDirs()["home"] + "/work")
 			return string(text) == s.text && s.volume() != nil && s.to.twin.VolumeDirs()["home"] == ""
 		})
+	})
+}
+
+func TestAHostThatLeavesByForceKeepsTheVolumeThatWasMovingAway(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		reached, release := s.holdAt(crash.MigrateReceived)
+		defer release()
+		s.begin()
+		<-reached
+		s.from.mustPost("/ddocker/leave?force=1")
+		s.must(s.awaitEnd(s.from))
+		if text, err := os.ReadFile(s.from.twin.VolumeDirs()["home"] + "/work"); string(text) != s.text {
+			t.Errorf("the volume has %q: %v", text, err)
+		}
+	})
+}
+
+func TestARemovedTargetSetsItsCopyAsideWhenItIsBack(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		dead := s.to.crashAt(crash.TransferInstalled, 1)
+		s.begin()
+		(<-dead).forget()
+		s.hosts = []*member{s.entry, s.from}
+		s.must(os.RemoveAll(s.to.data))
+		s.eventually("the target is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n3?force=1", nil) == nil })
+		s.wantHome(s.from)
+		s.fill("newer")
+		s.rejoin(s.to, s.entry, s.entry.token())
+		s.whole()
+		dir := s.to.twin.VolumeDirs()["home"]
+		s.eventually("the copy is out of use", func() bool { _, err := os.Stat(dir); return os.IsNotExist(err) })
+		s.begin()
+		s.eventually("the volume has moved", func() bool {
+			text, _ := os.ReadFile(dir + "/work")
+			return string(text) == s.text
+		})
+		if kept, _ := filepath.Glob(dir + ".kept-*/work"); len(kept) != 1 {
+			t.Errorf("the target keeps %q", kept)
+		}
 	})
 }
 

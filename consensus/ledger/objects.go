@@ -64,6 +64,8 @@ type Object struct {
 	Holdup *Holdup `json:"holdup,omitempty"`
 	// Vacated has, by the names of hosts, the latest transfer that has taken the volume from there up to its switch.
 	Vacated map[string]uint64 `json:"vacated,omitempty"`
+	// Stranded has the names of the hosts to which a transfer was aborted after its switch. They may have installed a copy.
+	Stranded []string `json:"stranded,omitempty"`
 	// Users counts the placements that have used it, except those that were released without a
 	// container. A volume with Users may have data, and stays where it is.
 	Users   int       `json:"users,omitempty"`

@@ -121,7 +121,7 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	if c.Left && !c.Force && len(names) > 0 {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
 	}
-	if c.Left {
+	if c.Left && !c.Force {
 		return l.refuseLeaveInTransfer(n)
 	}
 	return nil

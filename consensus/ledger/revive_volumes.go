@@ -118,7 +118,7 @@ func (l *Ledger) findVolumeCalled(called, owner string, names map[string]string)
 // rename makes the copy of a volume's record that of a new volume, which gets the original's files.
 func (o *Object) rename(name, owner string) {
 	o.Name, o.ID, o.Owner, o.Spec, o.Stays, o.Restored = name, name, owner, renameSpec(o.Spec, name), false, true
-	o.Filled, o.Transfer, o.Transferred, o.Vacated = false, nil, nil, nil
+	o.Filled, o.Transfer, o.Transferred, o.Vacated, o.Stranded = false, nil, nil, nil, nil
 }
 
 // renameSpec returns the body of a volume's create with another name.

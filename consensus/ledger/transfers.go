@@ -312,13 +312,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	}
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
-		if l.nodes[t.From] != nil {
-			o.Home = t.From
-		}
-		o.Vacated = maps.Clone(o.Vacated)
-		if maps.DeleteFunc(o.Vacated, func(_ string, id uint64) bool { return id == t.ID }); len(o.Vacated) == 0 {
-			o.Vacated = nil
-		}
+		l.undoSwitch(o, t)
 		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
 			now, turn := *p, *p.Turn
 			if turn.Follows, now.Turn = false, &turn; reason == AbortFailed {
@@ -329,6 +323,31 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	}
 	l.putVolume(o)
 	return o
+}
+
+// undoSwitch makes the source of an aborted transfer the home again, in the copy of its volume.
+func (l *Ledger) undoSwitch(o *Object, t *Transfer) {
+	if t.Stage != TransferSwitched {
+		return
+	}
+	if target := l.nodeName(t.To); l.nodes[t.From] != nil {
+		o.Home = t.From
+		o.Stranded = slices.Compact(slices.Sorted(slices.Values(append([]string{target}, o.Stranded...))))
+	}
+	o.Vacated = maps.Clone(o.Vacated)
+	if maps.DeleteFunc(o.Vacated, func(_ string, id uint64) bool { return id == t.ID }); len(o.Vacated) == 0 {
+		o.Vacated = nil
+	}
+}
+
+// StrandedVolumes returns the volumes of other nodes of which the node may have a writable copy: see [Object.Stranded].
+func (l *Ledger) StrandedVolumes(node string) (list []*Object) {
+	for _, o := range l.objects {
+		if o.Home != node && slices.Contains(o.Stranded, l.nodeName(node)) && !l.HasRemnantOf(o.Name, node) {
+			list = append(list, o)
+		}
+	}
+	return list
 }
 
 // abortTransfersAround ends the transfers from and to a node that is being removed. After the switch, the target needs no source.
@@ -359,11 +378,11 @@ func (l *Ledger) missDuringTransfer(o *Object, n *Node) *Object {
 	return o
 }
 
-// refuseLeaveInTransfer refuses to let a host leave by itself while it has sealed files, or is getting the only ones.
+// refuseLeaveInTransfer refuses to let a host leave unforced while it has sealed files, or is getting the only ones.
 func (l *Ledger) refuseLeaveInTransfer(n *Node) *Refusal {
 	for _, o := range l.Transferring() {
 		if o.Transfer.Involves(n.Node) {
-			return refuse(Conflict, `volume %s is moving from or to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, n.Name).Refusal
+			return refuse(Conflict, `volume %s is moving from or to host %s: wait for that, end it with "ddocker volume move --cancel %[1]s", or leave with --force`, o.Name, n.Name).Refusal
 		}
 	}
 	return nil

@@ -121,13 +121,23 @@ func (l *Ledger) group(node string, c *Reserve) (group []*Placement) {
 func (l *Ledger) UsersOf(o *Object) (list []*Placement) {
 	for node := range l.uses[o.key()] {
 		for _, p := range l.nodes[node].held {
-			if slices.Contains(p.objectKeys(), o.key()) {
+			if p.uses(o) {
 				list = append(list, p)
 			}
 		}
 	}
 	slices.SortFunc(list, func(a, b *Placement) int { return cmp.Compare(a.ID, b.ID) })
 	return list
+}
+
+func (p *Placement) uses(o *Object) bool {
+	switch o.Kind {
+	case Volume:
+		return slices.Contains(p.Volumes, o.Name)
+	case Network:
+		return slices.Contains(p.Networks, o.Name)
+	}
+	return p.Project == o.Name
 }
 
 // Arriving reports whether a placement that uses the object is moving to the object's home and has

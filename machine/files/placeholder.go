@@ -25,7 +25,7 @@ import (
 const (
 	suffixAway     = engine.AwaySuffix // the link's target
 	suffixLent     = ".lent-"          // and a time: the empty directory of a loan, to which suffixAway is a link meanwhile
-	suffixKept     = ".kept-"          // and that time: a lent directory in which a container has run
+	suffixKept     = ".kept-"          // and a time: files that a container may have written, and that are not the volume's
 	suffixSealed   = ".sealed-"        // and the ID of a transfer: the files that are leaving
 	suffixGone     = ".gone-"          // and that ID: files that are being deleted
 	suffixMoved    = ".moved-here"     // an empty file, once the cluster has brought files here

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -139,36 +140,76 @@ func (s *Store) dropFiles(ctx context.Context, name string, transfer uint64, fir
 type Placeholder struct {
 	// Sealed is the transfer for which the volume's files are sealed here, or 0.
 	Sealed uint64
-	// Untidy says that [Store.Tidy] has work. HasKept says that a container has written to it: see [Store.Lend].
+	// Untidy says that [Store.Tidy] has work. HasKept says that a container may have written to it: see [Store.Lend] and [Store.SetAside].
 	Untidy, HasKept bool
 }
 
 // IsBare reports whether the removal of the engine's volume would lose nothing, and would be quick.
 func (p Placeholder) IsBare() bool { return p == Placeholder{} }
 
+// FindPlaceholder returns the placeholder of that name, or nil if this host has none.
+func (s *Store) FindPlaceholder(ctx context.Context, name string) (*Placeholder, error) {
+	dir, err := s.cfg.Disks.VolumeDir(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return s.readPlaceholder(name, volumeDir(dir))
+}
+
 // Placeholders returns those of this host, by name.
 func (s *Store) Placeholders(ctx context.Context) (map[string]Placeholder, error) {
 	dirs, err := s.cfg.Disks.VolumeDirs(ctx)
 	all := map[string]Placeholder{}
-	for name, path := range dirs {
-		dir := volumeDir(path)
-		if !dir.isPlaceholder() {
-			continue
+	for name, dir := range dirs {
+		p, unread := s.readPlaceholder(name, volumeDir(dir))
+		if p != nil {
+			all[name] = *p
 		}
-		sealed, unread := dir.sealed()
-		if !errors.Is(unread, fs.ErrNotExist) { // it was removed just now
-			err = errors.Join(err, unread)
-		}
-		has := func(suffix string) bool { numbers, _ := dir.numbers(suffix); return len(numbers) > 0 }
-		isUntidy := has(suffixGone) || has(suffixLent) && s.holdOf(name) == nil || exists(dir.beside(suffixSealed, 0))
-		all[name] = Placeholder{Sealed: sealed, Untidy: isUntidy, HasKept: has(suffixKept)}
+		err = errors.Join(err, unread)
 	}
 	return all, err
 }
 
+func (s *Store) readPlaceholder(name string, dir volumeDir) (*Placeholder, error) {
+	if !dir.isPlaceholder() {
+		return nil, nil
+	}
+	sealed, err := dir.sealed()
+	if errors.Is(err, fs.ErrNotExist) { // it was removed just now
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	has := func(suffix string) bool { numbers, _ := dir.numbers(suffix); return len(numbers) > 0 }
+	isUntidy := has(suffixGone) || has(suffixLent) && s.holdOf(name) == nil || exists(dir.beside(suffixSealed, 0))
+	return &Placeholder{Sealed: sealed, Untidy: isUntidy, HasKept: has(suffixKept)}, nil
+}
+
+// SetAside makes a placeholder of a volume whose files the cluster has brought here and has not accepted. It keeps the files
+// beside the placeholder, because plain docker may have written to them. Any other volume stays as it is.
+func (s *Store) SetAside(ctx context.Context, name string) error {
+	path, err := s.cfg.Disks.VolumeDir(ctx, name)
+	dir := volumeDir(path)
+	if dir == "" || dir.isPlaceholder() || !exists(path+suffixMoved) {
+		return err
+	}
+	return s.changeVolume(ctx, name, func(v engine.Volume) error {
+		if err := s.checkIdle(name, v.Users); err != nil || dir.isPlaceholder() {
+			return err
+		}
+		kept := dir.beside(suffixKept, uint64(time.Now().UnixNano()))
+		if err := os.Rename(path, kept); err == nil {
+			s.cfg.Logger.Warn("a volume has stayed on another host: the copy that its move has left here is kept apart, and can be deleted", "volume", name, "directory", kept)
+		} else if !errors.Is(err, fs.ErrNotExist) { // after a crash, only the link is missing
+			return err
+		}
+		return dir.link()
+	})
+}
+
 // Tidy ends the loan of a placeholder that a crash has interrupted, and deletes what a crash has left of dropped files.
 func (s *Store) Tidy(ctx context.Context, name string) error {
-	if all, err := s.Placeholders(ctx); !all[name].Untidy { // a loan that is under way may last long
+	if p, err := s.FindPlaceholder(ctx, name); p == nil || !p.Untidy { // a loan that is under way may last long
 		return err
 	}
 	var dir volumeDir

@@ -47,8 +47,10 @@ type Files interface {
 	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
 	// The next methods are about placeholders, on which no container can start.
 	IsPlaceholder(ctx context.Context, name string) (bool, error)
+	FindPlaceholder(ctx context.Context, name string) (*files.Placeholder, error)
 	Placeholders(ctx context.Context) (map[string]files.Placeholder, error)
 	MakePlaceholder(ctx context.Context, name string) error
+	SetAside(ctx context.Context, name string) error
 	Tidy(ctx context.Context, name string) error
 	// HoldVolumes keeps volumes here until done is called, and refuses placeholders. Lend makes those empty directories instead.
 	HoldVolumes(ctx context.Context, names []string) (done func(), err error)

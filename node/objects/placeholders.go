@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -53,8 +52,7 @@ func (n *Objects) ensurePlaceholder(ctx context.Context, name string) error {
 			err = n.Cfg.Files.MakePlaceholder(ctx, name)
 		}
 	}
-	isLeaving := func(r ledger.Remnant) bool { return slices.Contains(r.Volumes, name) }
-	if errors.Is(err, files.ErrHasFiles) && !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Remnants(n.Cfg.ID), isLeaving) }) {
+	if errors.Is(err, files.ErrHasFiles) && !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnantOf(name, n.Cfg.ID) }) {
 		return host.Final(n.refuseNamesake(name))
 	}
 	if i, known := o.Instance(n.Cfg.ID); err != nil || known && !i.Found {
@@ -100,20 +98,14 @@ func (n *Objects) Receive(ctx context.Context, o *ledger.Object, stage string) e
 
 // SettleSealed gives a volume its sealed files back or deletes them, if it has such files and their transfer has ended.
 func (n *Objects) SettleSealed(ctx context.Context, name string) error {
-	if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); !is {
+	p, err := n.Cfg.Files.FindPlaceholder(ctx, name)
+	if p == nil || p.Sealed == 0 {
 		return err
 	}
-	facts, err := n.Cfg.Files.ExamineVolume(ctx, n.Cfg.ID, name, -1)
-	if engine.IsNotFound(err) || err == nil && facts.Sealed == 0 {
-		return nil
-	}
-	if err == nil {
-		err = n.CatchUp() // the replica must know the transfer; that this has ended then stays true
-	}
-	if err != nil {
+	if err := n.CatchUp(); err != nil { // the replica must know the transfer; that this has ended then stays true
 		return err
 	}
-	return n.CarryOutFate(ctx, name, facts.Sealed)
+	return n.CarryOutFate(ctx, name, p.Sealed)
 }
 
 // CarryOutFate does with sealed files what [ledger.Ledger.FateOfSealed] says. The replica must not be older than their transfer.
@@ -128,6 +120,22 @@ func (n *Objects) CarryOutFate(ctx context.Context, name string, transfer uint64
 	return nil
 }
 
+// SetStrandedAside takes the copies out of use that this host has installed for transfers that were aborted afterwards.
+func (n *Objects) SetStrandedAside(ctx context.Context) (err error) {
+	list := func(l *ledger.Ledger) []*ledger.Object { return l.StrandedVolumes(n.Cfg.ID) }
+	if len(ledger.See(n.Cfg.Log, list)) == 0 {
+		return nil
+	}
+	if err := n.Furnishing.Acquire(ctx); err != nil { // so no files are installed meanwhile
+		return err
+	}
+	defer n.Furnishing.Release()
+	for _, o := range ledger.See(n.Cfg.Log, list) {
+		err = errors.Join(err, n.Cfg.Files.SetAside(ctx, o.Name))
+	}
+	return err
+}
+
 // SettlePlaceholders makes the ledger and the engine agree on the listed placeholders.
 func (n *Objects) SettlePlaceholders(ctx context.Context, listed map[string]files.Placeholder) (err error) {
 	if len(listed) == 0 {
@@ -137,41 +145,47 @@ func (n *Objects) SettlePlaceholders(ctx context.Context, listed map[string]file
 		return err
 	}
 	defer n.Furnishing.Release()
+	awaited := ledger.See(n.Cfg.Log, n.findAwaited)[ledger.Volume]
 	for name, p := range listed {
 		if p.Sealed == 0 {
-			err = errors.Join(err, n.settlePlaceholder(ctx, name))
+			err = errors.Join(err, n.settlePlaceholder(ctx, name, awaited[name]))
 		}
 	}
 	return err
 }
 
-func (n *Objects) settlePlaceholder(ctx context.Context, name string) error {
+// settlePlaceholder takes whether a lost container of this host mounts the placeholder.
+func (n *Objects) settlePlaceholder(ctx context.Context, name string, isAwaited bool) error {
 	var o *ledger.Object
-	var isNeeded, isMoving bool
+	var isNeeded, isKnown, isMoving bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		o, isNeeded = l.Object(ledger.Volume, name), n.findAwaited(l)[ledger.Volume][name]
-		if lost := l.LostVolume(name); lost != nil { // without the placeholder its name would be taken for free
-			isNeeded = isNeeded || lost.Host == n.Cfg.Name
+		lost := l.LostVolume(name)
+		holdsName := lost != nil && lost.Host == n.Cfg.Name // without the placeholder its name would be taken for free
+		isNeeded = isAwaited || holdsName || l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID)
+		if o = l.Object(ledger.Volume, name); o != nil {
+			i, has := o.Instance(n.Cfg.ID)
+			isKnown = has && !i.Found
+			isMoving = l.Arriving(o)
 		}
-		isNeeded = isNeeded || l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID)
-		isMoving = o != nil && l.Arriving(o)
 	})
 	switch {
 	case isMoving:
 		return nil
 	case o != nil && o.Home == n.Cfg.ID:
-		facts, err := n.Cfg.Files.ExamineVolume(ctx, n.Cfg.ID, name, -1)
-		if err != nil || !facts.IsPlaceholder || n.Object(ledger.Volume, name) != o {
+		p, err := n.Cfg.Files.FindPlaceholder(ctx, name)
+		if p == nil || p.Sealed != 0 || n.Object(ledger.Volume, name) != o {
 			return err
 		}
 		return n.missVolume(name)
+	case isNeeded && isKnown: // the usual case asks no engine, because creates wait meanwhile
+		return nil
 	case isNeeded:
 		return n.ensurePlaceholder(ctx, name) // records it
 	}
 	if _, err := n.removePlaceholder(ctx, name); err != nil || o == nil {
 		return err
 	}
-	if _, known := o.Instance(n.Cfg.ID); !known {
+	if _, has := o.Instance(n.Cfg.ID); !has {
 		return nil
 	}
 	return n.recordUnmade(ctx, ledger.Volume, name, name)
@@ -188,12 +202,9 @@ func (n *Objects) removePlaceholder(ctx context.Context, name string) (is bool, 
 	if n.Cfg.Files == nil {
 		return false, nil
 	}
-	if is, err := n.Cfg.Files.IsPlaceholder(ctx, name); !is {
-		return false, err
-	}
-	all, err := n.Cfg.Files.Placeholders(ctx)
-	if p, still := all[name]; err == nil && still && p.IsBare() {
+	p, err := n.Cfg.Files.FindPlaceholder(ctx, name)
+	if p != nil && p.IsBare() {
 		_, err = n.Cfg.Engine.RemoveVolume(ctx, name)
 	}
-	return true, err
+	return p != nil, err
 }

@@ -65,7 +65,7 @@ func (n *Volumes) SweepVolumes(stages []string) error {
 		}
 	}
 	n.mu.Unlock()
-	return errors.Join(err, n.Objects.SettlePlaceholders(n.Life, placeholders))
+	return errors.Join(err, n.Objects.SetStrandedAside(n.Life), n.Objects.SettlePlaceholders(n.Life, placeholders))
 }
 
 // EndLoans tidies the placeholders at the agent's start. It needs no leader: plain docker could start a container on one that
@@ -91,7 +91,8 @@ func (n *Volumes) SettleAfterLeaving(ctx context.Context, left bool) {
 	for name, p := range placeholders {
 		if p.Sealed != 0 && left {
 			err = errors.Join(err, n.Objects.CarryOutFate(ctx, name, p.Sealed))
-		} else if p.Sealed != 0 {
+		}
+		if now, _ := n.Cfg.Files.FindPlaceholder(ctx, name); now != nil && now.Sealed != 0 {
 			n.Log.Warn(`a volume was moving away: until this host joins again, its files are in "_data.sealed-…" beside its mount point`, "volume", name)
 		}
 	}
