@@ -114,6 +114,9 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 			t.Errorf("the old container is %+v: %v", in, err)
 		}
 		s.wantThesis(old, "after the copy")
+		if told := s.notices("kim", protocol.NoticeBoth); !strings.Contains(told, "volume home was restored") {
+			t.Errorf("kim is told: %s", told)
+		}
 		docker := s.entry.dockerOf("kim")
 		_, err := docker.ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home-on-n3:/home"}}, nil, nil, "reader")
 		s.must(err)

@@ -166,6 +166,6 @@ type Revival struct {
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`
-	// GivenUp are the containers that the restore of a volume gives up.
-	GivenUp []string `json:",omitempty"`
+	// GivenUp are the containers that the restore of a volume gives up. Kept are those that go on with the old volume.
+	GivenUp, Kept []string `json:",omitempty"`
 }

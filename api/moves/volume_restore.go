@@ -75,7 +75,11 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	for _, p := range plan.Containers {
 		offer.GivenUp = append(offer.GivenUp, p.Name)
 	}
+	for _, p := range plan.Kept {
+		offer.Kept = append(offer.Kept, p.Name)
+	}
 	slices.Sort(offer.GivenUp)
+	slices.Sort(offer.Kept)
 	return offer
 }
 

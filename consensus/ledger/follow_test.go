@@ -154,3 +154,19 @@ func TestADrainKeepsServicesWithAVolumeTogether(t *testing.T) {
 		t.Errorf("web moves to %s", l.Placement("web").Target())
 	}
 }
+
+func TestACancelledMoveIsNotRepeatedForAnotherWaiter(t *testing.T) {
+	l := withVolume(t, func(*Reserve) {})
+	must(t, l, Command{Reserve: mountData("starting", "n1")})
+	for _, id := range []string{"a", "b"} {
+		r := mountData(id, "n2", "data")
+		r.Wait = true
+		must(t, l, Command{Reserve: r})
+		must(t, l, Command{Confirm: &Confirm{Placement: id, Container: "c-" + id}})
+	}
+	must(t, l, Command{Release: &Release{Placement: "starting"}})
+	must(t, l, Command{AllowFollow: &AllowFollow{Placements: []string{"a", "b"}, Volumes: []string{"data"}}})
+	must(t, l, Command{Call: &Call{Placement: "a", Candidates: []string{"n2"}}})
+	must(t, l, Command{AbortTransfer: &AbortTransfer{Volume: "data", Transfer: l.Object(Volume, "data").Transfer.ID, Reason: AbortCancelled}})
+	wantRefused(t, l, Command{Call: &Call{Placement: "b", Candidates: []string{"n2"}}}, "no host")
+}

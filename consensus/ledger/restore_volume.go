@@ -8,7 +8,7 @@ import (
 
 // The copy of a volume becomes a new volume on its keeper, by a transfer that begins at the switch. The new volume gets the
 // owner's name, and a private one on the engines. The old one is left as NAME-on-HOST. The containers that mount the old one are
-// given up, so that compose and other clients create them again, with the restored files.
+// given up, so that compose and other clients create them again, with the restored files: but see outlastsRestore.
 
 // RestoreVolume restores the copy in a stage. The proposer has checked that the volume's home does not show it. Any node may
 // propose it.
@@ -36,8 +36,8 @@ type RestorePlan struct {
 	// Called is the owner's name for the restored volume. Namesake has that name now; it may be Of, or nil.
 	Called   string
 	Namesake *Object
-	// Containers are the owner's that mount the old volume, also lost ones.
-	Containers []*Placement
+	// Containers are the owner's that mount the old volume and are given up, also lost ones. Kept go on with the old volume.
+	Containers, Kept []*Placement
 }
 
 // PlanRestore returns what the restore of the copy in a stage would do now, or its refusal.
@@ -74,7 +74,17 @@ func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
 		return nil, refuse(Conflict, `volume %s is being restored already: see "ddocker volume ls"`, plan.Called).Refusal
 	}
 	plan.Containers = slices.DeleteFunc(plan.Containers, func(p *Placement) bool { return p.Owner != o.Owner || p.Displaced })
+	isKept := func(p *Placement) bool { return l.placements[p.ID] != nil && p.outlastsRestore(o) }
+	plan.Kept = slices.DeleteFunc(slices.Clone(plan.Containers), func(p *Placement) bool { return !isKept(p) })
+	plan.Containers = slices.DeleteFunc(plan.Containers, isKept)
 	return &plan, nil
+}
+
+// outlastsRestore reports whether a placement stays as it is when its volume is restored. No client would create a job or a
+// queued container again, so they are given up only if their files are on the volume's host.
+func (p *Placement) outlastsRestore(o *Object) bool {
+	hasNoFiles := p.Waits() && !p.WaitsWithFiles()
+	return p.Project == "" && (hasNoFiles || p.Job != nil && p.Node != o.Home)
 }
 
 func (l *Ledger) restoreVolume(c *RestoreVolume) Result {

@@ -321,6 +321,11 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 			l.replace(&now)
 		}
 	}
+	if reason == AbortCancelled { // nor would the other members of a sweep heed the user
+		for _, p := range l.UsersOf(o) {
+			l.changeTurn(p.ID, func(t *Turn) { t.Follows = false })
+		}
+	}
 	l.putVolume(o)
 	return o
 }

@@ -189,3 +189,25 @@ func TestAnotherClusterInheritsTheCopiesOfVolumes(t *testing.T) {
 		t.Errorf("the restore is %+v, %v", plan, refusal)
 	}
 }
+
+func TestARestoreKeepsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
+	l := newBackedUpCluster(t)
+	l.create("home", labelledDaily)
+	home, stage := []string{"home"}, l.copy("home", "1", protocol.Consistent)
+	for _, c := range []Reserve{
+		{Name: "nb", Candidates: []string{"a"}},
+		{Name: "done", Candidates: []string{"c"}, Job: &Job{Name: "done"}, Wait: true, Follow: home},
+		{Name: "queued", Candidates: []string{"c"}, Wait: true, Follow: home},
+	} {
+		c.Placement, c.Owner, c.Volumes = c.Name, "kim", home
+		l.do(Command{Reserve: &c})
+	}
+	for _, id := range []string{"nb", "done", "queued"} { // until now, nb has kept the volume from following
+		l.do(Command{Confirm: &Confirm{Placement: id, Container: "c-" + id}})
+	}
+	l.do(Command{Rest: &Rest{Placement: "done", Node: "c", Container: "c-done", Quit: true}})
+	l.do(Command{RestoreVolume: &RestoreVolume{Stage: stage}})
+	if l.Placement("nb") != nil || l.Placement("done") == nil || !l.Placement("queued").Waits() {
+		t.Errorf("the old volume has the users %+v", l.UsersOf(l.Object(Volume, "home")))
+	}
+}

@@ -71,3 +71,17 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	}
 	return list
 }
+
+// listRestoredVolumes tells owners that a volume has gone back to its backup. An admin may have restored it.
+func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
+	for _, o := range l.Objects(ledger.Volume) {
+		was := o.Transferred
+		if isRestored := was != nil && was.From == "" && was.Why == ""; !isRestored || !o.Restored || !r.Gets(o.Owner) {
+			continue
+		}
+		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", o.Called(), was.To).
+			then(". When the host of the old volume is up, %s lists that volume as %s-on-HOST", command("ddocker volume ls"), o.Called())
+		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/volume/" + o.Name, Event: protocol.NoticeBoth, At: was.At, User: o.Owner, Text: text})
+	}
+	return list
+}
