@@ -67,10 +67,16 @@ func TestAContainerThatWasLeftBehindIsRestoredBesideItsVolume(t *testing.T) {
 		s, keeper := storeroom{saved}, saved.keeper()
 		s.must(s.entry.dockerOf("kim").ContainerStop(s.soon(), "nb", container.StopOptions{}))
 		s.moveData("kim", s.far, keeper)
+		s.must(s.entry.configure(s.soon(), `{"volume_backup": "24h"}`))
 		s.far.kill()
 		_, err := s.revive()
 		s.must(err)
 		s.must(s.start())
+		for _, name := range s.entry.placement("nb").Volumes {
+			if s.object(name).Backup == nil {
+				t.Errorf("the setting has given volume %s no backup", name)
+			}
+		}
 		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
 		s.wantOn(keeper, "data")
 	})
@@ -168,5 +174,15 @@ func TestAContainerWhoseVolumeWasGivenAwayGetsNoAdviceToFetchIt(t *testing.T) {
 		time.Sleep(time.Second)
 		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), "until an admin gives its owner all that it uses")
 		s.wantOn(s.hosts[1], "data")
+	})
+}
+
+func TestAStartNamesTheWayToKeepAVolumeThatIsLeaving(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.createWith("kim", "nb", "data", s.far, nil)
+		defer s.stall()()
+		_, err := s.move("kim", http.MethodPost, "data", "{}")
+		s.must(err)
+		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), "ddocker volume move --cancel data")
 	})
 }

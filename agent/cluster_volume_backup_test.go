@@ -205,3 +205,18 @@ func TestTheAdministratorIsWarnedBeforeTheSettingsDeleteBackups(t *testing.T) {
 		}
 	})
 }
+
+func TestARemovalThatItsHostReportsFirstDeletesTheBackup(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.removeUsersOfHome()
+		gone := ledger.Command{Unmade: &ledger.Unmade{Kind: ledger.Volume, Name: "home", Node: s.idOf(s.far), ID: "home"}}
+		s.far.twin.RefuseIf(func(r *http.Request) string {
+			if r.Method == http.MethodDelete {
+				s.far.inside().Log.Propose(r.Context(), gone)
+			}
+			return ""
+		})
+		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false))
+		s.wantStages()
+	})
+}

@@ -50,6 +50,9 @@ func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
 	if v.Stay == StayUnreachable {
 		return `see "ddocker nodes", and try again when that host is back`
 	}
+	if t := v.Volume.Transfer; t != nil && t.From == p.Node && t.Stage != ledger.TransferSwitched {
+		return fmt.Sprintf(`"ddocker volume move --cancel %s" keeps the volume with the container`, v.Volume.Name)
+	}
 	var ways []string
 	if !p.Displaced {
 		ways = append(ways, fmt.Sprintf(`"ddocker start --move %s" starts the container on host %s`, p.Name, a.Hosts.Name(v.Volume.Destination())))
