@@ -186,3 +186,20 @@ func TestAStartNamesTheWayToKeepAVolumeThatIsLeaving(t *testing.T) {
 		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), "ddocker volume move --cancel data")
 	})
 }
+
+func TestAPatientContainerThatLosesARaceForItsVolumeQueues(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.store("data", "")
+		resume := s.stall()
+		s.createWith("kim", "nb", "data", s.hosts[1], map[string]string{protocol.LabelWait: "true"})
+		started := make(chan error, 1)
+		go func() { started <- s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}) }()
+		time.Sleep(time.Second)
+		abort := &ledger.AbortTransfer{Volume: "data", Transfer: s.object("data").Transfer.ID, Reason: ledger.AbortInUse, Why: "a container uses it"}
+		_, err := s.entry.inside().node.Record(ledger.Command{AbortTransfer: abort})
+		resume()
+		s.must(err)
+		s.must(<-started)
+		s.wantOn(s.hosts[1], "data")
+	})
+}

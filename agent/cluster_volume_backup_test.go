@@ -16,6 +16,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/protocol"
 )
 
@@ -209,14 +210,13 @@ func TestTheAdministratorIsWarnedBeforeTheSettingsDeleteBackups(t *testing.T) {
 func TestARemovalThatItsHostReportsFirstDeletesTheBackup(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		s.removeUsersOfHome()
-		gone := ledger.Command{Unmade: &ledger.Unmade{Kind: ledger.Volume, Name: "home", Node: s.idOf(s.far), ID: "home"}}
-		s.far.twin.RefuseIf(func(r *http.Request) string {
-			if r.Method == http.MethodDelete {
-				s.far.inside().Log.Propose(r.Context(), gone)
-			}
-			return ""
-		})
-		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false))
+		s.far.twin.SetLatency(enginetest.Change, 3*time.Second)
+		removed := make(chan error, 1)
+		go func() { removed <- s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false) }()
+		time.Sleep(time.Second)
+		_, err := s.far.inside().node.Record(ledger.Command{Unmade: &ledger.Unmade{Kind: ledger.Volume, Name: "home", Node: s.idOf(s.far), ID: "home"}})
+		s.must(err)
+		s.must(<-removed)
 		s.wantStages()
 	})
 }

@@ -60,6 +60,17 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	}
 	wasAway := a.hasVolumesAway(t.Placement)
 	answer := send(t)
+	if wasAway && answer.Status == http.StatusConflict && t.Placement.Patient {
+		a.ReadSoon(c.Context())
+		if p := a.Refresh(t).Placement; a.hasLostVolume(p) {
+			if _, err := a.JoinLine(c.Context(), p, ledger.StartArrived); err != nil {
+				wire.FailWith(w, a.CallVolumes(c).InError(err))
+			} else {
+				w.WriteHeader(http.StatusNoContent)
+			}
+			return
+		}
+	}
 	// The holder has just tested the GPUs then, and to make the container ready once more would undo a stop.
 	mayBeStopped := answer.Status == http.StatusConflict && (c.URL.Query().Has(local.QueryReadied) || wasAway)
 	if wantsCards(t.Placement) && !mayBeStopped && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
@@ -72,6 +83,15 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 	}
 	a.passAnswer(w, c, answer)
+}
+
+// hasLostVolume reports whether a container, which may be nil, rests because another one has used its volume first.
+func (a *Containers) hasLostVolume(p *ledger.Placement) bool {
+	away := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) })
+	return p.State() == ledger.StateResting && !p.Stopped && slices.ContainsFunc(away, func(o *ledger.Object) bool {
+		was := o.Transferred
+		return was != nil && was.Reason == ledger.AbortInUse && o.Destination() != p.Node
+	})
 }
 
 // passAnswer passes on the short answer of a holder. In a refusal of the cluster, volumes get the caller's names.
