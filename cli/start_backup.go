@@ -182,7 +182,7 @@ func listGaps(offer *protocol.Revival) (gaps []string) {
 			". To use the newer files, create a container that mounts "+name+".")
 	}
 	for _, name := range offer.Outdated {
-		gaps = append(gaps, "Volume "+name+" has a newer backup of its own, which this restore does not use: "+`see "ddocker volume backup" and "ddocker volume restore --help".`)
+		gaps = append(gaps, `A volume has a newer backup of its own, which this restore does not use. Afterwards, "ddocker volume cp --from-backup `+name+`:/PATH ." reads that backup.`)
 	}
 	for _, name := range offer.Empty {
 		gaps = append(gaps, "Volume "+name+" is shared with other containers and is not in the backup. "+offer.Name+" gets a new anonymous volume instead.")

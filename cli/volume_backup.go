@@ -123,7 +123,7 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	}
 	if len(offer.Kept) > 0 {
 		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, so they can run only when that volume is back: "+
-			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again.")
+			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names.")
 	}
 	for _, gap := range gaps {
 		fmt.Fprintln(a.Stderr, oneLine(gap))

@@ -162,7 +162,7 @@ type Revival struct {
 	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
 	// volumes that cannot have their old ones. Both are by the old names.
 	Replaced, Beside map[string]string `json:",omitempty"`
-	// Outdated are the volumes whose own backups are newer than the copy.
+	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`

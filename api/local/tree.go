@@ -182,7 +182,7 @@ func (t *tree) open(m *mounted, at string) (archive io.ReadCloser, name string, 
 	if archive, err = t.Files.Read(t.ctx, m.node, x); errors.Is(err, errdefs.ErrNotFound) {
 		return nil, "", fs.ErrNotExist
 	} else if err != nil {
-		return nil, "", fmt.Errorf(`read volume %s on its host (see "ddocker volume ls" and "ddocker nodes"): %v`, m.volume, err)
+		return nil, "", fmt.Errorf(`read the volume at %s from its host (see "ddocker volume ls" and "ddocker nodes"): %v`, m.at, err)
 	}
 	return archive, name, nil
 }

@@ -74,7 +74,11 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
 		for _, v := range plan.Copy.Volumes {
 			if o := l.VolumeNamed(v.Name); o != nil && o.Owner == p.Owner && l.CopyOf(o) != nil && l.CopyOf(o).At.After(plan.Copy.At) {
-				offer.Outdated = append(offer.Outdated, called.Of(v.Name))
+				name := called.Of(v.Name)
+				if was, isLeft := plan.Left[v.Name]; isLeft {
+					name = l.NameOnceLeft(o, was)
+				}
+				offer.Outdated = append(offer.Outdated, name)
 			}
 		}
 		for _, other := range l.CopiesOf(p) {

@@ -90,7 +90,8 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 		return refuseTied(why)
 	case v.Stay == fleet.StayUnsupported, isPinnedBy(ledger.PinOutside):
 		if old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(o.Home, o.Name) }); old != "" && v.Stay == fleet.StayPinned {
-			return refuseTied(fmt.Sprintf(`%s: save that container's own files with "ddocker cp %s:PATH .", and remove it with "ddocker rm %[2]s"`, why, old))
+			return refuseTied(fmt.Sprintf(`volume %s stays on host %s, because the old container %s mounts it: `+
+				`save that container's own files with "ddocker cp %[3]s:PATH .", and remove it with "ddocker rm %[3]s"`, a.CallVolumes(c).Of(o.Name), a.Hosts.Name(o.Home), old))
 		}
 		return refuseTied(why + ": to use its files on another host, copy them into a new volume")
 	case v.Stay == fleet.StayUnreachable:

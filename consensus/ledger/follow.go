@@ -119,7 +119,7 @@ func (l *Ledger) ExplainPin(o *Object, pin *Pin) string {
 		if o.Stays {
 			return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster", o.Name, host)
 		}
-		return fmt.Sprintf("volume %s stays on host %s: a container that was replaced or given up mounts it", o.Name, host)
+		return fmt.Sprintf(`volume %s stays on host %s until a replaced or given-up container that mounts it is removed (see "ddocker ps -a --filter volume=%[1]s")`, o.Name, host)
 	case PinUser:
 		return fmt.Sprintf("volume %s is in use on host %s", o.Name, host)
 	case PinMoving:
