@@ -114,6 +114,9 @@ func (n *Runners) askForVolumes(p *ledger.Placement, away []*ledger.Object) erro
 // awaitVolumes returns when the files of the volumes are on this host, when they will not come, or with the first error of
 // check. It has no deadline of its own: a transfer that makes no progress is aborted.
 func (n *Runners) awaitVolumes(ctx context.Context, names []string, check func() error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.Life, cancel)() // an upload that is not read yet does not notice the end of its connection
 	for moved := time.Now(); ctx.Err() == nil; {
 		changed, pause := n.Cfg.Changed(), host.LookEvery
 		if err := check(); err != nil {
