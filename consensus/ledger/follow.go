@@ -46,12 +46,13 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement)
 	comes := func(id string) bool {
 		return p != nil && id == p.ID || slices.ContainsFunc(with, func(q *Placement) bool { return q.ID == id })
 	}
+	isAwaitedByOthers := t != nil && l.isAwaited(t) && (t.For == "" || !comes(t.For))
 	switch {
 	case o.Destination() == to:
 		return nil
 	case o.Cache:
 		return &Pin{Kind: PinCache, Node: o.Home}
-	case t != nil && (t.Stage == TransferSwitched || l.isAwaited(t) && (t.For == "" || !comes(t.For))):
+	case isAwaitedByOthers, t != nil && t.Stage == TransferSwitched:
 		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.placements[t.For]}
 	case o.Home == to:
 		return nil
@@ -86,7 +87,8 @@ func (l *Ledger) isAwaited(t *Transfer) bool {
 // keepsVolumeFrom reports whether a volume must stay with q although p, which may be nil, needs it elsewhere.
 func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 	mayRun := l.MayRest(q) && q.Node == o.Home // elsewhere it has a placeholder, and its start has a transfer
-	if q.Called() || q.IsMigrating() || mayRun || q.State() == StateHolding && !q.IsMade() {
+	isBeingMade := q.State() == StateHolding && !q.IsMade()
+	if q.Called() || q.IsMigrating() || mayRun || isBeingMade {
 		return true
 	}
 	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does

@@ -124,7 +124,8 @@ func (c *Command) ofTransfers() bool {
 	if c.Detain != nil {
 		return c.Detain.Volume != ""
 	}
-	return c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil
+	isStep := c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil
+	return isStep || c.AllowFollow != nil || c.AllowRoam != nil
 }
 
 // Turn returns the node that has to do the present stage.

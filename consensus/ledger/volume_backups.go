@@ -130,7 +130,10 @@ func (b *Backup) IsOver(now time.Time) bool {
 // settleBackup gives a volume the backup that its label or the settings ask for, unless its owner has chosen since.
 func (l *Ledger) settleBackup(name string) {
 	o := l.Object(Volume, name)
-	if o == nil || !l.KeepsTransfers() || o.NoBackup || o.Backup != nil && !o.Backup.Usual {
+	if o == nil || !l.KeepsTransfers() {
+		return
+	}
+	if ownerHasChosen := o.NoBackup || o.Backup != nil && !o.Backup.Usual; ownerHasChosen {
 		return
 	}
 	var spec struct{ Labels map[string]string }

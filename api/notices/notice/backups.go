@@ -76,7 +76,8 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, o := range l.Objects(ledger.Volume) {
 		was := o.Transferred
-		if isRestored := was != nil && was.From == "" && was.Why == ""; !isRestored || !o.Restored || !r.Gets(o.Owner) {
+		isRestored := was != nil && was.From == "" && was.Why == ""
+		if !isRestored || !o.Restored || !r.Gets(o.Owner) {
 			continue
 		}
 		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", o.Called(), was.To).
