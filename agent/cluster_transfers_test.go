@@ -255,3 +255,33 @@ func TestNoEmptyVolumeReplacesOneThatItsHomeHasLost(t *testing.T) {
 		s.wantHome(s.from)
 	})
 }
+
+func TestACreateMakesNoEmptyVolumeIfTheSourceIsRemovedMeanwhile(t *testing.T) {
+	withShuttle(t, func(s *shuttle) {
+		sealed, released := make(chan struct{}), make(chan struct{})
+		s.onStep = func(_ *member, at crash.Step) {
+			if at == crash.MigrateReceived && !isClosed(sealed) {
+				close(sealed)
+			}
+			if at == crash.MigrateReceived || at == crash.CreateBegun {
+				<-released
+			}
+		}
+		created := make(chan error)
+		go func() {
+			config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.to.name}}
+			_, err := s.entry.docker().ContainerCreate(s.t.Context(), config, &container.HostConfig{Binds: []string{"home:/data"}}, nil, nil, "nb")
+			created <- err
+		}()
+		<-sealed
+		s.from.stop()
+		s.hosts = []*member{s.entry, s.to}
+		s.eventually("the source is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n2?force=1", nil) == nil })
+		s.eventually("the target knows that", func() bool {
+			return ledger.See(s.to.inside().Log, func(l *ledger.Ledger) bool { return l.LostVolume("home") != nil })
+		})
+		close(released)
+		s.wantError(<-created, "volume home is on host n2, which is no longer in the cluster")
+		s.eventually("the target has no volume", func() bool { return s.to.twin.VolumeDirs()["home"] == "" })
+	})
+}

@@ -36,7 +36,12 @@ func (n *Objects) EnsurePlaceholder(ctx context.Context, name string) error {
 }
 
 func (n *Objects) ensurePlaceholder(ctx context.Context, name string) error {
-	o := n.Object(ledger.Volume, name)
+	var o *ledger.Object
+	var lost *ledger.LostObject
+	n.Cfg.Log.View(func(l *ledger.Ledger) { o, lost = l.Object(ledger.Volume, name), l.LostVolume(name) })
+	if lost != nil && lost.Object.Filled { // the engine would make an empty volume for the container
+		return fmt.Errorf("volume %s was lost on host %s", name, lost.Host)
+	}
 	if !n.needsPlaceholder(o) {
 		return nil
 	}
@@ -177,7 +182,7 @@ func (n *Objects) settlePlaceholder(ctx context.Context, name string, isAwaited 
 			return err
 		}
 		return n.missVolume(name)
-	case isNeeded && isKnown: // the usual case asks no engine, because creates wait meanwhile
+	case isNeeded && (isKnown || o == nil): // the usual case asks no engine, because creates wait meanwhile
 		return nil
 	case isNeeded:
 		return n.ensurePlaceholder(ctx, name) // records it
@@ -197,13 +202,17 @@ func (n *Objects) missVolume(name string) error {
 	return n.recordMiss(ledger.Miss{Node: n.Cfg.ID, Was: storage, Now: storage, Objects: []ledger.ObjectRef{{Kind: ledger.Volume, Name: name, ID: name}}})
 }
 
-// removePlaceholder reports whether a volume is a placeholder. If so it removes it, unless a container has it or files lie beside it.
+// removePlaceholder reports whether a volume is a placeholder. If so it removes it, unless files lie beside it, or a
+// container has it or is being created with it.
 func (n *Objects) removePlaceholder(ctx context.Context, name string) (is bool, err error) {
 	if n.Cfg.Files == nil {
 		return false, nil
 	}
 	p, err := n.Cfg.Files.FindPlaceholder(ctx, name)
-	if p != nil && p.IsBare() {
+	isUsed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID)
+	})
+	if p != nil && p.IsBare() && !isUsed {
 		_, err = n.Cfg.Engine.RemoveVolume(ctx, name)
 	}
 	return p != nil, err
