@@ -60,6 +60,11 @@ func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
 		return err
 	}
 	m.agent.lastCopies.Store(&last)
+	if force {
+		if err := m.agent.node.Volumes.KeepLeaving(); err != nil {
+			return err
+		}
+	}
 	return m.Membership.Leave(ctx, by, force)
 }
 

@@ -100,3 +100,18 @@ func (n *Volumes) SettleAfterLeaving(ctx context.Context, left bool) {
 		n.Log.Warn(`the files of volumes that were moving may be in "_data.sealed-…" beside their mount points`, "err", err)
 	}
 }
+
+// KeepLeaving aborts the transfers from this host, which is about to leave by force. Its removal would abort them, too, but its
+// replica may never show that, and the files would stay sealed.
+func (n *Volumes) KeepLeaving() error {
+	for _, o := range ledger.See(n.Cfg.Log, (*ledger.Ledger).Transferring) {
+		if o.Transfer.From != n.Cfg.ID {
+			continue
+		}
+		abort := &ledger.AbortTransfer{Volume: o.Name, Transfer: o.Transfer.ID, Why: "host " + n.Cfg.Name + " is leaving the cluster"}
+		if _, err := n.Record(ledger.Command{AbortTransfer: abort}); ledger.ExceptRefusal(err) != nil { // refused after the switch
+			return err
+		}
+	}
+	return nil
+}
