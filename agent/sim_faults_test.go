@@ -341,12 +341,15 @@ func (s *simulation) behead(f *fault) bool {
 
 // probe measures how long it takes to create a container on the host that gets the request.
 func (s *simulation) probe(by *simHost, name string) {
-	began := time.Now()
+	began, struck := time.Now(), s.struck.Load()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	id, err := by.create(ctx, wanted{name: name, on: by.name})
 	took := time.Since(began)
 	s.note(-2, "create by %s after the leader's death: %.12s %v after %v", by.name, id, err, took)
+	if err != nil && s.struck.Load() != struck {
+		return // the leader's death is not the only fault
+	}
 	if err != nil && slices.ContainsFunc([]string{"no core left to share", "is drained by", "after the fact"}, func(why string) bool { return strings.Contains(err.Error(), why) }) {
 		return // the host is full or drained, or its engine lies
 	}

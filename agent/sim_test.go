@@ -40,6 +40,7 @@ type simulation struct {
 	history  holdings
 	batch    batch
 	active   atomic.Int32 // number of active faults
+	struck   atomic.Int32 // faults at steps so far; they do not wait for a probe
 	begun    atomic.Int32 // number of faults that have begun
 	cutting  atomic.Int64 // number of active faults that may break connections
 	cuts     atomic.Int64 // number of such faults that have begun

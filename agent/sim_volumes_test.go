@@ -94,6 +94,7 @@ func (d *depot) meetStep(h *member, step crash.Step) {
 	m := d.hostNamed(h.name)
 	life := m.lifeNow()
 	for _, f := range due {
+		d.struck.Add(1)
 		volume, source, target := d.findJourney(m)
 		if f == d.plan.Crash {
 			target = m
