@@ -63,6 +63,7 @@ func TestUserRmDoesNotCallDeletedWhatIsLost(t *testing.T) {
 	g.answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"volume","Name":"data","Host":"gpu1","Ref":"data","Lost":true}]}`)
 	g.answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
 	g.answers("DELETE /volumes/data", http.StatusNoContent, "")
+	g.answers("GET /ddocker/volume-backups", http.StatusOK, "[]")
 	g.runs(t, "", "user", "rm", "--purge", "kim").wants(t, 0, "kim\n", "Not deleted, because", "again:\n  1 volume: data on gpu1\n")
 }
 

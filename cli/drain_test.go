@@ -37,7 +37,7 @@ func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
 h1 has no containers left.
 Volumes that stay on h1: sets (bob), plain. They keep their files.
-Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup NAME".
+Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".
 `, `moved but did not restart: nb. To retry, run "ddocker start nb"`)
 }
 
