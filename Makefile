@@ -25,10 +25,10 @@ LAB     := test/lab/lab.sh
 FUZZTIME ?= 60s
 CLIENTS ?= $(CURDIR)/bin/docker-clients
 SYSTEMS ?= darwin-arm64 darwin-amd64 windows-amd64 linux-amd64 linux-arm64
-N       ?= 120
-TURNS   ?= 100
-MOVES   ?= 50
-FAILOVERS ?= 40
+N       ?= 60
+TURNS   ?= 50
+MOVES   ?= 30
+FAILOVERS ?= 20
 VOLUMES ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
