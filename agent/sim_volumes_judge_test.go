@@ -16,6 +16,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // The judges of volumes take runs and containers from the engines, files from the disks, and requests from the users. The ledger
@@ -290,9 +291,25 @@ func (d *depot) listUnfinished() (wrong []string) {
 			d.try(c.host, http.MethodDelete, "/containers/"+c.ID+"?force=1")
 		case isRival && (c.State == "running" || p.HasTurn()):
 			d.try(c.host, http.MethodPost, "/containers/"+c.ID+"/stop")
+		case l.Job && p.Waits():
+			d.moveCancelled(l, p, free)
 		}
 	}
 	return wrong
+}
+
+// moveCancelled does what "why" advises for a job whose volume stays because its move was cancelled.
+func (d *depot) moveCancelled(l *lodger, p *ledger.Placement, to *simHost) {
+	for _, v := range l.stashes {
+		o := ledger.See(to.inside().Log, func(lg *ledger.Ledger) *ledger.Object { return lg.Object(ledger.Volume, v.name) })
+		if o == nil || o.Transferred == nil {
+			continue
+		}
+		if o.Transferred.Reason == ledger.AbortCancelled && o.Transferred.At.After(p.Turn.Since) {
+			owner := d.newKeeper(slices.Index(simUsers(), v.owner), 300)
+			owner.request(http.MethodPost, "/ddocker/volumes/"+v.name+"/move", protocol.VolumeMoveRequest{Host: to.name}, nil)
+		}
+	}
 }
 
 // listUnusable starts a container with each volume that its owner sees, which judges its files. It returns those that none has read.
