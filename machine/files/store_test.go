@@ -196,7 +196,7 @@ func TestAStageIsPulledInstalledAndDropped(t *testing.T) {
 				t.Errorf("measured %+v, reported %d, received %d and %d", size, reported, first, second)
 			}
 			if d, err := h.Staged("s-1"); err != nil || !bytes.Contains(d.Inspection, []byte(w.pass.From.Container)) || d.Image == "" {
-				t.Errorf("staged %s: %v", d, err)
+				t.Errorf("staged %+v: %v", d, err)
 			}
 			if stages, err := h.Stages(); !slices.Equal(stages, []string{"s-1"}) {
 				t.Errorf("stages %v: %v", stages, err)
