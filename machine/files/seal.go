@@ -107,17 +107,6 @@ func (s *Store) DropSealed(ctx context.Context, name string, transfer uint64) er
 	return s.dropFiles(ctx, name, transfer, func(engine.Volume) error { return nil })
 }
 
-// Vacate deletes the files of a volume that have reached another host with a container, and leaves a placeholder for the
-// containers that stay. It returns [ErrInUse] while one of these runs. A placeholder stays as it is.
-func (s *Store) Vacate(ctx context.Context, name string) error {
-	return s.dropFiles(ctx, name, 0, func(v engine.Volume) error {
-		if volumeDir(v.Dir).isPlaceholder() {
-			return nil
-		}
-		return s.seal(ctx, name, v, 0)
-	})
-}
-
 // dropFiles renames the sealed files before it deletes them, so that what a crash leaves is not taken for the volume.
 func (s *Store) dropFiles(ctx context.Context, name string, transfer uint64, first func(engine.Volume) error) error {
 	var gone string

@@ -55,11 +55,10 @@ type Files interface {
 	// HoldVolumes keeps volumes here until done is called, and refuses placeholders. Lend makes those empty directories instead.
 	HoldVolumes(ctx context.Context, names []string) (done func(), err error)
 	Lend(ctx context.Context, names []string) (done func(), err error)
-	// Seal hides a volume's files behind a placeholder, until Unseal gives them back or DropSealed deletes them. Vacate deletes them at once.
+	// Seal hides a volume's files behind a placeholder, until Unseal gives them back or DropSealed deletes them.
 	Seal(ctx context.Context, name string, transfer uint64) error
 	Unseal(ctx context.Context, name string, transfer uint64) error
 	DropSealed(ctx context.Context, name string, transfer uint64) error
-	Vacate(ctx context.Context, name string) error
 	// InstallVolume makes the files of a volume's stage those of a placeholder or an empty volume. It may be repeated.
 	InstallVolume(ctx context.Context, stage, name string) error
 	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
