@@ -36,13 +36,11 @@ func (s *saved) keepWriting(id string) {
 // copyWith makes a copy of a backup, and calls a function when the source has frozen the writers.
 func (s *saved) copyWith(path, query string, frozen func()) (is protocol.Backup) {
 	s.t.Helper()
-	s.far.mu.Lock()
-	s.onStep = func(_ *member, step crash.Step) {
+	s.setOnStep(func(_ *member, step crash.Step) {
 		if step == crash.FreezeBegun {
 			frozen()
 		}
-	}
-	s.far.mu.Unlock()
+	})
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
 	if s.must(s.entry.send(ctx, "kim", http.MethodPost, path+"?now=1&"+query, nil, &is)); is.Why != "" {

@@ -60,12 +60,12 @@ func (s *shuttle) begin() {
 // holdAt keeps the machine that reaches the step there until release is called. Reached is closed by then.
 func (s *shuttle) holdAt(step crash.Step) (reached chan struct{}, release func()) {
 	reached, released := make(chan struct{}), make(chan struct{})
-	s.onStep = func(_ *member, at crash.Step) {
+	s.setOnStep(func(_ *member, at crash.Step) {
 		if at == step && !isClosed(reached) {
 			close(reached)
 			<-released
 		}
-	}
+	})
 	return reached, func() { close(released) }
 }
 
@@ -259,14 +259,14 @@ func TestNoEmptyVolumeReplacesOneThatItsHomeHasLost(t *testing.T) {
 func TestACreateMakesNoEmptyVolumeIfTheSourceIsRemovedMeanwhile(t *testing.T) {
 	withShuttle(t, func(s *shuttle) {
 		sealed, released := make(chan struct{}), make(chan struct{})
-		s.onStep = func(_ *member, at crash.Step) {
+		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.MigrateReceived && !isClosed(sealed) {
 				close(sealed)
 			}
 			if at == crash.MigrateReceived || at == crash.CreateBegun {
 				<-released
 			}
-		}
+		})
 		created := make(chan error)
 		go func() {
 			config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.to.name}}

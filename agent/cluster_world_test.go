@@ -52,7 +52,7 @@ type world struct {
 	users   []string              // see admitUsers
 	desks   map[string]*vnet.Host // by user; root's is under ""
 	mixed   bool                  // some containers share cores, which the engines in memory report as a violation
-	// onStep, unless it is nil, is called when a live agent reaches a step. It is set before any agent starts.
+	// onStep, unless it is nil, is called when a live agent reaches a step. While agents run, use setOnStep.
 	onStep func(*member, crash.Step)
 
 	mu      sync.Mutex // guards the fields below
@@ -359,12 +359,21 @@ func (h *member) arm(f *trap) {
 	h.trap = f
 }
 
+// setOnStep replaces onStep while agents run.
+func (w *world) setOnStep(f func(*member, crash.Step)) {
+	for _, h := range w.hosts {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+	}
+	w.onStep = f
+}
+
 // atStep is called at each step of the given run of the agent.
 func (h *member) atStep(life *vnet.Host, s crash.Step) {
 	h.mu.Lock()
-	if h.life == life && h.of.onStep != nil {
+	if onStep := h.of.onStep; h.life == life && onStep != nil {
 		h.mu.Unlock()
-		h.of.onStep(h, s)
+		onStep(h, s)
 		h.mu.Lock()
 	}
 	defer h.mu.Unlock()
