@@ -47,7 +47,7 @@ SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/q
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services moves
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-CI_SUITES := test check test-timed -- test-race-short sim test-web -- test-release test-lab
+CI_SUITES := test-timed -- test check sim test-race-short -- test-release test-lab test-web
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -105,7 +105,7 @@ test-packages:
 test test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
 test: tools
-	@test/lab/with-engine.sh $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
 	@$(call gotest,-count=1 -run '$(MAIN)',./test/e2e)
 
 test-all:
