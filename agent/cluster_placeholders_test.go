@@ -62,26 +62,6 @@ func TestAQueuedJobIsCarriedFromOnePlaceholderToAnother(t *testing.T) {
 	})
 }
 
-func TestAContainerThatWasLeftBehindIsRestoredBesideItsVolume(t *testing.T) {
-	withBackup(t, func(t *testing.T, saved *saved) {
-		s, keeper := storeroom{saved}, saved.keeper()
-		s.must(s.entry.dockerOf("kim").ContainerStop(s.soon(), "nb", container.StopOptions{}))
-		s.moveData("kim", s.far, keeper)
-		s.must(s.entry.configure(s.soon(), `{"volume_backup": "24h"}`))
-		s.far.kill()
-		_, err := s.revive()
-		s.must(err)
-		s.must(s.start())
-		for _, name := range s.entry.placement("nb").Volumes {
-			if s.object(name).Backup == nil {
-				t.Errorf("the setting has given volume %s no backup", name)
-			}
-		}
-		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
-		s.wantOn(keeper, "data")
-	})
-}
-
 // readThrough checks that cp reads the file of the volume "data" through one of kim's containers.
 func (s storeroom) readThrough(name string) error {
 	archive, _, err := s.entry.dockerOf("kim").CopyFromContainer(s.soon(), name, "/data/work")

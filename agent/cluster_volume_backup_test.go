@@ -106,6 +106,7 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 		if !slices.Equal(offer.GivenUp, []string{"nb", "twin"}) || offer.Replaced["home"] != "home-on-n3" {
 			t.Errorf("the offer is %+v", offer)
 		}
+		s.wantError(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", nil), "volume home is present on host "+offer.To)
 		s.must(s.runAtHome("nb", "", "off"))
 		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
 

@@ -150,7 +150,14 @@ func writeBackup(w io.Writer, kind backupKind, name string, is *protocol.Backup,
 	if is.Every == "off" {
 		period = fmt.Sprintf(`gets no more backups, because the setting volume_backup is off. Its backup will be deleted, unless you run "%s %s 24h"`, kind.command, name)
 	}
+	if m := is.Awaits; m != nil {
+		period = fmt.Sprintf("gets no new backups, because its volume %s has moved to %s", m.Volume, m.From)
+	}
 	fmt.Fprintln(w, oneLine(fmt.Sprintf("%s %s. %s", name, period, state)))
+	if m := is.Awaits; m != nil {
+		fmt.Fprintln(w, oneLine(fmt.Sprintf(`"ddocker volume backup %s %s" backs up the volume where it is. The backups of %s resume at its next start, or after "ddocker volume move %[1]s %[4]s".`,
+			m.Volume, is.Every, name, m.To)))
+	}
 	for _, line := range judgeCopy(kind, name, is, now) {
 		fmt.Fprintln(w, oneLine(line))
 	}
@@ -160,7 +167,7 @@ func writeBackup(w io.Writer, kind backupKind, name string, is *protocol.Backup,
 	for _, o := range is.Omitted {
 		fmt.Fprintln(w, "Not in the backup: "+oneLine(o.String()))
 	}
-	if !is.Failing.IsZero() {
+	if !is.Failing.IsZero() && !is.Suspended {
 		fmt.Fprintln(w, oneLine("Backups have been failing since "+turns.FormatClock(is.Failing, now)+": "+is.Why))
 	}
 }
@@ -207,6 +214,8 @@ func noteBackup(x *protocol.ContainerExtra, words turns.Words, now time.Time) []
 	case b == nil:
 	case b.Host != "" && (x.Unreachable || x.Lost):
 		return []string{words.Choose("backup from ", "copy of ") + turns.FormatClock(b.At, now) + " on " + b.Host}
+	case b.Suspended:
+		return []string{"backup suspended"}
 	case !b.Failing.IsZero():
 		return []string{"backup fails"}
 	case b.Consistency == protocol.Inconsistent:

@@ -165,3 +165,23 @@ func TestARemovedContainerIsNotCalledLost(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestBackupSaysThatAVolumeHasLeftItsContainer(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/containers/nb/backup", http.StatusOK, asJSON(protocol.Backup{
+		Every: "10m", Suspended: true, Awaits: &protocol.VolumeMove{Volume: "work", From: "gpu2", To: "gpu1"},
+	}))
+	wantWords(t, g.runs(t, "", "backup", "nb").stdout, "nb gets no new backups, because its volume work has moved to gpu2.",
+		`"ddocker volume backup work 10m"`, `"ddocker volume move work gpu1"`)
+}
+
+func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
+	g := newAgent(t)
+	g.answers("/ddocker/volumes/home/restore", http.StatusOK, asJSON(protocol.Revival{Name: "home", Copy: 7, To: "gpu3", At: longAgo, GivenUp: []string{"nb"}}))
+	g.runs(t, "", "volume", "restore", "home").wants(t, 1, "", "give --yes")
+	g.runs(t, "n\n", "volume", "restore", "home").wants(t, 1, "", "nothing was restored")
+	if changes := g.changes(); len(changes) > 0 {
+		t.Errorf("the agent got %q", changes)
+	}
+	g.runs(t, "", "volume", "restore", "--yes", "home").wants(t, 0, "home is on gpu3 now.\n", "given up: nb")
+}

@@ -181,6 +181,9 @@ func listGaps(offer *protocol.Revival) (gaps []string) {
 		gaps = append(gaps, "Volume "+name+" still exists and is left unchanged. The files of "+offer.Name+" are restored to the new volume "+offer.Beside[name]+
 			". To use the newer files, create a container that mounts "+name+".")
 	}
+	for _, name := range offer.Live {
+		gaps = append(gaps, "Volume "+name+" has moved to a host that is up, so it is not restored. "+offer.Name+" mounts that volume, with its present files.")
+	}
 	for _, name := range offer.Outdated {
 		gaps = append(gaps, `A volume has a newer backup of its own, which this restore does not use. Afterwards, "ddocker volume cp --from-backup `+name+`:/PATH ." reads that backup.`)
 	}

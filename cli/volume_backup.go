@@ -80,8 +80,9 @@ func newVolumeRestore(a *app) *cobra.Command {
 		Short: "Restore a volume from its backup, if it is lost or its host is dead",
 		Long: "The backup becomes the volume NAME on the host that stores it, and backups go on. Nothing is deleted: if the old host comes back, " +
 			"the old volume is there as NAME-on-HOST.\n\n" +
-			"Your containers that mount the old volume are stopped and renamed, on all hosts. Queued ones that have never run are removed. On a terminal, the command asks first. " +
-			"Create the containers again, for example with \"docker compose up -d\", and they get the restored files.",
+			"Your containers that mount the old volume are stopped and renamed, on all hosts. The command asks first, so a script needs --yes. " +
+			"Create the containers again, for example with \"docker compose up -d\", and they get the restored files. " +
+			"Queued containers, and jobs on other hosts, keep the old volume: submit them again under new names.",
 		Example:           "  ddocker volume restore home",
 		Args:              named(1, 1, 1),
 		ValidArgsFunction: a.completeNames(1, volumeNames),
@@ -96,14 +97,14 @@ func newVolumeRestore(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVar(&o.consistent, "consistent", false, "Use the last consistent backup")
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "If there are two backups, delete the other one")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "On a terminal, do not ask before containers are given up, or a newer volume is renamed")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before containers are given up, or a newer volume is renamed")
 	return c
 }
 
 func (a *app) restoreVolume(ctx context.Context, cluster *connection, name string, o restoreOptions) error {
 	path, offer := protocol.FillPath(protocol.PathVolumeRestore, name), protocol.Revival{}
 	query := url.Values{protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)}}
-	p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: true}
+	p := &prompt{in: bufio.NewReader(a.Stdin), out: a.Stderr, typed: isTerminal(a.Stdin)}
 	if err := cluster.decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 		return err
 	}
@@ -123,14 +124,14 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	}
 	if len(offer.Kept) > 0 {
 		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, so they can run only when that volume is back: "+
-			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names.")
+			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names. Stop the old ones, or they may run later too.")
 	}
 	for _, gap := range gaps {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To)
 	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
-	if isHarmless || o.yes || !isTerminal(a.Stdin) {
+	if isHarmless || o.yes {
 		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)
 	} else if yes, err := ask(ctx, p, question{"Restore " + what + "? (default: no): ", "--yes"}, yesOr(false)); err != nil || !yes {
 		return cmp.Or(err, errors.New("nothing was restored"))

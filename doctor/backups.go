@@ -23,9 +23,11 @@ type BackupFault struct {
 	// Inconsistent says that the copies are on time, but inconsistent. Copied is then the time of the last consistent one.
 	Inconsistent bool
 	Done         bool // the container is a job that has succeeded
+	// Away is the volume whose move has suspended a container's backup, or "".
+	Away string
 }
 
-// FindBackupFaults returns the backups that fail, are late or stay inconsistent, by the nodes that have the originals.
+// FindBackupFaults returns the backups that fail, are late, are suspended or stay inconsistent, by the nodes that have the originals.
 func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
 	faults := map[string][]BackupFault{}
 	called := l.AdminVolumeNames()
@@ -48,7 +50,10 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 		if !late && fault.Failure == nil {
 			fault.Copied, fault.Inconsistent = staysInconsistent(l, s, now)
 		}
-		if late || fault.Failure != nil || fault.Inconsistent {
+		if o := l.SuspendedBy(p); o != nil {
+			fault.Away = cmp.Or(called[o.Name], o.Name)
+		}
+		if late || fault.Failure != nil || fault.Inconsistent || fault.Away != "" {
 			faults[s.Holder()] = append(faults[s.Holder()], fault)
 		}
 	}
@@ -84,10 +89,23 @@ func describeInconsistent(b BackupFault) complaint {
 	}
 }
 
+// describeSuspended returns a note, because a volume that follows its owner's next container is no fault.
+func describeSuspended(b BackupFault) complaint {
+	return complaint{
+		Problem: fmt.Sprintf("%s gets no new backups, because its volume %s has moved to another host", b.title(), b.Away),
+		Advice:  fmt.Sprintf(`start the container, or back up the volume with "ddocker volume backup %s 24h"`, b.Away),
+		Note:    true,
+	}
+}
+
 func faultyBackups(c *Cluster) (all []complaint) {
 	for _, h := range c.Hosts {
 		var found, notes []complaint
 		for _, b := range h.Backups {
+			if b.Away != "" {
+				notes = append(notes, describeSuspended(b))
+				continue
+			}
 			if b.Inconsistent {
 				notes = append(notes, describeInconsistent(b))
 				continue

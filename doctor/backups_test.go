@@ -129,3 +129,14 @@ func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
 		t.Errorf("the complaints are %+v", found)
 	}
 }
+
+func TestABackupThatWaitsForItsVolumeIsANote(t *testing.T) {
+	l := newBackedUp(t)
+	l.add("db")
+	l.begin("db")
+	l.deposit("db", "")
+	l.do(ledger.Command{Rest: &ledger.Rest{Placement: "db", Node: "gpu1", Container: "id-db"}})
+	l.do(ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"db-data"}, To: "gpu2"}})
+	expect(t, "complaints", l.judge(), "")
+	expect(t, "notes", l.check().Notes, "gpu1 backups: db (kim) gets no new backups, because its volume db-data has moved to another host $")
+}

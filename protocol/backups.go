@@ -55,6 +55,10 @@ type Backup struct {
 	// Failing is since when all tries have failed. Why is not in lists.
 	Failing time.Time `json:",omitzero"`
 	Why     string    `json:",omitempty"`
+	// Suspended says that the container gets no new copy, because a volume has left it. Awaits is the move that would bring that
+	// volume back; it is not in lists.
+	Suspended bool        `json:",omitempty"`
+	Awaits    *VolumeMove `json:",omitempty"`
 }
 
 // Consistency says whether the files of a copy fit each other.
@@ -162,6 +166,8 @@ type Revival struct {
 	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
 	// volumes that cannot have their old ones. Both are by the old names.
 	Replaced, Beside map[string]string `json:",omitempty"`
+	// Live are the volumes that have moved to a host that is up. The container mounts them, and not their files in the copy.
+	Live []string `json:",omitempty"`
 	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.

@@ -18,6 +18,8 @@ type VolumeMove struct {
 	Received, Bytes int64 `json:",omitempty"`
 	// Silent is a host that the move waits for, because it does not answer.
 	Silent string `json:",omitempty"`
+	// Full says that the restore of a backup waits for disk space on the target.
+	Full bool `json:",omitempty"`
 }
 
 // String returns a clause such as "volume home is moving to gpu2 (45%)".
@@ -28,6 +30,8 @@ func (m VolumeMove) Status() string {
 	switch {
 	case m.Silent != "":
 		return fmt.Sprintf("moving to %s (%s does not answer)", m.To, m.Silent)
+	case m.Full:
+		return "waiting for disk space on " + m.To
 	case m.Bytes > 0:
 		return fmt.Sprintf("moving to %s (%d%%)", m.To, min(100, 100*m.Received/m.Bytes))
 	}

@@ -30,6 +30,9 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if f := b.Failure; f != nil {
 		is.Failing = f.Since
 	}
+	if p, isContainer := s.(*ledger.Placement); isContainer {
+		is.Suspended = l.SuspendedBy(p) != nil
+	}
 	return is
 }
 

@@ -43,7 +43,7 @@ func (a *Fleet) DescribeTransfers(ctx context.Context, volumes []*ledger.Object,
 			defer mu.Unlock()
 			for _, name := range list {
 				m := moves[name]
-				m.Received, m.Bytes = told[name].Received, told[name].Bytes
+				m.Received, m.Bytes, m.Full = told[name].Received, told[name].Bytes, told[name].Full
 				moves[name] = m
 			}
 		})

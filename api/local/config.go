@@ -73,8 +73,8 @@ type Node interface {
 	CheckUnfrozen(container string) error
 	// MigrationProgress returns how many bytes of files this node has received for a placement, and how many it expects.
 	MigrationProgress(placement string) (received, bytes int64)
-	// TransferProgress is the same for a volume that is moving here by itself.
-	TransferProgress(volume string) (received, bytes int64)
+	// TransferProgress is the same for a volume that is moving here by itself. Full says that it waits for disk space.
+	TransferProgress(volume string) (received, bytes int64, full bool)
 	// EnsureNetwork makes this node's engine create a network of the cluster, unless it has it.
 	EnsureNetwork(ctx context.Context, network string) error
 	// JoinNetworks lets the other hosts of a placement's networks know it, when it is connected to one.
@@ -82,6 +82,8 @@ type Node interface {
 	// KeepAnonymous and KeepOldVolume make the volumes of removed containers ordinary ones of their owners: see node.Node.
 	KeepAnonymous(ctx context.Context, owners map[string]string) error
 	KeepOldVolume(ctx context.Context, name, owner string) error
+	// RemoveOldVolume removes a volume of a displaced container that is gone.
+	RemoveOldVolume(ctx context.Context, name string) error
 	// RemoveLeftover makes this node's engine remove what is left of a network or a volume that was
 	// removed from the cluster.
 	RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error

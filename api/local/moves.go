@@ -13,8 +13,11 @@ const PathProgress = "/ddocker/local/progress"
 // PathVolumeProgress answers with the [Progress] of each "volume" in the query, by name.
 const PathVolumeProgress = "/ddocker/local/volume-progress"
 
-// Progress has the bytes of files that a node has received, and those that it expects.
-type Progress struct{ Received, Bytes int64 }
+// Progress has the bytes of files that a node has received, and those that it expects. Full says that it waits for disk space.
+type Progress struct {
+	Received, Bytes int64
+	Full            bool `json:",omitempty"`
+}
 
 func (l *Local) progress(w http.ResponseWriter, r *http.Request) {
 	var p Progress
@@ -25,8 +28,8 @@ func (l *Local) progress(w http.ResponseWriter, r *http.Request) {
 func (l *Local) volumeProgress(w http.ResponseWriter, r *http.Request) {
 	all := map[string]Progress{}
 	for _, name := range r.URL.Query()["volume"] {
-		received, bytes := l.Cfg.Node.TransferProgress(name)
-		all[name] = Progress{received, bytes}
+		received, bytes, full := l.Cfg.Node.TransferProgress(name)
+		all[name] = Progress{received, bytes, full}
 	}
 	wire.Reply(w, http.StatusOK, all)
 }

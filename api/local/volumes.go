@@ -158,7 +158,7 @@ func (l *Local) watchVolumes(ctx context.Context, container string, remove bool)
 		for name, whose := range old {
 			var failed error
 			if remove && whose == t.Owner() {
-				_, failed = l.Cfg.Engine.RemoveVolume(ctx, name)
+				failed = l.Cfg.Node.RemoveOldVolume(ctx, name)
 			} else {
 				failed = l.Cfg.Node.KeepOldVolume(ctx, name, whose)
 			}

@@ -75,16 +75,20 @@ func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, e
 
 func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
 	if p, ok := a.findBackedUp(w, c); ok {
-		a.replyBackup(w, p)
+		a.replyBackup(w, c, p)
 	}
 }
 
-func (a *Moves) replyBackup(w http.ResponseWriter, p *ledger.Placement) {
+func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.Placement) {
 	var is *protocol.Backup
+	names := a.CallVolumes(call)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		is = containers.DescribeBackup(l, p)
 		if c := l.CopyOf(p); c != nil {
 			is.Changed, is.Omitted = c.Changed, listOmitted(l, p, c)
+		}
+		if o := l.SuspendedBy(p); o != nil {
+			is.Awaits = &protocol.VolumeMove{Volume: names.Of(o.Name), From: l.Node(o.Destination()).Name, To: l.Node(p.Node).Name}
 		}
 	})
 	if is == nil {
@@ -143,7 +147,7 @@ func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
 	if now := a.placement(p.ID); err != nil {
 		wire.FailWith(w, err)
 	} else {
-		a.replyBackup(w, cmp.Or(now, p))
+		a.replyBackup(w, c, cmp.Or(now, p))
 	}
 }
 

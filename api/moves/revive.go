@@ -23,9 +23,10 @@ func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
 	if !ok {
 		return
 	}
-	offer, err := a.offerRevival(c, p)
+	live := a.findLiveVolumes(c.Context(), p)
+	offer, err := a.offerRevival(c, p, live)
 	if err == nil && c.Method == wire.Post {
-		err = a.carryOutRevival(c, p)
+		err = a.carryOutRevival(c, p, live)
 	}
 	if err != nil {
 		wire.FailWith(w, err)
@@ -34,8 +35,18 @@ func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
 	wire.Reply(w, http.StatusOK, offer)
 }
 
+// findLiveVolumes returns the volumes that have moved away from a placement, and whose hosts have their files now.
+func (a *Moves) findLiveVolumes(ctx context.Context, p *ledger.Placement) (live []string) {
+	for _, o := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) }) {
+		if a.isVolumeShown(ctx, backedUpVolume{Object: o}) {
+			live = append(live, o.Name)
+		}
+	}
+	return live
+}
+
 // offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
-func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revival, error) {
+func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) (*protocol.Revival, error) {
 	if p.IsReviving() && p.Backup != nil {
 		has := p.Backup.Copy
 		return &protocol.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
@@ -50,7 +61,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 	}
 	var plan *ledger.RevivalPlan
 	var refusal *ledger.Refusal
-	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID, index) }); refusal != nil {
+	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID, index, live...) }); refusal != nil {
 		return nil, refusal
 	}
 	if err := a.checkRevival(c.Context(), plan); err != nil {
@@ -68,11 +79,14 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement) (*protocol.Revi
 	}
 	offer := &protocol.Revival{
 		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
-		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
+		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Live: names(plan.Live), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
 		for _, v := range plan.Copy.Volumes {
+			if slices.Contains(plan.Live, v) {
+				continue
+			}
 			if o := l.VolumeNamed(v.Name); o != nil && o.Owner == p.Owner && l.CopyOf(o) != nil && l.CopyOf(o).At.After(plan.Copy.At) {
 				name := called.Of(v.Name)
 				if was, isLeft := plan.Left[v.Name]; isLeft {
@@ -172,13 +186,13 @@ func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
 }
 
 // carryOutRevival begins a revival unless it is under way, and waits for its end.
-func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement) error {
+func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement, live []string) error {
 	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
 	if err != nil {
 		return wire.Invalid(`the query "copy" must be the backup's number, which a GET of this path returns as Copy`)
 	}
 	if !p.IsReviving() {
-		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name}
+		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name, Live: live}
 		revive.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
 		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &revive}); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -21,10 +22,13 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		return err
 	}
 	if v.IsReviving() {
-		return conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home))
+		return cmp.Or(a.checkRestoreRoom(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
 	if a.isVolumeShown(c.Context(), v) {
-		return conflict(`host %s is up and has volume %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[2]s:/PATH ."`, a.Hosts.Name(v.Home), v.name)
+		if len(v.Backup.Recorded()) == 0 {
+			return conflict("volume %s is present on host %s, so there is nothing to restore", v.name, a.Hosts.Name(v.Home))
+		}
+		return conflict(`volume %s is present on host %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[1]s:/PATH ."`, v.name, a.Hosts.Name(v.Home))
 	}
 	has, err := a.chooseCopy(c, v.Object)
 	if err != nil {
@@ -106,8 +110,16 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 		case now.IsReviving() && a.Gone(now.Home):
 			return true, a.refuseSilentVolumeKeeper(v, now.Home)
 		}
-		return !now.IsReviving(), nil
+		return !now.IsReviving(), a.checkRestoreRoom(c, plan.Called, now)
 	})
+}
+
+// checkRestoreRoom returns an error if the restore of a volume waits for disk space. An abort would give the backup up.
+func (a *Moves) checkRestoreRoom(c *fleet.Call, name string, o *ledger.Object) error {
+	if m := a.DescribeTransfers(c.Context(), []*ledger.Object{o}, nil)[o.Name]; m.Full {
+		return conflict(`volume %s is not restored yet, because the disk of host %s is full: free some space there (see "ddocker system df"), and the restore goes on by itself`, name, m.To)
+	}
+	return nil
 }
 
 func (a *Moves) refuseSilentVolumeKeeper(v backedUpVolume, keeper string) error {

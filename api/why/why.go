@@ -646,6 +646,8 @@ func (a *Explainer) explainBackup(p *ledger.Placement) string {
 	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return containers.DescribeBackup(l, p) }); {
 	case is == nil:
 		return ""
+	case is.Suspended:
+		return fmt.Sprintf(` It gets no new backups while its volume is on another host: see "ddocker backup %s".`, p.Name)
 	case !is.Failing.IsZero():
 		return fmt.Sprintf(` Its backups are failing: see "ddocker backup %s".`, p.Name)
 	case is.Consistency == protocol.Inconsistent:

@@ -20,6 +20,8 @@ type Revive struct {
 	By   string `json:"by,omitempty"`
 	// Discard gives up the placement's other copy, if it has two.
 	Discard bool `json:"discard,omitempty"`
+	// Live are volumes that have left the container's host, and whose files the proposer has found: see mayMountLive.
+	Live []string `json:"live,omitempty"`
 	// Standby is set for a failover of the placement's Run. Only that node sends it.
 	Standby string `json:"standby,omitempty"`
 	Run     uint64 `json:"run,omitempty"`
@@ -40,6 +42,8 @@ type Revival struct {
 	Aliases map[string]string `json:"aliases,omitempty"`
 	// Left has the originals that stay on the old host: what their owners call them, by the engines' names.
 	Left map[string]string `json:"left,omitempty"`
+	// Live are the volumes that the new container mounts as they are. It does not get the copy's older files of them.
+	Live []MountedVolume `json:"live,omitempty"`
 }
 
 // IsReviving reports whether the placement, which may be nil, has a Migration that revives its copy.
@@ -65,9 +69,9 @@ type RevivalPlan struct {
 
 // PlanRevival returns what a Revive of the placement would do now, or its refusal. It also refuses what the ledger must let
 // pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of one of its copies;
-// any other number means the newest.
-func (l *Ledger) PlanRevival(placement string, copy uint64) (*RevivalPlan, *Refusal) {
-	plan, refusal := l.planRevival(placement, copy, l.CopiesOf, false)
+// any other number means the newest. Live is that of the Revive.
+func (l *Ledger) PlanRevival(placement string, copy uint64, live ...string) (*RevivalPlan, *Refusal) {
+	plan, refusal := l.planRevival(placement, copy, l.CopiesOf, false, live...)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -94,7 +98,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool) (*RevivalPlan, *Refusal) {
+func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool, live ...string) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
 	if p := l.placements[placement]; p != nil {
@@ -129,8 +133,14 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	if !ok {
 		return nil, refuse(Conflict, l.say(cannotRunWords), keeper.Name, p.Name, lack.Nameless()).Refusal
 	}
-	plan.place, plan.Empty = *place, plan.Copy.Shared
-	for _, v := range plan.Copy.Volumes {
+	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
+		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
+			plan.Live = append(plan.Live, v)
+		}
+	}
+	isLive := func(v *MountedVolume) bool { return hasVolume(plan.Live, v.Name) }
+	plan.place, plan.Empty = *place, except(plan.Copy.Shared, isLive)
+	for _, v := range except(plan.Copy.Volumes, isLive) {
 		switch {
 		case isEstimate && !plan.Lost && l.isStillOwn(&plan, v.Name): // it keeps the name by which its owner knows it
 		case l.KeepsLastCopies() && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
@@ -215,7 +225,7 @@ func (l *Ledger) revive(c *Revive) Result {
 	if c.Standby != "" {
 		return l.failOver(c)
 	}
-	plan, refusal := l.PlanRevival(c.Placement, c.Copy)
+	plan, refusal := l.PlanRevival(c.Placement, c.Copy, c.Live...)
 	if !l.KeepsLastCopies() {
 		plan, refusal = l.planRevival(c.Placement, c.Copy, l.CopiesOf, false)
 	}

@@ -11,6 +11,17 @@ import (
 // user has taken the name, or other containers mount the original. An engine cannot rename a volume. So the restored one
 // gets a private name on the engines, and aliases decide which of the two the owner's name means. No files are touched.
 
+// mayMountLive reports whether a restored container can go on with a volume itself, because that has left the old host in time.
+// The copy that an earlier restore has not taken is chosen for its files, so it gets them all.
+func (l *Ledger) mayMountLive(p *Placement, c *Copy, name string) bool {
+	o := l.Object(Volume, name)
+	if !o.IsAwayFrom(p.Node) || o.Transfer.Involves(p.Node) || o.IsLeft() || p.isUnusedCopy() {
+		return false
+	}
+	isOwn := o.Owner == p.Owner && slices.Contains(p.Volumes, name) && l.copiedVolume(p, c, name) == o
+	return isOwn && (o.Home == c.Node || !l.hasOtherVolume(l.nodes[c.Node], o))
+}
+
 // planVolume decides under which names a named volume of the copy is restored.
 func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	p := &plan.Before.Placement

@@ -141,6 +141,17 @@ func (l *Ledger) CopiesAway(p *Placement, c *Copy) bool {
 	return c != nil && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return hasVolume(c.Volumes, o.Name) })
 }
 
+// SuspendedBy returns a volume in a container's copy that has left it and is not coming back, or nil. The container, which may be
+// nil or lost, gets no new copy meanwhile: see [Ledger.CopiesAway].
+func (l *Ledger) SuspendedBy(p *Placement) *Object {
+	for _, o := range l.VolumesAway(p) {
+		if c := l.CopyOf(p); c != nil && hasVolume(c.Volumes, o.Name) && o.Destination() != p.Node && l.placements[p.ID] != nil {
+			return o
+		}
+	}
+	return nil
+}
+
 // changeBackup changes a copy of the record that [Subject.Copying] returns, for a subject that is not lost.
 func (l *Ledger) changeBackup(s Subject, change func(*Backup)) Result {
 	if old, ok := s.(*Placement); ok {

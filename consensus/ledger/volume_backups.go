@@ -31,9 +31,10 @@ type Directory struct {
 	ID   string `json:"id"`
 }
 
-// IsOf reports whether a volume's directory on a node may be the one that the backup has copied. ID is empty for a placeholder.
+// IsOf reports whether a volume's directory on a node may be the one that the backup, which may be nil, has copied. ID is empty
+// for a placeholder.
 func (b *Backup) IsOf(node, id string) bool {
-	return id != "" && (b.Directory.Node != node || b.Directory.ID == id)
+	return id != "" && (b == nil || b.Directory.Node != node || b.Directory.ID == id)
 }
 
 // NoVolumeKeeper says why no host has got the backup of a volume.
@@ -52,6 +53,8 @@ func (c *Command) ofVolumeBackups() bool {
 		return c.Verify.Volume != ""
 	case c.Reserve != nil:
 		return len(c.Reserve.VolumeBackups) > 0
+	case c.Revive != nil:
+		return len(c.Revive.Live) > 0
 	case c.Define != nil:
 		return c.Define.BackedUp
 	case c.Undefine != nil:

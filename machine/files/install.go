@@ -39,19 +39,20 @@ func (w swap) saved() string { return w.Staged + ".saved" }
 
 // Install makes the files of a stage those of a container that has never run, in place of what its layer and those
 // volumes have. It returns when that is on the disk. After an error, call [Store.Retract] before the container is removed.
-func (s *Store) Install(ctx context.Context, stage, container string) error {
+// The volumes at the paths in without keep their own files.
+func (s *Store) Install(ctx context.Context, stage, container string, without ...string) error {
 	done, err := s.takeTurn(ctx, stage)
 	if err != nil {
 		return err
 	}
 	defer done()
-	if err := s.install(ctx, stage, container); err != nil {
+	if err := s.install(ctx, stage, container, without); err != nil {
 		return s.classify(fmt.Errorf("put the files into container %.12s: %w", container, err))
 	}
 	return nil
 }
 
-func (s *Store) install(ctx context.Context, stage, container string) error {
+func (s *Store) install(ctx context.Context, stage, container string, without []string) error {
 	r, err := s.readRecord(stage)
 	if err != nil || r.Bare {
 		return err
@@ -71,7 +72,8 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 	if !r.Whole || !r.hasParts() {
 		return s.incomplete(stage)
 	}
-	dirs, err := s.cfg.Disks.Directories(ctx, in.ID, r.Volumes)
+	volumes := slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return slices.Contains(without, at) })
+	dirs, err := s.cfg.Disks.Directories(ctx, in.ID, volumes)
 	if err != nil {
 		return err
 	}
@@ -81,7 +83,7 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 	if err := r.prune(ctx); err != nil { // other generations have hard links to the files
 		return err
 	}
-	logs, err := r.plan(in.ID, dirs)
+	logs, err := r.plan(in.ID, volumes, dirs)
 	if err != nil {
 		return err
 	}
@@ -109,9 +111,9 @@ func (s *Store) install(ctx context.Context, stage, container string) error {
 }
 
 // plan sets the record's installation. It returns the staged file for each of its logs.
-func (r *record) plan(container string, dirs engine.Directories) (logs []string, err error) {
+func (r *record) plan(container string, volumes []string, dirs engine.Directories) (logs []string, err error) {
 	plan := &installation{Container: container}
-	for _, p := range partsOf(r.Volumes) {
+	for _, p := range partsOf(volumes) {
 		w := swap{Staged: r.path(r.Generation, p), Target: sourceOf(dirs, p).Dir}
 		if p.name == partLog || slices.ContainsFunc(plan.Swaps, func(o swap) bool { return o.Target == w.Target }) {
 			continue // the second if a volume is mounted twice

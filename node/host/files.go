@@ -29,7 +29,7 @@ type Files interface {
 	Staged(stage string) (files.Description, error)
 	// Install makes the files of a stage those of a container that has never run, and returns when that is on the disk.
 	// Retract undoes as much of it as was done, also in an earlier life of the agent.
-	Install(ctx context.Context, stage, container string) error
+	Install(ctx context.Context, stage, container string, without ...string) error
 	Retract(ctx context.Context, stage string) error
 	// Stages lists the stages, also incomplete ones. Drop removes one, but nothing that is installed.
 	Stages() ([]string, error)

@@ -47,6 +47,26 @@ func (n *Objects) KeepOldVolume(ctx context.Context, name, owner string) error {
 	return n.renameVolume(ctx, name, owner)
 }
 
+// RemoveOldVolume removes a volume of a displaced container that is gone, as "volume rm" would: together with its backup, and
+// not while a container on another host mounts it.
+func (n *Objects) RemoveOldVolume(ctx context.Context, name string) error {
+	if err := n.Furnishing.Acquire(ctx); err != nil { // a reconciliation would take it for a removal with plain docker
+		return err
+	}
+	defer n.Furnishing.Release()
+	o := n.Object(ledger.Volume, name)
+	hasFiles := o.IsLeft() && o.Home == n.Cfg.ID
+	if hasFiles && o.Filled && len(ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.UsersOf(o) })) > 0 {
+		return nil
+	}
+	removed, err := n.Cfg.Engine.RemoveVolume(ctx, name)
+	if !removed || !hasFiles || o.Backup == nil {
+		return err
+	}
+	_, err = n.Record(ledger.Command{Undefine: &ledger.Undefine{Kind: ledger.Volume, Name: name, ID: o.ID, Done: []string{n.Cfg.ID}}})
+	return ledger.ExceptRefusal(err)
+}
+
 // supersededHere returns the old volumes that this engine may have: see [ledger.Ledger.SupersededVolumes].
 func (n *Objects) supersededHere() (list []objectHere) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

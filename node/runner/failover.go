@@ -3,6 +3,7 @@ package runner
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -204,7 +205,7 @@ func (n *Runners) awaitEndOfDelay(t *Takeover) bool {
 	for {
 		now := n.findTakeover(t.Placement)
 		switch {
-		case now == nil, now.Revive != t.Revive, now.In > silence.ProbeTakes:
+		case now == nil, !reflect.DeepEqual(now.Revive, t.Revive), now.In > silence.ProbeTakes:
 			return false
 		case now.In <= 0:
 			return true

@@ -173,7 +173,13 @@ type stagedContainer struct {
 }
 
 func (old *stagedContainer) giveFiles(id string) error {
-	if err := old.n.Cfg.Files.Install(old.n.Life, stageOf(old.p), id); err != nil {
+	var live []string
+	if old.p.IsReviving() {
+		for _, v := range old.p.Migration.Revival.Live {
+			live = append(live, v.At)
+		}
+	}
+	if err := old.n.Cfg.Files.Install(old.n.Life, stageOf(old.p), id, live...); err != nil {
 		return err
 	}
 	old.m.installed = id

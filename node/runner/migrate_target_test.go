@@ -45,14 +45,14 @@ func (f *noFiles) Pull(ctx context.Context, pass files.Pull) (_ files.Pulled, er
 func (*noFiles) Measure(context.Context, files.Source, files.Parts) (files.Size, error) {
 	return files.Size{}, nil
 }
-func (*noFiles) CheckRoom(context.Context, string, files.Size) error { return nil }
-func (*noFiles) Verify(context.Context, string) error                { return nil }
-func (*noFiles) Unshare(context.Context, string) error               { return nil }
-func (f *noFiles) Staged(string) (files.Description, error)          { return f.staged, nil }
-func (f *noFiles) Install(context.Context, string, string) error     { return f.install() }
-func (*noFiles) Retract(context.Context, string) error               { return nil }
-func (*noFiles) KeepBallast(context.Context) error                   { return nil }
-func (*noFiles) Stages() ([]string, error)                           { return nil, nil }
+func (*noFiles) CheckRoom(context.Context, string, files.Size) error        { return nil }
+func (*noFiles) Verify(context.Context, string) error                       { return nil }
+func (*noFiles) Unshare(context.Context, string) error                      { return nil }
+func (f *noFiles) Staged(string) (files.Description, error)                 { return f.staged, nil }
+func (f *noFiles) Install(context.Context, string, string, ...string) error { return f.install() }
+func (*noFiles) Retract(context.Context, string) error                      { return nil }
+func (*noFiles) KeepBallast(context.Context) error                          { return nil }
+func (*noFiles) Stages() ([]string, error)                                  { return nil, nil }
 
 func (*noFiles) Placeholders(context.Context) (map[string]files.Placeholder, error) { return nil, nil }
 

@@ -113,6 +113,7 @@ func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 		isHopeless := tries.Fail(j.received.Load() > before) || isFinal(err)
 		if t.Restore != nil { // its abort gives the backup up
 			isHopeless = errors.Is(err, files.ErrIncomplete)
+			j.full.Store(errors.Is(err, files.ErrNoRoom) || engine.LacksRoom(err.Error()))
 		}
 		if isHopeless && (t.Stage != ledger.TransferSwitched || n.isUninstalled(j, err)) {
 			return err

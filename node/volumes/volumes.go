@@ -42,6 +42,8 @@ type job struct {
 	// received and expected are bytes of files. Admitted says that the disk has room for them.
 	received, expected atomic.Int64
 	admitted           atomic.Bool
+	// full says that the last try of a restore has failed for lack of disk space.
+	full atomic.Bool
 }
 
 // New returns the Volumes of a host.
@@ -59,13 +61,14 @@ func StageName(volume string) string {
 }
 
 // TransferProgress returns how many bytes this node has received of a volume that is moving here, and how many it expects.
-func (n *Volumes) TransferProgress(volume string) (received, bytes int64) {
+// Full says that its restore waits for disk space.
+func (n *Volumes) TransferProgress(volume string) (received, bytes int64, full bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if j := n.jobs[StageName(volume)]; j != nil {
-		return j.received.Load(), j.expected.Load()
+		return j.received.Load(), j.expected.Load(), j.full.Load()
 	}
-	return 0, 0
+	return 0, 0, false
 }
 
 // FollowTransfers begins the jobs for the transfers from and to this host, and ends those whose transfers are over. It does not block.
