@@ -95,11 +95,11 @@ func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
 		var offer protocol.Revival
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		fill := sync.OnceFunc(func() { keeper.disks.SetFull(true) })
-		s.onStep = func(_ *member, at crash.Step) {
+		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.TransferSwitched {
 				fill()
 			}
-		}
+		})
 		for _, method := range []string{http.MethodPost, http.MethodGet} {
 			s.wantError(s.aboutHome("kim", method, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "the disk of host "+keeper.name+" is full")
 		}
