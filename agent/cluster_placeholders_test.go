@@ -183,3 +183,58 @@ func TestAPatientContainerThatLosesARaceForItsVolumeQueues(t *testing.T) {
 		s.wantOn(s.hosts[1], "data")
 	})
 }
+
+// giveUpBesideVolume lets kim give up a container beside its volume "data", and returns its name when its host is back.
+func (s storeroom) giveUpBesideVolume(meanwhile func()) string {
+	s.store("data", "")
+	s.createWith("kim", "nb", "data", s.far, nil)
+	s.split(s.far)
+	time.Sleep(sweptWithin)
+	s.remove("kim", "nb")
+	meanwhile()
+	s.net.Heal()
+	time.Sleep(sweptWithin)
+	return "nb-on-" + s.far.name
+}
+
+func TestAVolumeLeavesAGivenUpContainer(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker, old := s.entry.dockerOf("kim"), s.giveUpBesideVolume(func() {})
+		s.createWith("kim", "nb", "data", s.hosts[1], nil)
+		s.must(docker.ContainerStart(s.soon(), "nb", container.StartOptions{}))
+		s.wantOn(s.hosts[1], "data")
+		s.must(s.readThrough(old))
+		s.wantError(docker.ContainerStart(s.soon(), old, container.StartOptions{}), "ddocker volume move data "+s.far.name)
+		s.remove("kim", "nb")
+		s.must(docker.ContainerStart(s.soon(), old, container.StartOptions{}))
+		s.wantOn(s.far, "data")
+		_, err := s.move("kim", http.MethodPost, "data", "{}")
+		s.wantError(err, "ddocker stop "+old)
+		s.must(docker.ContainerStop(s.soon(), old, container.StopOptions{}))
+		s.moveData("kim", s.far, s.entry)
+
+		s.must(docker.VolumeRemove(s.soon(), "data", false))
+		if s.must(s.readThrough(old)); s.object("data").Called() != "data-on-"+s.entry.name {
+			t.Errorf("the removed volume is %+v", s.object("data"))
+		}
+	})
+}
+
+func TestAnOldVolumeOutlivesItsContainerWhileItMoves(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker := s.entry.dockerOf("kim")
+		old := s.giveUpBesideVolume(func() { s.must(docker.VolumeRemove(s.soon(), "data", false)) })
+		s.createWith("kim", "nb", "data", s.hosts[1], nil)
+		resume := s.stall()
+		_, err := s.move("kim", http.MethodPost, "data-on-"+s.far.name, `{"host":"`+s.hosts[1].name+`"}`)
+		s.must(err)
+		time.Sleep(time.Second)
+		s.must(s.readThrough(old))
+		s.must(docker.ContainerRemove(s.soon(), old, container.RemoveOptions{RemoveVolumes: true}))
+		resume()
+		s.wantOn(s.hosts[1], "data")
+		if _, err := os.Stat(s.fileOf(s.hosts[1], s.entry.placement("nb").Volumes[0])); !os.IsNotExist(err) {
+			t.Errorf("the new volume has the old one's file: %v", err)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/go-units"
@@ -215,13 +216,16 @@ func (a *Containers) explainStays(c *fleet.Call, o *Order, err error) error {
 		// Otherwise the refusal has the reason already.
 		return a.Hosts.Answers(v.Volume.Home) && o.Reserve.Request.Host != a.Hosts.Name(v.Volume.Home)
 	})
-	if refusal == nil || len(stays) == 0 {
+	advice := ledger.See(a.Cfg.Log, o.adviseProject)
+	if refusal == nil || len(stays) == 0 && advice == "" {
 		return err
 	}
 	for _, v := range stays {
 		refusal = refusal.Between("", "; "+v.Why+adviseStay(v, o))
 	}
-	if !o.Reserve.Wait && slices.ContainsFunc(stays, fleet.Verdict.MayFollowLater) && a.couldStand(o.asQueued()) {
+	refusal = refusal.WithAdvice(advice)
+	mayQueue := !o.Reserve.Wait && advice == "" // in the queue, a service could take the volume from the others
+	if mayQueue && slices.ContainsFunc(stays, fleet.Verdict.MayFollowLater) && a.couldStand(o.asQueued()) {
 		refusal.Code, refusal.Prospect = ledger.Full, ledger.Later // ddocker's commands then offer --wait
 		if !c.IsFromDdocker() {
 			refusal = refusal.Between("", "; with the label "+protocol.LabelWait+"=true, the container is queued until it can run with its volumes")
@@ -237,12 +241,38 @@ func adviseStay(v fleet.Verdict, o *Order) string {
 		return fmt.Sprintf(`: move it first with "ddocker volume move %s %s"`, name, cmp.Or(o.Reserve.Request.Host, "HOST"))
 	case v.Stay == fleet.StayForeign:
 		return fmt.Sprintf(`: its owner or an administrator can run "ddocker volume move %s HOST"`, name)
-	case v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement):
-		return fmt.Sprintf(` by another service: to move both, run "docker compose down" and "ddocker volume move %s HOST"`, name)
+	case o.isKeptByMate(v):
+		return " by another service"
 	case v.Stay == fleet.StayRunning, v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser:
 		return fmt.Sprintf(`, so it cannot move: see "ddocker ps -a --filter volume=%s"`, name)
 	}
 	return ""
+}
+
+func (o *Order) isKeptByMate(v fleet.Verdict) bool {
+	return v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement)
+}
+
+// adviseProject says how a refused service gets to another host if it must stay beside those that mount its volume, or returns "".
+func (o *Order) adviseProject(l *ledger.Ledger) string {
+	isTied := func(v fleet.Verdict) bool {
+		return o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0
+	}
+	project, whole := l.Object(ledger.Project, o.Reserve.Project), o.Reserve
+	if project == nil || !slices.ContainsFunc(o.following.verdicts, isTied) {
+		return ""
+	}
+	whole.Replaces = "" // until it is replaced, that container keeps the volume from the others
+	var names []string
+	for _, p := range l.ListMates(&whole, project) {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	keep := ""
+	if l.CanSpread(whole.Networks) { // otherwise they cannot move one by one
+		keep = fmt.Sprintf(`run "docker compose stop" and "ddocker move NAME %s" for %s, or `, cmp.Or(whole.Request.Host, "HOST"), strings.Join(names, ", "))
+	}
+	return "; services that share a volume need one host: " + keep + `remove the containers with "docker compose down", then repeat this`
 }
 
 // warnOfVolumes returns a warning for each volume that moves for an order, whose placement is p.

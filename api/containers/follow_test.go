@@ -233,10 +233,21 @@ func TestAProjectMovesWithItsVolumes(t *testing.T) {
 func TestAServiceIsNotPartedFromItsVolume(t *testing.T) {
 	withDataOnN3(t, func(w *apitest.World, h *apitest.Host) {
 		const project, network = `"com.docker.compose.project":"shop"`, `,"NetworkMode":"shop_default"`
+		for _, one := range w.Hosts {
+			w.Propose(ledger.Command{Survey: &ledger.Survey{Node: one.ID}})
+		}
 		h.Network("shop_default")
 		h.Create("web", withVolumes("data", project, network))
 		wantTogether(w, "web")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/web/stop", "")
-		h.Want(http.StatusServiceUnavailable, "docker compose down", wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
+		const advice = `NAME HOST\" for web, or remove the containers with \"docker compose down\", then repeat this"`
+		h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
+
+		h.Create("once", withVolumes("data", project+`,"`+protocol.LabelOneOff+`":"True"`, network+aGPU))
+		wantTogether(w, "once")
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/once?force=1", "")
+		h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
+		h.Create("cron", withVolumes("data", project, network))
+		wantTogether(w, "cron", "web")
 	})
 }

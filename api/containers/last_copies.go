@@ -66,7 +66,7 @@ func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 			short.Message, short.Sentence = "volume "+name+" is on host "+a.Hosts.Name(o.Home)+", which does not answer", nil
 			refusal = &short
 		}
-		return refusal.Between("", advice)
+		return refusal.WithAdvice(advice)
 	}
 	return err
 }

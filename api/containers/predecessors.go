@@ -124,8 +124,8 @@ func (a *Containers) addPredecessor(err error, o *Order) error {
 			}
 		}
 		if consent != "" {
-			err = refusal.Between("", `; the service's files are in its old container: repeat this when an admin has activated the host, or save them with "ddocker cp `+
-				old.Name+`:PATH ." and go on with an empty volume after "ddocker `+consent+`"`)
+			err = refusal.WithAdvice(`; the service's files are in its old container: repeat this when an admin has activated the host, or save them with "ddocker cp ` +
+				old.Name + `:PATH ." and go on with an empty volume after "ddocker ` + consent + `"`)
 		}
 	})
 	return err

@@ -243,3 +243,16 @@ func TestAStoppedContainerPrefersTheHostOfItsVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestAVolumeLeavesAStoppedContainerThatWasMadeOutside(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		runNotebook(h, mountsWork)
+		w.CopyFile("nb", "/data")
+		if status, reply, err := w.Hosts[0].Docker.Create(w.Context(), "side", "", []byte(apitest.BodyWithVolume("work"))); status != http.StatusCreated {
+			t.Fatal(string(reply), err)
+		}
+		askMove(w, `{"host":"n2"}`)
+		wantFilesOn(w, 1, "mine")
+		wantRunning(h, "nb", "true")
+	})
+}

@@ -111,7 +111,11 @@ func TestWhatTiesAContainerIsNamed(t *testing.T) {
 	}{
 		{`"Binds":["/scratch:/s"]`, "it mounts /scratch, whose files only that host has", nil, true},
 		{`"Devices":[{"PathOnHost":"/dev/ttyUSB0","PathInContainer":"/dev/ttyUSB0","CgroupPermissions":"rwm"}]`, "device /dev/ttyUSB0", nil, true},
-		{`"Binds":["work:/data"]`, "container side uses volume work, too", outside(apitest.BodyWithVolume("work")), true},
+		{`"Binds":["work:/data"]`, "container side uses volume work, too, and is running", func(w *apitest.World) {
+			outside(apitest.BodyWithVolume("work"))(w)
+			w.Settle()
+			w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/side/start", "")
+		}, true},
 		{`"PortBindings":{"53/udp":[{"HostIp":"127.0.0.1","HostPort":"5353"}]}`, "a port at address 127.0.0.1", nil, true},
 		{`"AutoRemove":true`, "it runs with --rm", nil, false},
 		{``, "container side shares a namespace", outside(`{"Image":"busybox","HostConfig":{"PidMode":"container:nb"}}`), false},

@@ -291,9 +291,15 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		if err != nil {
 			return err
 		}
-		user := slices.IndexFunc(neighbours, func(c container.Summary) bool {
-			mounts := slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
-			return mounts && (!isStopped(c.State) || !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(c.ID) || mayStayBehind(l, c.ID, m.p, o) }))
+		sharers := slices.DeleteFunc(slices.Clone(neighbours), func(c container.Summary) bool {
+			return !slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
+		})
+		user, follows, stays := -1, false, false
+		m.Cfg.Log.View(func(l *ledger.Ledger) {
+			follows = mayFollow(l, m.p, o)
+			user = slices.IndexFunc(sharers, func(c container.Summary) bool { return !isStopped(c.State) || !follows && !l.IsDisplaced(c.ID) })
+			// Otherwise the source would keep a writable copy. One that an old container keeps gets another name.
+			stays = follows && len(sharers) > 0 && l.NameOldUser(m.p.Node, name) == ""
 		})
 		const anew = "copy its files into a plain volume, and recreate the container with that volume"
 		switch device := v.Options["device"]; {
@@ -304,13 +310,13 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		case device != "" && (o == nil || len(o.Spec) == 0) && !m.wish.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case device != "": // the target mounts it, too
-		case user >= 0 && ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return mayStayBehind(l, neighbours[user].ID, m.p, o) }):
-			m.addTie("%s uses volume %s, too, and is running (stop it first)", m.nameListed(&neighbours[user]), name)
+		case user >= 0 && follows:
+			m.addTie("%s uses volume %s, too, and is running (stop it first)", m.nameListed(&sharers[user]), name)
 		case user >= 0:
 			m.addTie(`%s uses volume %s, too (for host maintenance, just stop both: they keep their files; to recreate them elsewhere, fetch the files with "ddocker cp %s:PATH .")`,
-				m.nameListed(&neighbours[user]), name, m.Name)
+				m.nameListed(&sharers[user]), name, m.Name)
 		default:
-			m.Migrate.Volumes = append(m.Migrate.Volumes, ledger.MountedVolume{Name: name, At: mounted.Destination})
+			m.Migrate.Volumes = append(m.Migrate.Volumes, ledger.MountedVolume{Name: name, At: mounted.Destination, Stays: stays})
 		}
 	}
 	slices.SortFunc(m.Migrate.Volumes, func(x, y ledger.MountedVolume) int { return strings.Compare(x.At, y.At) })
@@ -321,14 +327,12 @@ func isStopped(state container.ContainerState) bool {
 	return !slices.Contains([]container.ContainerState{container.StateRunning, container.StatePaused, container.StateRestarting}, state)
 }
 
-// mayStayBehind reports whether the ledger knows that a container shares a volume, which may be nil, with p. Then the volume can
-// move by itself while both are stopped.
-func mayStayBehind(l *ledger.Ledger, id string, p *ledger.Placement, o *ledger.Object) bool {
-	q := l.PlacementOf(id)
-	if !l.KeepsTransfers() || o == nil || o.Stays || q == nil {
+// mayFollow reports whether a volume of p, which may be nil, can move by itself while the containers that mount it are stopped.
+func mayFollow(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) bool {
+	if !l.KeepsTransfers() || o == nil || o.Stays {
 		return false
 	}
-	return slices.Contains(q.Volumes, o.Name) && slices.Contains(p.Volumes, o.Name)
+	return slices.Contains(p.Volumes, o.Name) && (o.Home == p.Node || o.Filled)
 }
 
 // examineMountPoints finds the file systems that the host has mounted inside the volumes that travel.

@@ -26,11 +26,11 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 		return false
 	}
 	f.Node = "" // no engine checks the users on that host, or removes its instance
-	err := a.checkRemoteUsers(f, a.findIdleHosts(ctx, f))
-	if err == nil && o.Kind == ledger.Network {
-		err = a.undefine(context.WithoutCancel(ctx), f)
-	} else if err == nil {
+	var err error
+	if o.Kind == ledger.Volume {
 		_, err = a.Decide(ctx, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: o.Name, Owner: o.Owner, Present: true}})
+	} else if err = a.checkRemoteUsers(f, a.findIdleHosts(ctx, f)); err == nil {
+		err = a.undefine(context.WithoutCancel(ctx), f)
 	}
 	if err != nil {
 		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
@@ -42,14 +42,16 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 
 // mayGiveUp reports whether nothing in the ledger keeps an object from being removed without its engine.
 func mayGiveUp(l *ledger.Ledger, o *ledger.Object) bool {
-	isFree := !o.Cache && !o.IsLeft() && o.Transfer == nil && len(l.UsersOf(o)) == 0
+	isFree := !o.Cache && !o.IsLeft() && o.Transfer == nil && len(l.UsersInService(o)) == 0
 	return l.MayGiveUp() && (o.Kind == ledger.Network || isFree)
 }
 
 // isOnlyLeftMounted reports whether a displaced container mounts a volume, and no other does. It must not keep the name taken.
 func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
+	hasOldUsers := false // mayGiveUp has ruled out the others
 	mayBe := func(l *ledger.Ledger) bool {
-		return slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
+		hasOldUsers = len(l.UsersOf(f.Object)) > 0
+		return hasOldUsers || slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
 	}
 	if f.Object.Kind != ledger.Volume || !ledger.See(a.Cfg.Log, mayBe) {
 		return false
@@ -60,7 +62,7 @@ func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
 		return false
 	}
 	displaced := ledger.See(a.Cfg.Log, (*ledger.Ledger).DisplacedIDs)
-	return len(users) > 0 && !slices.ContainsFunc(users, func(user struct{ ID string }) bool { return !displaced[user.ID] })
+	return (hasOldUsers || len(users) > 0) && !slices.ContainsFunc(users, func(user struct{ ID string }) bool { return !displaced[user.ID] })
 }
 
 // inspectAbsent answers with a network on a silent machine, as the ledger knows it. Compose inspects a network before it removes it.

@@ -89,10 +89,6 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 	case o.Cache:
 		return refuseTied(why)
 	case v.Stay == fleet.StayUnsupported, isPinnedBy(ledger.PinOutside):
-		if old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(o.Home, o.Name) }); old != "" && v.Stay == fleet.StayPinned {
-			return refuseTied(fmt.Sprintf(`volume %s stays on host %s, because the old container %s mounts it: `+
-				`save that container's own files with "ddocker cp %[3]s:PATH .", and remove it with "ddocker rm %[3]s"`, a.CallVolumes(c).Of(o.Name), a.Hosts.Name(o.Home), old))
-		}
 		return refuseTied(why + ": to use its files on another host, copy them into a new volume")
 	case v.Stay == fleet.StayUnreachable:
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: why + `: see "ddocker nodes"` + a.CallVolumes(c).InText(a.Objects.AdviseVolume(o.Name))}

@@ -34,7 +34,7 @@ func FailWith(w http.ResponseWriter, err error) {
 		case ledger.Busy:
 			w.Header().Set(HeaderBusy, "1")
 		case ledger.Full:
-			if kind = protocol.Kind(refusal.Prospect); !refusal.OverLimit {
+			if kind = protocol.Kind(refusal.Prospect); !refusal.OverLimit && !refusal.Advised {
 				err = refusal.Between("", `: see "ddocker nodes"`)
 			}
 		}

@@ -280,7 +280,7 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 		return protocol.OmitMoved
 	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
 		return protocol.OmitOthers
-	case len(slices.DeleteFunc(l.UsersOf(o), func(q *Placement) bool { return q.Displaced && o.IsAwayFrom(q.Node) })) > 1:
+	case len(l.UsersInService(o)) > 1:
 		return protocol.OmitShared
 	}
 	return ""

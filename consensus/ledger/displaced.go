@@ -152,6 +152,36 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 	return ""
 }
 
+// takeFromDisplaced makes the displaced containers on a volume's home ordinary users of that volume, which has just been sealed.
+// From then on their start fetches it, and their removal leaves it alone. One without a placement gets that at its [Enlist].
+func (l *Ledger) takeFromDisplaced(o *Object) {
+	for _, old := range l.Placed(o.Home) {
+		d := l.RecordOf(Target{Container: old.Container, Placement: old})
+		if d != nil && d.IsOwn(old) && slices.Contains(d.Volumes, o.Name) && !old.uses(o) {
+			p := *old
+			p.Volumes = append(slices.Clone(old.Volumes), o.Name)
+			l.uses.add(old, -1)
+			l.uses.add(&p, 1)
+			l.replace(&p)
+		}
+	}
+	for _, d := range l.displaced {
+		if d.Host == l.nodeName(o.Home) && slices.Contains(d.Volumes, o.Name) {
+			l.changeDisplaced(d.Container, func(d *Displaced) { d.dropVolume(o.Name) })
+		}
+	}
+}
+
+func (d *Displaced) dropVolume(name string) {
+	d.Volumes = except(d.Volumes, func(other *string) bool { return *other == name })
+}
+
+// UsersInService returns the users of an object, except the displaced containers that a volume has left or may leave. These do
+// not keep the volume's name taken, nor the volume out of another container's backup.
+func (l *Ledger) UsersInService(o *Object) []*Placement {
+	return slices.DeleteFunc(l.UsersOf(o), func(p *Placement) bool { return p.Displaced && o.Filled })
+}
+
 // displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before

@@ -24,7 +24,7 @@ type PinKind uint8
 // The kinds of pins.
 const (
 	PinCache    PinKind = iota + 1 // each host has its own
-	PinOutside                     // it was made with plain docker, or a container that the cluster has given up mounts it
+	PinOutside                     // it was made with plain docker
 	PinUser                        // Placement has a place, or belongs to the same compose project
 	PinMoving                      // it is on its way to Node, for Placement if that is set
 	PinNamesake                    // Node has another volume of its name
@@ -56,7 +56,7 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement)
 		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.placements[t.For]}
 	case o.Home == to:
 		return nil
-	case o.Stays, l.findKeepingHost(o, o.Home, "") == o.Home:
+	case o.Stays:
 		return &Pin{Kind: PinOutside, Node: o.Home}
 	case l.isVolumeMigrating(o.Name):
 		return &Pin{Kind: PinMoving, Node: o.Home}
@@ -96,10 +96,38 @@ func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 	return p.SharesProjectWith(q) && q.Node == o.Destination() && (!q.Rests() || l.placements[p.ID] == nil)
 }
 
-// SharesProjectWith reports whether q is another service of the compose project of p, which may be nil.
+// SharesProjectWith reports whether p, which may be nil, and q are services of one compose project that are meant to run together.
 func (p *Placement) SharesProjectWith(q *Placement) bool {
-	isMate := p != nil && p.Project != "" && q.Project == p.Project && q.Owner == p.Owner
-	return isMate && q.Labels[protocol.LabelOneOff] != "True" && q.ID != p.Replaces && q.ID != p.Recreates
+	isMate := p.isService() && q.isService() && q.Project == p.Project && q.Owner == p.Owner
+	return isMate && q.ID != p.Replaces && q.ID != p.Recreates
+}
+
+// isService reports whether "compose up" starts the container. P may be nil.
+func (p *Placement) isService() bool {
+	return p != nil && p.Project != "" && !p.Displaced && p.Labels[protocol.LabelOneOff] != "True"
+}
+
+// ListMates returns the other services of a reservation's project that use an object, which may be the project.
+func (l *Ledger) ListMates(c *Reserve, o *Object) []*Placement {
+	p := c.DraftForVolumes()
+	return slices.DeleteFunc(l.UsersOf(o), func(q *Placement) bool { return !p.SharesProjectWith(q) })
+}
+
+// findMateTie returns the node of the services that a volume has left behind, and why it ties a new one, or "". Compose starts
+// them together, so the volume has to come back.
+func (l *Ledger) findMateTie(o *Object, c *Reserve) (node, why string) {
+	if !o.Filled || c.Apart {
+		return "", ""
+	}
+	for _, q := range l.ListMates(c, o) {
+		if q.Node == o.Destination() {
+			return "", ""
+		}
+		if h := l.Host(q.Node); h != nil && h.Closed == "" {
+			node, why = q.Node, fmt.Sprintf("another service that mounts volume %s is on host %s", o.Name, h.Name)
+		}
+	}
+	return node, why
 }
 
 // hasOtherVolume reports whether the node's engine has, or may still have, other files under the volume's name.
@@ -118,10 +146,7 @@ func (l *Ledger) ExplainPin(o *Object, pin *Pin) string {
 	case PinCache:
 		return fmt.Sprintf("volume %s is a cache, and each host has its own", o.Name)
 	case PinOutside:
-		if o.Stays {
-			return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster", o.Name, host)
-		}
-		return fmt.Sprintf(`volume %s stays on host %s until a replaced or given-up container that mounts it is removed (see "ddocker ps -a --filter volume=%[1]s")`, o.Name, host)
+		return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster", o.Name, host)
 	case PinUser:
 		return fmt.Sprintf("volume %s is in use on host %s", o.Name, host)
 	case PinMoving:
@@ -155,7 +180,7 @@ func (l *Ledger) findVolumeTie(o *Object, c *Reserve) (node, why string) {
 
 // DraftForVolumes returns the reservation's placement as far as [Ledger.FindPin] reads it.
 func (c *Reserve) DraftForVolumes() *Placement {
-	return &Placement{ID: c.Placement, Owner: c.Owner, Project: c.Project, Replaces: c.Replaces}
+	return &Placement{ID: c.Placement, Owner: c.Owner, Project: c.Project, Labels: c.Labels, Replaces: c.Replaces}
 }
 
 // WhyVolumesStay says why one of the volumes that may follow a reservation cannot come to the node now, or returns "".

@@ -95,6 +95,9 @@ func (l *Ledger) leaveContainer(lost Lost, volumes bool) {
 	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.Volumes, GivenUp: true}
 	if earlier := l.RecordOf(Target{Container: p.Container, Placement: p}); earlier != nil {
 		d.Name, d.Volumes = earlier.Name, earlier.Volumes // it keeps the name that it has got
+		if l.KeepsTransfers() {
+			d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, p.Volumes))))
+		}
 	} else if !volumes && !p.Displaced {
 		d.Service = ServiceOf(p.Labels)
 	}

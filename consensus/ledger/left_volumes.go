@@ -81,7 +81,7 @@ func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	isMounted = isMounted || o.Filled && l.uses.count(o.key()) > 0 // a new volume of the name would not know their placeholders
 	switch isLost := l.LostVolume(c.Name) != nil; {
 	case isLost && !isMounted, !isLost && !c.Present:
-	case l.uses.count(o.key()) > 0 || l.isVolumeInTransit(c.Name):
+	case len(l.UsersInService(o)) > 0 || l.isVolumeInTransit(c.Name):
 		return refuse(Conflict, `volume %s is in use: see "ddocker ps -a --filter volume=%s"`, c.Name, c.Name).Refusal
 	default:
 		l.leaveVolume(c.Name, l.callVolume(o))

@@ -249,7 +249,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		}
 	}
 	for _, o := range l.VolumesAway(&p) { // a displaced container keeps no files of these, and uses them like any other
-		l.changeDisplaced(p.Container, func(d *Displaced) { d.Volumes = except(d.Volumes, func(name *string) bool { return *name == o.Name }) })
+		l.changeDisplaced(p.Container, func(d *Displaced) { d.dropVolume(o.Name) })
 	}
 	p.Endpoints = l.keptEndpoints(&p)
 	l.giveBlocks(&p)

@@ -80,6 +80,8 @@ type Side struct {
 type MountedVolume struct {
 	Name string `json:"name"`
 	At   string `json:"at"`
+	// Stays says that another container mounts it, which the ledger may not know. It is set from level 21 on.
+	Stays bool `json:"stays,omitempty"`
 }
 
 // Migrated says how a placement's latest migration has ended.

@@ -21,7 +21,7 @@ func drawMigration(t *rapid.T, l *Ledger, p *Placement) Command {
 		size.Memory = rapid.Int64Range(1, 6).Draw(t, "memory")
 	}
 	for _, name := range p.Volumes {
-		volumes = append(volumes, MountedVolume{name, "/" + name})
+		volumes = append(volumes, MountedVolume{Name: name, At: "/" + name})
 	}
 	switch {
 	case p.IsMigrating() && verb == 11:

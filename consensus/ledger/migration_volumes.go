@@ -16,10 +16,10 @@ func (l *Ledger) Travels(p *Placement, volume string) bool {
 	return hasOwnInstance || l.uses.count(o.key()) == 1 && !o.IsAwayFrom(p.Node)
 }
 
-// SplitVolumes divides the volumes of a placement by [Ledger.Travels].
+// SplitVolumes divides the volumes of a placement by [Ledger.Travels] and [MountedVolume.Stays].
 func (l *Ledger) SplitVolumes(p *Placement, volumes []MountedVolume) (travelling, staying []MountedVolume) {
-	return except(volumes, func(v *MountedVolume) bool { return !l.Travels(p, v.Name) }),
-		except(volumes, func(v *MountedVolume) bool { return l.Travels(p, v.Name) })
+	stays := func(v *MountedVolume) bool { return v.Stays || !l.Travels(p, v.Name) }
+	return except(volumes, stays), except(volumes, func(v *MountedVolume) bool { return !stays(v) })
 }
 
 // mayLeaveVolume reports whether a placement may move away from the other users of a volume. Those that have a place tie it.

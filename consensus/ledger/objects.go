@@ -401,6 +401,9 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 		} else if at, why := l.findVolumeTie(o, c); at != "" {
 			all = append(all, tie{at, why})
 		}
+		if at, why := l.findMateTie(o, c); at != "" {
+			all = append(all, tie{at, why})
+		}
 	}
 	for _, e := range c.Endpoints {
 		for _, a := range e.Asked {

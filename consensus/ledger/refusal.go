@@ -20,6 +20,8 @@ type Refusal struct {
 	Prospect Prospect `json:"prospect,omitempty"`
 	// OverLimit says, with the code Full, that the owner's hard limit is in the way, and not a lack of room.
 	OverLimit bool `json:"overLimit,omitempty"`
+	// Advised says that the asked node has added the next command: see [Refusal.WithAdvice].
+	Advised bool `json:"-"`
 }
 
 // Prospect says whether waiting helps a container that finds no room. The zero value leaves that open.
@@ -45,6 +47,13 @@ func NoRoom(m *sched.Misfit, prospect Prospect) *Refusal {
 	r := Refuse(Full, Sentence{NameUnowned(m.Error(), m.Nameless().Error())})
 	r.Prospect = prospect
 	return r
+}
+
+// WithAdvice returns a copy of the refusal that ends in advice, unless that is empty. It gets no general advice then.
+func (r *Refusal) WithAdvice(advice string) *Refusal {
+	longer := r.Between("", advice)
+	longer.Advised = r.Advised || advice != ""
+	return longer
 }
 
 // Between returns a copy of the refusal with words before and after its message. All may read these.

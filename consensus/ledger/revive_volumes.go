@@ -63,12 +63,12 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	if isOthers && hasPrivateName && l.RoleOf(owner) == Admin {
 		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
 	}
-	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{o.Name, v.At}), append(plan.volumes, o)
+	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{Name: o.Name, At: v.At}), append(plan.volumes, o)
 }
 
 // staysBehind reports whether the original of a copied volume is the container's alone, and on a host that may come back with it.
 func (l *Ledger) staysBehind(plan *RevivalPlan, was *Object) bool {
-	p, users := &plan.Before.Placement, l.uses.count(was.key())
+	p, users := &plan.Before.Placement, len(l.UsersInService(was))
 	switch {
 	case !l.MayGiveUp(), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
 		return false

@@ -21,7 +21,7 @@ func (s *script) runBackup(verb string, a args) string {
 	}
 	mounted := func(key string) (list []MountedVolume) {
 		for _, name := range a.keys[key] {
-			list = append(list, MountedVolume{name, "/" + name})
+			list = append(list, MountedVolume{Name: name, At: "/" + name})
 		}
 		return list
 	}
@@ -125,7 +125,7 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 				continue
 			}
 			list := rapid.SampledFrom([]*[]MountedVolume{&made.Volumes, &made.Shared}).Draw(t, "copied or shared")
-			*list = append(*list, MountedVolume{name, "/" + name})
+			*list = append(*list, MountedVolume{Name: name, At: "/" + name})
 		}
 		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: l.NextStage(p.Backup), Copy: made}}
 	}

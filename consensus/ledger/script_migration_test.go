@@ -45,7 +45,7 @@ func (s *script) runMigration(verb string, a args) string {
 	case "migrate":
 		c := &Migrate{Placement: p.ID, Container: p.Container, Candidates: strings.Split(a.key("to"), ","), Request: a.sizeOf(p), Start: a.has("start")}
 		for _, name := range a.keys["vol"] {
-			c.Volumes = append(c.Volumes, MountedVolume{name, "/" + name})
+			c.Volumes = append(c.Volumes, MountedVolume{Name: name, At: "/" + name})
 		}
 		return apply(Command{Migrate: c})
 	case "proceed":

@@ -277,6 +277,9 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	t := *old.Transfer
 	t.Stage = c.To
 	o := old.withTransfer(&t)
+	if c.To == TransferCopying {
+		l.takeFromDisplaced(o)
+	}
 	if c.To == TransferSwitched {
 		o = o.with(Instance{Node: t.To, ID: o.Name})
 		if _, has := o.Instance(t.From); has { // a placeholder is not found

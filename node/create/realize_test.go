@@ -274,3 +274,16 @@ func TestSlowFollowerWaitsForThePlacementItIsAskedToMake(t *testing.T) {
 		}
 	})
 }
+
+func TestAHostThatShutsDownDuringACreateSaysSo(t *testing.T) {
+	nodetest.InWorld(t, 1, func(w *nodetest.World) {
+		h := w.Hosts[0]
+		p, _ := h.Reserve("web", sched.Request{})
+		h.End()
+		h.Replica.Cut(true)
+		err := h.ReleaseBusy(p.ID, "the GPU is unknown: %v", context.Canceled)
+		if said := err.Error(); !strings.Contains(said, "is shutting down") || strings.Contains(said, "context") {
+			t.Error(said)
+		}
+	})
+}

@@ -137,7 +137,9 @@ func (n *Host) ReleaseBusy(placement, format string, args ...any) error {
 
 // ReleaseWith is ReleaseBusy with a refusal that is made already.
 func (n *Host) ReleaseWith(placement string, why error) error {
-	if err := n.Release(placement); err != nil {
+	if err := n.Release(placement); err != nil && n.Life.Err() != nil { // both errors only say that
+		return fmt.Errorf("host %s is shutting down, and the reservation there is not released yet: try again in a moment", n.Cfg.Name)
+	} else if err != nil {
 		return fmt.Errorf("%w, and the reservation on %s is not released yet: try again in a moment (%s)", err, n.Cfg.Name, why.Error())
 	}
 	return why

@@ -40,10 +40,11 @@ func lacksVolumes(l *ledger.Ledger, p *ledger.Placement) bool {
 	})
 }
 
-// ListVolumes returns the volumes of a container that may move, with those that it has from another container.
+// ListVolumes returns the volumes of a container that may move, with those that it has from another container. The placement of
+// a displaced container does not name all of them.
 func (n *Runners) ListVolumes(ctx context.Context, container string) ([]string, error) {
 	p := n.PlacementOf(container)
-	if p != nil && !p.Request.FollowsCompanion() {
+	if p != nil && !p.Request.FollowsCompanion() && !p.Displaced {
 		return p.Volumes, nil
 	}
 	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
@@ -56,7 +57,10 @@ func (n *Runners) ListVolumes(ctx context.Context, container string) ([]string, 
 		return nil, err
 	}
 	has, err := engine.ReadMakeup(inspection)
-	return slices.Compact(slices.Sorted(maps.Values(has.Volumes))), err
+	isGone := func(name string) bool {
+		return p != nil && p.Displaced && !slices.Contains(p.Volumes, name) && n.Objects.Object(ledger.Volume, name) == nil
+	}
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(has.Volumes))), isGone), err
 }
 
 // holdVolumes keeps the files of a container's volumes on this host until done is called, or returns errVolumesAway. A container
