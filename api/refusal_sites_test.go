@@ -130,6 +130,9 @@ func siteAt(pkg string, n ast.Node) *site {
 			s.add(n.Args[0])
 			s.addOperand("err")
 			s.add(n.Args[1])
+		case name == "WithAdvice" && len(n.Args) == 1:
+			s.addOperand("err")
+			s.add(n.Args[0])
 		case name == "New" && types.ExprString(n.Fun) == "errors.New" && knowsUsers.MatchString(pkg):
 			s.add(n.Args[0])
 		case !formats, len(n.Args) <= at, name == "Errorf" && !knowsUsers.MatchString(pkg), name == "refuse" && pkg != "consensus/ledger":
