@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -105,9 +106,10 @@ func TestAVolumeAboveTheLimitFollowsASweepAndIsNotCalledBack(t *testing.T) {
 		s.entry.mustRun(wanted{name: "fill", gpus: 1, on: home.name})
 		s.submitWithVolume("fit", "1")
 		s.submitWithVolume("fit", "2")
-		s.entry.wantJob(10*time.Second, "fit", "runs", "waits")
+		s.eventually("fit-1 runs", func() bool { return s.entry.placement("fit-1").State() == ledger.StateHolding })
+		queued := "waits: its volume is on host " + s.hostOf("fit-1").name
 		s.exit("fill", 0)
-		s.entry.wantJob(20*time.Second, "fit", "runs", "waits")
+		s.entry.wantJob(20*time.Second, "fit", "runs", queued)
 		s.wantWhy("fit-2", "Volume data is in use on host", 0)
 		s.exit("fit-1", 0)
 		s.entry.wantJob(10*time.Second, "fit", "done", "runs")

@@ -44,11 +44,16 @@ func (a *app) extendLogs(c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, func(job *protocol.Job) error {
-			text := func(flag string) string { return c.Flag(flag).Value.String() }
-			o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
-			return a.showJobLogs(c.Context(), cluster, job, o)
-		})
+		text := func(flag string) string { return c.Flag(flag).Value.String() }
+		o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+		onJob := func(job *protocol.Job) error { return a.showJobLogs(c.Context(), cluster, job, o) }
+		if o.Follow && o.Until == "" && text("details") != "true" { // the stream of a container ends with its run, and a job may have more
+			job, err := cluster.job(c.Context(), args[0])
+			if isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]; isSingle && !job.HasEnded() {
+				return onJob(&job)
+			}
+		}
+		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, onJob)
 	}
 }
 

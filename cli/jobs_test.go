@@ -3,11 +3,13 @@ package cli
 import (
 	"archive/tar"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -131,4 +133,21 @@ func TestPsNotesFailures(t *testing.T) {
 	g.answers("GET /containers/json", http.StatusOK, `[{"Status":"Exited (0) 1 second ago"},{"Status":"Exited (3) 1 second ago"},
 		{"Status":"Exited (137) 1 second ago"},{"Status":"Exited (137) 1 second ago","Ddocker":{"Failure":"out of memory"}}]`)
 	g.runs(t, "", "ps", "-a", "--format", "{{.Note}}").wants(t, 0, "-\nexit code 3\n-\nexit code 137, out of memory\n")
+}
+
+func TestTheLogOfASingleJobIsFollowedThroughAPreemption(t *testing.T) {
+	g := newAgent(t)
+	var looks atomic.Int32
+	g.HandleFunc("/ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) {
+		states := []protocol.Job{{Runs: 1}, {Waits: 1}, {Done: 1}}
+		at := min(int(looks.Add(1))-1, len(states)-1)
+		job, state := states[at], []protocol.JobState{protocol.JobRuns, protocol.JobWaits, protocol.JobDone}[at]
+		job.Name, job.Members = "fit", []protocol.Member{{Name: "fit", ID: "1", State: state}}
+		fmt.Fprint(w, asJSON(job))
+	})
+	g.answers("/containers/fit/json", http.StatusOK, `{"Id":"fit","Config":{"Tty":true}}`)
+	g.HandleFunc("/containers/fit/logs", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "2020-01-01T00:00:00Z resumed: %t\n", r.FormValue("since") != "")
+	})
+	g.runs(t, "", "logs", "-f", "fit").wants(t, 0, "resumed: false\nresumed: true\n")
 }

@@ -44,6 +44,9 @@ func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start led
 // JoinLine puts a resting container in line.
 func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: a.StateOf(ctx, p) == "created", Start: start}
+	if p.Job != nil && p.Why != "" && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+		wake.Fresh = false // a failed start leaves files in the container, and then only a move takes it to another host
+	}
 	now, err := a.change(ctx, ledger.Command{Wake: wake})
 	if err != nil {
 		return targetOf(p), a.addClosure(p.Node, err)

@@ -7,6 +7,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/moves"
 	"ddocker/consensus/ledger"
+	"ddocker/sched"
 )
 
 const (
@@ -53,11 +54,11 @@ func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) 
 // FollowAt returns from when an idle volume of this size may follow a container in line, and false if a user has cancelled
 // its move during this turn.
 func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int64) (at time.Time, may bool) {
+	if o.WasCancelledFor(p) {
+		return at, false
+	}
 	since := p.Turn.Since
 	if last := o.Transferred; last != nil {
-		if last.Reason == ledger.AbortCancelled && last.At.After(since) {
-			return at, false
-		}
 		if since = later(since, last.At); last.Reason == ledger.AbortFailed {
 			at = last.At.Add(calmAfterAbort)
 		}
@@ -72,6 +73,22 @@ func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int
 		}
 	}
 	return later(at, since.Add(copyTime(bytes))), true
+}
+
+// ChooseHost returns the host to which a user should move a volume that does not follow a container in line, or nil. Hosts with
+// room come first, and among equals the container's own.
+func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers func(node string) bool) (best *sched.Host) {
+	bestFits := false
+	for _, h := range l.Hosts() {
+		if h.ID == o.Home || !answers(h.ID) || !couldRunOn(l, p, h.ID) {
+			continue
+		}
+		_, fits := sched.Fit(h, &p.Request)
+		if best == nil || fits && !bestFits || fits == bestFits && h.ID == p.Node {
+			best, bestFits = h, fits
+		}
+	}
+	return best
 }
 
 // couldRunOn reports whether waiting for room on the node can help a container in line.

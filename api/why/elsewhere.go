@@ -27,12 +27,14 @@ const (
 type wayOut struct {
 	exists bool
 	says   string
+	// isStuck says that a volume does not follow until a user moves it, or until its host is back.
+	isStuck bool
 }
 
 // findWayOut examines what keeps a resting container on its host.
 func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) {
 	var volumes []*ledger.Object
-	var matters, isTied, sharesBusyVolume bool
+	var matters, isTied bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !p.Displaced
 		if p.Waits() {
@@ -41,10 +43,6 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		bare := *p
 		bare.Volumes = nil
 		isTied = l.WhyTied(&bare) != ""
-		sharesBusyVolume = !isTied && l.WhyTied(p) != "" && !slices.ContainsFunc(p.Volumes, func(name string) bool {
-			o := l.Object(ledger.Volume, name)
-			return o != nil && (o.Stays || !fleet.HasOwnFiles(o))
-		})
 	})
 	if !matters {
 		return way
@@ -52,10 +50,6 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	way = a.findVolumesWay(c, p, volumes)
 	if p.Waits() && !p.WaitsWithFiles() {
 		way.exists = way.exists && !isTied && p.Request.Host == ""
-		return way
-	}
-	if sharesBusyVolume { // a plan would be refused, but only while the other containers run
-		way.exists = true
 		return way
 	}
 	patience := tiePatience
@@ -71,15 +65,32 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		a.Cfg.Log.View(func(l *ledger.Ledger) { at, resumes = follow.ResumeAt(l, p, move) })
 	}
 	switch way.exists = !follow.IsTied(err); {
+	case !way.exists && !isTied && a.hasPassingTie(c, p):
+		way.exists = true
 	case p.IsDoneJob(), p.Waits() && p.Turn.Roam != nil:
 	case !way.exists:
 		way.says += " " + capitalize(err.Error()) + "."
+	case way.isStuck:
 	case resumes:
 		way.says += fmt.Sprintf(" Unless host %s takes it first, it moves with its files to another host with free resources%s.", a.Hosts.Name(p.Node), describeDelay(at))
 	case ledger.RefusalIn(err) == nil:
 		way.says += fmt.Sprintf(` To move it with its files to the first host that has free resources, use "ddocker start --wait --move %s".`, p.Name)
 	}
 	return way
+}
+
+// hasPassingTie reports whether a volume keeps a container on its host only for a while, as one does that is moving or in use.
+func (a *Explainer) hasPassingTie(c *fleet.Call, p *ledger.Placement) bool {
+	staying := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		return slices.DeleteFunc(slices.Clone(p.Volumes), func(name string) bool { return l.Travels(p, name) || l.Object(ledger.Volume, name).Cache })
+	})
+	verdicts := a.JudgeVolumes(c.Context(), staying, fleet.VolumeAsk{For: p, Limit: -1})
+	return slices.ContainsFunc(verdicts, func(v fleet.Verdict) bool { return v.Stay != fleet.StayNone }) && !slices.ContainsFunc(verdicts, staysForGood)
+}
+
+// staysForGood reports whether neither waiting nor a user's move brings a volume to another host.
+func staysForGood(v fleet.Verdict) bool {
+	return !v.MayFollowLater() && v.Stay != fleet.StayUnreachable && v.Stay != fleet.StayOff
 }
 
 // findVolumesWay says whether and when volumes follow a container in line, which may be a draft.
@@ -101,19 +112,59 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 		a.Cfg.Log.View(func(l *ledger.Ledger) { at, may = follow.FollowAt(l, p, o, v.Size.Bytes()) })
 		home := a.Hosts.Name(o.Home)
 		switch {
+		case staysForGood(v):
+			way.exists, way.says = false, way.says+" "+capitalize(v.Why)+"."
+		case !a.Hosts.Answers(o.Home):
+			way.isStuck = true
+			way.says += fmt.Sprintf(" Volume %s is on host %s, which does not answer%s.", o.Name, home, a.adviseRestore(p, o))
 		case v.Stay == fleet.StayOff, !may:
-			way.says += fmt.Sprintf(` Volume %s is on host %s, and does not follow it: move the volume with "ddocker volume move %[1]s HOST".`, o.Name, home)
+			why := "the setting volume_follow is off"
+			if !may {
+				why = "its move was cancelled during this wait"
+			}
+			way.isStuck = true
+			way.says += fmt.Sprintf(" Volume %s stays on host %s, because %s%s.", o.Name, home, why, a.adviseVolumeMove(p, o))
 		case v.Stay == fleet.StayNone:
 			way.says += fmt.Sprintf(" Volume %s is on host %s, and can follow it to another host%s.", o.Name, home, describeDelay(at))
 		case v.Stay == fleet.StayUnmeasured:
 			way.says += fmt.Sprintf(" Volume %s is on host %s, and can follow it once it has waited as long as the copy would take.", o.Name, home)
-		case v.MayFollowLater(), v.Stay == fleet.StayUnreachable:
-			way.says += " " + capitalize(v.Why) + ", so it can follow only later."
 		default:
-			way.exists, way.says = false, way.says+" "+capitalize(v.Why)+"."
+			way.says += " " + capitalize(v.Why) + ", so it can follow only later."
 		}
 	}
 	return way
+}
+
+// adviseVolumeMove returns the end of a sentence with the command that moves a volume for a container in line, or "".
+func (a *Explainer) adviseVolumeMove(p *ledger.Placement, o *ledger.Object) (words string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		h := follow.ChooseHost(l, asRoaming(p), o, a.Hosts.Answers)
+		if h == nil {
+			return
+		}
+		words = fmt.Sprintf(`: "ddocker volume move %s %s" moves it`, o.Name, h.Name)
+		if l.FindPin(o, h.ID, nil) != nil {
+			words += " once it is idle"
+		}
+	})
+	return words
+}
+
+// adviseRestore returns the end of a sentence about a volume whose host does not answer, or "". No container that mounts the
+// old volume gets the restored one.
+func (a *Explainer) adviseRestore(p *ledger.Placement, o *ledger.Object) string {
+	again := "create the container again under a new name"
+	if p.Job != nil {
+		again = "submit the job again under a new name"
+	}
+	switch restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(o.Name) }); {
+	case o.IsLeft():
+		return ". To use the volume that has replaced it, " + again
+	case restore != "" && p.Name != "":
+		return restore + ". After that, " + again
+	default:
+		return restore
+	}
 }
 
 // findNewWayOut is findWayOut for a create. If there is a way, it also returns the reservation as the queue would treat it.
@@ -149,7 +200,7 @@ func (way wayOut) open(l *ledger.Ledger, p *ledger.Placement, may map[string]boo
 func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node string) bool) {
 	for i, h := range hosts {
 		if h.OnlyRoom && h.Reason == "" && h.Lacks == "-" && !takes(l.NodeNamed(h.Host).Node) {
-			hosts[i].Reason, hosts[i].Room = "its files must move there first", nil
+			hosts[i].Reason, hosts[i].Room = "its files or volumes must move there first", nil
 		}
 	}
 }
@@ -166,6 +217,8 @@ func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says str
 		case moves:
 			says += " Its " + m.String() + "."
 		case p.Waits(): // see findVolumesWay
+		case !a.Hosts.Answers(o.Home):
+			says += names.InText(fmt.Sprintf(" Its volume %s is on host %s, which does not answer%s.", o.Name, a.Hosts.Name(o.Home), a.adviseRestore(p, o)))
 		case pin != nil && !p.Displaced && pin.Kind == ledger.PinUser:
 			says += fmt.Sprintf(` Its volume %s is in use on host %s: "ddocker start --move %s" starts the container there.`, names.Of(o.Name), a.Hosts.Name(pin.Node), p.Name)
 		default:
@@ -173,6 +226,28 @@ func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says str
 		}
 	}
 	return says
+}
+
+// awaitsFiles reports whether a container has got a place, and cannot start there before its files or volumes have arrived.
+func awaitsFiles(l *ledger.Ledger, p *ledger.Placement) bool {
+	if p.IsMigrating() {
+		return l.KeepsTransfers() && p.WillRun() && p.State() != ledger.StateHolding
+	}
+	return !p.Rests() && slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return p.Called() || o.Destination() == p.Node })
+}
+
+// explainLastMove returns a sentence about the latest move of a job, which may have happened unasked, or "".
+func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
+	was := p.Migrated
+	switch {
+	case was == nil || was.From == was.To || p.Job == nil || !l.KeepsTransfers():
+		return ""
+	case was.Why == "":
+		return fmt.Sprintf(" It has moved from host %s to host %s with its files.", was.From, was.To)
+	case p.Waits() && p.Turn.Declined:
+		return fmt.Sprintf(" Its move to host %s was cancelled, and is not repeated during this wait.", was.To)
+	}
+	return ""
 }
 
 // describeDelay returns the end of a sentence about what is allowed from a time on.

@@ -177,6 +177,8 @@ func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
 	switch _, lost := v.lost[p]; {
 	case p.Gang() != nil:
 		return v.stateInGang(p)
+	case !lost && awaitsFiles(v.ledger, p) && p.ShouldRun(): // the end of its previous run is not the job's
+		return protocol.JobWaits
 	case p.Succeeded():
 		return protocol.JobDone
 	case lost && v.ledger.ProtectionOf(p, time.Now()).Gap == ledger.GapNone: // its standby is about to take it over
@@ -225,12 +227,12 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case m.Why != "":
 	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
 		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
+	case m.State == protocol.JobWaits && !lost && awaitsFiles(v.ledger, p):
+		m.Why = "its volume is moving to host " + m.Host
 	case m.State == protocol.JobWaits:
 		if m.Why = v.explainBar(p); m.Why == "" && p.Waits() {
-			m.Why = describeLeave(p)
+			m.Why = describeLeave(v.ledger, p, v.answers)
 		}
-	case m.State == protocol.JobRuns && len(v.ledger.VolumesAway(p)) > 0:
-		m.Why = "its volume is moving to host " + m.Host
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
 	case m.State != protocol.JobFailed:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/follow"
 	"ddocker/api/standing"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -80,6 +81,12 @@ func (a *Explainer) Line() []Waiter {
 				noteUnaided(l, p, &rows[len(rows)-1], now)
 				continue
 			}
+			moves := describeLeave(l, p, a.Hosts.Answers)
+			if _, isDown := findAwaitedVolume(l, p, a.Hosts.Answers); isDown { // no room would help
+				row.Why = moves
+				rows = append(rows, Waiter{row, waitReasons{moves, moves}})
+				continue
+			}
 			hosts := l.MayTake(p)
 			key := string(wire.Raw(p.Request)) + p.Time.String()
 			if len(hosts) == 1 {
@@ -99,7 +106,7 @@ func (a *Explainer) Line() []Waiter {
 			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
 				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
 			}
-			if moves := describeLeave(p); moves != "" {
+			if moves != "" {
 				moves = "; " + moves
 				row.Why, why = row.Why+moves, waitReasons{why.owner + moves, why.others + moves}
 			}
@@ -195,9 +202,35 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 // roamWords say that a container in line may leave with its files.
 const roamWords = "it moves with its files to the first host that has free resources"
 
-// describeLeave says what moves if a container in line is called to another host, or returns "".
-func describeLeave(p *ledger.Placement) string {
-	switch {
+// findAwaitedVolume returns a volume that keeps a container in line from hosts with room, or nil. IsDown says that the volume's
+// host does not answer, so that no host can take the container.
+func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) (awaited *ledger.Object, isDown bool) {
+	if !p.Waits() || !l.KeepsTransfers() || l.NodeCount() == 1 {
+		return nil, false
+	}
+	for _, o := range follow.ListVolumes(l, p) {
+		isWithContainer := o.Home == p.Node && p.NeedsItsHost()
+		if !answers(o.Home) && !isWithContainer {
+			return o, true
+		}
+		if o.Transfer != nil || o.WasCancelledFor(p) || awaited == nil && !p.Turn.Follows {
+			awaited = o
+		}
+	}
+	return awaited, false
+}
+
+// describeLeave says which volume keeps a container in line from other hosts, or what moves if it is called there. It may return "".
+func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) string {
+	switch o, isDown := findAwaitedVolume(l, p, answers); {
+	case isDown:
+		return "its volume is on host " + nameOf(l, o.Home) + ", which does not answer"
+	case o != nil && o.Transfer != nil:
+		return "its volume is moving to host " + nameOf(l, o.Transfer.To)
+	case o != nil && o.WasCancelledFor(p):
+		return "its volume stays on host " + nameOf(l, o.Home) + ", because the move was cancelled"
+	case o != nil:
+		return "its volume is on host " + nameOf(l, o.Home)
 	case p.Turn.Roam != nil:
 		return roamWords
 	case p.Turn.Follows:

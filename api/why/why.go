@@ -57,7 +57,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			a.explainFailover(c, &x, t)
 			x.Says = strings.TrimSpace(x.Says)
 		} else {
-			x.Says = a.explainMove(p)
+			x.Says = a.explainMove(c.Context(), p)
 		}
 		wire.Reply(w, http.StatusOK, x)
 		return
@@ -75,7 +75,11 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says += " It is marked --spare, so it may be stopped when others need its resources."
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			x.Says += explainRuledOut(l, p)
+			if awaitsFiles(l, p) {
+				x.Verdict, x.Host = protocol.VerdictLater, ""
+				x.Says += " It can start only when its volumes have arrived."
+			}
+			x.Says += explainLastMove(l, p) + explainRuledOut(l, p)
 			explainNetworks(&x, l, p, sees)
 		})
 		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
@@ -94,6 +98,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 				may[h.ID] = true
 			}
 		}
+		awaited, isDown := findAwaitedVolume(l, p, a.Hosts.Answers)
 		anywhere := r
 		if way.exists {
 			anywhere = reservationOf(p)
@@ -116,17 +121,17 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		if x.Hosts = a.reasons(sees, l, anywhere, p, way.open(l, p, may), now); never(x.Hosts) {
 			x.Verdict = protocol.VerdictNever
 		}
-		markMoves(l, x.Hosts, func(node string) bool { return may[node] && (!p.Waits() || l.MayGetVolumes(p, node)) })
+		markMoves(l, x.Hosts, func(node string) bool { return may[node] && !isDown && (!p.Waits() || l.MayGetVolumes(p, node)) })
 		if p.Waits() && never(x.Hosts) {
 			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
 			x.Says = a.standing(l, p, now, sees)
 		}
-		if p.Waits() && p.Turn.Roam != nil {
+		if x.Says += explainLastMove(l, p); p.Waits() && p.Turn.Roam != nil && awaited == nil {
 			x.Says += " It can run on any host: " + roamWords + "."
 		}
 		explainNetworks(&x, l, p, sees)
-		if p.Gang() == nil {
+		if p.Gang() == nil && !isDown {
 			if on := l.RoomAgain(p, r, now, a.answering(may)); on != "" {
 				x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
 			}
@@ -195,7 +200,11 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	case end.Cause == ledger.CauseGPU:
 		return fmt.Sprintf(`It lost its GPU and ended with exit code %d: see "ddocker doctor". `, end.Code)
 	}
-	return fmt.Sprintf(`It has ended with exit code %d: see "ddocker logs %s". `, end.Code, p.Name)
+	what := "It has"
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return p.HasTurn() && l.KeepsTransfers() || awaitsFiles(l, p) }) {
+		what = "Its previous run"
+	}
+	return fmt.Sprintf(`%s ended with exit code %d: see "ddocker logs %s". `, what, end.Code, p.Name)
 }
 
 // explainHost returns one more sentence for the owner and admins if something ties the container to its host, or "".
@@ -412,6 +421,8 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Reason, one.OnlyRoom = "it "+avoided.Predicate(), true
 		case unjoinable != "" && (home == "" || home == h.ID):
 			one.Reason, one.Never = unjoinable, true
+		case !may[h.ID] && len(l.VolumesAway(p)) > 0:
+			one.Reason, one.Never = "it cannot leave host "+l.Node(p.Node).Name, true
 		case !may[h.ID]:
 			one.Reason, one.Never = "its files, volumes or networks are on host "+l.Node(p.Node).Name, true
 		case refusal != nil:
@@ -659,11 +670,14 @@ func (a *Explainer) explainBackup(p *ledger.Placement) string {
 }
 
 // explainMove says how far the move of a container has come.
-func (a *Explainer) explainMove(p *ledger.Placement) string {
+func (a *Explainer) explainMove(ctx context.Context, p *ledger.Placement) string {
 	from, to := a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
 	what, how := fmt.Sprintf("It is moving from host %s to host %s", from, to), "its files are being copied"
 	if from == to {
 		what = "It is being resized on host " + to
+	}
+	if m := a.guide.Moves.DescribeMove(ctx, p); m.Bytes > 0 && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+		what += fmt.Sprintf(" (%d%%)", min(100, 100*m.Received/m.Bytes))
 	}
 	if p.IsFrozen() {
 		how = "it is stopped while the last changes are copied"

@@ -3,6 +3,7 @@ package ledger
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -167,6 +168,9 @@ func TestACancelledMoveIsNotRepeatedForAnotherWaiter(t *testing.T) {
 	must(t, l, Command{Release: &Release{Placement: "starting"}})
 	must(t, l, Command{AllowFollow: &AllowFollow{Placements: []string{"a", "b"}, Volumes: []string{"data"}}})
 	must(t, l, Command{Call: &Call{Placement: "a", Candidates: []string{"n2"}}})
-	must(t, l, Command{AbortTransfer: &AbortTransfer{Volume: "data", Transfer: l.Object(Volume, "data").Transfer.ID, Reason: AbortCancelled}})
+	cancel, _ := Encode(Command{AbortTransfer: &AbortTransfer{Volume: "data", Transfer: l.Object(Volume, "data").Transfer.ID, Reason: AbortCancelled}})
+	applyChecked(t, l, l.Index()+1, start().Add(time.Second), cancel)
 	wantRefused(t, l, Command{Call: &Call{Placement: "b", Candidates: []string{"n2"}}}, "no host")
+	wantRefused(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2", For: "a"}}, "was cancelled")
+	must(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2"}})
 }

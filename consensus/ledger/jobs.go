@@ -333,7 +333,7 @@ func (g *Gate) counts() map[string]int {
 	if g.placed == nil {
 		g.placed = map[string]int{}
 		for _, p := range g.ledger.placements {
-			if p.Job != nil && (!p.Rests() || p.IsEarmarked() || p.willRun()) {
+			if p.Job != nil && (!p.Rests() || p.IsEarmarked() || p.WillRun()) {
 				g.placed[p.Job.Name]++
 			}
 		}

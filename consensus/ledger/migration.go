@@ -257,8 +257,8 @@ func (l *Ledger) isVolumeMigrating(name string) bool {
 	return false
 }
 
-// willRun reports whether a resting placement has room on the target of its migration, and is started there.
-func (p *Placement) willRun() bool {
+// WillRun reports whether a resting placement has room on the target of its migration, and is started there.
+func (p *Placement) WillRun() bool {
 	return p.IsMigrating() && p.Migration.Start && p.ShouldRun()
 }
 

@@ -61,7 +61,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		return refuse(Invalid, "node %s cannot take the move of container %s to the stage %s", l.nodeName(c.Node), old.Name, c.To)
 	}
 	p, m := old.withMigration()
-	if c.To == MigrationStopping && p.Rests() && !p.willRun() { // it may have ended meanwhile, and then stays as it is
+	if c.To == MigrationStopping && p.Rests() && !p.WillRun() { // it may have ended meanwhile, and then stays as it is
 		m.Other.Holds, m.Other.Kept = false, p.Grant.Ports
 	}
 	if why := l.whyObstructed(p, c.To); why != "" {

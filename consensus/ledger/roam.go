@@ -71,6 +71,15 @@ func (p *Placement) RetryPause() time.Duration {
 	return retryAfter
 }
 
+// WasCancelledFor reports whether a user has cancelled the volume's latest move during the present turn of p, which may be nil.
+func (o *Object) WasCancelledFor(p *Placement) bool {
+	last := o.Transferred
+	if last == nil || o.Transfer != nil || !p.HasTurn() {
+		return false
+	}
+	return last.Reason == AbortCancelled && last.At.After(p.Turn.Since)
+}
+
 // preferVolumes puts the hosts first that have the placement's volumes. Otherwise the members of a sweep would call
 // their volume back to the host on which they were made.
 func (l *Ledger) preferVolumes(p *Placement, hosts []*sched.Host) []*sched.Host {

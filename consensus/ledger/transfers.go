@@ -212,6 +212,9 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 		if c.Round != 0 && (o.Transfer != nil || !l.isRound(o.Home, c.Round)) {
 			return refuse(Conflict, "the drain of host %s has changed", l.nodeName(o.Home)).Refusal
 		}
+		if p.Called() && o.Home != c.To && o.WasCancelledFor(p) { // its container was still on its way at the cancel
+			return refuse(Conflict, `the move of volume %s was cancelled: "ddocker volume move %[1]s %s" repeats it`, o.Name, l.nodeName(c.To)).Refusal
+		}
 		if pin := l.FindPin(o, c.To, p); pin != nil {
 			return l.RefusePinned(o, pin)
 		}

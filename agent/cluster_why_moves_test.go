@@ -1,0 +1,148 @@
+package agent
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/internal/crash"
+	"ddocker/protocol"
+)
+
+// wantQueued checks the reason that the queue gives for a container.
+func (s *saved) wantQueued(name, words string) {
+	s.t.Helper()
+	var line []protocol.Waiting
+	s.must(s.entry.ask(http.MethodGet, protocol.PathQueue, &line))
+	if !slices.ContainsFunc(line, func(w protocol.Waiting) bool { return w.Name == name && strings.Contains(w.Why, words) }) {
+		s.t.Errorf("the queue is %+v; want %q for %s", line, words, name)
+	}
+}
+
+func TestASweepIsQueuedUntilItsVolumeArrivesAndHeedsACancel(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := storeroom{&saved{world: w, entry: w.hosts[0]}}
+		s.submitWithVolume("rt", "1")
+		s.entry.wantJob(time.Second, "rt", "runs")
+		s.submitWithVolume("rt", "2")
+		s.exit("rt-1", 1)
+		s.entry.wantJob(15*time.Second, "rt", "failed: exit code 1", "runs")
+		home := s.hostOf("rt-2")
+		other := w.hosts[1-slices.Index(w.hosts, home)]
+		s.exit("rt-2", 1)
+		s.entry.wantJob(10*time.Second, "rt", "failed: exit code 1", "failed: exit code 1")
+		s.entry.mustRun(wanted{name: "fill", gpus: 1, on: home.name})
+		resume := s.stall()
+		for _, name := range []string{"rt-1", "rt-2"} {
+			s.must(s.entry.post("/ddocker/queue/"+name+"/join", nil))
+			time.Sleep(time.Second)
+		}
+		moving := "waits: its volume is moving to host " + other.name
+		s.entry.wantJob(15*time.Second, "rt", moving, moving)
+		for _, name := range []string{"rt-1", "rt-2"} {
+			s.wantWhy(name, "Its previous run ended with exit code 1", 0)
+			s.wantWhy(name, "Its volume data is moving to "+other.name, 0)
+		}
+
+		s.must(s.entry.send(s.soon(), "", http.MethodDelete, protocol.FillPath(protocol.PathVolumeMove, "data"), nil, nil))
+		resume()
+		stays := "its volume stays on host " + home.name + ", because the move was cancelled"
+		s.entry.wantJob(30*time.Second, "rt", "waits: "+stays, "waits: "+stays)
+		for _, name := range []string{"rt-1", "rt-2"} {
+			s.wantQueued(name, stays)
+			s.wantWhy(name, `its move was cancelled during this wait: "ddocker volume move data `+other.name+`" moves it.`, 0)
+		}
+		_, err := s.move("", http.MethodPost, "data", `{"host":"`+other.name+`"}`)
+		s.must(err)
+		s.eventually("a member runs", func() bool { return len(other.running()) == 1 })
+	})
+}
+
+func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.found()
+		s := storeroom{&saved{world: w, entry: w.hosts[0], far: w.hosts[2]}}
+		s.must(s.entry.configure(w.soon(), `{"volume_backup": "10m"}`))
+		s.far.plug()
+		s.must(s.entry.docker().ContainerRemove(s.soon(), s.createWith("", "prep", "data", s.far, nil), container.RemoveOptions{}))
+		s.must(s.entry.post(protocol.FillPath(protocol.PathVolumeBackup, "data")+"?now=1", nil))
+		for _, h := range w.hosts[:2] {
+			s.entry.mustRun(wanted{name: "fill-" + h.name, gpus: 1, on: h.name})
+		}
+		s.submitWithVolume("fit", "")
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		s.exit("fill-n2", 0)
+		s.entry.wantJob(5*time.Second, "fit", "waits: its volume is on host n3, which does not answer")
+		s.wantQueued("fit", "its volume is on host n3, which does not answer")
+		s.wantWhy("fit", `"ddocker volume restore data" restores its backup`, 0)
+		s.wantWhy("fit", "submit the job again under a new name", 0)
+	})
+}
+
+func TestAFailedJobThatMovesForItsStartHasNotEnded(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := &saved{world: w, entry: w.hosts[0]}
+		s.submitWithVolume("train", "")
+		s.entry.wantJob(time.Second, "train", "runs")
+		home := s.hostOf("train")
+		other := w.hosts[1-slices.Index(w.hosts, home)]
+		s.exit("train", 1)
+		s.entry.wantJob(10*time.Second, "train", "failed: exit code 1")
+		_, resume := (&shuttle{saved: s}).holdAt(crash.MigrateCopied)
+		s.entry.postBody(protocol.FillPath(protocol.PathMove, "train"), `{"start":true}`)
+		s.entry.wantJob(time.Second, "train", "waits: moving to host "+other.name)
+		resume()
+		s.entry.wantJob(5*time.Second, "train", "runs")
+		s.wantWhy("train", "It has moved from host "+home.name+" to host "+other.name, 0)
+		s.exit("train", 1)
+		s.entry.wantJob(10*time.Second, "train", "failed: exit code 1")
+		s.wantWhy("train", "It has moved from host "+home.name, 0)
+	})
+}
+
+func TestAJobThatCouldNotStartIsRetriedWithItsFiles(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.mustRun(wanted{name: "first", gpus: 1})
+		h.submit("fit", 1)
+		start := h.placement("fit-1").Container + "/start"
+		h.twin.RefuseIf(func(r *http.Request) string {
+			if strings.HasSuffix(r.URL.Path, start) {
+				return "executable file not found"
+			}
+			return ""
+		})
+		w.exit("first", 0)
+		w.eventually("its start has failed", func() bool { return !h.placement("fit-1").HasTurn() })
+		h.mustRun(wanted{name: "second", gpus: 1})
+		if h.mustPost("/ddocker/queue/fit-1/join"); !h.placement("fit-1").MayRoamUnasked() {
+			t.Errorf("another host would create it anew, without its files: %+v", h.placement("fit-1").Turn)
+		}
+	})
+}
+
+func TestAVolumeOnItsWayToAJobRulesOutNoHost(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := storeroom{&saved{world: w, entry: w.hosts[0]}}
+		s.submitWithVolume("train", "")
+		s.entry.wantJob(time.Second, "train", "runs")
+		other := w.hosts[1-slices.Index(w.hosts, s.hostOf("train"))]
+		s.entry.mustRun(wanted{name: "busy", gpus: 1, on: other.name})
+		home := s.retryBehindAnother("train")
+		_, err := s.move("", http.MethodPost, "data", `{"host":"`+other.name+`"}`)
+		s.must(err)
+		time.Sleep(time.Second)
+		defer s.stall()()
+		_, err = s.move("", http.MethodPost, "data", `{"host":"`+home.name+`"}`)
+		s.must(err)
+		s.wantWhy("train", "Its volume data is moving to "+home.name, 0)
+	})
+}
