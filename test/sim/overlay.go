@@ -65,6 +65,11 @@ func goPatches() []patch {
 		{"internal/runtime/maps/table.go", "it.entryOffset = rand()", "it.entryOffset = replayRand()"},
 		{"internal/runtime/maps/table.go", "it.dirOffset = rand()", "it.dirOffset = replayRand()"},
 
+		// A select arms its timers in the order of their channels' addresses, which decides the layout of the timers' heap.
+		after("runtime/chan.go", "\tlock mutex\n", "serial uintptr\n"),
+		after("runtime/chan.go", "\tc.elemsize = uint16(elem.Size_)\n", "replay.channels++\nc.serial = replay.channels\n"),
+		{"runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.serial"},
+
 		// The collector neither empties pools nor runs cleanups, which take the locks of caches.
 		{"runtime/mgc.go", "if poolcleanup != nil {", "if false {"},
 		{"runtime/mcleanup.go", "if debug.sbrk != 0 {", "if true {"},

@@ -1,6 +1,8 @@
 package enginetest
 
 import (
+	"cmp"
+	"errors"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -74,12 +76,15 @@ func (t *Twin) VolumeDirs() map[string]string {
 	return maps.Clone(t.objects.dirs)
 }
 
-// refuseDangling refuses what needs one of these volumes, if its directory is missing or a link that leads nowhere.
+// refuseDangling refuses what needs one of these volumes, if its directory is missing or a link that leads nowhere. The message
+// leaves the links above the directory unresolved: they hide the simulator's temporary directory, whose name differs from run to run.
 func (t *Twin) refuseDangling(places []place) *reply {
 	for _, p := range places {
 		if dir := t.objects.dirs[p.volume]; dir != "" {
-			if _, err := filepath.EvalSymlinks(dir); err != nil {
-				return new(refuse(http.StatusInternalServerError, "%v", err))
+			if _, err := os.Stat(dir); err != nil {
+				target, _ := os.Readlink(dir) // empty unless it is a link
+				missing := filepath.Join(filepath.Dir(dir), cmp.Or(target, filepath.Base(dir)))
+				return new(refuse(http.StatusInternalServerError, "lstat %s: %v", missing, errors.Unwrap(err)))
 			}
 		}
 	}

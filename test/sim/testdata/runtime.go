@@ -14,6 +14,8 @@ var replay struct {
 
 	// The states of two random sequences. Goroutines outside bubbles run at any time, so they have their own.
 	inside, outside uint64
+
+	channels uintptr // how many were made
 }
 
 // replayBegin restarts the sequence, and gives the turn to the root of a new bubble.
