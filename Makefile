@@ -228,11 +228,9 @@ TIME ?= 30m
 soak: engines
 	go run ./test/soak -time $(TIME)
 
-# The seeds are fixed and decide everything, so a commit that passes once passes always. Only schedules of volumes can differ
-# between runs: see docs/dev/testing.md.
+# The seeds are fixed and decide everything, so a commit that passes once passes always.
 sim:
-	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -failovers $(FAILOVERS) -twice 5
-	nice -n 5 go run ./test/sim -volumes $(VOLUMES)
+	nice -n 5 go run ./test/sim -short -tests '$(STEPS)' -n $(N) -turns $(TURNS) -moves $(MOVES) -failovers $(FAILOVERS) -volumes $(VOLUMES) -twice 5
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:
