@@ -278,7 +278,7 @@ func TestARecreateThatComposeBreaksOffLeavesNoContainer(t *testing.T) {
 			s.Fatal("the create has ended")
 		}
 		s.Settle()
-		apitest.WantList(t, "containers", s.far.ContainerNames(), s.old[:12]+"_db", "db")
+		apitest.WantList(t, "containers", s.far.ContainerNames(), slices.Sorted(slices.Values([]string{s.old[:12] + "_db", "db"}))...)
 		resume()
 		s.Settle()
 		apitest.WantList(t, "containers", s.far.ContainerNames(), "db")
@@ -473,10 +473,13 @@ func TestAQueuedContainerThatLeavesASilentMachineIsListedOnce(t *testing.T) {
 	})
 }
 
-func TestTheOwnerCanGoOnIfTheFilesAreOnADrainedHost(t *testing.T) {
+func TestTheOwnerCanGoOnIfTheFilesCannotLeaveADrainedHost(t *testing.T) {
 	for volume, way := range map[string]struct{ advice, path string }{"rows": {"volume rm rows", "/volumes/rows"}, "": {"rm db-on-n2", "/containers/db-on-n2"}} {
 		t.Run("volume "+volume, func(t *testing.T) {
 			withShop(t, volume, func(s *shop) {
+				unfollowed := ledger.See(s.h.Replica, (*ledger.Ledger).Settings)
+				unfollowed.VolumeFollow = new(int64)
+				s.Propose(ledger.Command{Configure: &unfollowed})
 				s.far.FailAndSettle()
 				s.down("")
 				s.Propose(ledger.Command{Drain: &ledger.Drain{Node: s.far.ID, By: "root"}})
@@ -491,6 +494,19 @@ func TestTheOwnerCanGoOnIfTheFilesAreOnADrainedHost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAServiceFetchesItsVolumeFromADrainedHostThatHasComeBack(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.Propose(ledger.Command{Drain: &ledger.Drain{Node: s.far.ID, By: "root"}})
+		s.comeBack()
+		s.up(http.StatusCreated, "volume rows (1B) moves from host n2")
+		if p := s.Placement("db"); p.Node == s.far.ID || !s.hasFile("db") {
+			t.Errorf("the service is on %s, and has its file: %t", p.Node, s.hasFile("db"))
+		}
+	})
 }
 
 func TestAServiceThatHasInheritedAnAnonymousVolumeMovesAwayAndBack(t *testing.T) {

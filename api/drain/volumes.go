@@ -25,7 +25,7 @@ func isOnNetwork(o *ledger.Object) bool {
 }
 
 // listIdle returns the volumes of a drained node that none of its containers mounts. A container that cannot leave keeps its
-// volumes, because it is to start there again.
+// volumes, because it is to start there again. An old container keeps only those whose names have gone to other volumes.
 func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
 	if !l.KeepsTransfers() {
 		return nil
@@ -39,7 +39,8 @@ func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
 	return slices.DeleteFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
 		_, isMade := o.Instance(node)
 		hasFiles := o.Home == node && isMade && !o.Cache && !isOnNetwork(o)
-		return !hasFiles || o.Transfer != nil || l.UsedOn(o, node) || leaving[o.Name]
+		isUsed := l.UsedOn(o, node) || o.IsLeft() && l.NameOldUser(node, o.Name) != ""
+		return !hasFiles || o.Transfer != nil || isUsed || leaving[o.Name]
 	})
 }
 
