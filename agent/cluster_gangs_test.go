@@ -189,6 +189,24 @@ func TestAGangWithRetriesWaitsForItsMachineAndAStoppedOneIsNotDone(t *testing.T)
 	})
 }
 
+// By that time, jobs fetch tells which members have files.
+func TestOnlyAQueuedGangThatHasRunHasAStartTime(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		h, _ := w.runningGang("llm", "retries=1")
+		h.submit("next", 0)
+		w.exit("llm-0", 1)
+		h.wantJob(time.Minute, "next", "runs")
+		h.submitGang("new", 2)
+		for name, hasRun := range map[string]bool{"llm": true, "new": false} {
+			var job protocol.Job
+			w.must(nil, h.ask(http.MethodGet, protocol.PathJobs+"/"+name, &job))
+			if job.Waits != 2 || slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.Started.IsZero() == hasRun }) {
+				t.Errorf("job %s is %+v", name, job)
+			}
+		}
+	})
+}
+
 func TestAGangThatEndsHoldsItsPlacesOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		first, second := w.runningGang("llm")

@@ -214,7 +214,8 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 			m.ExitCode = &p.End.Code
 		}
 	}
-	if p.End != nil || m.State == protocol.JobRuns {
+	isRequeuedRank := m.State == protocol.JobWaits && p.Gang() != nil && p.Gang().Bound // a gang in line has no End
+	if p.End != nil || m.State == protocol.JobRuns || isRequeuedRank {
 		m.Started = p.Woke
 	}
 	if lost && p.End == nil && p.State() == ledger.StateHolding { // it ran until then

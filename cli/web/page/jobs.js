@@ -43,7 +43,7 @@ export function asContainer(job, member) {
   const host = state.now.Hosts.find(host => host.Name === member.Host) ?? { Name: member.Host, Address: '', Containers: [] };
   const placed = member.State === 'runs' && host.Containers.find(c => c.Name === member.Name);
   const failed = member.State === 'failed';
-  const time = member.Ended ? member.State !== 'waits' && 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started);
+  const time = member.State !== 'waits' && (member.Ended ? 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started));
   return {
     Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, member,
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
