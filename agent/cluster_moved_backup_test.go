@@ -154,3 +154,10 @@ func TestTheOldVolumeStaysForAContainerOnAnotherHost(t *testing.T) {
 		s.wantThesis(old, "first")
 	})
 }
+
+func TestAVolumeWithoutABackupOfItsOwnNamesThatOfItsContainer(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		s.far.kill()
+		s.wantError(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "data"), nil, nil), "ddocker start --from-backup nb")
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -138,6 +139,12 @@ func TestAContainerThatWasNeverStartedLetsItsVolumeGo(t *testing.T) {
 		_, err = s.move("kim", http.MethodPost, "data", "{}")
 		s.wantError(err, "is in use by container")
 		time.Sleep(15 * time.Second)
+		_, err = s.move("kim", http.MethodPost, "data", `{"dryRun":true}`)
+		s.wantError(err, "is in use by container")
+		draft := `{"Image":"` + busybox + `","Labels":{"ddocker.node":"n3"},"HostConfig":{"Binds":["data:/data"]}}`
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.PathWhyNew, strings.NewReader(draft), new(protocol.Explanation))); s.entry.placement("second").Rests() {
+			t.Error("second has lost its place to a question")
+		}
 		create("third", s.far)
 		s.wantOn(s.far, "data")
 		s.must(docker.ContainerStop(s.soon(), "third", container.StopOptions{}))
@@ -220,6 +227,22 @@ func TestAVolumeLeavesAGivenUpContainer(t *testing.T) {
 	})
 }
 
+func TestADrainIsCompleteWithoutAGivenUpContainerThatHasRunAgain(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		docker, old := s.entry.dockerOf("kim"), s.giveUpBesideVolume(func() {})
+		path := protocol.FillPath(protocol.PathEvacuation, s.far.name)
+		s.must(docker.ContainerStart(s.soon(), old, container.StartOptions{}))
+		s.must(s.entry.post(path, nil))
+		for _, isStopped := range []bool{false, true} {
+			var e protocol.Evacuation
+			if s.must(s.entry.ask(http.MethodGet, path, &e)); len(e.Containers) != 1 || e.Containers[0].Old != isStopped {
+				t.Errorf("stopped: %t, and the drain shows %+v", isStopped, e.Containers)
+			}
+			s.must(docker.ContainerStop(s.soon(), old, container.StopOptions{}))
+		}
+	})
+}
+
 func TestAnOldVolumeOutlivesItsContainerWhileItMoves(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		docker := s.entry.dockerOf("kim")
@@ -236,5 +259,17 @@ func TestAnOldVolumeOutlivesItsContainerWhileItMoves(t *testing.T) {
 		if _, err := os.Stat(s.fileOf(s.hosts[1], s.entry.placement("nb").Volumes[0])); !os.IsNotExist(err) {
 			t.Errorf("the new volume has the old one's file: %v", err)
 		}
+	})
+}
+
+func TestAGivenUpContainerDoesNotReachAnotherUsersVolumeOfItsName(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		old := s.giveUpLeftBehind(func() {
+			s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", false))
+			s.createWith("bob", "his", "data", s.entry, nil)
+		})
+		s.must(os.WriteFile(s.fileOf(s.entry, s.entry.placement("his").Volumes[0]), []byte("bob's"), 0o600))
+		s.wantError(s.readThrough(old), "until an admin gives its owner all that it uses")
+		s.remove("kim", old)
 	})
 }

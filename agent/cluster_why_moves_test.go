@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"bytes"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
 
 	"ddocker/internal/crash"
 	"ddocker/protocol"
@@ -144,5 +147,50 @@ func TestAVolumeOnItsWayToAJobRulesOutNoHost(t *testing.T) {
 		_, err = s.move("", http.MethodPost, "data", `{"host":"`+home.name+`"}`)
 		s.must(err)
 		s.wantWhy("train", "Its volume data is moving to "+home.name, 0)
+	})
+}
+
+func TestAContainerThatCouldNotStartKeepsItsVolumeWhileItWaits(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		made, err := h.docker().ImageImport(w.soon(), image.ImportSource{Source: bytes.NewReader(make([]byte, 1024)), SourceName: "-"}, "empty", image.ImportOptions{})
+		w.must(nil, err)
+		io.Copy(io.Discard, made)
+		made.Close()
+		h.mustRun(wanted{name: "first", gpus: 1})
+		config := &container.Config{Image: "empty", Cmd: []string{"/none"}, Labels: map[string]string{protocol.LabelWait: "true"}}
+		options := &container.HostConfig{Binds: []string{"data:/data"}}
+		options.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
+		_, err = h.docker().ContainerCreate(w.soon(), config, options, nil, nil, "nb")
+		w.must(nil, err)
+		w.exit("first", 0)
+		w.eventually("its start has failed", func() bool { return !h.placement("nb").HasTurn() })
+		h.mustRun(wanted{name: "second", gpus: 1})
+		if h.mustPost("/ddocker/queue/nb/join"); !h.placement("nb").WaitsWithFiles() {
+			t.Errorf("another host would fetch its volume, and fail to create it anew: %+v", h.placement("nb").Turn)
+		}
+	})
+}
+
+func TestAVolumeThatMovesWithItsJobNamesItAndACancelBlamesNoHost(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.found()
+		s := storeroom{&saved{world: w, entry: w.hosts[0]}}
+		s.submitWithVolume("train", "")
+		s.entry.wantJob(time.Second, "train", "runs")
+		_, resume := (&shuttle{saved: s.saved}).holdAt(crash.MigrateCopied)
+		defer resume()
+		s.retryBehindAnother("train")
+		s.eventually("train moves", func() bool { return s.entry.placement("train").IsMigrating() })
+		var m protocol.Move
+		if s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathVolumeMove, "data"), &m)); m.With != "train" {
+			t.Errorf("the volume's move is %+v", m)
+		}
+		s.must(s.entry.send(s.soon(), "", http.MethodDelete, protocol.FillPath(protocol.PathMove, "train"), nil, nil))
+		var x protocol.Explanation
+		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathWhy, "train"), &x))
+		if !slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return strings.Contains(h.Reason, "must move there first") }) {
+			t.Errorf("%s %+v", x.Says, x.Hosts)
+		}
 	})
 }

@@ -40,16 +40,24 @@ func (a *app) fetchJob(ctx context.Context, name, from, to string) error {
 		return err
 	}
 	var names []string
+	requeued := 0
 	for _, m := range job.Members {
-		if m.State != protocol.JobWaits && (m.State == protocol.JobDone || !m.Started.IsZero()) {
-			names = append(names, m.Name)
+		if m.State != protocol.JobDone && m.Started.IsZero() {
+			continue
+		}
+		if names = append(names, m.Name); m.State == protocol.JobWaits {
+			requeued++
 		}
 	}
 	if len(names) == 0 {
 		return fmt.Errorf(`no member of job %[1]s has started: see "ddocker jobs %[1]s"`, name)
 	}
-	if len(names) < job.Size() || job.Runs > 0 {
-		a.warn(fmt.Sprintf("job %s is not complete: %d still running, %d not started", name, job.Runs, job.Size()-len(names)))
+	if len(names) < job.Size() || job.Runs+requeued > 0 {
+		warning := fmt.Sprintf("job %s is not complete: %d still running, %d not started", name, job.Runs, job.Size()-len(names))
+		if requeued > 0 {
+			warning += fmt.Sprintf(", %d queued again", requeued)
+		}
+		a.warn(warning)
 	}
 	return a.each(ctx, names, func(member string) error {
 		if err := a.fetchMember(ctx, cluster, member, from, to); err != nil {

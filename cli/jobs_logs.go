@@ -49,7 +49,7 @@ func (a *app) extendLogs(c *cobra.Command) {
 		onJob := func(job *protocol.Job) error { return a.showJobLogs(c.Context(), cluster, job, o) }
 		if o.Follow && o.Until == "" && text("details") != "true" { // the stream of a container ends with its run, and a job may have more
 			job, err := cluster.job(c.Context(), args[0])
-			if isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]; isSingle && !job.HasEnded() {
+			if isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]; isSingle && !job.HasEnded() && !job.IsForeign() {
 				return onJob(&job)
 			}
 		}
@@ -87,7 +87,7 @@ func (a *app) showJobLogs(ctx context.Context, cluster *connection, job *protoco
 	if len(f.logs) == 0 {
 		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
 	}
-	if !follows || job.HasEnded() {
+	if isUnreadable := failed != nil && job.Members[0].Name == job.Name; !follows || job.HasEnded() || isUnreadable {
 		return failed
 	}
 	_, err := f.follow(ctx, job.Name)

@@ -126,6 +126,9 @@ func TestFetchTakesWhatTheMembersHave(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(dir, "lr-2", "from")); string(got) != "/workspace/out" {
 		t.Errorf("the file has %q, %v", got, err)
 	}
+	preempted := protocol.Member{Name: "lr-2", ID: "2", State: protocol.JobWaits, Started: time.Now()}
+	g.answers("GET /ddocker/jobs/again", http.StatusOK, asJSON(protocol.Job{Name: "again", Waits: 1, Members: []protocol.Member{preempted}}))
+	g.runs(t, "", "jobs", "fetch", "again", "out/", dir).wants(t, 0, filepath.Join(dir, "lr-2")+"\n", "1 queued again")
 }
 
 func TestPsNotesFailures(t *testing.T) {
@@ -150,4 +153,21 @@ func TestTheLogOfASingleJobIsFollowedThroughAPreemption(t *testing.T) {
 		fmt.Fprintf(w, "2020-01-01T00:00:00Z resumed: %t\n", r.FormValue("since") != "")
 	})
 	g.runs(t, "", "logs", "-f", "fit").wants(t, 0, "resumed: false\nresumed: true\n")
+}
+
+func TestTheLogOfASingleJobThatIsRefusedIsNotAwaited(t *testing.T) {
+	for state, own := range map[protocol.JobState]bool{protocol.JobRuns: true, protocol.JobWaits: false} {
+		g := newAgent(t)
+		var looks atomic.Int32
+		g.HandleFunc("/ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) {
+			job := protocol.Job{Name: "fit", Own: &own, Runs: 1, Members: []protocol.Member{{Name: "fit", ID: "1", State: state}}}
+			if looks.Add(1) > 1 {
+				t.Errorf("it waits for a job that %s", state)
+				job.Runs = 0
+			}
+			fmt.Fprint(w, asJSON(job))
+		})
+		g.answers("/containers/fit/json", http.StatusForbidden, `{"message":"refused"}`)
+		g.runs(t, "", "logs", "-f", "fit").wants(t, 1, "", "refused")
+	}
 }

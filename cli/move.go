@@ -383,6 +383,8 @@ func (m *mover) cancel(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case !cancelled && now.With != "":
+		return errors.New(oneLine(fmt.Sprintf(`volume %s is moving with container %s: "ddocker move --cancel %[2]s" ends that move`, m.name, now.With)))
 	case !cancelled:
 		m.say(moves.DescribePlace(m.name, &now) + ", and is not moving")
 	case now.Stage != protocol.MoveFailed || now.Unstarted != "":

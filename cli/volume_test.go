@@ -14,6 +14,8 @@ func TestVolumeMoveSaysWhatStaysBehindAndHowItEnds(t *testing.T) {
 		"home moves from h1 to h2: 2GB of files\nStopped containers that use it stay on h1, and need it back to start: nb.\nhome is on h2\n")
 	g.runs(t, "", "volume", "move", "--cancel", "home").wants(t, 0, "home is on h2, and is not moving\n")
 	g.runs(t, "", "volume", "move", "--cancel", "home", "h2").wants(t, 125, "", "only the name")
+	g.answers("GET /ddocker/volumes/big/move", http.StatusOK, `{"host":"h1","with":"train"}`)
+	g.runs(t, "", "volume", "move", "--cancel", "big").wants(t, 1, "", `"ddocker move --cancel train"`)
 }
 
 func TestVolumeListKeepsDockersColumnsInAPipe(t *testing.T) {

@@ -94,6 +94,8 @@ type Move struct {
 	Silent []string `json:"silent,omitempty"`
 	// Early says that a drain copies the container ahead, and lets it run until its time.
 	Early bool `json:"early,omitempty"`
+	// With is the container whose move takes a volume along. The volume has no move of its own then.
+	With string `json:"with,omitempty"`
 	// Ended is when it was done or has failed, and Why why it has failed.
 	Ended time.Time `json:"ended,omitzero"`
 	Why   string    `json:"why,omitempty"`

@@ -255,19 +255,20 @@ func (o *Order) isKeptByMate(v fleet.Verdict) bool {
 
 // adviseProject says how a refused service gets to another host if it must stay beside those that mount its volume, or returns "".
 func (o *Order) adviseProject(l *ledger.Ledger) string {
-	isTied := func(v fleet.Verdict) bool {
-		return o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0
-	}
-	project, whole := l.Object(ledger.Project, o.Reserve.Project), o.Reserve
-	if project == nil || !slices.ContainsFunc(o.following.verdicts, isTied) {
-		return ""
-	}
+	whole := o.Reserve
 	whole.Replaces = "" // until it is replaced, that container keeps the volume from the others
 	var names []string
-	for _, p := range l.ListMates(&whole, project) {
-		names = append(names, p.Name)
+	for _, v := range o.following.verdicts {
+		if isTied := o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0; !isTied {
+			continue
+		}
+		for _, p := range l.ListMates(&whole, v.Volume) {
+			names = append(names, cmp.Or(l.Placement(cmp.Or(p.Replaces, p.Recreates)), p).Name) // compose is about to give it that name
+		}
 	}
-	slices.Sort(names)
+	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 0 {
+		return ""
+	}
 	keep := ""
 	if l.CanSpread(whole.Networks) { // otherwise they cannot move one by one
 		keep = fmt.Sprintf(`run "docker compose stop" and "ddocker move NAME %s" for %s, or `, cmp.Or(whole.Request.Host, "HOST"), strings.Join(names, ", "))

@@ -239,6 +239,7 @@ func TestAServiceIsNotPartedFromItsVolume(t *testing.T) {
 		h.Network("shop_default")
 		h.Create("web", withVolumes("data", project, network))
 		wantTogether(w, "web")
+		h.Create("db", withVolumes("rows", project, network)) // it need not move
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/web/stop", "")
 		const advice = `NAME HOST\" for web, or remove the containers with \"docker compose down\", then repeat this"`
 		h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))

@@ -80,9 +80,14 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		wire.Reply(w, http.StatusOK, e)
 		return
 	}
+	var running map[string]bool
+	mayRun := func(p *ledger.Placement) bool { return p.Displaced && !p.Rests() } // a container without limits never rests
+	if a.Hosts.Answers(n.Node) && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Placed(n.Node), mayRun) }) {
+		running = a.listRunning(c.Context(), n.Node)
+	}
 	var resumed map[int]*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		e.Containers, resumed = listEvacuees(l, n, time.Now())
+		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
 		e.IdleVolumes = listMovingVolumes(l, n)
 	})
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
@@ -136,8 +141,8 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 }
 
 // listEvacuees returns what is on a node, comes to it, or has left it since the order. Resumed has those that have left it
-// and should run again, by their indexes.
-func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []protocol.Evacuee, resumed map[int]*ledger.Placement) {
+// and should run again, by their indexes. Running is as for findPhase.
+func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now time.Time) (list []protocol.Evacuee, resumed map[int]*ledger.Placement) {
 	list, resumed = []protocol.Evacuee{}, map[int]*ledger.Placement{}
 	unswept := map[string]bool{}
 	for _, r := range l.Remnants(n.Node) {
@@ -156,7 +161,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, now time.Time) (list []proto
 				}
 			case node == n.Node:
 				one.State, one.Why = describeHoldup(l.HoldupOf(p).In(n.Evacuation))
-				one.Old = p.Displaced && p.Rests()
+				one.Old = p.Displaced && (p.Rests() || findPhase(p, running) == phaseStopped)
 			case m == nil || m.ID < n.Evacuation.ID || m.From != n.Name || m.Why != "":
 				continue
 			case unswept[p.ID] && now.Sub(m.At) < sweepPatience:

@@ -107,7 +107,7 @@ func (r *round) listResidents(ctx context.Context) (list []resident) {
 	})
 	var running map[string]bool
 	if slices.ContainsFunc(list, func(r resident) bool { return !r.Rests() }) {
-		running = r.listRunning(ctx)
+		running = r.listRunning(ctx, r.Cfg.Self)
 	}
 	for i := range list {
 		list[i].phase = findPhase(list[i].Placement, running)
@@ -115,10 +115,10 @@ func (r *round) listResidents(ctx context.Context) (list []resident) {
 	return list
 }
 
-// listRunning returns the IDs of this engine's running containers, or nil if it does not tell.
-func (r *round) listRunning(ctx context.Context) map[string]bool {
+// listRunning returns the IDs of a node's running containers, or nil if its engine does not tell.
+func (a *Drains) listRunning(ctx context.Context, node string) map[string]bool {
 	var list []struct{ ID string }
-	if body, err := r.Hosts.Get(ctx, r.Cfg.Self, wire.PathContainers, nil); err != nil || json.Unmarshal(body, &list) != nil {
+	if body, err := a.Hosts.Get(ctx, node, wire.PathContainers, nil); err != nil || json.Unmarshal(body, &list) != nil {
 		return nil
 	}
 	running := make(map[string]bool, len(list))

@@ -179,6 +179,11 @@ func HasOwnFiles(o *ledger.Object) bool {
 	return cmp.Or(s.Driver, "local") == "local" && s.DriverOpts["device"] == ""
 }
 
+type dryRunKey struct{}
+
+// AsDryRun returns a context in which no container loses its place because a volume is judged.
+func AsDryRun(ctx context.Context) context.Context { return context.WithValue(ctx, dryRunKey{}, true) }
+
 // freePlace makes a container give its place back that has ended a moment ago, or whose first start has not come. Asker may be nil.
 func (a *Fleet) freePlace(ctx context.Context, p, asker *ledger.Placement) {
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRest(p) }) || !a.Hosts.Answers(p.Node) {
@@ -187,7 +192,7 @@ func (a *Fleet) freePlace(ctx context.Context, p, asker *ledger.Placement) {
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
 	query := url.Values{}
-	if !asker.SharesProjectWith(p) { // compose starts it later
+	if ctx.Value(dryRunKey{}) == nil && !asker.SharesProjectWith(p) { // compose starts it later
 		query.Set(local.QueryUnstarted, p.ID)
 	}
 	a.Hosts.Do(ctx, wire.Post, p.Node, local.PathFree, query) // after an error, the place is freed later

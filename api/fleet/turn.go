@@ -43,8 +43,10 @@ func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start led
 
 // JoinLine puts a resting container in line.
 func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
-	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: a.StateOf(ctx, p) == "created", Start: start}
-	if p.Job != nil && p.Why != "" && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+	status, failure := a.readState(ctx, p)
+	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: status == "created", Start: start}
+	hasFailed := p.Job != nil && p.Why != "" || len(p.Volumes) > 0 && failure != ""
+	if hasFailed && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
 		wake.Fresh = false // a failed start leaves files in the container, and then only a move takes it to another host
 	}
 	now, err := a.change(ctx, ledger.Command{Wake: wake})
@@ -211,12 +213,20 @@ func (a *Fleet) Refresh(t ledger.Target) ledger.Target {
 
 // StateOf returns the state of the placement's container, or "" if it is not known.
 func (a *Fleet) StateOf(ctx context.Context, p *ledger.Placement) string {
-	var in struct{ State struct{ Status string } }
+	status, _ := a.readState(ctx, p)
+	return status
+}
+
+// readState is StateOf, and also returns the engine's error of the container's last start.
+func (a *Fleet) readState(ctx context.Context, p *ledger.Placement) (status, failure string) {
+	var in struct {
+		State struct{ Status, Error string }
+	}
 	body, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil)
 	if err != nil || json.Unmarshal(body, &in) != nil {
-		return ""
+		return "", ""
 	}
-	return in.State.Status
+	return in.State.Status, in.State.Error
 }
 
 // AwaitTurn waits while a container stands in line, and returns it as it is when it has its place: it

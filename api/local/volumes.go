@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,11 +46,25 @@ func (l *Local) checkVolumes(ctx context.Context, p *ledger.Placement, shared *w
 	}
 	for _, name := range has.volumes() {
 		owner := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) string { return lg.VolumeOwner(l.Cfg.Self, name, makers[name]) })
+		owner = cmp.Or(l.findOwnerAway(ctx, name, p), owner)
 		if owner != "" && owner != p.Owner && !slices.Contains(shared.Volumes(), name) {
 			return refuseOthers(ledger.Volume, name, owner)
 		}
 	}
 	return nil
+}
+
+// findOwnerAway returns the other user whose volume a placeholder of p leads to, or "". The name may have gone to that user while
+// this host was down.
+func (l *Local) findOwnerAway(ctx context.Context, name string, p *ledger.Placement) string {
+	o := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Object { return lg.Object(ledger.Volume, name) })
+	if o == nil || o.Owner == p.Owner || o.Home == l.Cfg.Self || l.Files == nil {
+		return ""
+	}
+	if isAway, _ := l.Files.IsPlaceholder(ctx, name); !isAway { // after an error, no copy reads the volume either
+		return ""
+	}
+	return o.Owner
 }
 
 // admitVolumes is checkVolumes for the containers whose volumes the owner of p, which may be nil, is about to reach.

@@ -67,6 +67,9 @@ func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, e
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
 		if has, refusal = l.ChooseCopy(s, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
+			if o, isVolume := s.(*ledger.Object); isVolume && l.CopyOf(o) == nil {
+				refusal = refusal.WithAdvice(l.AdviseVolumeRestore(o.Name))
+			}
 			err = refusal
 		}
 	})

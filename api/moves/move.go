@@ -63,6 +63,9 @@ func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequ
 	if t.Placement == nil {
 		return nil, refuseTied(t.Name, "cannot move away from host "+host, []string{`it is not managed by the cluster (use "ddocker commit" to save it as an image that any host can run)`})
 	}
+	if r.DryRun {
+		ctx = fleet.AsDryRun(ctx)
+	}
 	plan, err := a.PlanMove(ctx, t.Placement.ID, a.Who(c), r)
 	if err != nil {
 		return nil, err

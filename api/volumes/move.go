@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"ddocker/api/fleet"
@@ -27,6 +28,9 @@ func (a *Volumes) moveVolume(w http.ResponseWriter, c *fleet.Call) {
 	if err := body.Decode(&r); err != nil && err != io.EOF {
 		wire.FailWith(w, wire.Invalid("read the request: %s", err))
 		return
+	}
+	if r.DryRun {
+		c.Request = c.WithContext(fleet.AsDryRun(c.Context()))
 	}
 	plan, err := a.PlanMove(c, c.Ref, r.Host)
 	args := url.Values{"to": {cmp.Or(plan.To, r.Host)}, "from": {plan.From}}
@@ -117,6 +121,11 @@ func (a *Volumes) showMove(w http.ResponseWriter, c *fleet.Call) {
 		m.ID, m.Stage, m.From, m.To, m.Ended = was.ID, protocol.MoveDone, was.From, was.To, was.At
 		if was.Why != "" {
 			m.Stage, m.Why = protocol.MoveFailed, names.InText(a.Tell(c, ledger.Sentence{{Words: was.Why}}))
+		}
+	}
+	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating) {
+		if slices.ContainsFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return v.Name == o.Name }) && a.SeesOf(c, p.Owner) {
+			m.With = p.Name
 		}
 	}
 	wire.Reply(w, http.StatusOK, m)

@@ -32,6 +32,7 @@ const shownInWay = 3
 
 // explainContainer says why a container runs where it does, or why it waits.
 func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
+	c.Request = c.WithContext(fleet.AsDryRun(c.Context()))
 	t, away, ok := a.LookupToRead(w, c)
 	if ok && away == nil && !t.Placement.HasTurn() {
 		t, away, ok = a.ReachToRead(w, c, t)
@@ -288,7 +289,7 @@ func shownName(p *ledger.Placement, sees func(owner string) bool) string {
 // explainCreate says where a new container could run. The body is that of a create.
 func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	var r *ledger.Reserve
-	c.Request = c.WithContext(fleet.WithLookups(c.Context()))
+	c.Request = c.WithContext(fleet.AsDryRun(fleet.WithLookups(c.Context())))
 	c.Header.Set("Content-Type", wire.TypeJSON)
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
 	if err == nil {
@@ -464,7 +465,8 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 				one.Room = &at
 			}
 			if p.Waits() && one.Lacks == "-" {
-				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
+				isCancelled := p.Turn.Declined && p.Turn.Roam == nil && h.ID != p.Node // then no further try comes
+				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() && !isCancelled {
 					one.Reason, one.Room = "it is "+describeSkip(p), &retry
 				}
 			}

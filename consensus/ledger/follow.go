@@ -107,7 +107,7 @@ func (p *Placement) isService() bool {
 	return p != nil && p.Project != "" && !p.Displaced && p.Labels[protocol.LabelOneOff] != "True"
 }
 
-// ListMates returns the other services of a reservation's project that use an object, which may be the project.
+// ListMates returns the other services of a reservation's project that mount a volume.
 func (l *Ledger) ListMates(c *Reserve, o *Object) []*Placement {
 	p := c.DraftForVolumes()
 	return slices.DeleteFunc(l.UsersOf(o), func(q *Placement) bool { return !p.SharesProjectWith(q) })

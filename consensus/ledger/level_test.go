@@ -243,6 +243,18 @@ func TestAReservationDoesWithoutMountsThatNotAllWouldKeep(t *testing.T) {
 	}
 }
 
+// An older replica would take the volume along.
+func TestAVolumeThatStaysBehindNeedsVersion21(t *testing.T) {
+	for _, stays := range []bool{false, true} {
+		volumes := []MountedVolume{{Name: "data", Stays: stays}}
+		for _, c := range []Command{{Migrate: &Migrate{Volumes: volumes}}, {Wake: &Wake{Roam: &Roam{Volumes: volumes}}}} {
+			if (c.Since() == level21) != stays {
+				t.Errorf("%+v needs version %d", volumes, c.Since())
+			}
+		}
+	}
+}
+
 func TestTraitsAndRequirementsNeedVersion12(t *testing.T) {
 	r := &Reserve{Request: sched.Request{Requires: []sched.Requirement{{Variable: "NVIDIA_REQUIRE_CUDA", Terms: "cuda>=12"}}}}
 	cards := Capacity{Cards: []sched.Card{{}, {Traits: sched.Traits{CUDA: "12.4"}}}}

@@ -124,6 +124,13 @@ func (c *Command) ofTransfers() bool {
 	if c.Detain != nil {
 		return c.Detain.Volume != ""
 	}
+	stays := func(v MountedVolume) bool { return v.Stays }
+	if c.Migrate != nil {
+		return slices.ContainsFunc(c.Migrate.Volumes, stays)
+	}
+	if c.Wake != nil && c.Wake.Roam != nil {
+		return slices.ContainsFunc(c.Wake.Roam.Volumes, stays)
+	}
 	isStep := c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil
 	return isStep || c.AllowFollow != nil || c.AllowRoam != nil
 }

@@ -57,8 +57,9 @@ func (n *Runners) ListVolumes(ctx context.Context, container string) ([]string, 
 		return nil, err
 	}
 	has, err := engine.ReadMakeup(inspection)
-	isGone := func(name string) bool {
-		return p != nil && p.Displaced && !slices.Contains(p.Volumes, name) && n.Objects.Object(ledger.Volume, name) == nil
+	isGone := func(name string) bool { // a volume of that name on another host is a later one
+		o := n.Objects.Object(ledger.Volume, name)
+		return p != nil && p.Displaced && !slices.Contains(p.Volumes, name) && (o == nil || o.Home != n.Cfg.ID)
 	}
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(has.Volumes))), isGone), err
 }
