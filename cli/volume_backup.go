@@ -120,7 +120,8 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	}
 	if len(offer.GivenUp) > 0 {
 		gaps = append(gaps, "These containers mount the old volume, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
-			`. They are stopped and renamed; queued compose services that have never run are removed. Create them again, for example with "docker compose up -d".`)
+			`. They are stopped and renamed to NAME-on-HOST, and "ddocker cp" reads their files when that host is up. `+
+			`Queued compose services that have never run are removed. Create them again, for example with "docker compose up -d".`)
 	}
 	if len(offer.Kept) > 0 {
 		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, so they can run only when that volume is back: "+

@@ -225,7 +225,20 @@ func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says str
 			says += fmt.Sprintf(" Its volume %s is on host %s, and has to move to host %s before it starts there.", names.Of(o.Name), a.Hosts.Name(o.Home), a.Hosts.Name(p.Node))
 		}
 	}
+	if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return findOldVolume(l, p) }); o != nil && a.SeesOf(c, o.Owner) {
+		says += fmt.Sprintf(" It mounts the old volume %s, and not a restored or new one with that volume's former name.", names.Of(o.Name))
+	}
 	return says
+}
+
+// findOldVolume returns a volume that has given its name up while a container in service has kept it, or nil.
+func findOldVolume(l *ledger.Ledger, p *ledger.Placement) *ledger.Object {
+	for _, name := range p.Volumes {
+		if o := l.Object(ledger.Volume, name); o.IsLeft() && !p.Displaced {
+			return o
+		}
+	}
+	return nil
 }
 
 // awaitsFiles reports whether a container has got a place, and cannot start there before its files or volumes have arrived.

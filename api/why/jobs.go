@@ -234,6 +234,9 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 		if m.Why = v.explainBar(p); m.Why == "" && p.Waits() {
 			m.Why = describeLeave(v.ledger, p, v.answers)
 		}
+		if v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil {
+			m.Why = strings.TrimPrefix(m.Why+`; it mounts an old volume: see "ddocker why `+p.Name+`"`, "; ")
+		}
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
 	case m.State != protocol.JobFailed:
