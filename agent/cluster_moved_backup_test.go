@@ -118,6 +118,11 @@ func TestTheOldVolumeGoesWithItsContainerAsByVolumeRm(t *testing.T) {
 		s.split(s.far)
 		_, err := s.revive()
 		s.must(err)
+		var offer protocol.Revival
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "home-on-n3"), nil, &offer))
+		if !offer.Removed || !slices.Equal(offer.Unchanged, []string{"nb"}) {
+			t.Errorf("the old volume would take the name without a question: %+v", offer)
+		}
 		s.net.Heal()
 		time.Sleep(sweptWithin)
 		s.must(docker.ContainerRemove(s.soon(), "nb-on-n3", container.RemoveOptions{RemoveVolumes: true}))

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/client"
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -103,10 +105,32 @@ func TestAGivenUpContainerUsesTheVolumeThatHadLeftIt(t *testing.T) {
 	})
 }
 
+// removeDataForGood removes kim's volume "data", which first stays under another name for a container on a host that is down.
+func (s storeroom) removeDataForGood() {
+	s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", false))
+	s.wantOn(s.hosts[1], "data")
+	s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data-on-"+s.hosts[1].name, false))
+}
+
+func TestAGivenUpContainerKeepsTheVolumeThatWasRemovedWhileItsHostWasDown(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.must(s.readThrough(s.giveUpLeftBehind(func() {
+			for _, docker := range []*client.Client{s.entry.dockerOf("kim"), s.entry.docker()} {
+				docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true"))) // a host is missing
+				if s.object("data") == nil {
+					t.Fatal("a prune has removed the volume")
+				}
+			}
+			s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", false))
+			s.createWith("kim", "next", "data", s.entry, nil)
+		})))
+	})
+}
+
 func TestAGivenUpContainerThatHasOutlivedItsVolumeSaysSo(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		docker := s.entry.dockerOf("kim")
-		old := s.giveUpLeftBehind(func() { s.must(docker.VolumeRemove(s.soon(), "data", false)) })
+		old := s.giveUpLeftBehind(s.removeDataForGood)
 		s.wantError(s.readThrough(old), "ddocker volume ls")
 		s.wantError(docker.ContainerStart(s.soon(), old, container.StartOptions{}), "ddocker volume ls")
 		s.remove("kim", old)
@@ -265,7 +289,7 @@ func TestAnOldVolumeOutlivesItsContainerWhileItMoves(t *testing.T) {
 func TestAGivenUpContainerDoesNotReachAnotherUsersVolumeOfItsName(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		old := s.giveUpLeftBehind(func() {
-			s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", false))
+			s.removeDataForGood()
 			s.createWith("bob", "his", "data", s.entry, nil)
 		})
 		s.must(os.WriteFile(s.fileOf(s.entry, s.entry.placement("his").Volumes[0]), []byte("bob's"), 0o600))

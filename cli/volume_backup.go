@@ -118,6 +118,9 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	if old := offer.Replaced[offer.Name]; old != "" {
 		gaps = append(gaps, fmt.Sprintf(`The present volume %s is not deleted, but renamed to %s. When its host has it, "ddocker run --rm -v %[2]s:/old busybox ls /old" lists its files.`, offer.Name, old))
 	}
+	if len(offer.Unchanged) > 0 {
+		gaps = append(gaps, "These containers go on with the present volume, and do not see the restored files until you create them again: "+strings.Join(offer.Unchanged, ", ")+".")
+	}
 	if len(offer.GivenUp) > 0 {
 		gaps = append(gaps, "These containers mount the old volume, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
 			`. They are stopped and renamed to NAME-on-HOST, and "ddocker cp" reads their files when that host is up. `+
@@ -131,7 +134,7 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To)
-	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
+	isHarmless := len(offer.GivenUp)+len(offer.Unchanged) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
 	if isHarmless || o.yes {
 		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)
 	} else if yes, err := ask(ctx, p, question{"Restore " + what + "? (default: no): ", "--yes"}, yesOr(false)); err != nil || !yes {

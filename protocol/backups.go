@@ -146,7 +146,7 @@ type Revival struct {
 	From  string
 	Since time.Time `json:",omitzero"`
 	Lost  bool      `json:",omitempty"`
-	// Removed says, with Lost, that a user has removed the container.
+	// Removed says, with Lost, that a user has removed the container. A volume may also have given its name up.
 	Removed bool `json:",omitempty"`
 	// Copy identifies the copy, which host To has made at the time At.
 	Copy uint64
@@ -168,6 +168,8 @@ type Revival struct {
 	Replaced, Beside map[string]string `json:",omitempty"`
 	// Live are the volumes that have moved to a host that is up. The container mounts them, and not their files in the copy.
 	Live []string `json:",omitempty"`
+	// Unchanged are the containers that go on with a newer volume, which gives its name to the restored one.
+	Unchanged []string `json:",omitempty"`
 	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.

@@ -68,13 +68,18 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	if lost := plan.Lost; lost != nil {
 		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Quiet
 	} else {
-		offer.From = l.Node(plan.Of.Home).Name
+		offer.From, offer.Removed = l.Node(plan.Of.Home).Name, plan.Of.IsLeft()
 	}
 	if plan.Other != nil {
 		offer.Other = new(containers.DescribeCopy(l, plan.Of, plan.Other))
 	}
 	if o := plan.Namesake; o != nil {
 		offer.Replaced = map[string]string{plan.Called: l.NameOnceLeft(o, plan.Called)}
+		for _, p := range l.UsersOf(o) {
+			if o.Name != plan.Of.Name && p.Owner == o.Owner && !p.Displaced {
+				offer.Unchanged = append(offer.Unchanged, p.Name)
+			}
+		}
 	}
 	for _, p := range plan.Containers {
 		offer.GivenUp = append(offer.GivenUp, p.Name)
@@ -84,6 +89,7 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	}
 	slices.Sort(offer.GivenUp)
 	slices.Sort(offer.Kept)
+	slices.Sort(offer.Unchanged)
 	return offer
 }
 

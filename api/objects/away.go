@@ -14,9 +14,16 @@ import (
 
 // Containers on other hosts may mount a volume through placeholders. The engine of its home knows nothing of them.
 
-// isNeededAway reports whether a volume is moving or has placements on other hosts than its home.
+// isNeededAway reports whether a volume is moving, or is mounted on other hosts than its home.
 func isNeededAway(l *ledger.Ledger, o *ledger.Object) bool {
-	return o.Transfer != nil || countUsersAway(l, o) > 0
+	return o.Transfer != nil || countUsersAway(l, o) > 0 || hasAbsentUser(l, o)
+}
+
+// hasAbsentUser reports whether a displaced container may have a placeholder for a volume, on a host that is not back yet. That
+// host may never return, so the container does not keep a volume that has given up its name.
+func hasAbsentUser(l *ledger.Ledger, o *ledger.Object) bool {
+	mounts := func(d ledger.Displaced) bool { return d.Shelved.IsZero() && slices.Contains(d.Volumes, o.Name) }
+	return o.Kind == ledger.Volume && o.Filled && !o.IsLeft() && slices.ContainsFunc(l.Displaced(), mounts)
 }
 
 // countUsersAway returns how many placements have a placeholder for a volume.

@@ -34,9 +34,12 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 	}
 	if err != nil {
 		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-	} else {
-		w.WriteHeader(http.StatusNoContent)
+		return true
 	}
+	if left := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.LeftVolume(o.Name) }); left != nil && o.Kind == ledger.Volume {
+		wire.Warn(w.Header(), "the files of volume "+left.Formerly+" are not deleted: they stay as volume "+left.Called())
+	}
+	w.WriteHeader(http.StatusNoContent)
 	return true
 }
 
@@ -50,7 +53,7 @@ func mayGiveUp(l *ledger.Ledger, o *ledger.Object) bool {
 func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
 	hasOldUsers := false // mayGiveUp has ruled out the others
 	mayBe := func(l *ledger.Ledger) bool {
-		hasOldUsers = len(l.UsersOf(f.Object)) > 0
+		hasOldUsers = len(l.UsersOf(f.Object)) > 0 || hasAbsentUser(l, f.Object)
 		return hasOldUsers || slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
 	}
 	if f.Object.Kind != ledger.Volume || !ledger.See(a.Cfg.Log, mayBe) {
