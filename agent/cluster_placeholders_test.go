@@ -180,10 +180,9 @@ func TestAContainerWhoseVolumeWasGivenAwayGetsNoAdviceToFetchIt(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.createWith("kim", "nb", "data", s.far, nil)
 		s.moveData("kim", s.far, s.hosts[1])
-		_, err := s.entry.inside().node.Record(ledger.Command{Chown: &ledger.Chown{To: "bob", Kind: ledger.Volume, Keys: []string{"data"}}})
-		s.must(err)
+		s.giveDataToBob()
 		time.Sleep(time.Second)
-		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), "until an admin gives its owner all that it uses")
+		s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), "nb", container.StartOptions{}), hasOthers)
 		s.wantOn(s.hosts[1], "data")
 	})
 }
@@ -287,13 +286,49 @@ func TestAnOldVolumeOutlivesItsContainerWhileItMoves(t *testing.T) {
 }
 
 func TestAGivenUpContainerDoesNotReachAnotherUsersVolumeOfItsName(t *testing.T) {
-	withStoreroom(t, func(t *testing.T, s storeroom) {
-		old := s.giveUpLeftBehind(func() {
+	for name, passOn := range map[string]func(storeroom){
+		"a later volume": func(s storeroom) {
 			s.removeDataForGood()
 			s.createWith("bob", "his", "data", s.entry, nil)
+		},
+		"a chown": storeroom.giveDataToBob,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoreroom(t, func(t *testing.T, s storeroom) {
+				old := s.giveUpLeftBehind(func() { passOn(s) })
+				s.wantError(s.readThrough(old), hasOthers)
+				s.wantError(s.writeThrough(old), hasOthers)
+				s.wantError(s.entry.dockerOf("kim").ContainerStart(s.soon(), old, container.StartOptions{}), hasOthers)
+				s.remove("kim", old)
+			})
 		})
-		s.must(os.WriteFile(s.fileOf(s.entry, s.entry.placement("his").Volumes[0]), []byte("bob's"), 0o600))
-		s.wantError(s.readThrough(old), "until an admin gives its owner all that it uses")
-		s.remove("kim", old)
+	}
+}
+
+const hasOthers = "until an admin gives its owner all that it uses"
+
+func (s storeroom) giveDataToBob() {
+	_, err := s.entry.inside().node.Record(ledger.Command{Chown: &ledger.Chown{To: "bob", Kind: ledger.Volume, Keys: []string{"data"}}})
+	s.must(err)
+}
+
+// writeThrough copies an empty archive into the volume "data" through one of kim's containers.
+func (s storeroom) writeThrough(name string) error {
+	return s.entry.dockerOf("kim").CopyToContainer(s.soon(), name, "/data", strings.NewReader(strings.Repeat("\x00", 1024)), container.CopyToContainerOptions{})
+}
+
+func TestAVolumeThatIsGivenAwayWhileItIsFetchedIsNotUsed(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.createWith("kim", "nb", "data", s.far, nil)
+		s.moveData("kim", s.far, s.hosts[1])
+		resume, failed := s.stall(), make(chan error)
+		go func() { failed <- s.start() }()
+		go func() { failed <- s.writeThrough("nb") }()
+		time.Sleep(time.Second)
+		s.giveDataToBob()
+		resume()
+		for range 2 {
+			s.wantError(<-failed, hasOthers)
+		}
 	})
 }

@@ -47,6 +47,9 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 		if err := l.Cfg.Node.FetchVolumes(ctx, container, needed); err != nil {
 			return err
 		}
+		if err := l.admitUse(ctx, container, false); err != nil { // a volume may have got another owner meanwhile
+			return err
+		}
 	}
 }
 

@@ -241,6 +241,11 @@ func (n *Runners) startAfterFetch(container string, restart bool, admit func() e
 			if err := check(); err != nil {
 				return err
 			}
+			done, err := n.Cfg.AdmitStart(n.Life, container) // a volume may have got another owner during the wait
+			if err != nil {
+				return err
+			}
+			done()
 			return admit()
 		}, send)
 	}
