@@ -127,6 +127,21 @@ func TestAGivenUpContainerKeepsTheVolumeThatWasRemovedWhileItsHostWasDown(t *tes
 	})
 }
 
+func TestAContainerOfARemovedHostKeepsTheVolumeThatHadLeftIt(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.createWith("kim", "nb", "data", s.far, nil)
+		s.moveData("kim", s.far, s.hosts[1])
+		s.split(s.far)
+		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/"+s.far.name+"?force=1", nil) == nil })
+		for _, docker := range []*client.Client{s.entry.dockerOf("kim"), s.entry.docker()} {
+			_, err := docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true")))
+			s.must(err)
+			s.wantError(docker.VolumeRemove(s.soon(), "data", false), "a container that is missing on host "+s.far.name)
+		}
+		s.wantOn(s.hosts[1], "data")
+	})
+}
+
 func TestAGivenUpContainerThatHasOutlivedItsVolumeSaysSo(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		docker := s.entry.dockerOf("kim")

@@ -65,13 +65,14 @@ func (a *Objects) checkLostUsers(kind ledger.Kind, f Found) error {
 	}
 	host, anonymous := a.Hosts.Name(f.Node), f.Object == nil && engine.AnonymousName.MatchString(f.ID)
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
-		if lost.Host == host && (anonymous || slices.Contains(lost.Placement.Volumes, f.ID)) {
+		mayHaveIt := lost.Host == host || f.Object != nil && f.Object.Filled // elsewhere as a placeholder
+		if mayHaveIt && (anonymous || slices.Contains(lost.Placement.Volumes, f.ID)) {
 			backup := ""
 			if a.adviseRestoreFirst(&lost) != "" { // the container may be another user's, so it is not named
 				backup = `it has a backup, see "ddocker backup". Otherwise `
 			}
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`the volume may be in use by a container that is missing on host %s: %swait until the container is back, or remove the container first: see "ddocker ps -a"`, host, backup)}
+				`the volume may be in use by a container that is missing on host %s: %swait until the container is back, or remove the container first: see "ddocker ps -a"`, lost.Host, backup)}
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 	}
 	isUnsure := func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) }
 	mayHavePlaceholders := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return isNeededAway(l, o) || o.Filled && len(o.On) > 1 })
+		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return o.Filled })
 	})
 	if old := a.findOldVolumes(c); len(old) > 0 || mayHavePlaceholders {
 		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
