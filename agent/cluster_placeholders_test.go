@@ -132,7 +132,9 @@ func TestAContainerOfARemovedHostKeepsTheVolumeThatHadLeftIt(t *testing.T) {
 		s.createWith("kim", "nb", "data", s.far, nil)
 		s.moveData("kim", s.far, s.hosts[1])
 		s.split(s.far)
-		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/"+s.far.name+"?force=1", nil) == nil })
+		s.eventually("the host is removed", func() bool {
+			return s.entry.ask(http.MethodDelete, "/ddocker/nodes/"+s.far.name+"?force=1", nil) == nil
+		})
 		for _, docker := range []*client.Client{s.entry.dockerOf("kim"), s.entry.docker()} {
 			_, err := docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true")))
 			s.must(err)

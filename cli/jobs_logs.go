@@ -49,7 +49,8 @@ func (a *app) extendLogs(c *cobra.Command) {
 		onJob := func(job *protocol.Job) error { return a.showJobLogs(c.Context(), cluster, job, o) }
 		if o.Follow && o.Until == "" && text("details") != "true" { // the stream of a container ends with its run, and a job may have more
 			job, err := cluster.job(c.Context(), args[0])
-			if isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]; isSingle && !job.HasEnded() && !job.IsForeign() {
+			isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]
+			if isSingle && !job.HasEnded() && !job.IsForeign() {
 				return onJob(&job)
 			}
 		}

@@ -84,7 +84,8 @@ func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers
 			continue
 		}
 		_, fits := sched.Fit(h, &p.Request)
-		if best == nil || fits && !bestFits || fits == bestFits && h.ID == p.Node {
+		isBetter := fits && !bestFits || fits == bestFits && h.ID == p.Node
+		if best == nil || isBetter {
 			best, bestFits = h, fits
 		}
 	}

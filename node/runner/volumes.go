@@ -59,7 +59,8 @@ func (n *Runners) ListVolumes(ctx context.Context, container string) ([]string, 
 	has, err := engine.ReadMakeup(inspection)
 	isGone := func(name string) bool { // a volume of that name on another host is a later one
 		o := n.Objects.Object(ledger.Volume, name)
-		return p != nil && p.Displaced && !slices.Contains(p.Volumes, name) && (o == nil || o.Home != n.Cfg.ID)
+		isHere := o != nil && o.Home == n.Cfg.ID
+		return p != nil && p.Displaced && !slices.Contains(p.Volumes, name) && !isHere
 	}
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(has.Volumes))), isGone), err
 }
