@@ -125,10 +125,20 @@ func (p *imagePlay) playPlatforms() {
 	run(runtime.GOARCH, 0, 2)
 	p.remove(name)
 	pull(0, "linux/"+foreign)
-	run(foreign, 0)
+	run(foreign, 0, 2)
+	lab.Eventually(p.t, time.Minute, func() error {
+		if p.lab.Host(3).Docker(p.t, "images", "-q", name) == "" {
+			return errors.New("the engine of h3 lacks the name")
+		}
+		return nil
+	})
 	pull(0, "")
 	run(runtime.GOARCH, 1)
 	run(foreign, 2)
+	// The name has left the image of h3, whose engine can drop a last name only with the image.
+	if r := p.lab.Host(1).Run("ddocker", "image", "prune", "-f"); r.Code != 0 {
+		p.t.Fatal(r.Stderr)
+	}
 }
 
 // imageWorld is a cluster with a registry, and two users who do not see each other's images.
