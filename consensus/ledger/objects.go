@@ -219,7 +219,24 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	}
 	l.addLeftovers(o, c.Done)
 	delete(l.objects, key)
+	if o.Kind == Volume && l.KeepsTransfers() {
+		l.renewVolume(o)
+	}
 	return Result{}
+}
+
+// renewVolume gives the containers that are being created with a removed volume a new one, as if they had come a moment later.
+// Their engines would otherwise make volumes that the cluster does not know.
+func (l *Ledger) renewVolume(old *Object) {
+	for _, p := range l.UsersOf(old) {
+		if !p.IsMade() {
+			l.addUse(old.key(), p.Node, p.Owner, old.Cache)
+		}
+	}
+	if old.Filled { // some of them may have placeholders
+		l.markFilled([]string{old.Name})
+	}
+	l.settleBackup(old.Name)
 }
 
 // precedes reports whether the source of a transfer has removed the volume before any file has left it.
