@@ -20,7 +20,7 @@ import (
 )
 
 // The judges of volumes take runs and containers from the engines, files from the disks, and requests from the users. The ledger
-// tells them only when the move of a container takes a volume along, and what is still under way.
+// tells them only when the move of a container takes a volume along, when a move has lost its target, and what is still under way.
 
 // listRecords returns the files that never change. The caller must hold the lock, as for all methods of a lineage.
 func (n *lineage) listRecords() []string {
@@ -129,6 +129,9 @@ func (d *depot) listLines() (all []*lineage) {
 func (d *depot) judgeWriters() {
 	for _, n := range d.listLines() {
 		homes := d.findHomes(n.name)
+		if len(homes) > 1 {
+			homes = slices.DeleteFunc(homes, func(h home) bool { return !h.isWritten() && d.isStranded(n.name, h.host) })
+		}
 		carried := len(homes) > 1 && d.isCarried(n.name)
 		d.change(func() {
 			n.carried = carried || n.carried && (len(homes) > 1 || len(d.hidden) > 0)
@@ -140,6 +143,21 @@ func (d *depot) judgeWriters() {
 			}
 		})
 	}
+}
+
+// isStranded reports whether a live agent knows that the host was removed as the target of the volume's latest move, after the
+// switch. Like a host that is cut off beside a restore, it keeps its copy until it has joined again.
+func (d *depot) isStranded(name string, host *simHost) bool {
+	return slices.ContainsFunc(d.machines, func(m *simHost) bool {
+		a := m.inside()
+		return a != nil && ledger.See(a.Log, func(l *ledger.Ledger) bool {
+			o := l.Object(ledger.Volume, name)
+			if o == nil || !slices.Contains(o.Stranded, host.name) {
+				return false
+			}
+			return o.Transferred.To == host.name && o.Transferred.Reason == ledger.AbortFailed
+		})
+	})
 }
 
 // isCarried reports whether a live agent knows of a container that moves with the volume, or of its remnant.
