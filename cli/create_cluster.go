@@ -71,7 +71,7 @@ var failoverValue = regexp.MustCompile(`^(?i)(\d{1,6}|([\d.]+(s|sec|m|min|h|d))+
 // checkFailover refuses a --failover whose value would be lost.
 func (a *app) checkFailover(c *cobra.Command, o *createOptions) error {
 	flags := c.Flags()
-	if flags.Changed("failover") && o.failover == "" && !o.pause { // mostly from a variable that was not set
+	if flags.Changed("failover") && o.failover == "" { // mostly from a variable that was not set
 		return errors.New("--failover= is empty: write --failover, or name a delay, as in --failover=5m")
 	}
 	if next := flags.Arg(0); failoverValue.MatchString(next) && a.Args[len(a.Args)-flags.NArg()-1] == "--failover" {
@@ -130,7 +130,7 @@ func (o *createOptions) checkHosts(ctx context.Context, cluster *connection) err
 // checkTimes lets the agent, which has the rules for --time, --backup and --failover, refuse them in a dry run. Any other failure
 // is left for the create to report.
 func (a *app) checkTimes(ctx context.Context, cluster connection, o *createOptions) error {
-	if o.time == "" && o.backup == "" && o.failover == "" {
+	if o.time == "" && o.backup == "" && o.failover == "" && !o.pause {
 		return nil
 	}
 	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, pause: o.pause, failover: o.failover, patience: o.patience}

@@ -177,6 +177,7 @@ func TestFailoverTakesItsDelayAfterAnEqualsSign(t *testing.T) {
 			g.types(t, start+" --failover "+value+" img").wants(t, 125, "", "write --failover="+value)
 		}
 		g.types(t, start+" --failover= img").wants(t, 125, "", "--failover= is empty")
+		g.types(t, start+" --failover= --backup 24h --pause img").wants(t, 125, "", "--failover= is empty")
 		g.features = string(protocol.FeatureBackup)
 		g.types(t, start+" --no-code --failover img cmd").wants(t, 125, "", "the agent is too old for --failover")
 		if asked := strings.Join(g.asked, "\n"); strings.Contains(asked, "/create") {
