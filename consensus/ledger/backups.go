@@ -189,7 +189,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
 	case p == nil:
-		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= max(b.Every, 2*c.Took)
+		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= b.periodAfter(c)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
