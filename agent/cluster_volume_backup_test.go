@@ -101,6 +101,7 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 		s.split(s.far)
 		time.Sleep(20 * time.Second) // until no create waits for the host
 		s.wantError(s.runAtHome("third", "", "1h"), "ddocker volume restore home")
+		s.wantError(s.start(), "ddocker volume restore home")
 		s.wantError(s.aboutHome("kim", http.MethodDelete, protocol.PathVolumeBackup, "", nil), "may be the last copy")
 		offer := s.restoreHome()
 		if !slices.Equal(offer.GivenUp, []string{"nb", "twin"}) || offer.Replaced["home"] != "home-on-n3" {

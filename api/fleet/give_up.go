@@ -80,7 +80,19 @@ func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 	if is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) }); is != nil && !is.Due.IsZero() {
 		return "; it will fail over by itself, or " + NameGiveUp(t.Placement)
 	}
-	return "; " + NameGiveUp(t.Placement)
+	restores := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return adviseVolumeRestores(l, t.Placement) })
+	return "; " + NameGiveUp(t.Placement) + restores
+}
+
+// adviseVolumeRestores names the restores of those volumes on a container's host that have backups of their own.
+func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) {
+	for _, name := range p.Volumes {
+		o := l.Object(ledger.Volume, name)
+		if c := l.CopyOf(o); c != nil && c.Node != p.Node && o.Home == p.Node && o.Owner == p.Owner {
+			words += fmt.Sprintf(`; if that host is dead, "ddocker volume restore %s" restores the volume from its backup`, o.Called())
+		}
+	}
+	return words
 }
 
 // NameGiveUp returns the words that name the command which gives a container up.
