@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
-	"ddocker/protocol"
+	"ddocker/internal/clock"
 )
 
 type startOptions struct {
@@ -82,14 +81,7 @@ func (c *connection) start(ctx context.Context, name string, head *answerHead) e
 	defer cancel(nil)
 	go func() { // a start has no deadline while it waits for a volume
 		defer cancel(context.DeadlineExceeded)
-		for now := (protocol.Move{Fetches: true}); now.Fetches; {
-			select {
-			case <-time.After(changeTimeout):
-			case <-ctx.Done():
-				return
-			}
-			now = protocol.Move{}
-			c.get(ctx, protocol.FillPath(protocol.PathMove, name), nil, &now) // after an error the time is over
+		for clock.Sleep(ctx, changeTimeout) && c.awaitsVolumes(ctx, name) {
 		}
 	}()
 	return head.withKind(c.docker.ContainerStart(head.record(ctx), name, container.StartOptions{}))

@@ -340,7 +340,8 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.name)
 		return nil
 	}
-	var mu sync.Mutex // guards the four below, and standard error
+	var mu sync.Mutex // guards the five below, and standard error
+	mayLackVolumes := false
 	made, waiting, warned, shown := 0, 0, false, isTerminal(a.Stderr) && len(points) > atOnce
 	create := func(ctx context.Context, p jobs.Point) error {
 		request, _ := o.memberRequest(p)
@@ -352,6 +353,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		defer mu.Unlock()
 		if made++; made == 1 { // the others have the same, but for the one about the share
 			a.passWarnings(created)
+			mayLackVolumes = len(created.Warnings) > 0
 		} else if !warned {
 			a.passWarning(created.header)
 		}
@@ -385,8 +387,17 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d running, %d queued.\n", o.name, size, made-waiting, waiting)
 	case waiting > 0:
 		fmt.Fprintf(a.Stderr, "Job %[1]s is queued: \"ddocker why %[2]s\" says why.\n", o.name, protocol.MemberName(o.name, points[0].Index))
+	case mayLackVolumes && cluster.awaitsVolumes(ctx, protocol.MemberName(o.name, points[0].Index)):
+		fmt.Fprintf(a.Stderr, "Job %s starts when its volumes have arrived.\n", o.name)
 	default:
 		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.name)
 	}
 	return err
+}
+
+// awaitsVolumes reports whether a volume is moving to a container's host, or has arrived a moment ago.
+func (c *connection) awaitsVolumes(ctx context.Context, name string) bool {
+	var now protocol.Move
+	c.get(ctx, protocol.FillPath(protocol.PathMove, name), nil, &now) // false after an error
+	return now.Fetches
 }

@@ -27,6 +27,8 @@ type jobCluster struct {
 	made   map[string]container.CreateRequest
 	refuse string       // the name of a member
 	owner  protocol.Job // User and Own of all jobs
+	// warnings are those of each create.
+	warnings []string
 }
 
 // newJobCluster also makes a directory "proj" with one file the current one.
@@ -57,7 +59,7 @@ func newJobCluster(t *testing.T) *jobCluster {
 		}
 		g.made[name] = body
 		w.Header().Set(protocol.HeaderWaits, fmt.Sprint(len(g.made) > 2))
-		return map[string]string{"Id": "0123"}
+		return container.CreateResponse{ID: "0123", Warnings: g.warnings}
 	})
 	handle("GET /containers/{name}/json", func(_ http.ResponseWriter, r *http.Request) any {
 		return map[string]any{"Config": g.made[r.PathValue("name")].Config}
@@ -89,6 +91,16 @@ func (g *jobCluster) members(refuse string) map[string]container.CreateRequest {
 	defer g.mu.Unlock()
 	g.refuse = refuse
 	return maps.Clone(g.made)
+}
+
+func TestSubmitSaysThatAJobWaitsForItsVolume(t *testing.T) {
+	g := newJobCluster(t)
+	g.warnings = []string{"volume data moves from host gpu1 to host gpu2"}
+	g.HandleFunc("GET "+protocol.FillPath(protocol.PathMove, "fit"), func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(protocol.Move{Fetches: true})
+	})
+	g.submits(t, "--name fit --no-code -v data:/d img true").wants(t, 0, "fit\n", "Job fit starts when its volumes have arrived.\n")
+	g.submits(t, "--name prep --no-code img true").wants(t, 0, "prep\n", "Job prep is running.\n")
 }
 
 func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
