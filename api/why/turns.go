@@ -82,7 +82,7 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 	}
 	for _, try := range w.Tried {
 		if n := l.Node(try.Node); n != nil && w.HasFailedOn(try.Node, now) {
-			return "host " + n.Name + " could not get its image or create it, so nothing is preempted there for an hour"
+			return "host " + n.Name + " could not create it, or get its image or volumes, so nothing is preempted there for an hour"
 		}
 	}
 	switch {
