@@ -92,7 +92,7 @@ func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
 		s.must(s.entry.ask(http.MethodGet, restore, &offer))
 		s.must(s.entry.post(fmt.Sprint(restore, "?copy=", offer.Copy), nil))
 		s.wantWhy("fit", "It mounts the old volume data-on-n3, and not", 0)
-		s.entry.wantJob(time.Second, "fit", `waits: its volume is on host n3, which does not answer; it mounts an old volume: see "ddocker why fit"`)
+		s.entry.wantJob(time.Second, "fit", `stopped: it mounts an old volume: see "ddocker why fit"`)
 	})
 }
 

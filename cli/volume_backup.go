@@ -80,9 +80,9 @@ func newVolumeRestore(a *app) *cobra.Command {
 		Short: "Restore a volume from its backup, if it is lost or its host is dead",
 		Long: "The backup becomes the volume NAME on the host that stores it, and backups go on. Nothing is deleted: if the old host comes back, " +
 			"the old volume is there as NAME-on-HOST.\n\n" +
-			"Your containers that mount the old volume are stopped and renamed, on all hosts. The command asks first, so a script needs --yes. " +
+			"Your containers that mount the old volume, or a newer one of its name, are stopped and renamed, on all hosts. The command asks first, so a script needs --yes. " +
 			"Create the containers again, for example with \"docker compose up -d\", and they get the restored files. " +
-			"Queued containers, and jobs on other hosts, keep the old volume: submit them again under new names.",
+			"Queued containers, and jobs on other hosts, keep the old volume and leave the queue: submit them again under new names.",
 		Example:           "  ddocker volume restore home",
 		Args:              named(1, 1, 1),
 		ValidArgsFunction: a.completeNames(1, volumeNames),
@@ -118,23 +118,20 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	if old := offer.Replaced[offer.Name]; old != "" {
 		gaps = append(gaps, fmt.Sprintf(`The present volume %s is not deleted, but renamed to %s. When its host has it, "ddocker run --rm -v %[2]s:/old busybox ls /old" lists its files.`, offer.Name, old))
 	}
-	if len(offer.Unchanged) > 0 {
-		gaps = append(gaps, "These containers go on with the present volume, and do not see the restored files until you create them again: "+strings.Join(offer.Unchanged, ", ")+".")
-	}
 	if len(offer.GivenUp) > 0 {
-		gaps = append(gaps, "These containers mount the old volume, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
+		gaps = append(gaps, "These containers would not see the restored files, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
 			`. They are stopped and renamed to NAME-on-HOST, and "ddocker cp" reads their files when that host is up. `+
 			`Queued compose services that have never run are removed. Create them again, for example with "docker compose up -d".`)
 	}
 	if len(offer.Kept) > 0 {
-		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, so they can run only when that volume is back: "+
-			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names. Stop the old ones, or they may run later too.")
+		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, and leave the queue: "+
+			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names.")
 	}
 	for _, gap := range gaps {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
 	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To)
-	isHarmless := len(offer.GivenUp)+len(offer.Unchanged) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
+	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
 	if isHarmless || o.yes {
 		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)
 	} else if yes, err := ask(ctx, p, question{"Restore " + what + "? (default: no): ", "--yes"}, yesOr(false)); err != nil || !yes {

@@ -168,12 +168,10 @@ type Revival struct {
 	Replaced, Beside map[string]string `json:",omitempty"`
 	// Live are the volumes that have moved to a host that is up. The container mounts them, and not their files in the copy.
 	Live []string `json:",omitempty"`
-	// Unchanged are the containers that go on with a newer volume, which gives its name to the restored one.
-	Unchanged []string `json:",omitempty"`
 	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`
-	// GivenUp are the containers that the restore of a volume gives up. Kept are those that go on with the old volume.
+	// GivenUp are the containers that the restore of a volume gives up. Kept keep the old volume, and leave the queue.
 	GivenUp, Kept []string `json:",omitempty"`
 }

@@ -75,11 +75,6 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	}
 	if o := plan.Namesake; o != nil {
 		offer.Replaced = map[string]string{plan.Called: l.NameOnceLeft(o, plan.Called)}
-		for _, p := range l.UsersOf(o) {
-			if o.Name != plan.Of.Name && p.Owner == o.Owner && !p.Displaced {
-				offer.Unchanged = append(offer.Unchanged, p.Name)
-			}
-		}
 	}
 	for _, p := range plan.Containers {
 		offer.GivenUp = append(offer.GivenUp, p.Name)
@@ -89,7 +84,6 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	}
 	slices.Sort(offer.GivenUp)
 	slices.Sort(offer.Kept)
-	slices.Sort(offer.Unchanged)
 	return offer
 }
 

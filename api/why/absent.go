@@ -22,7 +22,7 @@ func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *prot
 	case away.IsLost:
 		x.Verdict, x.Says = protocol.VerdictNever, "It cannot run, because "+away.Says+"."
 	case p.Rests():
-		x.Says = a.explainEnd(c.Context(), p) + "It is not running, and is unreachable" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
+		x.Says = a.explainEnd(c.Context(), p) + "It is not running, and is unreachable" + a.explainSilence(t, away) + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainBackup(p)
 	case p.StopOwed:
 		x.Says = "It is stopped when its host is back. Until then it may still be running" + a.explainSilence(t, away) + a.explainGang(c, p) + a.explainBackup(p)
 	default:

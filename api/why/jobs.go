@@ -230,12 +230,11 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
 	case m.State == protocol.JobWaits && !lost && awaitsFiles(v.ledger, p):
 		m.Why = "its volume is moving to host " + m.Host
+	case m.State == protocol.JobStopped && v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil:
+		m.Why = `it mounts an old volume: see "ddocker why ` + p.Name + `"`
 	case m.State == protocol.JobWaits:
 		if m.Why = v.explainBar(p); m.Why == "" && p.Waits() {
 			m.Why = describeLeave(v.ledger, p, v.answers)
-		}
-		if v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil {
-			m.Why = strings.TrimPrefix(m.Why+`; it mounts an old volume: see "ddocker why `+p.Name+`"`, "; ")
 		}
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"

@@ -7,8 +7,9 @@ import (
 )
 
 // The copy of a volume becomes a new volume on its keeper, by a transfer that begins at the switch. The new volume gets the
-// owner's name, and a private one on the engines. The old one is left as NAME-on-HOST. The containers that mount the old one are
-// given up, so that compose and other clients create them again, with the restored files: but see outlastsRestore.
+// owner's name, and a private one on the engines. The old one is left as NAME-on-HOST, and so is a newer one that has the name.
+// No container goes on with those unasked. Most are given up, so that compose and other clients create them again, with the
+// restored files. The others are stopped: see outlastsRestore.
 
 // RestoreVolume restores the copy in a stage. The proposer has checked that the volume's home does not show it. Any node may
 // propose it.
@@ -36,7 +37,7 @@ type RestorePlan struct {
 	// Called is the owner's name for the restored volume. Namesake has that name now; it may be Of, or nil.
 	Called   string
 	Namesake *Object
-	// Containers are the owner's that mount the old volume and are given up, also lost ones. Kept go on with the old volume.
+	// Containers are the owner's that mount Of or Namesake and are given up, also lost ones. Kept are only stopped.
 	Containers, Kept []*Placement
 }
 
@@ -62,29 +63,46 @@ func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
 	}
 	plan.Called = cmp.Or(o.Formerly, o.Called())
 	plan.Namesake = l.findVolumeCalled(plan.Called, o.Owner, l.VolumeNames(o.Owner))
-	if l.VolumeNamed(o.Name) == o {
-		plan.Containers = l.UsersOf(o)
-		for i := range l.lost {
-			if p := &l.lost[i].Placement; !l.lost[i].Quiet && slices.Contains(p.Volumes, o.Name) {
-				plan.Containers = append(plan.Containers, p)
-			}
-		}
-	}
-	if o.IsReviving() || plan.Namesake.IsReviving() || slices.ContainsFunc(plan.Containers, (*Placement).IsReviving) {
+	old := slices.DeleteFunc([]*Object{o, plan.Namesake}, func(v *Object) bool { return v == nil || l.VolumeNamed(v.Name) != v })
+	users := l.listUsersOrLost(old)
+	if slices.ContainsFunc(old, (*Object).IsReviving) || slices.ContainsFunc(users, (*Placement).IsReviving) {
 		return nil, refuse(Conflict, `volume %s is being restored already: see "ddocker volume ls"`, plan.Called).Refusal
 	}
-	plan.Containers = slices.DeleteFunc(plan.Containers, func(p *Placement) bool { return p.Owner != o.Owner || p.Displaced })
-	isKept := func(p *Placement) bool { return l.placements[p.ID] != nil && p.outlastsRestore(o) }
-	plan.Kept = slices.DeleteFunc(slices.Clone(plan.Containers), func(p *Placement) bool { return !isKept(p) })
-	plan.Containers = slices.DeleteFunc(plan.Containers, isKept)
+	for _, p := range users {
+		switch {
+		case p.Owner != o.Owner, p.Displaced:
+		case l.placements[p.ID] != nil && p.outlastsRestore(old):
+			plan.Kept = append(plan.Kept, p)
+		default:
+			plan.Containers = append(plan.Containers, p)
+		}
+	}
 	return &plan, nil
 }
 
-// outlastsRestore reports whether a placement stays as it is when its volume is restored. No client would create a job or a
-// queued container again, so they are given up only if their files are on the volume's host.
-func (p *Placement) outlastsRestore(o *Object) bool {
+// listUsersOrLost returns the placements that mount one of the volumes, also those that are listed as lost.
+func (l *Ledger) listUsersOrLost(volumes []*Object) (list []*Placement) {
+	for _, o := range volumes {
+		list = append(list, l.UsersOf(o)...)
+	}
+	for i := range l.lost {
+		if p := &l.lost[i].Placement; !l.lost[i].Quiet && slices.ContainsFunc(volumes, p.uses) {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Placement) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
+// outlastsRestore reports whether a placement is kept when its volumes are replaced. No client would create a job or a
+// queued container again, so they are given up only if their files are on such a volume's host.
+func (p *Placement) outlastsRestore(old []*Object) bool {
+	if p.Project != "" || p.Presence() == PresenceReserved {
+		return false
+	}
 	hasNoFiles := p.Waits() && !p.WaitsWithFiles()
-	return p.Project == "" && (hasNoFiles || p.Job != nil && p.Node != o.Home)
+	isBeside := slices.ContainsFunc(old, func(o *Object) bool { return p.uses(o) && p.Node == o.Home })
+	return hasNoFiles || p.Job != nil && !isBeside
 }
 
 func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
@@ -97,6 +115,11 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 		l.dropLastCopy(c.Stage)
 	} else if old := l.chooseBackup(plan.Of, 0, nil); old.Transfer != nil && old.Transfer.Stage != TransferSwitched {
 		l.endTransfer(old, AbortCancelled, "its backup was restored")
+	}
+	for _, p := range plan.Kept {
+		if p.State() != StateResting { // from the queue it would run on the old files, and a job would seem to succeed
+			l.stopRun(&Stop{Placement: p.ID, Run: p.Run})
+		}
 	}
 	for _, p := range plan.Containers {
 		for giveUp := true; giveUp; giveUp = p != nil { // once more if that has only called off a move

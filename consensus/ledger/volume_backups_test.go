@@ -190,7 +190,7 @@ func TestAnotherClusterInheritsTheCopiesOfVolumes(t *testing.T) {
 	}
 }
 
-func TestARestoreKeepsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
+func TestARestoreOnlyStopsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
 	l := newBackedUpCluster(t)
 	l.create("home", labelledDaily)
 	home, stage := []string{"home"}, l.copy("home", "1", protocol.Consistent)
@@ -198,16 +198,36 @@ func TestARestoreKeepsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
 		{Name: "nb", Candidates: []string{"a"}},
 		{Name: "done", Candidates: []string{"c"}, Job: &Job{Name: "done"}, Wait: true, Follow: home},
 		{Name: "queued", Candidates: []string{"c"}, Wait: true, Follow: home},
+		{Name: "next", Candidates: []string{"a"}, Job: &Job{Name: "next", After: []Dependency{{Job: "done"}}}, Wait: true},
+		{Name: "unmade", Candidates: []string{"c"}, Wait: true, Follow: home},
 	} {
 		c.Placement, c.Owner, c.Volumes = c.Name, "kim", home
 		l.do(Command{Reserve: &c})
 	}
-	for _, id := range []string{"nb", "done", "queued"} { // until now, nb has kept the volume from following
+	for _, id := range []string{"nb", "done", "queued", "next"} { // until now, nb has kept the volume from following
 		l.do(Command{Confirm: &Confirm{Placement: id, Container: "c-" + id}})
 	}
 	l.do(Command{Rest: &Rest{Placement: "done", Node: "c", Container: "c-done", Quit: true}})
 	l.do(Command{RestoreVolume: &RestoreVolume{Stage: stage}})
-	if l.Placement("nb") != nil || l.Placement("done") == nil || !l.Placement("queued").Waits() {
+	if l.Placement("nb") != nil || l.Placement("unmade") != nil || l.Placement("done") == nil {
 		t.Errorf("the old volume has the users %+v", l.UsersOf(l.Object(Volume, "home")))
+	}
+	for _, id := range []string{"queued", "next"} {
+		if p := l.Placement(id); p.State() != StateResting || !p.Stopped {
+			t.Errorf("%s could run on the old volume unasked: %+v", id, p)
+		}
+	}
+}
+
+func TestARestoreGivesUpTheContainersOfANewerVolumeOfTheName(t *testing.T) {
+	l := newBackedUpCluster(t)
+	l.create("home", labelledDaily)
+	stage := l.copy("home", "1", protocol.Consistent)
+	l.copy("home", "2", protocol.Consistent) // the engine has created the volume again
+	l.do(Command{Reserve: &Reserve{Placement: "p", Name: "nb", Owner: "kim", Candidates: []string{"a"}, Volumes: []string{"home"}}})
+	l.do(Command{Confirm: &Confirm{Placement: "p", Container: "c1"}})
+	l.do(Command{RestoreVolume: &RestoreVolume{Stage: stage}})
+	if l.NameHeld("nb") || l.DisplacedAs("c1") == nil || !l.Object(Volume, "home").IsLeft() {
+		t.Errorf("nb goes on with the renamed volume: %+v", l.Placement("p"))
 	}
 }
