@@ -103,6 +103,19 @@ func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
 		for _, method := range []string{http.MethodPost, http.MethodGet} {
 			s.wantError(s.aboutHome("kim", method, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "the disk of host "+keeper.name+" is full")
 		}
+		var list struct {
+			Volumes []struct{ Ddocker protocol.ObjectFacts }
+		}
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, "/volumes", nil, &list))
+		var moves []string
+		for _, v := range list.Volumes {
+			if m := v.Ddocker.Move; m != nil {
+				moves = append(moves, m.String())
+			}
+		}
+		if want := "volume home is waiting for disk space on " + keeper.name; !slices.Equal(moves, []string{want}) {
+			t.Errorf("the list of volumes says %q, want %q", moves, want)
+		}
 		keeper.disks.SetFull(false)
 		s.must(s.runAtHome("nb", "", "off"))
 		s.wantThesis(s.thesis(keeper, "nb"), "first")
@@ -120,7 +133,7 @@ func TestTheOldVolumeGoesWithItsContainerAsByVolumeRm(t *testing.T) {
 		s.must(err)
 		var offer protocol.Revival
 		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "home-on-n3"), nil, &offer))
-		if !offer.Removed || !slices.Equal(offer.Unchanged, []string{"nb"}) {
+		if !offer.Removed || !slices.Equal(offer.GivenUp, []string{"nb"}) {
 			t.Errorf("the old volume would take the name without a question: %+v", offer)
 		}
 		s.net.Heal()

@@ -158,7 +158,7 @@ func (a *Objects) askVolumes(c *fleet.Call) (rows []wire.Row, warnings []string,
 		}
 		rows, warnings = append(rows, list...), append(warnings, told...)
 	}
-	return rows, warnings, nil
+	return a.addRestoring(c, rows), warnings, nil
 }
 
 // volumeRows returns the rows and warnings that one host contributes to the list.
