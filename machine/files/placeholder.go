@@ -24,7 +24,7 @@ import (
 // belongs to it lies beside that link, under the link's name with one of these suffixes, and goes with the engine's volume.
 const (
 	suffixAway     = engine.AwaySuffix // the link's target
-	suffixLent     = ".lent-"          // and a time: the empty directory of a loan, to which suffixAway is a link meanwhile
+	suffixLent     = ".lent-"          // and a time: the empty directory of a loan, to which suffixAway leads meanwhile
 	suffixKept     = ".kept-"          // and a time: files that a container may have written, and that are not the volume's
 	suffixSealed   = ".sealed-"        // and the ID of a transfer: the files that are leaving
 	suffixGone     = ".gone-"          // and that ID: files that are being deleted
@@ -49,6 +49,12 @@ func (d volumeDir) parent() string { return filepath.Dir(string(d)) }
 
 func (d volumeDir) beside(suffix string, number uint64) string {
 	return string(d) + suffix + strconv.FormatUint(number, 10)
+}
+
+// fuse returns the path of a link through which a loan leads. It is in the directory that an engine empties when it starts, just
+// before it applies restart policies. So those never find a lent directory, not even after a power failure.
+func (d volumeDir) fuse(loan uint64) string {
+	return filepath.Join(d.parent(), "../../tmp", strconv.FormatUint(loan, 10)+suffixAway)
 }
 
 // numbers returns the numbers of the directories beside d that have the suffix, in rising order.
@@ -232,7 +238,7 @@ func (s *Store) holdOne(ctx context.Context, name, subpath string, lend bool) er
 	}
 	if dir.isPlaceholder() && !lend {
 		return s.volumeError(name, ErrPlaceholder)
-	} else if dir.isPlaceholder() && h.lent == "" {
+	} else if dir.isPlaceholder() && (h.lent == "" || !exists(path+"/.")) { // a restart of the engine has cut the loan
 		if err := s.beginLoan(ctx, name, dir); err != nil {
 			return err
 		}
@@ -273,11 +279,15 @@ func (s *Store) beginLoan(ctx context.Context, name string, dir volumeDir) error
 	if err := errors.Join(s.endLoan(ctx, name, dir), dir.link()); err != nil {
 		return err
 	}
-	lent := dir.beside(suffixLent, uint64(time.Now().UnixNano()))
+	loan := uint64(time.Now().UnixNano())
+	lent, way := dir.beside(suffixLent, loan), dir.fuse(loan)
 	if err := os.Mkdir(lent, 0o755); err != nil {
 		return err
 	}
-	if err := os.Symlink(filepath.Base(lent), string(dir)+suffixAway); err != nil {
+	if os.Symlink(lent, way) != nil { // an engine with DOCKER_TMPDIR has no such directory
+		way = filepath.Base(lent)
+	}
+	if err := os.Symlink(way, string(dir)+suffixAway); err != nil {
 		return err
 	}
 	s.cfg.Crash.At(crash.LendBegun)
@@ -292,6 +302,9 @@ func (s *Store) endLoan(ctx context.Context, name string, dir volumeDir) error {
 	}
 	if err := errors.Join(err, removeIfThere(string(dir)+suffixAway), durable.Sync(dir.parent())); err != nil {
 		return err
+	}
+	for _, loan := range loans {
+		os.Remove(dir.fuse(loan)) // nothing leads to it any more
 	}
 	s.cfg.Crash.At(crash.LendEnded)
 	users, err := s.inspectUsers(ctx, name)

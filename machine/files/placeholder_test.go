@@ -126,6 +126,29 @@ func TestAPlaceholderIsLentUntilItsLastBorrowerIsDone(t *testing.T) {
 	})
 }
 
+func TestAnEngineThatRestartsDuringALoanStartsNoContainerOnIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		tmp := filepath.Join(w.to.makeVolume(), "../../../tmp")
+		must(t, os.Mkdir(tmp, 0o700), w.to.MakePlaceholder(ctx, "home"))
+		first, err := w.to.Lend(ctx, []string{"home"})
+		must(t, err)
+		start, err := w.to.mount()
+		must(t, err, os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)) // as an engine does at its start
+		wantError(t, "a start by a restart policy", start(), nil)
+
+		second, err := w.to.Lend(ctx, []string{"home"})
+		must(t, err)
+		_, err = w.to.mount()
+		must(t, err)
+		first()
+		second()
+		wantError(t, "a start after the loans", start(), nil)
+		if left, _ := os.ReadDir(tmp); len(left) > 0 {
+			t.Errorf("the loans have left %v", left)
+		}
+	})
+}
+
 func TestWhatACrashLeavesBesideAPlaceholderIsTidiedUp(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		dir := w.to.makeVolume()
