@@ -179,10 +179,10 @@ func (e *Engine) freezeGroups(ctx context.Context, ids []string) (thaw func() er
 	var groups []string
 	for _, id := range ids {
 		in, err := c.ContainerInspect(ctx, id)
-		if err != nil {
+		if err != nil && !IsNotFound(err) {
 			return nil, fmt.Errorf("inspect container %.12s: %w", id, err)
 		}
-		if in.State.Pid == 0 || in.State.Paused {
+		if err != nil || in.State.Pid == 0 || in.State.Paused {
 			continue
 		}
 		group := freezer.FindGroup(e.root, string(process{e.root, in.State.Pid}.read("cgroup")), id)

@@ -69,8 +69,11 @@ func TestOnlyAContainersOwnGroupIsFound(t *testing.T) {
 	root := t.TempDir()
 	v2 := newGroup(t, filepath.Join(root, "sys/fs/cgroup/system.slice/docker-abc.scope"), "0")
 	hybrid := newGroup(t, filepath.Join(root, "sys/fs/cgroup/unified/docker/abc"), "0")
+	sliced := newGroup(t, filepath.Join(root, "sys/fs/cgroup/unified/lab.slice/lab-gpu.slice/docker-abc.scope"), "0")
 	newGroup(t, filepath.Join(root, "sys/fs/cgroup"), "0")
 	for groups, want := range map[string]string{
+		"1:name=systemd:/x\n0::/lab.slice/lab-gpu.slice/docker-abc.scope/container\n": sliced,
+		"0::/../docker-abc.scope\n":                                    "",
 		"0::/system.slice/docker-abc.scope/init.scope\n":               v2,
 		"6:freezer:/docker/abc\n0::/docker/abc\n":                      hybrid,
 		"6:freezer:/docker/abc\n0::/system.slice/containerd.service\n": "",
