@@ -44,17 +44,11 @@ func (a *app) extendLogs(c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		text := func(flag string) string { return c.Flag(flag).Value.String() }
-		o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
-		onJob := func(job *protocol.Job) error { return a.showJobLogs(c.Context(), cluster, job, o) }
-		if o.Follow && o.Until == "" && text("details") != "true" { // the stream of a container ends with its run, and a job may have more
-			job, err := cluster.job(c.Context(), args[0])
-			isSingle := err == nil && len(job.Members) == 1 && job.Members[0].Name == args[0]
-			if isSingle && !job.HasEnded() && !job.IsForeign() {
-				return onJob(&job)
-			}
-		}
-		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, onJob)
+		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, func(job *protocol.Job) error {
+			text := func(flag string) string { return c.Flag(flag).Value.String() }
+			o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+			return a.showJobLogs(c.Context(), cluster, job, o)
+		})
 	}
 }
 
@@ -88,7 +82,7 @@ func (a *app) showJobLogs(ctx context.Context, cluster *connection, job *protoco
 	if len(f.logs) == 0 {
 		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
 	}
-	if isUnreadable := failed != nil && job.Members[0].Name == job.Name; !follows || job.HasEnded() || isUnreadable {
+	if !follows || job.HasEnded() {
 		return failed
 	}
 	_, err := f.follow(ctx, job.Name)

@@ -3,13 +3,11 @@ package cli
 import (
 	"archive/tar"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -138,36 +136,13 @@ func TestPsNotesFailures(t *testing.T) {
 	g.runs(t, "", "ps", "-a", "--format", "{{.Note}}").wants(t, 0, "-\nexit code 3\n-\nexit code 137, out of memory\n")
 }
 
-func TestTheLogOfASingleJobIsFollowedThroughAPreemption(t *testing.T) {
+func TestTheLogOfASingleJobEndsWithItsRun(t *testing.T) {
 	g := newAgent(t)
-	var looks atomic.Int32
 	g.HandleFunc("/ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) {
-		states := []protocol.Job{{Runs: 1}, {Waits: 1}, {Done: 1}}
-		at := min(int(looks.Add(1))-1, len(states)-1)
-		job, state := states[at], []protocol.JobState{protocol.JobRuns, protocol.JobWaits, protocol.JobDone}[at]
-		job.Name, job.Members = "fit", []protocol.Member{{Name: "fit", ID: "1", State: state}}
-		fmt.Fprint(w, asJSON(job))
+		t.Error("it looks for another run")
+		w.WriteHeader(http.StatusNotFound)
 	})
 	g.answers("/containers/fit/json", http.StatusOK, `{"Id":"fit","Config":{"Tty":true}}`)
-	g.HandleFunc("/containers/fit/logs", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, "2020-01-01T00:00:00Z resumed: %t\n", r.FormValue("since") != "")
-	})
-	g.runs(t, "", "logs", "-f", "fit").wants(t, 0, "resumed: false\nresumed: true\n")
-}
-
-func TestTheLogOfASingleJobThatIsRefusedIsNotAwaited(t *testing.T) {
-	for state, own := range map[protocol.JobState]bool{protocol.JobRuns: true, protocol.JobWaits: false} {
-		g := newAgent(t)
-		var looks atomic.Int32
-		g.HandleFunc("/ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) {
-			job := protocol.Job{Name: "fit", Own: &own, Runs: 1, Members: []protocol.Member{{Name: "fit", ID: "1", State: state}}}
-			if looks.Add(1) > 1 {
-				t.Errorf("it waits for a job that %s", state)
-				job.Runs = 0
-			}
-			fmt.Fprint(w, asJSON(job))
-		})
-		g.answers("/containers/fit/json", http.StatusForbidden, `{"message":"refused"}`)
-		g.runs(t, "", "logs", "-f", "fit").wants(t, 1, "", "refused")
-	}
+	g.answers("/containers/fit/logs", http.StatusOK, "epoch 1\n")
+	g.runs(t, "", "logs", "-f", "fit").wants(t, 0, "epoch 1\n")
 }

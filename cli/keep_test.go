@@ -141,7 +141,7 @@ func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	away := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonSpare, At: longAgo}
 	g.HandleFunc("/ddocker/jobs/llm", func(w http.ResponseWriter, _ *http.Request) {
 		job := protocol.Job{Name: "llm", Nodes: 1, Runs: 1, Members: []protocol.Member{{Name: "llm-0", Host: "h1"}}}
-		if n := looks.Add(1); n == 3 || n == 4 { // the first look is for a single job of that name
+		if n := looks.Add(1); n == 2 || n == 3 {
 			job.Stop = away
 		}
 		fmt.Fprint(w, asJSON(job))
