@@ -509,6 +509,25 @@ func TestAServiceFetchesItsVolumeFromADrainedHostThatHasComeBack(t *testing.T) {
 	})
 }
 
+func TestTheMoveOfAVolumeNamesTheOldContainerThatItLeaves(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.comeBack()
+		plan := apitest.Read[protocol.MovePlan](s.World, s.do(wire.Post, protocol.FillPath(protocol.PathVolumeMove, "rows"), `{"dryRun":true}`))
+		apitest.WantList(t, "left behind", plan.Behind, "db-on-n2")
+	})
+}
+
+func TestARecreateOnADrainedHostNamesTheMoveOfItsAnonymousVolumes(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		s.Propose(ledger.Command{Drain: &ledger.Drain{Node: s.far.ID, By: "root"}})
+		s.volume = apitest.Read[struct{ Mounts []struct{ Name string } }](s.World, s.do(wire.Get, "/containers/db/json", "")).Mounts[0].Name
+		const advice = `only with their container: run \"ddocker move NAME HOST\" for db, then repeat this`
+		s.h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name="+s.old[:12]+"_db", s.service("~n3", ""))
+	})
+}
+
 func TestAServiceThatHasInheritedAnAnonymousVolumeMovesAwayAndBack(t *testing.T) {
 	withShop(t, "", func(s *shop) {
 		move := func(host string) (why string) {

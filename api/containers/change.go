@@ -71,12 +71,29 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	}
 	switch {
 	case err != nil:
-		wire.FailWith(w, a.CallVolumes(c).InError(err))
+		wire.FailWith(w, a.CallVolumes(c).InError(a.adviseMove(c, t.Placement, err)))
 	case started:
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		a.sendStart(w, c, now)
 	}
+}
+
+// adviseMove adds the way to another host to the refusal of a start for which the container's host lacks resources. Ddocker's own
+// commands look for that host themselves.
+func (a *Containers) adviseMove(c *fleet.Call, p *ledger.Placement, err error) error {
+	refused, ok := errors.AsType[*wire.StatusError](err)
+	lacksRoom := ok && refused.Status == http.StatusServiceUnavailable && (refused.Kind == protocol.KindFull || refused.Kind == protocol.KindUnfit)
+	mayLeave := func(l *ledger.Ledger) bool { return l.KeepsTransfers() && l.NodeCount() > 1 && !l.IsTiedBesideVolumes(p) }
+	if !lacksRoom || c.IsFromDdocker() || p.State() != ledger.StateResting || !ledger.See(a.Cfg.Log, mayLeave) {
+		return err
+	}
+	advised := *refused
+	advice := `; if another host has free resources, "ddocker start --move ` + p.Name + `" starts the container there, with its files`
+	if advised.Message += advice; refused.Sentence != nil {
+		advised.Sentence = ledger.Sentencef("%s%s", refused.Sentence, advice)
+	}
+	return &advised
 }
 
 func (a *Containers) hasVolumesAway(p *ledger.Placement) bool {

@@ -164,6 +164,8 @@ type Order struct {
 	origin string
 	// predecessor is the container of its compose service that was given up, or empty.
 	predecessor string
+	// hasOldVolumes says that it mounts anonymous volumes of the container that it replaces.
+	hasOldVolumes bool
 
 	following following
 	last      attempt
@@ -294,7 +296,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.checkFailover(c.Context(), w, overlay, o); err != nil {
 		return nil, err
 	}
-	if volumesHost != "" { // if that host is late now, another one would create empty volumes
+	if o.hasOldVolumes = volumesHost != ""; o.hasOldVolumes { // if that host is late now, another one would create empty volumes
 		if err := wish.RestrictToHost(&o.Reserve.Request, volumesHost, "the anonymous volumes of the old container are there"); err != nil {
 			return nil, err
 		}

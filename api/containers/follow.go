@@ -221,7 +221,7 @@ func (a *Containers) explainStays(c *fleet.Call, o *Order, err error) error {
 		return err
 	}
 	for _, v := range stays {
-		refusal = refusal.Between("", "; "+v.Why+adviseStay(v, o))
+		refusal = refusal.Between("", "; "+explainStay(v, o))
 	}
 	refusal = refusal.WithAdvice(advice)
 	mayQueue := !o.Reserve.Wait && advice == "" // in the queue, a service could take the volume from the others
@@ -234,46 +234,69 @@ func (a *Containers) explainStays(c *fleet.Call, o *Order, err error) error {
 	return refusal
 }
 
-func adviseStay(v fleet.Verdict, o *Order) string {
+func explainStay(v fleet.Verdict, o *Order) string {
 	name := v.Volume.Name
 	switch {
 	case v.Stay == fleet.StayTooLarge, v.Stay == fleet.StayUnmeasured, v.Stay == fleet.StayOff:
-		return fmt.Sprintf(`: move it first with "ddocker volume move %s %s"`, name, cmp.Or(o.Reserve.Request.Host, "HOST"))
+		return fmt.Sprintf(`%s: move it first with "ddocker volume move %s %s"`, v.Why, name, cmp.Or(o.Reserve.Request.Host, "HOST"))
 	case v.Stay == fleet.StayForeign:
-		return fmt.Sprintf(`: its owner or an administrator can run "ddocker volume move %s HOST"`, name)
+		return fmt.Sprintf(`%s: its owner or an administrator can run "ddocker volume move %s HOST"`, v.Why, name)
 	case o.isKeptByMate(v):
-		return " by another service"
+		return "another service mounts volume " + name
 	case v.Stay == fleet.StayRunning, v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser:
-		return fmt.Sprintf(`, so it cannot move: see "ddocker ps -a --filter volume=%s"`, name)
+		return fmt.Sprintf(`%s, so it cannot move: see "ddocker ps -a --filter volume=%s"`, v.Why, name)
 	}
-	return ""
+	return v.Why
 }
 
 func (o *Order) isKeptByMate(v fleet.Verdict) bool {
 	return v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement)
 }
 
-// adviseProject says how a refused service gets to another host if it must stay beside those that mount its volume, or returns "".
-func (o *Order) adviseProject(l *ledger.Ledger) string {
+// listSharers returns the services that keep an order from other hosts because they mount its volumes, and whether one of them runs.
+func (o *Order) listSharers(l *ledger.Ledger) (sharers []*ledger.Placement, runs bool) {
 	whole := o.Reserve
 	whole.Replaces = "" // until it is replaced, that container keeps the volume from the others
-	var names []string
 	for _, v := range o.following.verdicts {
-		if isTied := o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0; !isTied {
-			continue
+		if o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0 {
+			sharers, runs = append(sharers, l.ListMates(&whole, v.Volume)...), runs || len(v.Running) > 0
 		}
-		for _, p := range l.ListMates(&whole, v.Volume) {
+	}
+	return sharers, runs
+}
+
+// adviseProject says how a refused service gets to another host if other containers tie it by their volumes, or returns "".
+func (o *Order) adviseProject(l *ledger.Ledger) string {
+	tied, runs := o.listSharers(l)
+	why, host := "services that share a volume need one host", o.Reserve.Request.Host
+	var ways []string
+	if o.hasOldVolumes {
+		old := l.Placement(o.Reserve.Replaces)
+		if old == nil || old.Displaced || !l.KeepsTransfers() || l.NodeCount() == 1 {
+			return ""
+		}
+		why, host, tied = "anonymous volumes move only with their container", "", append(tied, old)
+	}
+	var names []string
+	for _, p := range tied {
+		if l.Node(p.Node).Name != host {
 			names = append(names, cmp.Or(l.Placement(cmp.Or(p.Replaces, p.Recreates)), p).Name) // compose is about to give it that name
 		}
 	}
-	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 0 {
+	if l.CanSpread(o.Reserve.Networks) || !slices.ContainsFunc(tied, l.IsTiedBesideVolumes) { // otherwise they cannot move one by one
+		stop := ""
+		if runs {
+			stop = `"docker compose stop" and `
+		}
+		ways = append(ways, fmt.Sprintf(`run %s"ddocker move NAME %s" for %s`, stop, cmp.Or(host, "HOST"), strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")))
+	}
+	if !o.hasOldVolumes { // the new containers would get empty ones
+		ways = append(ways, `remove the containers with "docker compose down"`)
+	}
+	if len(names) == 0 || len(ways) == 0 {
 		return ""
 	}
-	keep := ""
-	if l.CanSpread(whole.Networks) { // otherwise they cannot move one by one
-		keep = fmt.Sprintf(`run "docker compose stop" and "ddocker move NAME %s" for %s, or `, cmp.Or(whole.Request.Host, "HOST"), strings.Join(names, ", "))
-	}
-	return "; services that share a volume need one host: " + keep + `remove the containers with "docker compose down", then repeat this`
+	return "; " + why + ": " + strings.Join(ways, ", or ") + ", then repeat this"
 }
 
 // warnOfVolumes returns a warning for each volume that moves for an order, whose placement is p.

@@ -240,8 +240,12 @@ func TestAServiceIsNotPartedFromItsVolume(t *testing.T) {
 		h.Create("web", withVolumes("data", project, network))
 		wantTogether(w, "web")
 		h.Create("db", withVolumes("rows", project, network)) // it need not move
+		h.Want(http.StatusServiceUnavailable, `run \"docker compose stop\" and`, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/web/stop", "")
-		const advice = `NAME HOST\" for web, or remove the containers with \"docker compose down\", then repeat this"`
+		if got := h.Ask(wire.Post, "/containers/create?name=fit", withVolumes("data", project+`,"ddocker.node":"n3"`, network+`,"NanoCpus":900000000000`)); strings.Contains(got.Body, "compose") {
+			t.Errorf("the services are on the host that it names: %s", got.Body)
+		}
+		const advice = `need one host: run \"ddocker move NAME HOST\" for web, or remove the containers with \"docker compose down\", then repeat this"`
 		h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
 
 		h.Create("once", withVolumes("data", project+`,"`+protocol.LabelOneOff+`":"True"`, network+aGPU))
@@ -250,5 +254,28 @@ func TestAServiceIsNotPartedFromItsVolume(t *testing.T) {
 		h.Want(http.StatusServiceUnavailable, advice, wire.Post, "/containers/create?name=fit", withVolumes("data", project, network+aGPU))
 		h.Create("cron", withVolumes("data", project, network))
 		wantTogether(w, "cron", "web")
+	})
+}
+
+func TestAServiceTakesItsVolumeFromAStoppedOneWithoutLimits(t *testing.T) {
+	withDataOnN3(t, func(w *apitest.World, h *apitest.Host) {
+		const project, network = `"com.docker.compose.project":"shop"`, `,"NetworkMode":"shop_default"`
+		for _, one := range w.Hosts {
+			w.Propose(ledger.Command{Survey: &ledger.Survey{Node: one.ID}})
+		}
+		h.Network("shop_default")
+		for _, name := range []string{"app", "side"} {
+			h.Create(name, withVolumes("data", project, network))
+			wantTogether(w, name)
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/"+name+"/stop", "")
+		}
+		for _, name := range []string{"app", "side"} {
+			h.Want(http.StatusOK, "", wire.Post, protocol.FillPath(protocol.PathMove, name), `{"start":true,"host":"n1"}`)
+			time.Sleep(time.Minute)
+			h.Want(http.StatusOK, `"Running":true`, wire.Get, "/containers/"+name+"/json", "")
+		}
+		if home := volume(w, "data").Home; home != h.ID {
+			t.Errorf("the volume is on %s", home)
+		}
 	})
 }

@@ -4,8 +4,10 @@ import (
 	"archive/tar"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -254,5 +256,35 @@ func TestAVolumeLeavesAStoppedContainerThatWasMadeOutside(t *testing.T) {
 		askMove(w, `{"host":"n2"}`)
 		wantFilesOn(w, 1, "mine")
 		wantRunning(h, "nb", "true")
+	})
+}
+
+func TestAStartOnAFullHostNamesTheMoveToOtherClients(t *testing.T) {
+	withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
+		cores := ledger.See(h.Replica, func(l *ledger.Ledger) int { return l.Host(h.ID).Cores.Count() })
+		h.Create("fill", onN1(fmt.Sprintf(`"NanoCpus":%d000000000`, cores)))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/fill/start", "")
+		for client, isAdvised := range map[string]bool{"compose/v2": true, "ddocker/1": false} {
+			err := h.CLI(client).ContainerStart(w.Context(), "nb", container.StartOptions{})
+			if err == nil || strings.Contains(err.Error(), `"ddocker start --move nb"`) != isAdvised {
+				t.Errorf("%s: %v", client, err)
+			}
+		}
+		askMove(w, `{"start":true}`)
+		wantFilesOn(w, 1, "mine")
+		wantRunning(h, "nb", "true")
+	})
+}
+
+func TestAVolumeOnASilentMachineIsInUseUntilItsContainersAreRemoved(t *testing.T) {
+	withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
+		w.Led.Store(true)
+		w.Hosts[1].FailAndSettle()
+		for _, name := range []string{"nb", "other"} {
+			h.Want(http.StatusConflict, "volume is in use", wire.Del, "/volumes/work", "")
+			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
+		}
+		warning, _ := url.PathUnescape(h.Want(http.StatusNoContent, "", wire.Del, "/volumes/work", "").Header.Get(protocol.HeaderWarning))
+		w.WantWords(warning, "the files of volume work are not deleted: they stay as volume work-on-n2")
 	})
 }

@@ -56,9 +56,7 @@ func (m *planner) examineStaying(ctx context.Context) {
 
 // adviseTied returns the way out of a tie that only the ledger sees.
 func (m *planner) adviseTied() string {
-	rest := *m.p
-	rest.Volumes = nil
-	if ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsTransfers() && l.WhyTied(&rest) == "" }) {
+	if ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsTransfers() && !l.IsTiedBesideVolumes(m.p) }) {
 		return "try again when they have run and stopped, or remove them"
 	}
 	return "recreate them together on the other host"

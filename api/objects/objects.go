@@ -323,10 +323,10 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		return
 	}
 	if err == nil {
-		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
-	}
-	if err == nil {
 		err = a.CallVolumes(c).InRefusal(a.checkUnneededAway(c.Context(), f.Object))
+	}
+	if err == nil { // without those users, a volume on a host that is down can be given up
+		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
 	}
 	if err == nil {
 		err = cmp.Or(a.checkRemoteUsers(f, a.findIdleHosts(c.Context(), f)), a.checkLostUsers(kind, f))

@@ -61,13 +61,22 @@ func (a *Volumes) PlanMove(c *fleet.Call, name, host string) (plan PlannedMove, 
 	}
 	plan.To, plan.Bytes, plan.Files = a.Hosts.Name(to), v.Size.Bytes(), v.Size.Files
 	plan.Start = ledger.StartTransfer{Volumes: []string{o.Name}, To: to, By: a.Who(c).Name}
-	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.UsersOf(o) }) {
-		if p.Node == o.Home && a.SeesOf(c, p.Owner) {
-			plan.Behind = append(plan.Behind, p.Name)
+	sees := a.Sight(c)
+	plan.Behind = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return listBehind(l, o, sees) })
+	return plan, nil
+}
+
+// listBehind returns the names of the containers that the move of a volume leaves on its host.
+func listBehind(l *ledger.Ledger, o *ledger.Object, sees func(owner string) bool) (names []string) {
+	for _, p := range l.UsersOf(o) {
+		if p.Node == o.Home && sees(p.Owner) {
+			names = append(names, p.Name)
 		}
 	}
-	slices.Sort(plan.Behind)
-	return plan, nil
+	if old := l.NameOldUser(o.Home, o.Name); old != "" { // it is the owner's, and counts as a user only when the move has begun
+		names = append(names, old)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 func refuseTied(why string) error {

@@ -40,9 +40,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		if p.Waits() {
 			volumes = follow.ListVolumes(l, p)
 		}
-		bare := *p
-		bare.Volumes = nil
-		isTied = l.WhyTied(&bare) != ""
+		isTied = l.IsTiedBesideVolumes(p)
 	})
 	if !matters {
 		return way

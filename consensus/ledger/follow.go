@@ -92,8 +92,8 @@ func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 		return true
 	}
 	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does
-	// not take a volume away from them.
-	return p.SharesProjectWith(q) && q.Node == o.Destination() && (!q.Rests() || l.placements[p.ID] == nil)
+	// not take a volume away from them. An existing one does, or no service could be the first to leave a full host.
+	return p.SharesProjectWith(q) && q.Node == o.Destination() && l.placements[p.ID] == nil
 }
 
 // SharesProjectWith reports whether p, which may be nil, and q are services of one compose project that are meant to run together.
@@ -228,6 +228,13 @@ func (l *Ledger) MovesOnlyWithFiles(o *Object) bool {
 		return false
 	}
 	return o.Filled || o.Users > l.uses.count(o.key())
+}
+
+// IsTiedBesideVolumes reports whether a container could not leave its host even if the other users of its volumes stopped.
+func (l *Ledger) IsTiedBesideVolumes(p *Placement) bool {
+	bare := *p
+	bare.Volumes = nil
+	return l.WhyTied(&bare) != ""
 }
 
 // markFilled makes sure that the homes of those of these volumes that may have files change only with their files.
