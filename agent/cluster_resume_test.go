@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -70,11 +71,25 @@ func TestAPreemptedJobResumesOnAnotherHostWithItsFiles(t *testing.T) {
 		s.eventually("train is preempted", func() bool { return s.entry.placement("train").Waits() })
 		s.wantWhy("train", "it moves with its files to another host with free resources, at the earliest in", 0)
 		s.entry.wantJob(5*time.Second, "train", "waits")
+		ended := make(chan error, 1)
+		go func() {
+			logs, err := s.entry.docker().ContainerLogs(t.Context(), "train", container.LogsOptions{ShowStdout: true, Follow: true})
+			if err == nil {
+				_, err = io.Copy(io.Discard, logs)
+				logs.Close()
+			}
+			ended <- err
+		}()
 		s.entry.wantJob(15*time.Second, "train", "runs")
 		p, now := s.entry.placement("train"), s.hostOf("train")
 		if s.wantFiles(now, p.Container, "checkpoint"); now == home || p.Job.Retried != 0 {
 			t.Errorf("it runs on %s, after %d retries", now.name, p.Job.Retried)
 		}
+		if len(ended) > 0 {
+			t.Fatalf("its log has ended at the move: %v", <-ended)
+		}
+		s.exit("train", 0)
+		s.must(<-ended)
 	})
 }
 

@@ -195,6 +195,7 @@ func TestAVolumeThatMovesWithItsJobNamesItAndACancelBlamesNoHost(t *testing.T) {
 			t.Errorf("the volume's move is %+v", m)
 		}
 		s.must(s.entry.send(s.soon(), "", http.MethodDelete, protocol.FillPath(protocol.PathMove, "train"), nil, nil))
+		s.wantQueued("train", "because its move was cancelled")
 		var x protocol.Explanation
 		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathWhy, "train"), &x))
 		if !slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return strings.Contains(h.Reason, "must move there first") }) {

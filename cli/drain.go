@@ -245,7 +245,7 @@ func (a *app) printEvacuees(e *protocol.Evacuation, said map[string]string, wait
 			news = "will be retried: " + c.Why
 		case protocol.EvacueeStays:
 			if waits { // otherwise the list follows at once
-				news = "cannot move: " + c.Why
+				news = "stays on " + e.Host + ": " + c.Why
 			}
 		}
 		key := e.Host + "/" + c.Name

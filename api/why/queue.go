@@ -233,6 +233,8 @@ func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node stri
 		return "its volume is on host " + nameOf(l, o.Home)
 	case p.Turn.Roam != nil:
 		return roamWords
+	case p.Turn.Declined:
+		return "it waits only for host " + nameOf(l, p.Node) + ", because its move was cancelled"
 	case p.Turn.Follows:
 		return "its volumes follow it to the host that takes it"
 	}

@@ -174,3 +174,11 @@ func TestACancelledMoveIsNotRepeatedForAnotherWaiter(t *testing.T) {
 	wantRefused(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2", For: "a"}}, "was cancelled")
 	must(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2"}})
 }
+
+func TestAPreemptedJobWasNotPutFirstByItsOwner(t *testing.T) {
+	first := &Placement{Owner: "alice", Turn: &Turn{Since: start().Add(time.Minute)}, Preemption: &Preemption{Stage: StageStopped}}
+	second := &Placement{Owner: "alice", Turn: &Turn{Since: start()}}
+	if why := twoHosts(t).WhyBefore(first, second, first.Turn.Since); !strings.HasPrefix(why, "was preempted") {
+		t.Errorf("it %s", why)
+	}
+}

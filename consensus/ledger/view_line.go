@@ -116,6 +116,8 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 		return "belongs to a user who holds fewer GPUs"
 	case plain(first) && cores[first.Owner] < cores[second.Owner]:
 		return "belongs to a user who holds fewer cores"
+	case first.WasPreempted() && first.Turn.Since.After(second.Turn.Since):
+		return "was preempted, and has kept its place"
 	case first.Owner == second.Owner && first.Turn.Since.After(second.Turn.Since):
 		return "was put first by its owner"
 	}
