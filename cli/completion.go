@@ -115,6 +115,16 @@ func (a *app) completeBackup(names nameSource) cobra.CompletionFunc {
 	}
 }
 
+// completeMove completes a container or volume, and then a host.
+func (a *app) completeMove(names nameSource) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return a.completeNames(1, names)(c, args, typed)
+		}
+		return a.completeNames(2, nodeNames)(c, args, typed)
+	}
+}
+
 // gpuRequests returns a value of --gpus for one GPU of any model, and of each model in the cluster.
 func gpuRequests(ctx context.Context, c *connection) ([]string, error) {
 	nodes, err := c.nodes(ctx)

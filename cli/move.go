@@ -47,14 +47,9 @@ func newMove(a *app) *cobra.Command {
 			"A running container keeps running while most files are copied. Then it is stopped, and started on the new host. " +
 			"Its programs restart, and whatever was only in memory is lost.\n\n" +
 			"Ctrl-C cancels the move and leaves the container where it was. If you lose the connection, the move continues: run the command again to follow it.",
-		Example: "  ddocker move NAME HOST\n  ddocker move --gpus 1:A100 NAME\n  ddocker move --gpus 0 NAME\n  ddocker move --dry-run NAME",
-		Args:    named(1, 2, 1),
-		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-			if len(args) == 0 {
-				return a.completeNames(1, containerNames)(c, args, typed)
-			}
-			return a.completeNames(2, nodeNames)(c, args, typed)
-		},
+		Example:           "  ddocker move NAME HOST\n  ddocker move --gpus 1:A100 NAME\n  ddocker move --gpus 0 NAME\n  ddocker move --dry-run NAME",
+		Args:              named(1, 2, 1),
+		ValidArgsFunction: a.completeMove(containerNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := o.read(c, args); err != nil {
 				return err

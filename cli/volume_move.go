@@ -16,14 +16,9 @@ func newVolumeMove(a *app) *cobra.Command {
 		Long: "Move a named volume of any size, which no running container may use. Without a HOST, ddocker picks the best host. " +
 			"Stopped containers stay where they are.\n\n" +
 			"Ctrl-C cancels the move and leaves the volume where it was. If you lose the connection, the move continues: run the command again to follow it.",
-		Example: "  ddocker volume move NAME HOST\n  ddocker volume move --dry-run NAME\n  ddocker volume move --cancel NAME",
-		Args:    named(1, 2, 1),
-		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-			if len(args) == 0 {
-				return a.completeNames(1, volumeNames)(c, args, typed)
-			}
-			return a.completeNames(2, nodeNames)(c, args, typed)
-		},
+		Example:           "  ddocker volume move NAME HOST\n  ddocker volume move --dry-run NAME\n  ddocker volume move --cancel NAME",
+		Args:              named(1, 2, 1),
+		ValidArgsFunction: a.completeMove(volumeNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				r.Host = args[1]

@@ -15,10 +15,9 @@ const (
 	// firstPause is the time before a second try. Each further one is three times as long, up to longestPause.
 	firstPause   = 10 * time.Second
 	longestPause = 5 * time.Minute
-	// The copy of running containers begins so long before the deadline that their bytes could travel at assumedSpeed, in
-	// bytes per second, and leastLead earlier.
-	assumedSpeed = moves.AssumedSpeed
-	leastLead    = time.Minute
+	// The copy of running containers begins so long before the deadline that their bytes could travel at
+	// [moves.AssumedSpeed], and leastLead earlier.
+	leastLead = time.Minute
 )
 
 // phase is what a container does.
@@ -84,7 +83,7 @@ func plan(e *ledger.Evacuation, residents []resident, now time.Time) (tasks []ta
 			bytes += r.last.bytes
 		}
 	}
-	isNear := !e.Due.IsZero() && e.Due.Sub(now) <= leastLead+time.Duration(float64(bytes)/assumedSpeed)*time.Second
+	isNear := !e.Due.IsZero() && e.Due.Sub(now) <= leastLead+time.Duration(float64(bytes)/moves.AssumedSpeed)*time.Second
 	for _, r := range residents {
 		t := task{r.Placement, verbMove, r.phase == phaseRunning, now}
 		switch {
