@@ -175,7 +175,10 @@ func TestStartGivesOneReasonOnce(t *testing.T) {
 
 func TestStartAdvisesAMoveOnce(t *testing.T) {
 	g := newAgent(t)
-	g.refuses("POST /containers/nb/start", protocol.KindUnfit, `volume work is in use: "ddocker start --move nb" starts the container on host gpu3`)
+	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindUnfit))
+		http.Error(w, `volume work is in use: "ddocker start --move nb" starts the container on host gpu3`, http.StatusConflict)
+	})
 	g.plansMoves()
 	if got := g.runs(t, "", "start", "nb"); got.code != 1 || strings.Count(got.stderr, "--move") != 1 {
 		t.Errorf("%+v", got)

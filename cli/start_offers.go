@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -94,7 +95,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	case err != nil:
 		return s.stay(ctx, refusal, false)
 	case !s.o.move && !isTerminal(s.a.Stdin):
-		if strings.Contains(describe(refusal), "start --move") { // it has given that advice already
+		if lacksVolume(refusal) { // the agent has said how the two come together
 			return refusal
 		}
 		err := fmt.Errorf(`%w. %s has enough free resources: "ddocker start --move %s" moves the container there (%s)`, refusal, plan.To, s.name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
@@ -118,6 +119,12 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		return err
 	}
 	return s.startHere(s.o.wait)
+}
+
+// lacksVolume reports whether a start was refused because a volume cannot come to the container. A lack of room has another status.
+func lacksVolume(err error) bool {
+	refusal, ok := errors.AsType[*apiError](err)
+	return ok && refusal.kind == protocol.KindUnfit && refusal.status == http.StatusConflict
 }
 
 // joinRefusals gives the reasons against a start and against a move. A quota gives the same one for both.
