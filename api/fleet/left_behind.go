@@ -48,7 +48,11 @@ func (a *Fleet) findUnfetchable(ctx context.Context, p *ledger.Placement, names 
 // adviseMeeting says how a container that was left behind and its volume come together.
 func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
 	if v.Stay == StayUnreachable {
-		return `see "ddocker nodes", and try again when that host is back`
+		advice := `see "ddocker nodes", and try again when that host is back`
+		if v.Volume.Owner == p.Owner && !a.Hosts.Answers(v.Volume.Home) {
+			advice += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(v.Volume.Name) })
+		}
+		return advice
 	}
 	if t := v.Volume.Transfer; t != nil && t.From == p.Node && t.Stage != ledger.TransferSwitched {
 		return fmt.Sprintf(`"ddocker volume move --cancel %s" keeps the volume with the container`, v.Volume.Name)
