@@ -133,6 +133,9 @@ func TestABackupStaysWithAVolumeThatMovesToItsKeeper(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.copyHome()
 		s.removeUsersOfHome()
+		if plan, err := (storeroom{s}).move("kim", http.MethodPost, "home", `{"dryRun":true}`); err != nil || plan.To == keeper.name {
+			t.Errorf("without a host it would move to %q, and %s has its backup: %v", plan.To, keeper.name, err)
+		}
 		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: keeper.inside().ID.NodeID()}})
 		s.must(err)
 		s.eventually("another host has the copy", func() bool {

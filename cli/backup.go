@@ -177,6 +177,9 @@ func judgeCopy(kind backupKind, name string, is *protocol.Backup, now time.Time)
 	if is.Damaged {
 		lines = append(lines, "The backup is damaged: "+is.Host+" has lost some of its files.")
 	}
+	if is.AtHome {
+		lines = append(lines, name+" has moved to the host of its backup. Until another host has made a new one, a disk failure there would destroy both.")
+	}
 	switch {
 	case is.Host == "":
 	case is.Consistency == "":

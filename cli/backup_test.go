@@ -160,6 +160,15 @@ func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
 		"db is on the same host", "Not in the backup: /hf (a cache")
 }
 
+func TestABackupOnTheHostOfItsVolumeIsPointedOut(t *testing.T) {
+	g := newAgent(t)
+	is := protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: longAgo, Consistency: protocol.Consistent, AtHome: true}}
+	g.answers("/ddocker/volumes/home/backup", http.StatusOK, asJSON(is))
+	g.answers(protocol.PathVolumeBackups, http.StatusOK, asJSON([]protocol.ListedBackup{{Name: "home", Backup: is}}))
+	wantWords(t, g.runs(t, "", "volume", "backup", "home").stdout, "home has moved to the host of its backup")
+	wantWords(t, g.runs(t, "", "volume", "backup").stdout, "backup on the same host")
+}
+
 func TestARemovedContainerIsNotCalledLost(t *testing.T) {
 	if got := describeFate(&protocol.Revival{Name: "db", From: "gpu2", Lost: true, Removed: true}, time.Now()); got != "db on gpu2 was removed" {
 		t.Error(got)
@@ -183,5 +192,5 @@ func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
 	if changes := g.changes(); len(changes) > 0 {
 		t.Errorf("the agent got %q", changes)
 	}
-	g.runs(t, "", "volume", "restore", "--yes", "home").wants(t, 0, "home is on gpu3 now.\n", "given up: nb")
+	g.runs(t, "", "volume", "restore", "--yes", "home").wants(t, 0, "home is on gpu3 now.\n", "given up: nb", "on gpu3, 0B.")
 }

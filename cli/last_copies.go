@@ -54,6 +54,9 @@ func newBackupRow(b *protocol.ListedBackup, words turns.Words) backupRow {
 	if b.LacksVolume {
 		notes = append(notes, words.Choose("a volume is not in the backup", "a volume is not in the copy"))
 	}
+	if b.AtHome {
+		notes = append(notes, "backup on the same host")
+	}
 	row.Note = strings.Join(notes, ", ")
 	return row
 }

@@ -56,7 +56,7 @@ func newVolumeCopy(a *app, cp *cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cp --from-backup NAME:SRC_PATH DEST_PATH|CONTAINER:DEST_PATH|-",
 		Short:   "Copy files from a volume's backup",
-		Example: "  ddocker volume cp --from-backup home:/thesis.tex .\n  ddocker volume cp --from-backup home:/. all-files",
+		Example: "  ddocker volume cp --from-backup home:/thesis.tex .\n  ddocker volume cp --from-backup home:/. - | tar -x",
 		Args:    arguments(2, 2),
 		PreRunE: cp.PreRunE,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -130,7 +130,7 @@ func (a *app) restoreVolume(ctx context.Context, cluster *connection, name strin
 	for _, gap := range gaps {
 		fmt.Fprintln(a.Stderr, oneLine(gap))
 	}
-	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To)
+	what := oneLine(describeCopy(offer.At, time.Now()) + " on " + offer.To + ", " + diskSize(offer.Bytes))
 	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
 	if isHarmless || o.yes {
 		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)

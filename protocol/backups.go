@@ -172,6 +172,8 @@ type Revival struct {
 	Outdated []string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`
+	// Bytes is the size of a volume's copy.
+	Bytes int64 `json:",omitempty"`
 	// GivenUp are the containers that the restore of a volume gives up. Kept keep the old volume, and leave the queue.
 	GivenUp, Kept []string `json:",omitempty"`
 }

@@ -65,6 +65,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
 	has := containers.DescribeCopy(l, plan.Of, plan.Copy)
 	offer := &protocol.Revival{Name: plan.Called, Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
+	offer.Bytes = has.Bytes
 	if lost := plan.Lost; lost != nil {
 		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Quiet
 	} else {
