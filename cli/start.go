@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
-
-	"ddocker/internal/clock"
 )
 
 type startOptions struct {
@@ -81,7 +80,12 @@ func (c *connection) start(ctx context.Context, name string, head *answerHead) e
 	defer cancel(nil)
 	go func() { // a start has no deadline while it waits for a volume
 		defer cancel(context.DeadlineExceeded)
-		for clock.Sleep(ctx, changeTimeout) && c.awaitsVolumes(ctx, name) {
+		for waits := true; waits; waits = c.awaitsVolumes(ctx, name) {
+			select {
+			case <-time.After(changeTimeout):
+			case <-ctx.Done():
+				return
+			}
 		}
 	}()
 	return head.withKind(c.docker.ContainerStart(head.record(ctx), name, container.StartOptions{}))
