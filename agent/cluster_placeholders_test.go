@@ -349,3 +349,21 @@ func TestAVolumeThatIsGivenAwayWhileItIsFetchedIsNotUsed(t *testing.T) {
 		}
 	})
 }
+
+func TestAHostThatHasMissedTheEndOfAMoveServesNoOldFiles(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		target := s.hosts[1]
+		s.createWith("kim", "nb", "data", s.far, nil)
+		s.must(os.WriteFile(s.fileOf(s.far, "data"), []byte("data"), 0o600))
+		resume := s.stall()
+		_, err := s.move("kim", http.MethodPost, "data", `{"host":"`+target.name+`"}`)
+		s.must(err)
+		time.Sleep(time.Second) // until all files are copied
+		s.split(s.far)
+		resume()
+		s.wantOn(target, "data")
+		s.must(os.WriteFile(s.fileOf(target, "data"), []byte("newer"), 0o600))
+		_, _, err = s.far.dockerOf("kim").CopyFromContainer(t.Context(), "nb", "/data/work")
+		s.wantError(err, "find the host of volume data")
+	})
+}

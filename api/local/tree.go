@@ -37,8 +37,8 @@ type tree struct {
 	crossed   map[string]bool // the volumes on other hosts that a path has led into
 }
 
-// mounted is a mount of a container. Only for a volume that is away, it says where the files are.
-type mounted struct{ at, volume, subpath, node string }
+// mounted is a mount of a container. Volume and subpath are set only for a volume that is away.
+type mounted struct{ at, volume, subpath string }
 
 // readTree returns the tree of an inspected container. Names are those of its volumes that may be away.
 func (l *Local) readTree(ctx context.Context, id string, names []string, inspection []byte) (*tree, error) {
@@ -67,7 +67,7 @@ func (l *Local) readTree(ctx context.Context, id string, names []string, inspect
 				m.subpath = asked.VolumeOptions.Subpath
 			}
 		}
-		m.volume, m.node = point.Name, ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) string { return lg.Object(ledger.Volume, point.Name).ReadAt() })
+		m.volume = point.Name
 		var err error
 		if m.at, err = t.resolve(m.at, true); err != nil && !errors.Is(err, fs.ErrNotExist) { // the image may have a link there
 			return nil, err
@@ -172,14 +172,18 @@ func (t *tree) open(m *mounted, at string) (archive io.ReadCloser, name string, 
 		}
 		return answer.Body, path.Base(at), nil
 	}
-	if m.node == "" {
+	if err := t.Cfg.Log.Read(t.ctx); err != nil { // an older state may lead to sealed files that the volume has left behind
+		return nil, "", fmt.Errorf(`find the host of volume %s (see "ddocker nodes"): %w`, m.volume, err)
+	}
+	node := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) string { return l.Object(ledger.Volume, m.volume).ReadAt() })
+	if node == "" {
 		return nil, "", fmt.Errorf(`volume %s is lost: see "ddocker doctor"`, m.volume)
 	}
 	x := files.Excerpt{Volume: m.volume, Path: path.Join("/", m.subpath, strings.TrimPrefix(at, m.at))}
 	if name = path.Base(x.Path); at == m.at {
 		x.Path += "/" // a subpath may be a link
 	}
-	if archive, err = t.Files.Read(t.ctx, m.node, x); errors.Is(err, errdefs.ErrNotFound) {
+	if archive, err = t.Files.Read(t.ctx, node, x); errors.Is(err, errdefs.ErrNotFound) {
 		return nil, "", fs.ErrNotExist
 	} else if err != nil {
 		return nil, "", fmt.Errorf(`read the volume at %s from its host (see "ddocker volume ls" and "ddocker nodes"): %v`, m.at, err)
