@@ -10,7 +10,7 @@ import (
 // A container in line may be called away from its files: a job takes them along, and volumes follow. The host on which it
 // waits knows the sizes and ties, and gives the permissions.
 
-// retryCopyAfter replaces retryAfter for a container whose next try would copy files unasked.
+// retryCopyAfter replaces retryAfter for a container whose next try would copy its files anew, unasked. The copy of a volume resumes.
 const retryCopyAfter = 10 * time.Minute
 
 // AllowRoam sets the unasked [Turn.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container
@@ -65,7 +65,7 @@ func (p *Placement) roamingRequest() sched.Request {
 
 // RetryPause returns how long the placement is not called to a node again on which it has failed.
 func (p *Placement) RetryPause() time.Duration {
-	if p.RoamsUnasked() || p.HasTurn() && p.Turn.Follows {
+	if p.RoamsUnasked() {
 		return retryCopyAfter
 	}
 	return retryAfter
