@@ -79,6 +79,13 @@ const level20 = 20
 // level21 is the first level at which volumes move by themselves and have backups, and at which a backup may pause its writers.
 const level21 = 21
 
+// level22 is the first level at which a job can go on without its dependencies, get new code and have a time limit, and at
+// which a host is reserved at once against containers that are over their quota.
+const level22 = 22
+
+// KeepsJobRepairs reports whether the ledger is at level 22.
+func (l *Ledger) KeepsJobRepairs() bool { return l.level >= level22 }
+
 // KeepsAbout reports whether all nodes read Register.About.
 func (l *Ledger) KeepsAbout() bool { return l.level >= level11 }
 
