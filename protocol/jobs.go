@@ -92,7 +92,22 @@ type Member struct {
 	FailedOver *FailedOver `json:",omitempty"`
 	// Standing has only Kept and Stop, unless [PathJob] is asked with "standing=1": then the hosts are asked, too.
 	Standing *Standing `json:",omitempty"`
+	// OutOfMemory says that the kernel has killed one of its processes at the memory limit. It may be done all the same.
+	OutOfMemory bool `json:",omitempty"`
+	// PeakMemory and PeakGPUMemory are the most bytes that its latest run has used, without the cache of files and over
+	// all its GPUs. They are 0 if that is unknown. A member that runs has them only with [QueryDetails].
+	PeakMemory, PeakGPUMemory int64 `json:",omitempty"`
+	// LastLine is the last line with text in the log of a member that has failed, without escape codes. It needs [QueryDetails].
+	LastLine string `json:",omitempty"`
 }
+
+// QueryDetails makes [PathJob] ask the members' hosts for what only they know. What they do not tell in time is left out.
+const QueryDetails = "details"
+
+// QueryLive asks for a container's log in frames, also if it has a terminal. With "follow", a line comes in pieces while
+// it grows. With "timestamps", each frame begins with a time, which is zero for a piece that the engine's log lacks so far.
+// An older agent ignores it.
+const QueryLive = "ddocker.live"
 
 // MemberName returns the name that submit gives to the container of a job with this index.
 func MemberName(job string, index int) string {
