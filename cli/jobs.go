@@ -31,6 +31,7 @@ type jobRow struct {
 	HasEnded, HasSucceeded bool
 	CreatedTime, EndedTime *time.Time
 	HostList               []string
+	Blocked                *protocol.Blocked
 }
 
 // memberRow is one member of a job as templates and --format json see it.
@@ -48,6 +49,7 @@ type memberRow struct {
 	IsQueued, IsRunning, HasFailed, IsOutOfMemory bool
 	StartedTime, EndedTime                        *time.Time
 	RunSeconds                                    *float64
+	Blocked                                       *protocol.Blocked
 	preemptionFields
 }
 
@@ -82,7 +84,7 @@ func newJobs(a *app) *cobra.Command {
 		}
 		return c.Root().FlagErrorFunc()(failed, err)
 	})
-	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsFetch(a), newJobsRm(a), newJobsPrune(a))
+	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUnblock(a), newJobsFetch(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 
@@ -121,7 +123,7 @@ func (a *app) jobs(c *cobra.Command, o *jobsOptions, args []string) error {
 			return cluster.stopJob(ctx, job, nil)
 		})
 	}
-	return usageError{c, 1, fmt.Sprintf("unknown command: ddocker jobs %s\nUse fetch, prune, retry, rm, stop or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+	return usageError{c, 1, fmt.Sprintf("unknown command: ddocker jobs %s\nUse fetch, prune, retry, rm, stop, unblock or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
 }
 
 // hasOwnFlags reports whether the command line has a flag of this command, and not only global ones.
@@ -134,7 +136,7 @@ func newJobRow(j *protocol.Job, w turns.Words) jobRow {
 	return jobRow{
 		Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
 		Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339),
-		Note: joinNotes(j.Note, w.DescribeJob(j, time.Now())), Hosts: strings.Join(j.Hosts, ","),
+		Note: joinNotes(noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())), Blocked: j.Blocked, Hosts: strings.Join(j.Hosts, ","),
 		MemberCount: j.Size(), Nodes: j.Nodes, HasEnded: j.HasEnded(), HasSucceeded: j.Done == j.Size() && j.FailedFirst == "",
 		CreatedTime: knownTime(j.Created), EndedTime: knownTime(j.Ended), HostList: append([]string{}, j.Hosts...),
 	}
@@ -157,7 +159,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 		if words == turns.Plain {
 			rows[i].Created = briefAges(rows[i].Created)
 		} else if !severalOwners && j.IsForeign() && o.format == "" { // no column says so
-			rows[i].Note = joinNotes(j.Note, words.DescribeJob(&j, time.Now()), "belongs to "+j.User)
+			rows[i].Note = joinNotes(noteBlocked(j.Note, j.Blocked), words.DescribeJob(&j, time.Now()), "belongs to "+j.User)
 		}
 	}
 	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
@@ -182,7 +184,13 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 		{title: "HOSTS", cell: `{{or .Hosts "-"}}`, optional: true, cut: 11, drop: 5},
 		{title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
 	}
-	return write(a.Stdout, t, o.listing, rows)
+	err = write(a.Stdout, t, o.listing, rows)
+	for _, j := range all {
+		if o.format == "" && !o.quiet && !j.IsForeign() {
+			a.tellBlocked(j.Name, j.Blocked)
+		}
+	}
+	return err
 }
 
 func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
@@ -215,7 +223,8 @@ func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
 		if m.FailedOver != nil {
 			failedOver = "failed over from " + m.FailedOver.From
 		}
-		row.Note = joinNotes(m.Why, w.Note(m.Standing, now), retried, failedOver)
+		row.Blocked = m.Blocked
+		row.Note = joinNotes(noteBlocked(m.Why, m.Blocked), w.Note(m.Standing, now), retried, failedOver)
 		rows[i] = row
 	}
 	return rows
@@ -268,6 +277,9 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	}
 	if job.IsForeign() && o.format == "" && !o.quiet {
 		fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
+	}
+	if o.format == "" && !o.quiet && len(job.Members) > 0 {
+		defer a.tellBlocked(name, job.Blocked)
 	}
 	return write(a.Stdout, t, o.listing, newMemberRows(&job, o.words(a.Stdout)))
 }

@@ -90,6 +90,7 @@ func newJobsStop(a *app) *cobra.Command {
 		if c.Flags().Changed("timeout") {
 			grace = &seconds
 		}
+		defer a.tellBlockedBy(ctx, cluster, job)
 		return cluster.stopJob(ctx, job, grace)
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its own, or 10)")
@@ -99,6 +100,10 @@ func newJobsStop(a *app) *cobra.Command {
 func newJobsRetry(a *app) *cobra.Command {
 	stopped := false
 	c := newJobsChange(a, "retry [OPTIONS]", "Queue the failed members again", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+		if job.Blocked != nil && job.Failed+job.Stopped == 0 {
+			return errors.New("job " + oneLine(job.Blocked.Explain(job.Name)))
+		}
+		defer a.tellIfBlocked(ctx, cluster, job.Name)
 		names := job.ListMembers(protocol.JobFailed)
 		if stopped || job.FailedFirst != "" {
 			names = job.ListMembers(protocol.JobFailed, protocol.JobStopped)
@@ -139,6 +144,7 @@ func newJobsRm(a *app) *cobra.Command {
 		if !o.force && !job.HasEnded() {
 			return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
 		}
+		defer a.tellBlockedBy(ctx, cluster, job)
 		return cluster.removeJob(ctx, job, o)
 	})
 	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove a job with queued or running members")
@@ -156,6 +162,7 @@ func newJobsPrune(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "prune [OPTIONS]",
 		Short:             "Remove your jobs that have ended, with their logs and files",
+		Long:              "Remove your jobs that have ended, with their logs and files. A job stays while a queued job runs after it.",
 		Example:           "  ddocker jobs prune --older 14d",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -196,7 +203,9 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 	}
 	var names []string
 	for i := range all {
-		if isOld(&all[i]) {
+		if j := &all[i]; isOld(j) && len(j.AwaitedBy) > 0 {
+			fmt.Fprintf(a.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
+		} else if isOld(j) {
 			names = append(names, all[i].Name)
 		}
 	}
@@ -211,8 +220,8 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 		}
 	}
 	return a.changeJobs(ctx, names, func(ctx context.Context, cluster *connection, job *protocol.Job) error {
-		if !isOld(job) {
-			return fmt.Errorf("job %s was not removed, because it has been retried meanwhile", job.Name)
+		if !isOld(job) || len(job.AwaitedBy) > 0 {
+			return fmt.Errorf("job %s was not removed, because it has been retried meanwhile, or another job now runs after it", job.Name)
 		}
 		return cluster.removeJob(ctx, job, &rmOptions{})
 	})

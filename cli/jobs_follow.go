@@ -30,6 +30,7 @@ func (a *app) followJob(ctx context.Context, name string) error {
 	}
 	if job.Done < job.Size() || job.Size() > 1 {
 		fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(job)))
+		a.tellBlocked(job.Name, job.Blocked)
 	}
 	return exitWith(cluster.findExitCode(ctx, job))
 }
@@ -95,7 +96,7 @@ func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete boo
 			f.logs[m.Name] = &memberLog{}
 		}
 		log, ended := f.logs[m.Name], m.State != protocol.JobWaits && m.State != protocol.JobRuns
-		if job.HasEnded() {
+		if job.IsAtRest() {
 			log.reading.Lock()
 		} else if len(f.slots) == maxFollowed || !log.reading.TryLock() {
 			continue
@@ -115,10 +116,10 @@ func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete boo
 			log.whole = ended
 		})
 	}
-	if job.HasEnded() {
+	if job.IsAtRest() {
 		f.readers.Wait()
 	}
-	return job.HasEnded()
+	return job.IsAtRest()
 }
 
 // showLog shows what is new in a member's log, and follows the log if the member runs.

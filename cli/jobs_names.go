@@ -67,15 +67,27 @@ func (c *connection) askJobOrMember(ctx context.Context, name string, query url.
 		return job, failed
 	}
 	whole, err := c.askJob(ctx, config.Labels[protocol.LabelJob], query)
-	at := slices.IndexFunc(whole.Members, func(m protocol.Member) bool { return m.Name == name })
-	if err != nil || at < 0 {
-		return job, failed
+	if part, has := pickMember(&whole, name); err == nil && has {
+		return part, nil
 	}
+	return job, failed
+}
+
+// pickMember returns a job as if it had only the member with this name.
+func pickMember(whole *protocol.Job, name string) (job protocol.Job, has bool) {
+	at := slices.IndexFunc(whole.Members, func(m protocol.Member) bool { return m.Name == name })
+	if at < 0 {
+		return job, false
+	}
+	m := &whole.Members[at]
 	job = protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Members: whole.Members[at : at+1]}
 	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
 	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)
-	job.Note, job.Ended = job.Members[0].Why, job.Members[0].Ended
-	return job, nil
+	job.Note, job.Ended, job.AwaitedBy, job.Outdated = m.Why, m.Ended, whole.AwaitedBy, whole.Outdated
+	if job.Blocked = m.Blocked; m.Blocked != nil {
+		job.BlockedMembers = 1
+	}
+	return job, true
 }
 
 // isPart reports whether a job of askJobOrMember stands for one of several members.

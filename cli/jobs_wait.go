@@ -26,6 +26,8 @@ const (
 	jobOutage = 5 * time.Minute
 	// maxWatched is how many jobs a wait looks at at once.
 	maxWatched = 16
+	// awaitsLeader is why a wait goes on although the job seems to have ended.
+	awaitsLeader = "waiting for the cluster to have a leader again"
 )
 
 // endedJob is a job that has ended, as templates and --format json of wait see it.
@@ -40,7 +42,7 @@ func newJobsWait(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "wait [OPTIONS] NAME [NAME...]",
 		Short: "Wait until jobs have ended",
-		Long: "Wait until no member of the jobs is queued or running. The exit code is 0 if all members succeeded. " +
+		Long: "Wait until no member of the jobs is queued or running, except those that are blocked by a job that they run after. The exit code is 0 if all members succeeded. " +
 			"Otherwise it is the exit code of the first member that failed, or 1.",
 		Example:           "  ddocker jobs wait lr\n  ddocker jobs wait --format json lr",
 		Args:              named(1, -1, -1),
@@ -68,9 +70,10 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
+	isFinal := func(job *protocol.Job) bool { return job.IsAtRest() && !job.MayGrow }
 	ends := make([]func() (*protocol.Job, error), len(names))
 	for i, name := range names {
-		ends[i] = sync.OnceValues(func() (*protocol.Job, error) { return shared.awaitJob(ctx, cluster, name, (*protocol.Job).HasEnded) })
+		ends[i] = sync.OnceValues(func() (*protocol.Job, error) { return shared.awaitJob(ctx, cluster, name, isFinal) })
 	}
 	code, watched := 0, 0
 	for i := range names {
@@ -84,6 +87,7 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 		}
 		job.Name = names[i] // that of a member, if only a member was awaited
 		fmt.Fprintln(shared.Stderr, oneLine(jobs.DescribeEnd(job)))
+		shared.tellBlocked(job.Name, job.Blocked)
 		ended := endedJob{newJobRow(job, turns.Stable), cluster.findExitCode(ctx, job), newMemberRows(job, turns.Stable)}
 		if code = cmp.Or(code, ended.ExitCode); l.isPlain() {
 			continue
@@ -133,11 +137,28 @@ func exitWith(code int) error {
 // awaitJob looks at a job until enough says so. Once the cluster has answered, it outlasts a restart of the agent.
 func (a *app) awaitJob(ctx context.Context, cluster *connection, name string, enough func(*protocol.Job) bool) (*protocol.Job, error) {
 	var answered time.Time
-	told, toldStops := "", map[string]protocol.Stop{}
+	asked, told, toldStops := name, "", map[string]protocol.Stop{}
 	for pause := firstJobPause; ; pause = min(pause*3/2, lastJobPause) {
-		job, err := cluster.jobOrMember(ctx, name)
+		job, err := cluster.jobOrMember(ctx, asked)
+		if err == nil && asked != name {
+			whole, has := job, false
+			if job, has = pickMember(&whole, name); !has {
+				return nil, fmt.Errorf(`%s was removed from job %s: see "ddocker jobs %[2]s"`, name, asked)
+			}
+		}
+		if err == nil {
+			asked = job.Name // only a member's engine tells its job, and may have no container of it for a moment
+		}
 		refusal, isRefusal := errors.AsType[*apiError](err)
 		switch {
+		case err == nil && job.Outdated && job.IsAtRest() && job.Done < job.Size(): // it may have been retried through another host
+			if answered = cmp.Or(answered, time.Now()); time.Since(answered) > jobOutage {
+				return nil, fmt.Errorf(`%s seems to have ended, but the cluster has no leader to confirm that: see "ddocker nodes"`, name)
+			}
+			if told != awaitsLeader && time.Since(answered) > 5*lastJobPause {
+				told = awaitsLeader
+				fmt.Fprintln(a.Stderr, name+": "+told)
+			}
 		case err == nil && enough(&job):
 			return &job, nil
 		case err == nil:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/docker/go-units"
@@ -28,6 +29,7 @@ type waitingRow struct {
 	sizeFields
 	IsOverQuota, IsSpare bool
 	Preempts             []string // the names of the containers that are preempted for it
+	Blocked              *protocol.Blocked
 }
 
 func newQueue(a *app) *cobra.Command {
@@ -67,7 +69,7 @@ func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 func newWaitingRow(w *protocol.Waiting, position int, words turns.Words, now time.Time) waitingRow {
 	row := waitingRow{
 		Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: position,
-		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: words.ExplainWait(w, now),
+		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked,
 		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.Room,
 		Nodes: w.Nodes, sizeFields: newSizeFields(w.Size), Preempts: []string{},
 	}
@@ -119,6 +121,9 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 		},
 		titles: titles{"Position": "POSITION", "Name": "NAME", "ID": "CONTAINER ID", "User": "USER", "Wants": "WANTS", "Waited": "WAITED",
 			"Room": "ROOM", "Why": "WHY IT WAITS"},
+	}
+	if o.format == "" && !o.quiet && slices.ContainsFunc(rows, func(r waitingRow) bool { return r.Blocked != nil }) {
+		defer a.tellBlockedNow(ctx, cluster, func(j *protocol.Job) bool { return !j.IsForeign() })
 	}
 	return write(a.Stdout, t, o, rows)
 }

@@ -28,6 +28,7 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 type submitOptions struct {
 	createOptions
 	each, after       []string
+	afterAny          []string
 	retries, parallel uint
 	dryRun, follow    bool
 	list              listing
@@ -68,6 +69,7 @@ func newSubmit(a *app) *cobra.Command {
 	a.addCreateFlags(c, &o.createOptions)
 	f.StringArrayVar(&o.each, "each", nil, "Run once for each of the values in `NAME=LIST`, such as lr=1e-3,3e-4 or seed=1..5")
 	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
+	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start only after this `JOB` has ended, whether it has succeeded or not")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	o.nodesFlags.addFlags(f)
@@ -80,6 +82,7 @@ func newSubmit(a *app) *cobra.Command {
 	}
 	f.Lookup("name").Usage = "Name of the job (default: based on the directory)"
 	c.RegisterFlagCompletionFunc("after", a.completeNames(0, jobNames))
+	c.RegisterFlagCompletionFunc("after-any", a.completeNames(0, jobNames))
 	return c
 }
 
@@ -123,14 +126,14 @@ func (o *submitOptions) check() error {
 	switch h := o.request.HostConfig; {
 	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && len(o.each) == 0 && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.name)
-	case slices.ContainsFunc(newJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.name }):
+	case o.name != unblockWord && slices.ContainsFunc(newJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.name)
 	case strings.Contains(o.image, "{"):
 		return errors.New("all members of a job have the same image: submit a job for each image")
 	case o.retries > protocol.MaxRetries:
 		return fmt.Errorf("--retries is at most %d", protocol.MaxRetries)
-	case len(o.after) > protocol.MaxAfter:
-		return fmt.Errorf("--after takes at most %d jobs", protocol.MaxAfter)
+	case len(o.after)+len(o.afterAny) > protocol.MaxAfter:
+		return fmt.Errorf("--after takes at most %d jobs, including those of --after-any", protocol.MaxAfter)
 	case !h.RestartPolicy.IsNone():
 		return errors.New("a job cannot have --restart: use --retries N to restart it after a failure")
 	case h.ContainerIDFile != "":
@@ -179,6 +182,9 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 		return err
 	}
 	if !o.follow {
+		if len(o.after) > 0 {
+			a.tellIfBlocked(ctx, cluster, o.name)
+		}
 		fmt.Fprintln(a.Stdout, o.name)
 	}
 	return nil
@@ -194,6 +200,9 @@ func (o *submitOptions) completeRequest() {
 	}
 	if len(o.after) > 0 {
 		config.Labels[protocol.LabelJobAfter] = strings.Join(o.after, ",")
+	}
+	if len(o.afterAny) > 0 {
+		config.Labels[protocol.LabelJobAfterAny] = strings.Join(o.afterAny, ",")
 	}
 	if o.retries > 0 {
 		config.Labels[protocol.LabelJobRetries] = fmt.Sprint(o.retries)
@@ -253,14 +262,9 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 		if j.IsForeign() && j.Name == o.name {
 			return nil, refuseForeignJob(&j)
 		}
-		if j.IsForeign() && slices.Contains(o.after, j.Name) {
-			return nil, fmt.Errorf("--after: job %s belongs to %s: a job can run only after your own", j.Name, j.User)
-		}
 	}
-	for _, name := range o.after {
-		if !exists(name) {
-			return nil, fmt.Errorf(`--after: there is no job %q: "ddocker jobs" lists them`, name)
-		}
+	if err := cluster.checkAfter(ctx, o, known); err != nil {
+		return nil, err
 	}
 	if err := cluster.checkVersion(ctx, &o.createOptions); err != nil {
 		return nil, err

@@ -44,6 +44,7 @@ type whyAnswer struct {
 	// Job is set if the name was a job's. The rest is then about one of its members.
 	Job      string             `json:",omitempty"`
 	Failover *protocol.Failover `json:",omitempty"`
+	Blocked  *protocol.Blocked  `json:",omitempty"`
 	sizeFields
 	preemptionFields
 }
@@ -156,7 +157,7 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 func (a *app) writeWhy(x *protocol.Explanation, job *protocol.Job, l listing) error {
 	now, name := time.Now(), firstOf(x.Name, "the new container")
 	var says []string
-	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover,
+	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover, Blocked: x.Blocked,
 		sizeFields: newSizeFields(x.Size), preemptionFields: newPreemptionFields(x.Standing, x.Prospect)}
 	if job != nil {
 		answer.Job, says = job.Name, []string{oneLine(describeMembers(job))}

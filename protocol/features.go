@@ -15,7 +15,8 @@ const (
 	FeatureBackup      Feature = "backup"       // LabelBackup
 	FeatureFailover    Feature = "failover"     // LabelFailover
 	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
+	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeaturePause)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureAfterAny + "," + FeaturePause)

@@ -9,12 +9,13 @@ import (
 // Labels that make a container a member of a job. Such a container stands in line if it must, and the cluster
 // starts it.
 const (
-	LabelJob         = "ddocker.job"          // the job's name
-	LabelJobIndex    = "ddocker.job.index"    // the member's number in a sweep, from 1
-	LabelJobValues   = "ddocker.job.values"   // its values, such as "lr=1e-3 seed=1"
-	LabelJobAfter    = "ddocker.job.after"    // jobs that must succeed before it starts, separated by commas
-	LabelJobRetries  = "ddocker.job.retries"  // how often it is started again after a failure
-	LabelJobParallel = "ddocker.job.parallel" // how many members of the job may run at once
+	LabelJob         = "ddocker.job"           // the job's name
+	LabelJobIndex    = "ddocker.job.index"     // the member's number in a sweep, from 1
+	LabelJobValues   = "ddocker.job.values"    // its values, such as "lr=1e-3 seed=1"
+	LabelJobAfter    = "ddocker.job.after"     // jobs that must succeed before it starts, separated by commas
+	LabelJobAfterAny = "ddocker.job.after-any" // likewise, jobs that must have ended in any way
+	LabelJobRetries  = "ddocker.job.retries"   // how often it is started again after a failure
+	LabelJobParallel = "ddocker.job.parallel"  // how many members of the job may run at once
 	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
 	// member is its rank plus one. The next two labels need it, and have no value.
 	LabelJobNodes = "ddocker.job.nodes"
@@ -73,6 +74,14 @@ type Job struct {
 	// that member's name, unless the members run together.
 	Stop   *Stop  `json:",omitempty"`
 	StopOf string `json:",omitempty"`
+	// Blocked is that of its first blocked member. BlockedMembers counts them; they are among Waits.
+	Blocked        *Blocked `json:",omitempty"`
+	BlockedMembers int      `json:",omitempty"`
+	// AwaitedBy are the queued jobs that run after this one and have not run. No prune takes it while there are any.
+	AwaitedBy []string `json:",omitempty"`
+	// MayGrow says that it is a sweep whose submit may still be adding members. Only [PathJob] has it and Outdated, which
+	// says that the agent could not reach the leader.
+	MayGrow, Outdated bool `json:",omitempty"`
 }
 
 // Member is a container of a job.
@@ -85,6 +94,10 @@ type Member struct {
 	ExitCode *int `json:",omitempty"`
 	// Why says why it has failed, or what it waits for.
 	Why string `json:",omitempty"`
+	// Blocked is set if it is queued, and cannot start without a user's help.
+	Blocked *Blocked `json:",omitempty"`
+	// HasRun says that it has been started at some time. Started is only about its present or last run, and may be unset.
+	HasRun bool `json:",omitempty"`
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
@@ -128,6 +141,9 @@ func (j *Job) Size() int { return j.Waits + j.Runs + j.Done + j.Failed + j.Stopp
 
 // HasEnded reports whether no member waits or runs.
 func (j *Job) HasEnded() bool { return j.Waits+j.Runs == 0 }
+
+// IsAtRest reports whether nothing more happens without a user: the job has ended, but for members that are blocked.
+func (j *Job) IsAtRest() bool { return j.Waits+j.Runs == j.BlockedMembers }
 
 // ListMembers returns the names of the members that are in one of the states.
 func (j *Job) ListMembers(states ...JobState) (names []string) {

@@ -29,6 +29,7 @@ const (
 	NoticeMadeWay     NoticeEvent = "made-way"
 	NoticeDone        NoticeEvent = "done" // a job has ended, and no member has failed
 	NoticeFailed      NoticeEvent = "failed"
+	NoticeBlocked     NoticeEvent = "blocked"       // a job cannot start without a user's help
 	NoticeMemory      NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
 	NoticeBackup      NoticeEvent = "backup-fails"
 	NoticeBoth        NoticeEvent = "old-and-copy" // a container is back whose copy was started

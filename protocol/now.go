@@ -32,6 +32,8 @@ type Waiting struct {
 	// Room is when there should be room, if that is known.
 	Room *time.Time `json:",omitempty"`
 	Why  string
+	// Blocked is set for a job that cannot start without a user's help, if the caller may see it.
+	Blocked *Blocked `json:",omitempty"`
 	// Prospect is only set in a cluster with limits.
 	Prospect *Prospect `json:",omitempty"`
 	// Nodes is the number of members if the row stands for a job whose members run together. Name is then the job's,

@@ -44,6 +44,7 @@ const (
 	PathQueueAwait = "/ddocker/queue/{}/await"
 	PathQueueJoin  = "/ddocker/queue/{}/join"
 	PathQueueFirst = "/ddocker/queue/{}/first"
+	PathUnblock    = "/ddocker/queue/{}/unblock"    // a POST for one member of a job, or with the query "all" for all its members
 	PathKeep       = "/ddocker/keep/{}"             // a POST, with the query "for" such as 8h, answers with a [Standing]
 	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
 	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has

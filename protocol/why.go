@@ -12,7 +12,9 @@ type Explanation struct {
 	Host    string     `json:",omitempty"`
 	// Says is one sentence about its state, Change the smallest change with which it would run now.
 	Says, Change string
-	Hosts        []HostReason
+	// Blocked is set for a member of a job that cannot start without a user's help. Its Verdict is never.
+	Blocked *Blocked `json:",omitempty"`
+	Hosts   []HostReason
 	// Networks has the hosts of those of its networks that span several, by the networks' names.
 	Networks map[string][]string `json:",omitempty"`
 	// Standing is that of a container that runs or has made way, Prospect that of one in line.

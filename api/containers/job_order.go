@@ -51,6 +51,11 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 	if job.Index > 1 {
 		o.retry = "" // submit pulls only for the first member; the hosts of the others fetch the image themselves
 	}
+	if slices.ContainsFunc(job.After, func(d ledger.Dependency) bool { return d.Any }) {
+		if err := a.CheckKeeps("jobs with --after-any", (*ledger.Ledger).KeepsJobRepairs); err != nil {
+			return err
+		}
+	}
 	if job.Gang != nil {
 		if err := a.orderGang(c, w, job, o); err != nil {
 			return err

@@ -51,7 +51,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				p := l.PlacementOf(one.Ref) // it may have joined the line since the list was made
 				return p.HasTurn() || p.IsMigrating() || p != nil && spared[p.ID] || l.IsDisplaced(one.Ref)
 			}) {
-				return 0, errors.New("it is moving, queued or preempted, its job has not ended, or a restore has left it behind")
+				return 0, errors.New("it is moving, queued or preempted, its job has not ended or is awaited, or a restore has left it behind")
 			}
 			query := url.Values{"all": {"1"}, "size": {"1"}, "filters": {wire.Filters{"id": {one.Ref}}.String()}}
 			var now []struct{ SizeRw int64 }
@@ -69,7 +69,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 
 // pruneContainers removes the stopped containers of all hosts that answer. For a user who is not
 // an administrator, it removes only that user's own. Those that move, stand in line or have made way stay,
-// and so do displaced ones.
+// and so do displaced ones, and the jobs that others wait for.
 func (a *Containers) pruneContainers(w http.ResponseWriter, c *fleet.Call) {
 	// An engine takes a container that waits for a stopped one.
 	a.ReadSoon(c.Context())

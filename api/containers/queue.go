@@ -57,6 +57,10 @@ func (a *Containers) putFirst(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusConflict, "container %s is not queued", t.Name)
 		return
 	}
+	if err := a.RefuseBlocked(t.Placement); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
 	first := &ledger.First{Placement: t.Placement.ID, All: a.Who(c).Admin() && t.Placement.Owner != a.Who(c).Name}
 	if wire.ParseBool(c.URL.Query().Get("all")) {
 		if !a.Who(c).Admin() {

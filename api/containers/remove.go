@@ -28,6 +28,7 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		}
 		return
 	}
+	w = a.warnOfBlocking(w, c)
 	if lost := a.FindLost(c); lost != nil {
 		c.Lost = lost.Placement.ID
 	}

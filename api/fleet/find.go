@@ -36,11 +36,11 @@ func (a *Fleet) Resolve(ctx context.Context, ref string) (ledger.Target, *ledger
 // freshTimeout is how long a request waits for the newest ledger if an older one will probably do.
 const freshTimeout = time.Second
 
-// ReadSoon makes this replica show the newest state, unless that takes long.
-func (a *Fleet) ReadSoon(ctx context.Context) {
+// ReadSoon makes this replica show the newest state, unless that takes long or there is no leader.
+func (a *Fleet) ReadSoon(ctx context.Context) (isCurrent bool) {
 	ctx, cancel := context.WithTimeout(ctx, freshTimeout)
 	defer cancel()
-	a.Cfg.Log.Read(ctx) // an older state will do
+	return a.Cfg.Log.Read(ctx) == nil
 }
 
 func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refusal *ledger.Refusal) {

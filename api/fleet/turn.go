@@ -15,6 +15,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 // Claim makes a container ready that is about to start. If it rests, it gets a place again, and may then
@@ -246,11 +247,22 @@ func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, 
 		case p.Called() && p.IsMade() && !p.IsMigrating():
 			t, err = a.Readied(ctx, p)
 		default:
-			return false, nil
+			return false, a.RefuseBlocked(p)
 		}
 		return true, err
 	})
 	return t, err
+}
+
+// RefuseBlocked returns an error if the placement is a queued member of a job that cannot start without a user's help.
+func (a *Fleet) RefuseBlocked(p *ledger.Placement) error {
+	b := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Blocked {
+		return l.Progress(time.Now(), a.IsMachineSilent).Blocked(l.Placement(p.ID))
+	})
+	if b == nil {
+		return nil
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: "job " + b.Explain(p.Job.Name)}
 }
 
 // hasRun reports whether a container that had a turn has been started since. It may have ended, too.
@@ -280,7 +292,7 @@ func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target,
 			return true, leftLine(t.Name, p)
 		}
 		t = targetOf(p)
-		return !p.HasTurn(), nil
+		return !p.HasTurn(), a.RefuseBlocked(p)
 	})
 	return t, err
 }

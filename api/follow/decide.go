@@ -76,7 +76,7 @@ func (r *round) decide(node string) {
 		if p.Job != nil {
 			k.job = p.Job.Name
 		}
-		if seen[k]++; seen[k] > window || p.Job != nil && len(p.Job.After) > 0 {
+		if seen[k]++; seen[k] > window || r.l.Gate().Bar(p) == ledger.BarAfter {
 			r.setFollows(p, nil)
 		} else if p.IsMade() {
 			r.decideWaiter(p)

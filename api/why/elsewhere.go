@@ -239,14 +239,6 @@ func findOldVolume(l *ledger.Ledger, p *ledger.Placement) *ledger.Object {
 	return nil
 }
 
-// awaitsFiles reports whether a container has got a place, and cannot start there before its files or volumes have arrived.
-func awaitsFiles(l *ledger.Ledger, p *ledger.Placement) bool {
-	if p.IsMigrating() {
-		return l.KeepsTransfers() && p.WillRun() && p.State() != ledger.StateHolding
-	}
-	return !p.Rests() && slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return p.Called() || o.Destination() == p.Node })
-}
-
 // explainLastMove returns a sentence about the latest move of a job, which may have happened unasked, or "".
 func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
 	was := p.Migrated

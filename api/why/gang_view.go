@@ -11,49 +11,18 @@ import (
 	"ddocker/protocol"
 )
 
-// stateInGang is stateOf for the member of a gang. Only the member that has ended the round counts as failed.
-func (v *jobsView) stateInGang(p *ledger.Placement) protocol.JobState {
-	g, o := p.Gang(), p.Gang().Outcome
-	switch _, lost := v.lost[p]; {
-	case p.Succeeded():
-		return protocol.JobDone
-	case lost:
-		return protocol.JobFailed
-	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank() && !p.Stopped && p.Job.Retried < p.Job.Retries:
-		return protocol.JobWaits
-	case o != nil && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
-		return protocol.JobFailed // it keeps its place until its host is back
-	case v.runs(p):
-		return protocol.JobRuns
-	case o != nil && o.Kind == ledger.OutcomePreempted && g.Phase != "" && !p.Stopped:
-		return protocol.JobWaits // it stands in line again when its mates have ended
-	case isFailure(o) && o.Rank == p.Rank():
-		return protocol.JobFailed
-	case p.Waits() && g.Phase == "":
-		return protocol.JobWaits
-	case p.HasFinished() && (o == nil || o.Kind != ledger.OutcomeStopped): // a training may end with 0 when it has saved its state
-		return protocol.JobDone
-	}
-	return protocol.JobStopped
-}
-
-// isFailure reports whether a round has an outcome for which one member is to blame.
-func isFailure(o *ledger.Outcome) bool {
-	return o != nil && o.Kind != ledger.OutcomeDone && o.Kind != ledger.OutcomeStopped && o.Kind != ledger.OutcomePreempted
-}
-
 // explainInGang says why the member of a gang has failed or was stopped, if its own end does not tell. Otherwise it
 // returns "".
 func (v *jobsView) explainInGang(p *ledger.Placement, state protocol.JobState) string {
 	switch o := p.Gang().Outcome; {
 	case o == nil || v.lost[p] != nil:
-	case state == protocol.JobWaits && o.Kind == ledger.OutcomeSilent:
+	case state == protocol.JobWaits && o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank():
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer, and the retry waits for it"
 	case state == protocol.JobFailed && o.Kind == ledger.OutcomeSilent:
 		return "host " + v.ledger.Node(p.Node).Name + " did not answer"
 	case state == protocol.JobFailed && p.Why == "" && (o.Kind == ledger.OutcomeGone || p.End == nil):
 		return "was lost for a while"
-	case state == protocol.JobStopped && isFailure(o):
+	case state == protocol.JobStopped && o.IsFailure():
 		return "ended because of " + protocol.RankName(p.Job.Name, o.Rank)
 	}
 	return ""
@@ -77,7 +46,7 @@ func (v *jobsView) describeGang(job *protocol.Job, members []protocol.Member) {
 	switch {
 	case o == nil && job.Note == "" && job.Waits > 0 && len(placements) < g.Size:
 		job.Note = members[0].Why
-	case isFailure(o):
+	case o.IsFailure():
 		job.FailedFirst = protocol.RankName(job.Name, o.Rank)
 		job.Note = job.FailedFirst + " was removed"
 		if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.Index == o.Rank+1 }); at >= 0 {
@@ -200,19 +169,4 @@ func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string
 		}
 	})
 	return says
-}
-
-// fateOfGang says why a gang will not succeed by itself, or returns "" if it may.
-func (v *jobsView) fateOfGang(job string) string {
-	states := map[protocol.JobState]bool{}
-	for _, p := range v.members[job] {
-		states[v.stateOf(p)] = true
-	}
-	switch {
-	case states[protocol.JobWaits], states[protocol.JobRuns]:
-		return ""
-	case states[protocol.JobFailed]:
-		return "has failed"
-	}
-	return "was stopped"
 }

@@ -17,9 +17,12 @@ import (
 	"ddocker/protocol"
 )
 
+// createGap is how long a submit may take from one member of a sweep to the next. The first ones can have ended by then.
+const createGap = 3 * time.Second
+
 // listJobs lists the jobs that the caller sees. It asks no host.
 func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) {
-	if err := a.readJobs(c); err != nil {
+	if _, err := a.readJobs(c); err != nil {
 		wire.FailWith(w, err)
 		return
 	}
@@ -32,7 +35,8 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) {
 
 // inspectJob answers with one job and its members.
 func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
-	if err := a.readJobs(c); err != nil {
+	isCurrent, err := a.readJobs(c)
+	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
@@ -45,7 +49,10 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		view := a.viewJobs(l, sees)
 		view.standings = standing.NewView(l, running, time.Now())
 		job, members := view.describe(c.Ref)
-		job.Members = members
+		job.Members, job.Outdated = members, !isCurrent
+		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
+			return p.Job.Index > 0 && p.Gang() == nil && time.Since(p.Created).Abs() < createGap
+		})
 		return job
 	})
 	if len(job.Members) == 0 {
@@ -57,9 +64,8 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 }
 
 // readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.
-func (a *Explainer) readJobs(c *fleet.Call) error {
-	a.ReadSoon(c.Context())
-	return a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
+func (a *Explainer) readJobs(c *fleet.Call) (isCurrent bool, err error) {
+	return a.ReadSoon(c.Context()), a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
 // Jobs returns the jobs of the owners that one sees, oldest first, without their members.
@@ -76,15 +82,17 @@ func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job {
 	return jobs
 }
 
-// EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, with their members.
+// EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, and those that are blocked, with
+// their members.
 func (a *Explainer) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []protocol.Job) {
 	view := a.viewJobs(l, sees)
 	isOpen := func(p *ledger.Placement) bool {
-		state := view.stateOf(p)
+		state := view.progress.StateOf(p)
 		return state == protocol.JobWaits || state == protocol.JobRuns
 	}
+	isBlocked := func(p *ledger.Placement) bool { return view.progress.Blocked(p) != nil }
 	for name, placements := range view.members {
-		if !slices.ContainsFunc(placements, isOpen) {
+		if !slices.ContainsFunc(placements, isOpen) || slices.ContainsFunc(placements, isBlocked) {
 			job, members := view.describe(name)
 			job.Members = members
 			jobs = append(jobs, job)
@@ -99,16 +107,16 @@ type jobsView struct {
 	gate      *ledger.Gate
 	sees      func(owner string) bool
 	answers   func(node string) bool
-	isSilent  func(node string) bool
+	progress  *ledger.Progress
+	awaiting  map[string][]string            // see [ledger.Ledger.Awaiting]
 	members   map[string][]*ledger.Placement // by job, sorted by index
 	lost      map[*ledger.Placement]*ledger.Lost
-	fates     map[string]map[int]string // by job: see fatesOf
 	standings *standing.View
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
-	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, isSilent: a.IsMachineSilent, members: l.Jobs(),
-		lost: map[*ledger.Placement]*ledger.Lost{}, fates: map[string]map[int]string{}, standings: standing.NewView(l, nil, time.Now())}
+	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
+		lost: map[*ledger.Placement]*ledger.Lost{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
 	for i := range lost {
 		p := &lost[i].Placement
@@ -135,7 +143,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	counts := map[protocol.JobState]*int{protocol.JobWaits: &job.Waits, protocol.JobRuns: &job.Runs, protocol.JobDone: &job.Done, protocol.JobFailed: &job.Failed, protocol.JobStopped: &job.Stopped}
 	for _, p := range v.members[name] {
 		m := v.describeMember(p)
-		members = append(members, m)
+		if members = append(members, m); m.Blocked != nil {
+			job.Blocked, job.BlockedMembers = cmp.Or(job.Blocked, m.Blocked), job.BlockedMembers+1
+		}
 		if *counts[m.State]++; m.State == protocol.JobFailed && job.Failed == 1 {
 			job.Note = m.Name + ": " + m.Why
 		} else if job.Note == "" && m.State == protocol.JobWaits && len(p.Job.After) > 0 {
@@ -159,6 +169,10 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if len(members) > 0 {
 		v.describeGang(&job, members)
 	}
+	if job.Blocked != nil && !strings.Contains(job.Note, job.Blocked.String()) {
+		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
+	}
+	job.AwaitedBy = slices.DeleteFunc(slices.Clone(v.awaiting[name]), func(other string) bool { return v.members[other] == nil })
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
@@ -173,36 +187,9 @@ func rankStop(s *protocol.Stop) int {
 	return 1 + slices.Index([]protocol.StopStage{protocol.StopStopped, protocol.StopStopping, protocol.StopNoticed}, s.Stage)
 }
 
-func (v *jobsView) stateOf(p *ledger.Placement) protocol.JobState {
-	switch _, lost := v.lost[p]; {
-	case p.Gang() != nil:
-		return v.stateInGang(p)
-	case !lost && awaitsFiles(v.ledger, p) && p.ShouldRun(): // the end of its previous run is not the job's
-		return protocol.JobWaits
-	case p.Succeeded():
-		return protocol.JobDone
-	case lost && v.ledger.ProtectionOf(p, time.Now()).Gap == ledger.GapNone: // its standby is about to take it over
-		return protocol.JobWaits
-	case lost && p.State() != ledger.StateResting:
-		return protocol.JobFailed
-	case p.Waits():
-		return protocol.JobWaits
-	case v.runs(p):
-		return protocol.JobRuns
-	case p.Stopped, p.LacksEnd(), p.WasPreempted() && p.Why == "":
-		return protocol.JobStopped
-	}
-	return protocol.JobFailed
-}
-
-// runs reports whether a member has its place, unless it was stopped on a silent machine. That may never report the end.
-func (v *jobsView) runs(p *ledger.Placement) bool {
-	isStopped := p.Stopped && v.ledger.MayGiveUp() && v.isSilent(p.Node)
-	return !p.Rests() && !isStopped
-}
-
 func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
-	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.stateOf(p), Retried: p.Job.Retried, FailedOver: standby.FindLast(p)}
+	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.progress.StateOf(p), Retried: p.Job.Retried, FailedOver: standby.FindLast(p)}
+	m.HasRun, m.Blocked = p.HasRun(), v.progress.Blocked(p)
 	loss, lost := v.lost[p]
 	if lost {
 		m.Host = loss.Host
@@ -228,7 +215,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case m.Why != "":
 	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
 		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
-	case m.State == protocol.JobWaits && !lost && awaitsFiles(v.ledger, p):
+	case m.State == protocol.JobWaits && !lost && v.ledger.AwaitsFiles(p):
 		m.Why = "its volume is moving to host " + m.Host
 	case m.State == protocol.JobStopped && v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil:
 		m.Why = `it mounts an old volume: see "ddocker why ` + p.Name + `"`
@@ -254,6 +241,9 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 
 // explainBar says which other jobs a container waits for, or returns "" if it waits only for room.
 func (v *jobsView) explainBar(p *ledger.Placement) string {
+	if b := v.progress.Blocked(p); b != nil {
+		return b.String()
+	}
 	switch v.gate.Bar(p) {
 	case ledger.BarNone:
 		return ""
@@ -262,37 +252,8 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 	case ledger.BarParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}
-	var names []string
-	for _, d := range p.Job.After {
-		if members := v.members[d.Job]; len(members) > 0 && members[0].Gang() != nil {
-			if fate := v.fateOfGang(d.Job); fate != "" {
-				return fmt.Sprintf("runs after %s, which %s", d.Job, fate)
-			}
-			names = append(names, d.Job)
-			continue
-		}
-		fates := v.fatesOf(d.Job)
-		for _, index := range d.Indexes {
-			if fate, exists := fates[index]; fate != "" || !exists {
-				return fmt.Sprintf("runs after %s, which %s", protocol.MemberName(d.Job, index), cmp.Or(fate, "was removed"))
-			}
-		}
-		names = append(names, d.Job)
+	if awaited := v.progress.Awaited(p); len(awaited) > 0 {
+		return "runs after " + strings.Join(awaited, ", ")
 	}
-	return "runs after " + strings.Join(names, ", ")
-}
-
-// fatesOf says for each member of a job, by index, why it will not succeed by itself. That is "" if it may.
-func (v *jobsView) fatesOf(job string) map[int]string {
-	if v.fates[job] == nil {
-		v.fates[job] = map[int]string{}
-		words := map[protocol.JobState]string{protocol.JobFailed: "has failed", protocol.JobStopped: "was stopped", protocol.JobDone: "had another owner when it ended"}
-		for _, p := range v.members[job] {
-			v.fates[job][p.Job.Index] = words[v.stateOf(p)]
-		}
-		for _, index := range ledger.ListGivenUp(v.members[job]) {
-			v.fates[job][index] = "was given up"
-		}
-	}
-	return v.fates[job]
+	return ""
 }

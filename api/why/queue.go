@@ -41,7 +41,7 @@ func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
 	for i, w := range line {
 		switch {
 		case !sees(w.User):
-			w.Name, w.ID, w.User, w.Why = "-", "", hidden, w.why.others
+			w.Name, w.ID, w.User, w.Why, w.Blocked = "-", "", hidden, w.why.others, nil
 		case onlyOwn:
 			w.Why = w.why.owner
 		}
@@ -65,7 +65,10 @@ func (a *Explainer) Line() []Waiter {
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
-			if over := gate.CheckHardLimit(p); over != nil {
+			if p.Job != nil {
+				row.Blocked = jobs().progress.Blocked(p)
+			}
+			if over := gate.CheckHardLimit(p); over != nil && row.Blocked == nil {
 				row.Why = over.Message
 				rows = append(rows, Waiter{row, waitReasons{row.Why, "its owner is at the hard limit for GPUs"}})
 				continue

@@ -76,7 +76,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says += " It is marked --spare, so it may be stopped when others need its resources."
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if awaitsFiles(l, p) {
+			if l.AwaitsFiles(p) {
 				x.Verdict, x.Host = protocol.VerdictLater, ""
 				x.Says += " It can start only when its volumes have arrived."
 			}
@@ -104,6 +104,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		if way.exists {
 			anywhere = reservationOf(p)
 			anywhere.Request.Host = ""
+		}
+		if x.Blocked = l.Progress(now, a.IsMachineSilent).Blocked(p); x.Blocked != nil {
+			x.Says, x.Verdict = "Job "+x.Blocked.Explain(p.Job.Name)+".", protocol.VerdictNever
+			return
 		}
 		if over := l.Gate().CheckHardLimit(p); over != nil {
 			x.Says, x.Verdict = explainHardLimit(over), judgeHardLimit(over)
@@ -202,7 +206,7 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 		return fmt.Sprintf(`It lost its GPU and ended with exit code %d: see "ddocker doctor". `, end.Code)
 	}
 	what := "It has"
-	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return p.HasTurn() && l.KeepsTransfers() || awaitsFiles(l, p) }) {
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return p.HasTurn() && l.KeepsTransfers() || l.AwaitsFiles(p) }) {
 		what = "Its previous run"
 	}
 	return fmt.Sprintf(`%s ended with exit code %d: see "ddocker logs %s". `, what, end.Code, p.Name)

@@ -21,7 +21,7 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 func (w *Wish) Job() (*ledger.Job, error) {
 	name, member := w.Labels[protocol.LabelJob]
 	if !member {
-		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobNodes} {
+		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobNodes} {
 			if w.Labels[label] != "" {
 				return nil, fmt.Errorf("label %s needs the label %s", label, protocol.LabelJob)
 			}
@@ -39,7 +39,7 @@ func (w *Wish) Job() (*ledger.Job, error) {
 	job.Index, errs[0] = w.count(protocol.LabelJobIndex, protocol.MaxMembers)
 	job.Retries, errs[1] = w.count(protocol.LabelJobRetries, protocol.MaxRetries)
 	job.Parallel, errs[2] = w.count(protocol.LabelJobParallel, protocol.MaxMembers)
-	job.After, errs[3] = parseAfter(w.Labels[protocol.LabelJobAfter])
+	job.After, errs[3] = w.after()
 	job.Gang, errs[4] = w.gang(job)
 	if at := slices.IndexFunc(errs[:], func(err error) bool { return err != nil }); at >= 0 {
 		return nil, errs[at]
@@ -73,16 +73,19 @@ func (w *Wish) count(label string, most int) (int, error) {
 	return n, nil
 }
 
-func parseAfter(text string) (after []ledger.Dependency, err error) {
-	names := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	if slices.Sort(names); len(names) > protocol.MaxAfter {
-		return nil, fmt.Errorf("a job can run after at most %d others", protocol.MaxAfter)
-	}
-	for _, name := range slices.Compact(names) {
-		if !jobName.MatchString(name) {
-			return nil, errors.New(strconv.Quote(name) + " is not the name of a job")
+// after reads the labels with the jobs that this one runs after.
+func (w *Wish) after() (after []ledger.Dependency, err error) {
+	for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny} {
+		names := strings.FieldsFunc(w.Labels[label], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+		if slices.Sort(names); len(after)+len(names) > protocol.MaxAfter {
+			return nil, fmt.Errorf("a job can run after at most %d others", protocol.MaxAfter)
 		}
-		after = append(after, ledger.Dependency{Job: name})
+		for _, name := range slices.Compact(names) {
+			if !jobName.MatchString(name) {
+				return nil, errors.New(strconv.Quote(name) + " is not the name of a job")
+			}
+			after = append(after, ledger.Dependency{Job: name, Any: label == protocol.LabelJobAfterAny})
+		}
 	}
 	return after, nil
 }

@@ -32,6 +32,9 @@ func DescribeEnd(j *protocol.Job) string {
 			parts = append(parts, fmt.Sprint(n, " ", []protocol.JobState{protocol.JobDone, protocol.JobFailed, protocol.JobStopped}[i]))
 		}
 	}
+	if j.BlockedMembers > 0 {
+		parts = append(parts, fmt.Sprint(j.BlockedMembers, " blocked"))
+	}
 	text := j.Name + ": " + strings.Join(parts, ", ")
 	if j.Note != "" {
 		text += " (" + j.Note + ")"

@@ -72,6 +72,9 @@ type Command struct {
 	Survey    *Survey            `json:"survey,omitempty"`
 	Mute      *Mute              `json:"mute,omitempty"`
 
+	Unblock     *Unblock     `json:"unblock,omitempty"`
+	ExpectStart *ExpectStart `json:"expectStart,omitempty"`
+
 	StartTransfer   *StartTransfer   `json:"startTransfer,omitempty"`
 	AdvanceTransfer *AdvanceTransfer `json:"advanceTransfer,omitempty"`
 	AbortTransfer   *AbortTransfer   `json:"abortTransfer,omitempty"`
@@ -126,6 +129,7 @@ func (c *Command) Overrides() bool {
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
+		c.Unblock != nil || c.ExpectStart != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

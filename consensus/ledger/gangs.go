@@ -177,7 +177,7 @@ func MissingRank(members []*Placement) int {
 
 // noteMember keeps the index of gangs, after a placement was added, changed or released.
 func (l *Ledger) noteMember(p *Placement) {
-	if p.Gang() == nil {
+	if l.jobsChanged = l.jobsChanged || p.Job != nil; p.Gang() == nil {
 		return
 	}
 	name := p.Job.Name

@@ -96,7 +96,9 @@ func (l *Ledger) inheritContainers(list []Lost, given map[string]string) {
 		switch i, remembered := at[p.ID]; {
 		case p.ID == "" || p.Name == "" || l.placements[p.ID] != nil || p.IsMade() && l.containers[p.Container] != "" || l.given[p.Container] != "":
 		case !remembered:
-			lost.At, at[p.ID] = l.at.UTC(), len(all)
+			if lost.At, at[p.ID] = l.at.UTC(), len(all); p.State() != StateResting { // its host is about to adopt it
+				l.setSettling(p, settleTime)
+			}
 			all = append(all, lost)
 		case p.IsMade() && l.listsOutsider(lost.Host, p.Container):
 			all[i].Placement.Container = p.Container

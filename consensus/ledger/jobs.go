@@ -17,6 +17,13 @@ type Job struct {
 	Values string `json:"values,omitempty"`
 	// After has the members of other jobs that must succeed before this one starts, and have not yet.
 	After []Dependency `json:"after,omitempty"`
+	// Needs has the names of all jobs that it runs after, also of those that have succeeded, until it has run.
+	Needs []string `json:"needs,omitempty"`
+	// Blocked is the leader's time since which it is blocked: see [Progress.Blocked]. A gang has it in rank 0.
+	Blocked time.Time `json:"blocked,omitzero"`
+	// Ran says that it has been started. Until Settles, a start or its holder's report is expected, so it has not ended.
+	Ran     bool      `json:"ran,omitempty"`
+	Settles time.Time `json:"settles,omitzero"`
 	// GivenUp has the indexes of the other members that were given up, and have not succeeded since.
 	GivenUp []int `json:"givenUp,omitempty"`
 	// Retries is how often it is put back in line after a failure, and Retried how often it was.
@@ -29,12 +36,6 @@ type Job struct {
 	Body string `json:"body,omitempty"`
 	// Gang is set if all members run at once, each on a host of its own. Index is then the rank plus one.
 	Gang *Gang `json:"gang,omitempty"`
-}
-
-// Dependency names members of a job. In a [Reserve] it has no indexes, and means all.
-type Dependency struct {
-	Job     string `json:"job"`
-	Indexes []int  `json:"indexes,omitempty"`
 }
 
 // End is how the last run of a container has ended.
@@ -127,21 +128,8 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 		}
 	}
 	job.After, job.GivenUp = nil, nil
-	for _, wanted := range c.Job.After {
-		members := slices.DeleteFunc(l.Members(wanted.Job), func(p *Placement) bool { return p.Owner != c.Owner })
-		if len(members) == 0 || wanted.Job == job.Name {
-			return nil, refuse(Invalid, `job %s cannot run after %s: you have no other job of that name, see "ddocker jobs"`, job.Name, wanted.Job).Refusal
-		}
-		members = l.withLost(wanted.Job, c.Owner, members)
-		open := Dependency{Job: wanted.Job, Indexes: ListGivenUp(members)}
-		for _, p := range members {
-			if !p.Succeeded() {
-				open.Indexes = append(open.Indexes, p.Job.Index)
-			}
-		}
-		if len(open.Indexes) > 0 {
-			job.After = append(job.After, open)
-		}
+	if refusal := l.admitAfter(&job, c.Job.After, c.Owner); refusal != nil {
+		return nil, refusal
 	}
 	return &job, nil
 }
@@ -170,7 +158,7 @@ func (l *Ledger) withLost(job, owner string, members []*Placement) []*Placement 
 // endJob decides what follows when a member has ended: it stands in line again, or those that wait for it
 // remember its success, which so outlives its removal. P is about to replace the member's placement.
 func (l *Ledger) endJob(p *Placement) {
-	if p.Gang() != nil {
+	if l.noteRun(p); p.Gang() != nil {
 		endMember(p)
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
@@ -255,15 +243,17 @@ func (p *Placement) jobAfter(done *Placement) *Job {
 		job.GivenUp = slices.Concat(except(job.GivenUp, func(i *int) bool { return *i == done.Job.Index })) // nil if it is empty, as after a snapshot
 		return &job
 	}
-	at := slices.IndexFunc(p.Job.After, func(d Dependency) bool {
-		return d.Job == done.Job.Name && slices.Contains(d.Indexes, done.Job.Index)
-	})
-	if at < 0 {
+	awaits := func(d Dependency) bool { return d.Job == done.Job.Name && slices.Contains(d.Indexes, done.Job.Index) }
+	if !slices.ContainsFunc(p.Job.After, awaits) {
 		return p.Job
 	}
 	job := *p.Job
 	job.After = slices.Clone(job.After)
-	job.After[at].Indexes = except(job.After[at].Indexes, func(i *int) bool { return *i == done.Job.Index })
+	for i, d := range job.After {
+		if awaits(d) {
+			job.After[i].Indexes = except(d.Indexes, func(i *int) bool { return *i == done.Job.Index })
+		}
+	}
 	if job.After = except(job.After, func(d *Dependency) bool { return len(d.Indexes) == 0 }); len(job.After) == 0 {
 		job.After = nil
 	}
@@ -296,10 +286,16 @@ type Gate struct {
 	ledger *Ledger
 	placed map[string]int         // how many members have a place or an earmark, by job; nil until it is needed
 	exempt map[string]*exemptGPUs // by owner; filled as needed
+
+	now      time.Time
+	progress *Progress // nil until it is needed
 }
 
 // Gate returns a Gate for the present state.
-func (l *Ledger) Gate() *Gate { return &Gate{ledger: l} }
+func (l *Ledger) Gate() *Gate { return l.gateAt(l.at) }
+
+// gateAt is Gate for a time after the latest entry.
+func (l *Ledger) gateAt(now time.Time) *Gate { return &Gate{ledger: l, now: now} }
 
 // Bar returns what keeps a placement without a place from getting one.
 func (g *Gate) Bar(p *Placement) Bar {
@@ -309,7 +305,7 @@ func (g *Gate) Bar(p *Placement) Bar {
 	case p.Job == nil:
 	case p.Gang() != nil && !isWhole(g.ledger.Mates(p)):
 		return BarMates
-	case len(p.Job.After) > 0:
+	case len(p.Job.After) > 0 && g.isHeldBack(p):
 		return BarAfter
 	case p.Gang() != nil:
 	case p.IsEarmarked() && p.Job.Parallel > 0 && g.counts()[p.Job.Name] == p.Job.Parallel: // it is counted itself
@@ -317,6 +313,17 @@ func (g *Gate) Bar(p *Placement) Bar {
 		return BarParallel
 	}
 	return BarNone
+}
+
+// isHeldBack reports whether a member that has dependencies must wait for them.
+func (g *Gate) isHeldBack(p *Placement) bool {
+	if slices.ContainsFunc(p.Job.After, func(d Dependency) bool { return !d.Any }) {
+		return true
+	}
+	if g.progress == nil {
+		g.progress = g.ledger.Progress(g.now, nil)
+	}
+	return len(g.progress.Awaited(p)) > 0
 }
 
 // pass counts a placement as if it had its place.

@@ -69,6 +69,8 @@ type Ledger struct {
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
+	jobsChanged bool // by the entry; not part of the replicated state
+
 	given        map[string]string // see OutsiderOwners; replaced, never modified
 	removedGifts []removedGift     // oldest first; not part of the replicated state
 	lostObjects  []LostObject      // oldest first; replaced, never modified
@@ -275,9 +277,12 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	if m, ok := l.memos.byID[c.ID]; ok && c.ID != "" {
 		return l.recall(m)
 	}
-	l.touched = nil
+	l.touched, l.jobsChanged = nil, false
 	result := l.apply(&c, at)
 	l.settleGangs(&result)
+	if l.jobsChanged && l.KeepsJobRepairs() {
+		l.settleBlocked(&result)
+	}
 	if c.ID != "" {
 		l.memos.add(newMemo(c.ID, result))
 	}
@@ -324,6 +329,10 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.begin(c.Begin)
 	case c.Arrange != nil:
 		return l.arrange(c.Arrange)
+	case c.Unblock != nil:
+		return l.unblock(c.Unblock)
+	case c.ExpectStart != nil:
+		return l.expectStart(c.ExpectStart)
 	case c.First != nil:
 		return l.putFirst(c.First)
 	case c.Terms != nil:

@@ -158,6 +158,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofRepairs():
+		return level22
 	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21
 	case c.ofLevel20():

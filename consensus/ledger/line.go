@@ -333,7 +333,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	line = l.Line(now)
 	nodes = make([]string, len(line))
 	nowhere := map[sched.Demand]bool{} // many ask for the same, and rooms only get smaller
-	gate := l.Gate()
+	gate := l.gateAt(now)
 	for i, w := range line {
 		if gate.Bar(w) != BarNone {
 			continue
@@ -595,6 +595,7 @@ func (l *Ledger) begin(c *Begin) Result {
 	p := *old
 	p.Turn, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
 	p.changeJob(func(job *Job) { job.Body = "" })
+	l.noteRun(&p)
 	return l.replace(&p)
 }
 

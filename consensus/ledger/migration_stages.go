@@ -89,7 +89,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.keepUnusedCopy(p)
 			l.displace(p)
 			l.setAliases(m.Revival.Aliases)
-			l.endFailover(p)
+			if l.endFailover(p); !m.Revival.Failover { // its client starts it next
+				l.setSettling(p, settleTime)
+			}
 		} else {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}

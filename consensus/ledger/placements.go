@@ -73,7 +73,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	})
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
-	} else if l.Gate().Bar(&Placement{Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
+	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
 		roomy = nil
 	}
 	n, replaces, grant, overLimit := l.allocate(&asks, roomy, &misfit, at)

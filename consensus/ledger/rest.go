@@ -143,6 +143,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		if p.End = c.End; p.WasPreempted() {
 			l.endPreempted(&p)
 		}
+		l.setSettling(&p, 0)
 		l.endJob(&p)
 		return l.replace(&p)
 	}
@@ -299,6 +300,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return Result{Refusal: refusal}
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
+	l.noteRun(&p)
 	p.Woke, p.Turn, p.Start = at.UTC(), nil, ""
 	p.Waited = 0
 	return l.awake(&p, grant)

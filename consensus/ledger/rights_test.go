@@ -64,6 +64,8 @@ var rights = []struct {
 	{"a has a stray", Command{Enlist: &Enlist{Node: "a"}}, true, false},
 	{"it cannot be called", Command{Arrange: &Arrange{Placement: "p"}}, true, true},
 	{"it ends soon", Command{Terms: &Terms{Placement: "p", Time: 1}}, true, true},
+	{"it is unblocked", Command{Unblock: &Unblock{Placement: "p"}}, true, true},
+	{"it is about to restart", Command{ExpectStart: &ExpectStart{Placement: "p"}}, true, true},
 	{"it is first", Command{First: &First{Placement: "p"}}, true, true},
 	{"its start has arrived", Command{TakeStart: &TakeStart{Placement: "p"}}, true, true},
 	{"it waits no more", Command{Rest: &Rest{Placement: "p", Quit: true}}, true, true},

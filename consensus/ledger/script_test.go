@@ -289,6 +289,10 @@ func (a args) command(verb string) Command {
 		if c.Arrange.Host != "" {
 			c.Arrange.Until = start().Add(time.Duration(a.number(a.key("until"))) * time.Minute)
 		}
+	case "unblock":
+		c.Unblock = &Unblock{Placement: a.word(0), All: a.has("all")}
+	case "expect":
+		c.ExpectStart = &ExpectStart{Placement: a.word(0), Within: settleTime}
 	case "first":
 		c.First = &First{Placement: a.word(0), All: a.has("all")}
 	case "configure":
@@ -327,6 +331,9 @@ func (a args) job() *Job {
 	job := &Job{Name: name, Index: int(a.number(said["index"])), Retries: int(a.number(said["retries"])), Parallel: int(a.number(said["parallel"])), Gang: a.gang(said)}
 	for _, after := range a.keys["after"] {
 		job.After = append(job.After, Dependency{Job: after})
+	}
+	for _, after := range a.keys["afterany"] {
+		job.After = append(job.After, Dependency{Job: after, Any: true})
 	}
 	return job
 }

@@ -42,6 +42,7 @@ func (l *Ledger) beginRun(p *Placement) {
 	if l.KeepsRuns() {
 		p.Run++
 		p.StopOwed = false
+		l.setSettling(p, 0)
 	}
 }
 

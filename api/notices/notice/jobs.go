@@ -82,6 +82,15 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 	return []Notice{n}
 }
 
+// tellBlocked tells of a job that cannot start without its owner's help.
+func tellBlocked(job *protocol.Job) Notice {
+	text, separator := say("job %s is blocked: it %s", job.Name, job.Blocked.String()), say(". ")
+	for _, r := range job.Blocked.ListRemedies(job.Name) {
+		text, separator = text.then("%s%s %s", separator, command(r.Command), say(r.Effect)), say("; ")
+	}
+	return Notice{Topic: "blocked/" + job.Name, Event: protocol.NoticeBlocked, At: job.Blocked.Since, User: job.User, Container: job.Name, Job: job.Name, Text: text}
+}
+
 func sayCounts(job *protocol.Job, starved int) Text {
 	text := say("%d of %d done", job.Done, job.Size())
 	if job.Failed > 0 {

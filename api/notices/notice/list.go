@@ -20,12 +20,16 @@ type Reader struct {
 	Gets, Sees func(owner string) bool
 }
 
-// List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended, with
-// their members.
+// List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended or are
+// blocked, with their members.
 func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list []Notice) {
 	list = slices.Concat(listDrained(l, r, now), listDrainedVolumes(l, r), listRestoredVolumes(l, r))
 	hasEnded := make(map[string]bool, len(ended))
 	for i := range ended {
+		if ended[i].Blocked != nil {
+			list = append(list, tellBlocked(&ended[i]))
+			continue
+		}
 		hasEnded[ended[i].Name] = true
 		list = append(list, tellEnd(l, &ended[i], now)...)
 	}

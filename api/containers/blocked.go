@@ -1,0 +1,50 @@
+package containers
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// unblock lets a member of a job, or all of them, go on without the members of other jobs that cannot succeed.
+func (a *Containers) unblock(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	if t.Placement == nil || t.Placement.Job == nil {
+		wire.Fail(w, http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, t.Name)
+		return
+	}
+	if err := a.CheckKeeps("jobs that are unblocked", (*ledger.Ledger).KeepsJobRepairs); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	unblock := &ledger.Unblock{Placement: t.Placement.ID, All: wire.ParseBool(c.URL.Query().Get("all"))}
+	if a.ProposeOrReply(w, c, ledger.Command{Unblock: unblock}) {
+		w.WriteHeader(http.StatusNoContent)
+	}
+}
+
+// warnOfBlocking returns a writer for the answer to a removal. After a success, it names the jobs that needed the container.
+func (a *Containers) warnOfBlocking(w http.ResponseWriter, c *fleet.Call) http.ResponseWriter {
+	jobs := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		t, _ := fleet.ResolveListed(l, c.Ref)
+		if lost := l.LostNamed(c.Ref); t.Placement == nil && lost != nil {
+			t.Placement = &lost.Placement
+		}
+		return l.ListBlockedWithout(t.Placement)
+	})
+	if len(jobs) == 0 {
+		return w
+	}
+	return &local.AfterSuccess{ResponseWriter: w, NotFound: func() error { return nil }, Then: func() error {
+		wire.Warn(w.Header(), fmt.Sprintf(`removing %s has blocked %s: to go on without it, run "ddocker jobs unblock %s"`, c.Ref, strings.Join(jobs, ", "), strings.Join(jobs, " ")))
+		return nil
+	}}
+}

@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ddocker/protocol"
+)
+
+// unblockWord is a subcommand that is younger than jobs, so a job may have it as its name.
+const unblockWord = "unblock"
+
+func newJobsUnblock(a *app) *cobra.Command {
+	c := newJobsChange(a, unblockWord, "Let jobs start although a job that they run after cannot succeed", a.unblockJob)
+	c.Long = c.Short + ". A job still waits for the members that are queued or running, and then starts however they end, " +
+		"as with \"submit --after-any\". NAME is a job, or one of its members."
+	c.Example = "  ddocker jobs unblock report"
+
+	o, unblock := &jobsOptions{}, c.RunE
+	o.flags(c, "")
+	o.truncFlag(c)
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true }) // for the job of this name
+	c.Args = named(0, -1, -1)
+	c.RunE = func(c *cobra.Command, names []string) error {
+		if len(names) > 0 && hasOwnFlags(c) {
+			return usageError{c, 125, `"ddocker jobs unblock NAME" takes no options`}
+		}
+		if len(names) > 0 {
+			return unblock(c, names)
+		}
+		if err := a.jobs(c, o, []string{unblockWord}); !errdefs.IsNotFound(err) {
+			return err
+		}
+		return usageError{c, 1, "name a job: ddocker jobs unblock NAME"}
+	}
+	return c
+}
+
+func (a *app) unblockJob(ctx context.Context, cluster *connection, job *protocol.Job) error {
+	names := job.ListMembers(protocol.JobWaits, protocol.JobStopped)
+	if len(names) == 0 {
+		return fmt.Errorf(`job %s has no queued members, so there is nothing to unblock: name the job that waits, see "ddocker jobs"`, job.Name)
+	}
+	name, query := job.Name, url.Values{"all": {"1"}}
+	if cluster.isPart(ctx, job) {
+		name, query = names[0], nil
+	}
+	_, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathUnblock, names[0]), query, nil)
+	if refusalKind(err) == protocol.KindNoRoute {
+		return errors.New(`the agent is too old for "jobs unblock": ` + adviseUpgrade)
+	} else if err != nil {
+		return err
+	}
+	switch now, err := cluster.jobOrMember(ctx, name); {
+	case err != nil: // the change is made
+	case job.Waits == 0:
+		fmt.Fprintf(a.Stderr, "%s is stopped: \"ddocker jobs retry --stopped %[1]s\" queues it again.\n", name)
+	case now.Waits > 0 && now.Failed == 0 && now.Note != "":
+		fmt.Fprintf(a.Stderr, "%s is still queued: %s.\n", name, oneLine(now.Note))
+	}
+	return nil
+}
+
+// tellBlocked says why a job or a member is blocked, and what helps. B may be nil.
+func (a *app) tellBlocked(name string, b *protocol.Blocked) {
+	if b != nil {
+		fmt.Fprintln(a.Stderr, oneLine(b.Explain(name))+".")
+	}
+}
+
+// tellBlockedNow calls tellBlocked for the blocked jobs that matter.
+func (a *app) tellBlockedNow(ctx context.Context, cluster *connection, matters func(*protocol.Job) bool) {
+	all, _ := cluster.jobs(ctx) // it only adds to a command that has succeeded
+	for _, j := range all {
+		if j.Blocked != nil && matters(&j) {
+			a.tellBlocked(j.Name, j.Blocked)
+		}
+	}
+}
+
+// tellBlockedBy tells of the jobs that a stop or a removal of this one has blocked.
+func (a *app) tellBlockedBy(ctx context.Context, cluster *connection, changed *protocol.Job) {
+	if len(changed.AwaitedBy) > 0 {
+		a.tellBlockedNow(ctx, cluster, func(j *protocol.Job) bool {
+			return j.Blocked.Job == changed.Name || slices.Contains(changed.AwaitedBy, j.Name)
+		})
+	}
+}
+
+// tellIfBlocked tells of a job or a member that is blocked although a command has just queued it.
+func (a *app) tellIfBlocked(ctx context.Context, cluster *connection, name string) {
+	if job, err := cluster.jobOrMember(ctx, name); err == nil {
+		a.tellBlocked(name, job.Blocked)
+	}
+}
+
+// noteBlocked marks the note of what is blocked. B may be nil.
+func noteBlocked(note string, b *protocol.Blocked) string {
+	if b == nil {
+		return note
+	}
+	return strings.Replace(note, b.String(), "blocked: "+b.String(), 1)
+}
+
+// checkAfter refuses the names of --after and --after-any that are neither jobs of the caller nor their members.
+func (c *connection) checkAfter(ctx context.Context, o *submitOptions, known []protocol.Job) error {
+	if len(o.afterAny) > 0 {
+		if err := requireFeature(ctx, c.creator, protocol.FeatureAfterAny, "--after-any"); err != nil {
+			return err
+		}
+	}
+	for i, name := range slices.Concat(o.after, o.afterAny) {
+		flag := "--after"
+		if i >= len(o.after) {
+			flag = "--after-any"
+		}
+		at := slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == name })
+		if at < 0 {
+			part, err := c.jobOrMember(ctx, name)
+			if at = slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == part.Name }); err != nil || at < 0 {
+				return fmt.Errorf(`%s: there is no job %q: "ddocker jobs" lists them`, flag, name)
+			}
+		}
+		if j := &known[at]; j.IsForeign() {
+			return fmt.Errorf("%s: job %s belongs to %s: a job can run only after your own", flag, j.Name, j.User)
+		}
+	}
+	return nil
+}
