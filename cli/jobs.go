@@ -31,7 +31,7 @@ type jobRow struct {
 	HasEnded, HasSucceeded bool
 	CreatedTime, EndedTime *time.Time
 	HostList               []string
-	Blocked                *protocol.Blocked
+	Blocked                *protocol.Blocked `json:",omitempty"`
 }
 
 // memberRow is one member of a job as templates and --format json see it.
@@ -49,7 +49,7 @@ type memberRow struct {
 	IsQueued, IsRunning, HasFailed, IsOutOfMemory bool
 	StartedTime, EndedTime                        *time.Time
 	RunSeconds                                    *float64
-	Blocked                                       *protocol.Blocked
+	Blocked                                       *protocol.Blocked `json:",omitempty"`
 	preemptionFields
 }
 

@@ -29,7 +29,7 @@ type waitingRow struct {
 	sizeFields
 	IsOverQuota, IsSpare bool
 	Preempts             []string // the names of the containers that are preempted for it
-	Blocked              *protocol.Blocked
+	Blocked              *protocol.Blocked `json:",omitempty"`
 }
 
 func newQueue(a *app) *cobra.Command {

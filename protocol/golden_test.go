@@ -31,6 +31,8 @@ var all = []any{
 	protocol.Arrival{},
 	protocol.AuditEntry{},
 	protocol.Belonging{},
+	protocol.Blocked{},
+	protocol.Remedy{},
 	protocol.CardHolder{},
 	protocol.CardProcess{},
 	protocol.CardReading{},

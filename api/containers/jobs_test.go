@@ -71,7 +71,7 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 		h.Twin.Exit("failed", 1)
 		time.Sleep(time.Second)
 		h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
-		apitest.WantList(t, "containers", slices.Sorted(slices.Values(h.ContainerNames())), "failed", "report", "runs")
+		apitest.WantList(t, "containers", slices.Sorted(slices.Values(h.ContainerNames())), "done", "failed", "report", "runs")
 		h.Want(http.StatusOK, `"NetworksDeleted":["byhand","unused"]`, wire.Post, "/networks/prune", "")
 	})
 }
