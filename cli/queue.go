@@ -28,7 +28,7 @@ type waitingRow struct {
 	Nodes int
 	sizeFields
 	IsOverQuota, IsSpare bool
-	Preempts             []string // the names of the containers that are preempted for it
+	Preempts             []string          // the names of the containers that are preempted for it
 	Blocked              *protocol.Blocked `json:",omitempty"`
 }
 

@@ -27,13 +27,13 @@ func describeBlock(l *Ledger, id string) string {
 
 func TestABlockNamesItsRootCauseAtAnyDepth(t *testing.T) {
 	for steps, fate := range map[string]string{
-		"":                        "",
-		"rest b cb on=n1 exit=1":  "has failed",
-		"release b":               "was removed",
-		"displace b":              "was given up",
-		"miss n1 root=b b":        "was lost with its host",
-		"rest b - quit stop":      "", // it may still be saving its state
-		"chown eve kind=container key=b":              "was given to another user",
+		"":                               "",
+		"rest b cb on=n1 exit=1":         "has failed",
+		"release b":                      "was removed",
+		"displace b":                     "was given up",
+		"miss n1 root=b b":               "was lost with its host",
+		"rest b - quit stop":             "", // it may still be saving its state
+		"chown eve kind=container key=b": "was given to another user",
 		"rest b - quit stop; rest b cb on=n1 exit=0":  "was stopped",
 		"rest b cb on=n1 exit=1; wake b on=n1 wait":   "",
 		"miss n1 root=b b; adopt n1 b:cb:a-2 running": "",
@@ -52,7 +52,7 @@ func TestABlockNamesItsRootCauseAtAnyDepth(t *testing.T) {
 func TestAGangBlocksOnlyWhenItsRoundIsOver(t *testing.T) {
 	const waits = gangRuns + `reserve r report on=n2 job=report after=g wait; confirm r cr; rest b cb on=n2 exit=1`
 	for steps, want := range map[string]string{
-		"":                                    "",
+		"":                                      "",
 		"; rest a ca on=n1 exit=143":            "runs after g, which has failed",
 		"; rest a ca on=n1 exit=143; release b": "runs after g, which was removed",
 	} {
@@ -106,10 +106,10 @@ func TestAJobMayRunAfterOneMemberButNotAfterItself(t *testing.T) {
 
 func TestNoPruneTakesAJobBeforeItsDependentHasRun(t *testing.T) {
 	for steps, isKept := range map[string]bool{
-		`rest b cb on=n1 exit=1`:                                true,
-		`rest b cb on=n1 exit=0`:                                true,
-		`rest b cb on=n1 exit=0; call r on=n2; begin r on=n2`:   false,
-		`rest b cb on=n1 exit=1; rest r - quit stop`:            false,
+		`rest b cb on=n1 exit=1`:                              true,
+		`rest b cb on=n1 exit=0`:                              true,
+		`rest b cb on=n1 exit=0; call r on=n2; begin r on=n2`: false,
+		`rest b cb on=n1 exit=1; rest r - quit stop`:          false,
 	} {
 		l := playJobs(t, reportWaits+firstDone+steps)
 		if kept := l.Unfinished(); slices.Contains(kept, l.Placement("a")) != isKept || slices.Contains(kept, l.Placement("b")) != isKept {
