@@ -113,7 +113,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says, x.Verdict = explainHardLimit(over), judgeHardLimit(over)
 			return
 		}
-		if bar := l.Gate().Bar(p); p.Waits() && bar != ledger.BarNone {
+		if bar := l.GateAt(now).Bar(p); p.Waits() && bar != ledger.BarNone {
 			if x.Says = "It waits for its job: "; bar == ledger.BarAfter {
 				x.Says = "It depends on another job: it "
 			}

@@ -176,10 +176,13 @@ func TestAJobHasNotEndedWhateverInterruptsIt(t *testing.T) {
 
 func TestAJobThatIsBackWithoutItsPlaceWaitsForItsHoldersReport(t *testing.T) {
 	const back = `reserve a a on=n1 cpu=4000 job=a wait; confirm a ca; begin a on=n1; miss n1 root=b a; reserve full full on=n1 cpu=4000; adopt n1 a:ca:a; a is resting`
-	for steps, want := range map[string]protocol.JobState{"": protocol.JobWaits, "; rest a ca on=n1 exit=1": protocol.JobFailed, "; wait 31; observe n2": protocol.JobStopped} {
+	for steps, want := range map[string]protocol.JobState{"": protocol.JobWaits, "; rest a ca on=n1 exit=1": protocol.JobFailed} {
 		l := playJobs(t, back+steps)
-		if got := l.Progress(l.at, nil).StateOf(l.Placement("a")); got != want {
+		if got := l.Progress(start(), nil).StateOf(l.Placement("a")); got != want {
 			t.Errorf("after %q it is %s, want %s", steps, got, want)
+		}
+		if l.Progress(start().Add(2*settleTime), nil).StateOf(l.Placement("a")) == protocol.JobWaits {
+			t.Errorf("after %q it never ends", steps)
 		}
 	}
 }

@@ -292,10 +292,10 @@ type Gate struct {
 }
 
 // Gate returns a Gate for the present state.
-func (l *Ledger) Gate() *Gate { return l.gateAt(l.at) }
+func (l *Ledger) Gate() *Gate { return l.GateAt(l.at) }
 
-// gateAt is Gate for a time after the latest entry.
-func (l *Ledger) gateAt(now time.Time) *Gate { return &Gate{ledger: l, now: now} }
+// GateAt is Gate for a time after the latest entry.
+func (l *Ledger) GateAt(now time.Time) *Gate { return &Gate{ledger: l, now: now} }
 
 // Bar returns what keeps a placement without a place from getting one.
 func (g *Gate) Bar(p *Placement) Bar {

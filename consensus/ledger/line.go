@@ -333,7 +333,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	line = l.Line(now)
 	nodes = make([]string, len(line))
 	nowhere := map[sched.Demand]bool{} // many ask for the same, and rooms only get smaller
-	gate := l.gateAt(now)
+	gate := l.GateAt(now)
 	for i, w := range line {
 		if gate.Bar(w) != BarNone {
 			continue
