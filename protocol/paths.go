@@ -49,7 +49,7 @@ const (
 	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
 	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has
 	PathWhy        = "/ddocker/why/{}"              // [Explanation]
-	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create
+	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create; with "check=1", only its refusal
 	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first
 	PathJob        = "/ddocker/jobs/{}"             // a [Job] with its Members
 	PathCode       = "/ddocker/code"                // [CodeImage]

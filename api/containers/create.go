@@ -59,6 +59,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	order.following.spread = order.Reserve.Spread
+	a.awaitPrevious(c.Context(), order)
 	for try := 1; ; try++ {
 		answer, err := a.createOnce(c, order)
 		again := answer != nil && answer.Headers.Get(wire.HeaderBusy) != ""
@@ -166,6 +167,8 @@ type Order struct {
 	predecessor string
 	// hasOldVolumes says that it mounts anonymous volumes of the container that it replaces.
 	hasOldVolumes bool
+	// previous is the name of the member of its sweep that must be placed first, or empty.
+	previous string
 
 	following following
 	last      attempt

@@ -1,11 +1,13 @@
 package containers
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
 
@@ -19,6 +21,9 @@ import (
 
 // maxJobBody is the length in bytes up to which the ledger keeps the body of a job's create.
 const maxJobBody = 16 << 10
+
+// previousPatience is how long a member waits for the member before it, whose create may have failed.
+const previousPatience = 3 * time.Second
 
 // passwordURL matches a URL with a password, as proxies and databases have.
 var passwordURL = regexp.MustCompile(`://[^/]*:[^/]*@`)
@@ -56,6 +61,9 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 			return err
 		}
 	}
+	if job.Index > 1 && job.Gang == nil && w.Labels[protocol.LabelSubmit] != "" {
+		o.previous = protocol.MemberName(job.Name, job.Index-1)
+	}
 	if job.Gang != nil {
 		if err := a.orderGang(c, w, job, o); err != nil {
 			return err
@@ -74,6 +82,16 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		delete(o.Reserve.Labels, wire.LabelProject)
 	}
 	return a.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
+}
+
+// awaitPrevious delays a member until the member before it has a placement. Submit creates several at once, and they are to
+// start in their order.
+func (a *Containers) awaitPrevious(ctx context.Context, o *Order) {
+	if o.previous != "" {
+		ctx, cancel := context.WithTimeout(ctx, previousPatience)
+		defer cancel()
+		a.AwaitName(ctx, o.previous) // after an error the order does not matter
+	}
 }
 
 // CheckKeeps returns an error unless the ledger keeps something.

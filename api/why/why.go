@@ -308,6 +308,10 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
+	if wire.ParseBool(c.URL.Query().Get("check")) {
+		a.checkCreate(w, c, r)
+		return
+	}
 	sees := a.Sight(c)
 	way, queued := a.findNewWayOut(c, r)
 	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
@@ -350,6 +354,20 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
+}
+
+// checkCreate answers with the ledger's refusal of a reservation, or with an empty explanation.
+func (a *Explainer) checkCreate(w http.ResponseWriter, c *fleet.Call, r *ledger.Reserve) {
+	for _, h := range a.Hosts.All() {
+		if a.Cfg.Alive(h.ID) {
+			r.Candidates = append(r.Candidates, h.ID)
+		}
+	}
+	if refusal := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckReserve(r, time.Now()) }); refusal != nil {
+		wire.FailWith(w, a.CallVolumes(c).InRefusal(refusal))
+		return
+	}
+	wire.Reply(w, http.StatusOK, protocol.Explanation{Hosts: []protocol.HostReason{}})
 }
 
 // nameVolumes gives volumes the names by which the caller knows them.

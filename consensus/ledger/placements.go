@@ -12,28 +12,68 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 	if c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil {
 		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
 	}
+	p, refusal := l.decide(c, at)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	n, job, turn, replaces := l.nodes[p.Node], p.Job, p.Turn, p.Replaces
+	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {
+		p.Recreates = c.Replaces
+	}
+	if job != nil && turn == nil {
+		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
+		l.beginRun(p)
+	} else if job != nil {
+		turn.Rank = l.rankMember(job, turn.Rank)
+	}
+	if p.HasTurn() {
+		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0 && !c.InUse
+	}
+	for _, o := range l.listFilled(c, slices.Concat(c.Follow, c.Filled)) {
+		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled
+	}
+	for _, key := range p.objectKeys() {
+		l.addUse(key, n.Node, c.Owner, c.caches(key))
+	}
+	l.settleMountedBackups(c)
+	l.giveBlocks(p)
+	l.addPlacement(n, p)
+	if !p.Rests() {
+		l.bringVolumes(p)
+	}
+	return Result{Placement: p}
+}
+
+// CheckReserve returns the refusal that a reservation would get now, or nil.
+func (l *Ledger) CheckReserve(c *Reserve, now time.Time) *Refusal {
+	_, refusal := l.decide(c, now)
+	return refusal
+}
+
+// decide returns the placement for a reservation, and changes nothing.
+func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if err := c.Request.Check(); err != nil {
-		return refuse(Invalid, "invalid request for container %s: %v", c.Name, err)
+		return nil, refuse(Invalid, "invalid request for container %s: %v", c.Name, err).Refusal
 	}
 	if r := l.nameTaken(c.Name, ""); r != nil {
-		return Result{Refusal: r}
+		return nil, r
 	}
 	job, refusal := l.admitJob(c)
 	if refusal != nil {
-		return Result{Refusal: refusal}
+		return nil, refusal
 	}
 	if at := slices.IndexFunc(c.Networks, func(name string) bool { return l.isOfJob(Network, name) }); at >= 0 {
-		return refuseJobNetwork(c.Networks[at])
+		return nil, refuseJobNetwork(c.Networks[at]).Refusal
 	}
 	if r := l.imageChanged(c); r != nil {
-		return Result{Refusal: r}
+		return nil, r
 	}
 	if r := l.volumesMissing(c); r != nil {
-		return Result{Refusal: r}
+		return nil, r
 	}
 	home, why, refusal := l.requiredHome(c)
 	if refusal != nil {
-		return Result{Refusal: refusal}
+		return nil, refusal
 	}
 	crowd, asks := l.CrowdOf(c.Draft()), *c
 	asks.Request = crowd.Restrict(c.Request)
@@ -88,47 +128,22 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		}
 	}
 	if grant == nil && overLimit != nil {
-		return Result{Refusal: overLimit}
+		return nil, overLimit
 	}
 	if grant == nil {
-		return Result{Refusal: NoRoom(&misfit, prospect)}
+		return nil, NoRoom(&misfit, prospect)
 	}
 	endpoints, refusal := l.grantEndpoints(c, n.Node, replaces)
 	if refusal != nil {
-		return Result{Refusal: refusal}
+		return nil, refusal
 	}
-	p := &Placement{
+	return &Placement{
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
 		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids,
-	}
-	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {
-		p.Recreates = c.Replaces
-	}
-	if job != nil && turn == nil {
-		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
-		l.beginRun(p)
-	} else if job != nil {
-		turn.Rank = l.rankMember(job, turn.Rank)
-	}
-	if p.HasTurn() {
-		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0 && !c.InUse
-	}
-	for _, o := range l.listFilled(c, slices.Concat(c.Follow, c.Filled)) {
-		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled
-	}
-	for _, key := range p.objectKeys() {
-		l.addUse(key, n.Node, c.Owner, c.caches(key))
-	}
-	l.settleMountedBackups(c)
-	l.giveBlocks(p)
-	l.addPlacement(n, p)
-	if !p.Rests() {
-		l.bringVolumes(p)
-	}
-	return Result{Placement: p}
+	}, nil
 }
 
 // allocate computes the grant of a reservation on the first of the nodes that has room. If one has
