@@ -16,7 +16,6 @@ import (
 
 	"github.com/docker/docker/client"
 	"github.com/docker/go-units"
-	moby "github.com/moby/moby/client"
 
 	"ddocker/protocol"
 )
@@ -40,7 +39,7 @@ const (
 // connection is one command's connection to the agents. It dials on first use.
 type connection struct {
 	docker  *client.Client // for Docker's own routes
-	creator moby.APIClient // for creates, whose types are those of docker's flags
+	creator checkedClient  // for creates, whose types are those of docker's flags
 	http    *http.Client   // for ddocker's own routes, and where Docker's types lack fields
 	name    string         // User-Agent of this program
 	// variables is what send puts into protocol.HeaderVariables.

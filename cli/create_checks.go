@@ -17,8 +17,8 @@ type checkedClient struct {
 	a *app
 }
 
-// ContainerCreate checks the secrets and the bind mounts, and sends the request.
-func (c checkedClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (none client.ContainerCreateResult, err error) {
+// check refuses a request with paths of a laptop, or with something that the agent would ignore.
+func (c checkedClient) check(ctx context.Context, request client.ContainerCreateOptions) (err error) {
 	if err = c.a.refuseLaptopPaths(request.HostConfig); err == nil && request.Config.Labels[protocol.LabelSecrets] != "" {
 		err = requireFeature(ctx, c, protocol.FeatureSecrets, "--secret")
 	}
@@ -31,7 +31,12 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
 		err = requireFeature(ctx, c, protocol.FeatureFailover, "--failover")
 	}
-	if err != nil {
+	return err
+}
+
+// ContainerCreate checks the request, and sends it.
+func (c checkedClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (none client.ContainerCreateResult, err error) {
+	if err := c.check(ctx, request); err != nil {
 		return none, err
 	}
 	var local []string

@@ -139,6 +139,24 @@ func (a *app) warnOfSlurmHabits(c *cobra.Command, o *createOptions) {
 	}
 }
 
+// warnOfLateFlags warns of a flag of ddocker that stands in the command. After the command's first word, only flags count that
+// programs rarely have.
+func (a *app) warnOfLateFlags(c *cobra.Command, command []string) {
+	flags := c.Flags()
+	for i, word := range command {
+		word, _, _ = strings.Cut(word, "=")
+		name, isLong := strings.CutPrefix(word, "--")
+		isLate := isLong && slices.Contains([]string{"each", "after", "after-any", "no-code", "gpus"}, name) && !flags.Changed(name)
+		if i == 0 && !flags.Changed("entrypoint") {
+			isLate = isLong && flags.Lookup(name) != nil || slices.Contains([]string{"--", "-e", "-f", "-v"}, word)
+		}
+		if isLate || word == "--each" {
+			a.warn(word + " comes after the image, so it is passed to the container. Put ddocker's flags before the image")
+			return
+		}
+	}
+}
+
 // hasSbatchLines reports whether a file begins like a script for sbatch.
 func hasSbatchLines(name string) bool {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {

@@ -150,3 +150,8 @@ func (e endpoint) there() string {
 	}
 	return " there"
 }
+
+func isUnreachable(err error) bool {
+	_, is := errors.AsType[*unreachableError](err)
+	return is
+}

@@ -64,7 +64,7 @@ func (a *app) dockerClient(*command.DockerCli) (client.APIClient, error) {
 	return &lineClient{APIClient: docker, a: a}, err
 }
 
-func (a *app) dockerClientOver(transport http.RoundTripper, more ...client.Opt) (client.APIClient, error) {
+func (a *app) dockerClientOver(transport http.RoundTripper, more ...client.Opt) (checkedClient, error) {
 	var created atomic.Value // the warning of the last create, which its body has, too, and its start repeats
 	docker, err := client.New(append(more,
 		client.WithHost("tcp://"+agentName),

@@ -43,13 +43,7 @@ func (a *app) sendCode(ctx context.Context, cluster *connection, tree *code.Tree
 	for _, warning := range layer.Warnings {
 		a.warn(warning)
 	}
-	commit, note := tree.Commit, ""
-	if short := commit[:min(7, len(commit))]; tree.Changed {
-		commit, note = commit+"-dirty", " (commit "+short+" with changes)"
-	} else if commit != "" {
-		note = " (commit " + short + ")"
-	}
-	query := url.Values{"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit}}
+	query, note := describeCode(tree, layer, baseImage)
 	var known protocol.CodeImage
 	err = a.withImage(ctx, cluster, baseImage, terms, func() error { return cluster.get(ctx, protocol.PathCode, query, &known) })
 	if image = known.Name; err == nil && image == "" {
@@ -63,6 +57,17 @@ func (a *app) sendCode(ctx context.Context, cluster *connection, tree *code.Tree
 	}
 	fmt.Fprintf(a.Stderr, "Sent %s, %s%s.\n", count(layer.Files, "file"), formatCodeSize(layer.Bytes), note)
 	return image, nil
+}
+
+// describeCode returns the query of [protocol.PathCode] for a layer, and a note with its commit.
+func describeCode(tree *code.Tree, layer *code.Layer, baseImage string) (query url.Values, note string) {
+	commit := tree.Commit
+	if short := commit[:min(7, len(commit))]; tree.Changed {
+		commit, note = commit+"-dirty", " (commit "+short+" with changes)"
+	} else if commit != "" {
+		note = " (commit " + short + ")"
+	}
+	return url.Values{"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit}}, note
 }
 
 // checkCodeSize returns an error if the tree is too large, or large and not confirmed. It asks only a person.

@@ -27,12 +27,12 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 type submitOptions struct {
 	createOptions
-	each, after       []string
-	afterAny          []string
+	after, afterAny   []string
 	retries, parallel uint
 	dryRun, follow    bool
 	list              listing
 	nodesFlags
+	sweepFlags
 	key string // with --mpi
 }
 
@@ -45,7 +45,7 @@ func newSubmit(a *app) *cobra.Command {
 			"Files that .gitignore or .ddockerignore name are left out. The command prints the job's name and returns; " +
 			"follow the job with \"ddocker jobs\".\n\n" +
 			"--each makes a sweep: one member for each combination of values, which replace {name} in the command, " +
-			"variables and mounts. --nodes makes a multi-node job, in which torchrun needs no flags.",
+			"variables and mounts. --runs takes the values from a file. --nodes makes a multi-node job, in which torchrun needs no flags.",
 		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
 			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
@@ -67,13 +67,13 @@ func newSubmit(a *app) *cobra.Command {
 	f.SetInterspersed(false)
 	o.code.dir = "."
 	a.addCreateFlags(c, &o.createOptions)
-	f.StringArrayVar(&o.each, "each", nil, "Run once for each of the values in `NAME=LIST`, such as lr=1e-3,3e-4 or seed=1..5")
+	o.sweepFlags.addFlags(f)
 	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
 	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start only after this `JOB` has ended, whether it has succeeded or not")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	o.nodesFlags.addFlags(f)
-	f.BoolVar(&o.dryRun, "dry-run", false, "Only list the members and the files")
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only list the members and the files, and check that the cluster would take them")
 	f.StringVar(&o.list.format, "format", "", "With --dry-run: print 'json', or use a Go template")
 	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and exit with the job's exit code")
 	f.BoolVarP(&o.detach, "detach", "d", false, "Has no effect: a job always runs in the background")
@@ -86,45 +86,30 @@ func newSubmit(a *app) *cobra.Command {
 	return c
 }
 
-// dashedRange matches an argument of --each with a range as Slurm writes it.
-var dashedRange = regexp.MustCompile(`^([^=]+)=(\d{1,6})-(\d{1,6})$`)
-
 // checkSubmit refuses a command line that contradicts itself, and warns of one that is probably not meant as it reads.
 func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
 	if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
-		return err
-	}
-	if err := a.checkFailover(c, &o.createOptions); err != nil { // also in a dry run
 		return err
 	}
 	if o.list.format != "" && !o.dryRun {
 		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
 	}
 	a.warnOfSlurmHabits(c, &o.createOptions)
-	for _, argument := range o.each {
-		if m := dashedRange.FindStringSubmatch(argument); m != nil {
-			a.warn(fmt.Sprintf("--each %s is a single value. For a range, write %s=%s..%s", m[0], m[1], m[2], m[3]))
-		}
+	a.warnOfLateFlags(c, o.command)
+	if c.Flags().Changed("runs") && o.runsFile == "" { // mostly from a variable that was not set
+		return errors.New("--runs is empty: name a file")
 	}
-	if len(o.command) > 0 && !c.Flags().Changed("entrypoint") {
-		word, _, _ := strings.Cut(o.command[0], "=")
-		if name, isFlag := strings.CutPrefix(word, "--"); isFlag && c.Flags().Lookup(name) != nil {
-			a.warn(word + " comes after the image, so it is passed to the container. Put ddocker's flags before the image")
-		}
+	err := a.checkNames(c, &o.createOptions)
+	if o.dryRun && isUnreachable(err) { // the dry run says so
+		return nil
 	}
-	if !o.dryRun {
-		return a.checkNames(c, &o.createOptions)
-	}
-	if err := o.checkImageNamed(c.Context(), c, nil); err != nil { // a dry run does not ask the cluster, which may have the image
-		a.warn(err.Error())
-	}
-	return nil
+	return err
 }
 
 // check refuses what no job can have.
 func (o *submitOptions) check() error {
 	switch h := o.request.HostConfig; {
-	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && len(o.each) == 0 && o.nodes == 0:
+	case o.name != "" && !jobName.MatchString(o.name), len(o.name) == 1 && !o.isSweep() && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.name)
 	case o.name != unblockWord && slices.ContainsFunc(newJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.name)
@@ -149,7 +134,7 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	if err := a.readFlags(ctx, &o.createOptions); err != nil {
 		return err
 	}
-	points, err := o.listPoints()
+	points, err := a.listPoints(o)
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
 	}
@@ -158,12 +143,8 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 		return err
 	}
 	o.completeRequest()
-	_, unused := o.memberRequest(points[0])
-	for _, name := range unused {
-		a.warn(fmt.Sprintf("{%[1]s} does not appear in the command or the flags, so the values of %[1]s have no effect", name))
-	}
 	if o.dryRun {
-		return a.writePlan(o, points, tree)
+		return a.rehearse(ctx, o, points, tree)
 	}
 	cluster, err := a.connect()
 	if err != nil {
@@ -216,7 +197,11 @@ func (o *submitOptions) completeRequest() {
 		name, _, _ := strings.Cut(variable, "=")
 		return slices.Contains(o.secretNames(), name)
 	})
-	config.Labels[protocol.LabelSubmit] = hashShort(public, o.each)
+	submitted := []any{public, o.each}
+	if o.runs != nil {
+		submitted = append(submitted, o.runs)
+	}
+	config.Labels[protocol.LabelSubmit] = hashShort(submitted...)
 }
 
 func (o *submitOptions) secretNames() []string {
@@ -230,22 +215,20 @@ func hashShort(values ...any) string {
 	return fmt.Sprintf("%x", hash.Sum(nil)[:4])
 }
 
-// memberRequest returns the request for one member, and the names of its values that it does not use.
-func (o *submitOptions) memberRequest(p jobs.Point) (request client.ContainerCreateOptions, unused []string) {
-	request = o.createRequest()
+func (o *submitOptions) memberRequest(p jobs.Point) client.ContainerCreateOptions {
+	request := o.createRequest()
 	request.Name = o.memberName(p)
-	request.Config, request.HostConfig, unused = p.Fill(*request.Config, *request.HostConfig, o.secretNames())
+	request.Config, request.HostConfig = o.template().Fill(p)
 	labels := request.Config.Labels
 	if labels[protocol.LabelJob] = o.name; p.Index > 0 {
 		labels[protocol.LabelJobIndex], labels[protocol.LabelJobValues] = strconv.Itoa(p.Index), p.String()
 	}
-	return request, unused
+	return request
 }
 
-// prepareJob sends the directory and names the job. It returns the points for which the job has no member yet. All that
-// can be refused beforehand is refused before anything is sent.
-func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOptions, points []jobs.Point, tree *code.Tree) (missing []jobs.Point, err error) {
-	known, err := cluster.jobs(ctx)
+// checkJob refuses a job that does not go with the cluster or with its other jobs, and returns those.
+func checkJob(ctx context.Context, cluster *connection, o *submitOptions) (known []protocol.Job, err error) {
+	known, err = cluster.jobs(ctx)
 	if err == nil {
 		err = cluster.markOwn(ctx, known)
 	}
@@ -254,9 +237,6 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 	}
 	if err != nil {
 		return nil, err
-	}
-	exists := func(name string) bool {
-		return slices.ContainsFunc(known, func(j protocol.Job) bool { return j.Name == name })
 	}
 	for _, j := range known {
 		if j.IsForeign() && j.Name == o.name {
@@ -270,17 +250,33 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 		return nil, err
 	}
 	if o.serviceType != "" {
-		if err := askType(ctx, cluster, &o.createOptions, nil); err != nil {
-			return nil, err
-		}
+		err = askType(ctx, cluster, &o.createOptions, nil)
+	}
+	return known, err
+}
+
+func hasJob(known []protocol.Job, name string) bool {
+	return slices.ContainsFunc(known, func(j protocol.Job) bool { return j.Name == name })
+}
+
+// prepareJob sends the directory and names the job. It returns the points for which the job has no member yet. All that
+// can be refused beforehand is refused before anything is sent. A dry run sends nothing.
+func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOptions, points []jobs.Point, tree *code.Tree) (missing []jobs.Point, err error) {
+	known, err := checkJob(ctx, cluster, o)
+	if err != nil {
+		return nil, err
 	}
 	missing, image := points, ""
-	if exists(o.name) {
+	if hasJob(known, o.name) {
 		if missing, image, err = cluster.findMissing(ctx, o, points); err != nil {
 			return nil, err
 		}
 	}
-	if err := a.prepareImage(ctx, cluster, &o.createOptions, tree); err != nil {
+	prepare := a.prepareImage
+	if o.dryRun {
+		prepare = a.checkImage
+	}
+	if err := prepare(ctx, cluster, &o.createOptions, tree); err != nil {
 		return nil, err
 	}
 	switch {
@@ -290,7 +286,7 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 			base = filepath.Base(tree.Root)
 		}
 		base = safeName(base[:min(len(base), 20)]) + "_" + hashShort(o.request.Config.Labels[protocol.LabelSubmit], o.image, a.userName())[:6]
-		if o.name = jobs.ChooseName(base, len(points), known); exists(o.name) {
+		if o.name = jobs.ChooseName(base, len(points), known); hasJob(known, o.name) {
 			missing, _, err = cluster.findMissing(ctx, o, points)
 		}
 	case image == "" || image == o.image:
@@ -348,8 +344,7 @@ func (a *app) createMembers(ctx context.Context, cluster *connection, o *submitO
 	mayLackVolumes := false
 	made, waiting, warned, shown := 0, 0, false, isTerminal(a.Stderr) && len(points) > atOnce
 	create := func(ctx context.Context, p jobs.Point) error {
-		request, _ := o.memberRequest(p)
-		created, err := cluster.create(ctx, request)
+		created, err := cluster.create(ctx, o.memberRequest(p))
 		if err != nil {
 			return err
 		}

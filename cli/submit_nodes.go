@@ -38,6 +38,8 @@ func (o *submitOptions) checkNodes(given bool) error {
 		return fmt.Errorf("--nodes takes a number from 1 to %d", protocol.MaxNodes)
 	case len(o.hosts) > 0 && len(o.hosts) < int(o.nodes):
 		return fmt.Errorf("--nodes %d needs %[1]d hosts, but --node allows only %s: list more hosts with commas, or leave out --node", o.nodes, strings.Join(o.hosts, ", "))
+	case o.runsFile != "":
+		return errors.New("--runs cannot be combined with --nodes: submit a job for each run")
 	case len(o.each) > 0:
 		return errors.New("--each cannot be combined with --nodes: submit a job for each value")
 	case o.parallel > 0:
@@ -61,18 +63,6 @@ func (o *nodesFlags) labels(to map[string]string) {
 	if o.rdma {
 		to[protocol.LabelJobRDMA] = ""
 	}
-}
-
-// listPoints returns a point for each member.
-func (o *submitOptions) listPoints() ([]jobs.Point, error) {
-	if o.nodes == 0 {
-		return jobs.Expand(o.each)
-	}
-	points := make([]jobs.Point, o.nodes)
-	for rank := range points {
-		points[rank].Index = rank + 1
-	}
-	return points, nil
 }
 
 func (o *submitOptions) memberName(p jobs.Point) string {

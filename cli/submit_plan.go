@@ -35,7 +35,7 @@ func (o *submitOptions) plan(points []jobs.Point, tree *code.Tree) jobPlan {
 	o.name = firstOf(o.name, "NAME")
 	plan := jobPlan{Name: o.name, Image: o.image, Files: []plannedFile{}, Warnings: []string{}}
 	for _, p := range points {
-		request, _ := o.memberRequest(p)
+		request := o.memberRequest(p)
 		m := plannedMember{request.Name, map[string]string{}, append([]string{}, slices.Concat(request.Config.Entrypoint, request.Config.Cmd)...)}
 		for i, name := range p.Names {
 			m.Values[name] = p.Values[i]

@@ -61,6 +61,8 @@ func newJobCluster(t *testing.T) *jobCluster {
 		w.Header().Set(protocol.HeaderWaits, fmt.Sprint(len(g.made) > 2))
 		return container.CreateResponse{ID: "0123", Warnings: g.warnings}
 	})
+	handle("GET /images/img/json", func(http.ResponseWriter, *http.Request) any { return struct{}{} })
+	handle(protocol.PathWhyNew, func(http.ResponseWriter, *http.Request) any { return protocol.Explanation{} })
 	handle("GET /containers/{name}/json", func(_ http.ResponseWriter, r *http.Request) any {
 		return map[string]any{"Config": g.made[r.PathValue("name")].Config}
 	})
@@ -196,6 +198,11 @@ func TestSubmitRefusesBeforeItSendsAnything(t *testing.T) {
 	} {
 		g.submits(t, flags+" img true").wants(t, 125, "", want)
 	}
+	g.agent.mu.Lock()
+	if !slices.Equal(g.asked, []string{"GET /ddocker/jobs"}) {
+		t.Errorf("it asked %q", g.asked)
+	}
+	g.agent.mu.Unlock()
 	g.submits(t, "--dry-run --name lr --each lr=1,2 --each seed=7 img train --lr={lr}").wants(t, 0, `NAME   VALUES        COMMAND
 lr-1   lr=1 seed=7   train --lr=1
 lr-2   lr=2 seed=7   train --lr=2
@@ -203,10 +210,8 @@ lr-2   lr=2 seed=7   train --lr=2
 It would send 1 file, 3 B:
        3 B  train.py
 `, "WARNING: {seed} does not appear")
-	g.agent.mu.Lock()
-	defer g.agent.mu.Unlock()
-	if !slices.Equal(g.asked, []string{"GET /ddocker/jobs"}) {
-		t.Errorf("it asked %q", g.asked)
+	if made := g.members(""); len(made) > 0 {
+		t.Errorf("the dry run has made %v", made)
 	}
 	old := newAgent(t)
 	old.answers("/", http.StatusNotFound, `{"message":"page not found"}`)

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -141,12 +143,16 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 			return err
 		}
 	}
-	request := o.createRequest()
+	return cluster.tryCreate(ctx, o.createRequest(), nil, x)
+}
+
+// tryCreate asks what would become of a create. Nothing is created.
+func (c *connection) tryCreate(ctx context.Context, request client.ContainerCreateOptions, query url.Values, x *protocol.Explanation) error {
 	body, err := json.Marshal(container.CreateRequest{Config: request.Config, HostConfig: request.HostConfig, NetworkingConfig: request.NetworkingConfig})
 	if err != nil {
 		return fmt.Errorf("write the request: %w", err)
 	}
-	text, err := cluster.read(ctx, http.MethodPost, protocol.PathWhyNew, nil, body)
+	text, err := c.read(ctx, http.MethodPost, protocol.PathWhyNew, query, body)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package protocol
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -157,3 +158,8 @@ func (j *Job) ListMembers(states ...JobState) (names []string) {
 
 // IsForeign reports whether the job is known to be another user's than the caller's.
 func (j *Job) IsForeign() bool { return j.Own != nil && !*j.Own }
+
+// ValueVariable returns the name of the variable in which a member finds a swept value, such as DDOCKER_VALUE_LR for lr.
+func ValueVariable(name string) string {
+	return "DDOCKER_VALUE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(name))
+}

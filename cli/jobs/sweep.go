@@ -1,10 +1,8 @@
 package jobs
 
 import (
-	"encoding/csv"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,12 +10,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/moby/moby/api/types/container"
-
 	"ddocker/protocol"
 )
 
-// Point is one combination of the values of a sweep.
+// Point is the values of one member of a sweep. All points of a sweep have the same names.
 type Point struct {
 	Index         int // from 1; 0 for the one point of a job that is no sweep
 	Names, Values []string
@@ -25,6 +21,8 @@ type Point struct {
 
 var (
 	valueName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
+	// listItem matches the first item of a list, in double quotes or without them, and the comma after it.
+	listItem = regexp.MustCompile(`^\s*(?:"((?:[^"]|"")*)"\s*|([^,]*))(,|$)`)
 	// wholeRange matches FIRST..LAST and FIRST..LAST..STEP; anyRange also what is only meant as a range.
 	wholeRange = regexp.MustCompile(`^(-?\d{1,15})\.\.(-?\d{1,15})(?:\.\.0*([1-9]\d{0,14}))?$`)
 	anyRange   = regexp.MustCompile(`^-?\d[\d.eE+-]*\.\.[\d.eE+-]*$`)
@@ -32,16 +30,21 @@ var (
 	errTooMany = fmt.Errorf("a job has at most %d members: split the sweep into several jobs", protocol.MaxMembers)
 )
 
-// Expand returns all combinations of the arguments of --each, such as "lr=1e-3,3e-4" and "seed=1..3". The values of the
-// last argument change fastest. Without arguments there is one point.
-func Expand(arguments []string) ([]Point, error) {
-	points := []Point{{}}
+// Expand returns all combinations of the runs of a file, which may be nil, and the arguments of --each, such as
+// "lr=1e-3,3e-4" and "seed=1..3". The values of the last argument change fastest. Without any values there is one point.
+func Expand(runs []Point, arguments []string) ([]Point, error) {
+	points := runs
+	if runs == nil {
+		points = []Point{{}}
+	}
 	for _, argument := range arguments {
 		name, list, ok := strings.Cut(argument, "=")
-		if !ok || !valueName.MatchString(name) || list == "" {
+		switch {
+		case !ok || !valueName.MatchString(name) || list == "":
 			return nil, fmt.Errorf("invalid --each %q: write a name and its values, such as lr=1e-3,3e-4 or seed=1..5", argument)
-		}
-		if slices.Contains(points[0].Names, name) {
+		case runs != nil && slices.Contains(runs[0].Names, name):
+			return nil, fmt.Errorf("--each %s is also a column of --runs: give its values in one place", name)
+		case slices.Contains(points[0].Names, name):
 			return nil, fmt.Errorf("--each %s is given twice: list all its values in one --each", name)
 		}
 		values, err := parseValues(list)
@@ -59,29 +62,31 @@ func Expand(arguments []string) ([]Point, error) {
 		}
 		points = next
 	}
-	if slices.ContainsFunc(points, func(p Point) bool { return len(p.String()) > protocol.MaxValues }) {
-		return nil, fmt.Errorf("--each: the values of one member have more than %d bytes: put them into files, and list the files' names", protocol.MaxValues)
+	for _, p := range points {
+		if len(p.String()) > protocol.MaxValues {
+			return nil, fmt.Errorf("the values of member %d have more than %d bytes: put them into files, and list the files' names", p.Index, protocol.MaxValues)
+		}
 	}
 	return points, nil
 }
 
-// parseValues reads values and ranges that are separated by commas. A value in double quotes may have commas.
+// parseValues reads values and ranges that are separated by commas. A value in double quotes is taken as it is.
 func parseValues(list string) (values []string, err error) {
 	if !utf8.ValidString(list) || strings.ContainsFunc(list, unicode.IsControl) {
 		return nil, errors.New("the values have a line break or another control character: separate them by commas")
 	}
-	in := csv.NewReader(strings.NewReader(list))
-	in.LazyQuotes, in.TrimLeadingSpace = true, true
-	items, err := in.Read()
-	if err != nil {
-		return nil, err
-	}
-	for _, item := range items {
+	for more := true; more; {
+		m := listItem.FindStringSubmatch(list) // it matches every text
+		item := strings.TrimSpace(m[2])
+		isQuoted := item == "" && strings.Contains(m[0], `"`)
+		list, more = list[len(m[0]):], m[3] == ","
 		switch ends := wholeRange.FindStringSubmatch(item); {
+		case isQuoted:
+			values = append(values, strings.ReplaceAll(m[1], `""`, `"`))
 		case item == "":
-			return nil, errors.New("a value is empty")
-		case opensBracket(item) && !strings.Contains(list, `"`+item):
-			return nil, fmt.Errorf(`a comma has cut the value %s: put a value with commas in double quotes, as in 'sizes="[2,4]","[4,8]"'`, item)
+			return nil, errors.New(`a value is empty: remove a comma, or write "" and keep the shell from removing it, as in --each 'amp=--amp,""'`)
+		case isCut(item):
+			return nil, fmt.Errorf(`the value %s is not complete: put a value with commas in double quotes, as in 'sizes="[2,4]","[4,8]"'`, item)
 		case ends != nil:
 			values = appendRange(values, ends[1], ends[2], ends[3])
 		case anyRange.MatchString(item):
@@ -96,10 +101,13 @@ func parseValues(list string) (values []string, err error) {
 	return values, nil
 }
 
-// opensBracket reports whether a value leaves a bracket open, as the first part of a list does.
-func opensBracket(value string) bool {
-	return slices.ContainsFunc([]string{"[]", "()", "{}"}, func(pair string) bool {
-		return strings.Count(value, pair[:1]) > strings.Count(value, pair[1:])
+// isCut reports whether a value leaves a bracket or a quotation open, as the first part of a value with commas does.
+func isCut(value string) bool {
+	if value[0] == '"' || value[0] == '\'' && strings.Count(value, "'") == 1 {
+		return true
+	}
+	return slices.ContainsFunc([][2]string{{"[", "]"}, {"(", ")"}, {"{", "}"}, {"“", "”"}}, func(pair [2]string) bool {
+		return strings.Count(value, pair[0]) > strings.Count(value, pair[1])
 	})
 }
 
@@ -125,46 +133,10 @@ func appendRange(values []string, first, last, by string) []string {
 func (p Point) String() string {
 	pairs := make([]string, len(p.Names))
 	for i, value := range p.Values {
-		if strings.ContainsAny(value, ` "`) {
+		if value == "" || strings.ContainsAny(value, ` "`) {
 			value = strconv.Quote(value)
 		}
 		pairs[i] = p.Names[i] + "=" + value
 	}
 	return strings.Join(pairs, " ")
-}
-
-// placeholder matches {name}, and the ${name} of a shell.
-var placeholder = regexp.MustCompile(`\$?\{[A-Za-z_][A-Za-z0-9_.-]*\}`)
-
-// Fill returns copies in which the point's values take the place of {name}: in the command, the entrypoint, variables,
-// labels, mounts, the working directory and the host name. The variables named in secrets stay as they are, and so do
-// ${name} and other text in braces. Unused has the point's names that occur nowhere.
-func (p Point) Fill(c container.Config, h container.HostConfig, secrets []string) (_ *container.Config, _ *container.HostConfig, unused []string) {
-	unused = slices.Clone(p.Names)
-	fill := func(text string) string {
-		return placeholder.ReplaceAllStringFunc(text, func(found string) string {
-			at := slices.Index(p.Names, found[1:len(found)-1])
-			if at < 0 {
-				return found
-			}
-			unused = slices.DeleteFunc(unused, func(name string) bool { return name == p.Names[at] })
-			return p.Values[at]
-		})
-	}
-	for _, list := range []*[]string{&c.Cmd, &c.Entrypoint, &c.Env, &h.Binds} {
-		*list = slices.Clone(*list)
-		for i, text := range *list {
-			if name, _, _ := strings.Cut(text, "="); list != &c.Env || !slices.Contains(secrets, name) {
-				(*list)[i] = fill(text)
-			}
-		}
-	}
-	c.WorkingDir, c.Hostname, c.Labels, h.Mounts = fill(c.WorkingDir), fill(c.Hostname), maps.Clone(c.Labels), slices.Clone(h.Mounts)
-	for key, value := range c.Labels {
-		c.Labels[key] = fill(value)
-	}
-	for i, m := range h.Mounts {
-		h.Mounts[i].Source, h.Mounts[i].Target = fill(m.Source), fill(m.Target)
-	}
-	return &c, &h, unused
 }
