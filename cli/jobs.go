@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -230,22 +230,7 @@ func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
 	return rows
 }
 
-// parseSweptValues reads the values of [protocol.LabelJobValues], which are quoted if they have spaces or quotes.
-func parseSweptValues(text string) map[string]string {
-	values := map[string]string{}
-	for {
-		name, rest, found := strings.Cut(strings.TrimLeft(text, " "), "=")
-		if !found {
-			return values
-		}
-		if quoted, err := strconv.QuotedPrefix(rest); err == nil && rest[0] == '"' {
-			values[name], _ = strconv.Unquote(quoted) // it is valid
-			text = rest[len(quoted):]
-		} else {
-			values[name], text, _ = strings.Cut(rest, " ")
-		}
-	}
-}
+func parseSweptValues(text string) map[string]string { return maps.Collect(protocol.ParseValues(text)) }
 
 func (a *app) listMembers(ctx context.Context, cluster *connection, name string, o *jobsOptions) error {
 	user, err := o.owner.choose(ctx, cluster)

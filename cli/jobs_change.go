@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -47,9 +46,14 @@ func (a *app) changeJobs(ctx context.Context, names []string, change func(contex
 // changeMembers calls change for all names, a few at once. The error names the first that has failed, and how many have.
 // A container that is gone is no failure.
 func changeMembers(names []string, change func(name string) error) error {
+	return changeMembersBy(atOnce, names, change)
+}
+
+// changeMembersBy is changeMembers with so many at once.
+func changeMembersBy(together int, names []string, change func(name string) error) error {
 	errs := make([]error, len(names))
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(together)
 	for i, name := range names {
 		group.Go(func() error {
 			errs[i] = change(name)
@@ -94,44 +98,6 @@ func newJobsStop(a *app) *cobra.Command {
 		return cluster.stopJob(ctx, job, grace)
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its own, or 10)")
-	return c
-}
-
-func newJobsRetry(a *app) *cobra.Command {
-	stopped := false
-	c := newJobsChange(a, "retry [OPTIONS]", "Queue the failed members again", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
-		if job.Blocked != nil && job.Failed+job.Stopped == 0 {
-			return errors.New("job " + oneLine(job.Blocked.Explain(job.Name)))
-		}
-		defer a.tellIfBlocked(ctx, cluster, job.Name)
-		names := job.ListMembers(protocol.JobFailed)
-		if stopped || job.FailedFirst != "" {
-			names = job.ListMembers(protocol.JobFailed, protocol.JobStopped)
-		} else if job.Stopped > 0 {
-			defer fmt.Fprintf(a.Stderr, "Add --stopped to also retry the %s that someone stopped.\n", count(job.Stopped, "member"))
-		}
-		again := len(names)
-		if job.Nodes > 0 && again > 0 { // one takes the others along
-			names, again = names[:1], job.Nodes
-		}
-		err := changeMembers(names, func(name string) error {
-			if _, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathQueueJoin, name), nil, nil); err != nil {
-				return errors.New(describe(err)) // one that is lost with its host is not retried either
-			}
-			return nil
-		})
-		if again > 0 && err == nil {
-			fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", count(again, "member"), job.Name)
-		}
-		if job.HasGivenUp() {
-			a.warn(oneLine(job.Note))
-		} else if again == 0 {
-			fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
-		}
-		return err
-	})
-	c.Long = c.Short + ". Each member restarts in its own container, with the files that it has written. NAME is a job, or one of its members."
-	c.Flags().BoolVar(&stopped, "stopped", false, "Also retry the members that were stopped")
 	return c
 }
 

@@ -80,7 +80,7 @@ func pickMember(whole *protocol.Job, name string) (job protocol.Job, has bool) {
 		return job, false
 	}
 	m := &whole.Members[at]
-	job = protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Members: whole.Members[at : at+1]}
+	job = protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Code: whole.Code, Members: whole.Members[at : at+1]}
 	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
 	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)
 	job.Note, job.Ended, job.AwaitedBy, job.Outdated = m.Why, m.Ended, whole.AwaitedBy, whole.Outdated

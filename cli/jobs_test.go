@@ -90,7 +90,7 @@ func TestJobsChangesTheRightMembersInTheRightOrder(t *testing.T) {
 	}{
 		{"stop -t 1 lr", "", 0, []string{"POST /containers/lr-4/stop?t=1", "POST /containers/lr-3/stop?t=1"}, nil},
 		{"retry lr", "", 0, []string{"POST /ddocker/queue/lr-2/join"}, nil},
-		{"retry --stopped lr", "", 0, nil, []string{"POST /ddocker/queue/lr-2/join", "POST /ddocker/queue/lr-5/join"}},
+		{"retry --stopped lr", "", 0, []string{"POST /ddocker/queue/lr-2/join", "POST /ddocker/queue/lr-5/join"}, nil},
 		{"rm lr none old", "", 1, []string{"DELETE /containers/old"}, nil},
 		{"rm -f lr", "", 0, []string{"DELETE /containers/lr-4?force=1", "DELETE /containers/lr-3?force=1"},
 			[]string{"DELETE /containers/lr-1?force=1", "DELETE /containers/lr-2?force=1", "DELETE /containers/lr-5?force=1"}},

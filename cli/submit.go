@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -142,7 +143,9 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	if err != nil {
 		return err
 	}
-	o.completeRequest()
+	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job
+		o.request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
+	}
 	if o.dryRun {
 		return a.rehearse(ctx, o, points, tree)
 	}
@@ -289,11 +292,13 @@ func (a *app) prepareJob(ctx context.Context, cluster *connection, o *submitOpti
 		if o.name = jobs.ChooseName(base, len(points), known); hasJob(known, o.name) {
 			missing, _, err = cluster.findMissing(ctx, o, points)
 		}
-	case image == "" || image == o.image:
+	case image == "" || cluster.isSameImage(ctx, image, o.image):
 	case len(missing) == 0:
-		err = fmt.Errorf("job %s exists, with other files or another version of the image: choose another --name", o.name)
+		err = fmt.Errorf(`job %[1]s exists, with other files or another version of the image: choose another --name, `+
+			`or give the files to its failed and queued members with "ddocker jobs retry --code %[1]s"`, o.name)
 	default:
-		a.warn("the files have changed since job " + o.name + " was submitted: its new members get the same files as the others")
+		a.warn("the files have changed since job " + o.name + " was submitted: its new members get the same files as the others. " +
+			`"ddocker jobs retry --code ` + o.name + `" sends the changes to its failed and queued members`)
 		o.image = image
 	}
 	return missing, err
@@ -330,7 +335,7 @@ func (c *connection) findMissing(ctx context.Context, o *submitOptions, points [
 	if hash != o.request.Config.Labels[protocol.LabelSubmit] {
 		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: choose another --name", o.name)
 	}
-	return slices.DeleteFunc(slices.Clone(points), func(p jobs.Point) bool { return has[p.Index] }), image, nil
+	return slices.DeleteFunc(slices.Clone(points), func(p jobs.Point) bool { return has[p.Index] }), cmp.Or(job.Code, image), nil
 }
 
 // createMembers makes a member for each point, and stops at the first failure. Those that were made stay. Size is the

@@ -14,9 +14,10 @@ const (
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
 	FeatureBackup      Feature = "backup"       // LabelBackup
 	FeatureFailover    Feature = "failover"     // LabelFailover
+	FeatureNewCode     Feature = "new-code"     // Job.Code and PathQueueCode
 	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
 	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureAfterAny + "," + FeaturePause)
+const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)

@@ -18,6 +18,13 @@ type PruneExtra struct {
 // CodePrefix begins the names of the images that have a user's directory.
 const CodePrefix = "code.ddocker/"
 
+// LabelCodeCommit is on such an image. It has the ID of the directory's git commit, followed by [SuffixDirty] if the directory
+// had changes. It is empty outside git.
+const LabelCodeCommit = "ddocker.code.commit"
+
+// SuffixDirty ends a [LabelCodeCommit].
+const SuffixDirty = "-dirty"
+
 // CodeImage is the image that has a user's directory. It has no name if it must be sent first.
 type CodeImage struct {
 	Name string `json:",omitempty"`

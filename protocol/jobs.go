@@ -17,6 +17,7 @@ const (
 	LabelJobAfterAny = "ddocker.job.after-any" // likewise, jobs that must have ended in any way
 	LabelJobRetries  = "ddocker.job.retries"   // how often it is started again after a failure
 	LabelJobParallel = "ddocker.job.parallel"  // how many members of the job may run at once
+	LabelJobDir      = "ddocker.job.dir"       // the last part of the path of the directory that was submitted
 	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
 	// member is its rank plus one. The next two labels need it, and have no value.
 	LabelJobNodes = "ddocker.job.nodes"
@@ -29,6 +30,16 @@ const (
 	Hostfile = "/ddocker/job/hostfile" // a line "HOST slots=N" for each member
 	// VariableMembers, with LabelJobMPI, has HOST:PORT for each member by rank, between spaces. The port is free for an sshd.
 	VariableMembers = "DDOCKER_JOB_MEMBERS"
+)
+
+// The variables that tell each member who it is. See also [ValueVariable].
+const (
+	VariableJob     = "DDOCKER_JOB"
+	VariableMember  = "DDOCKER_JOB_MEMBER"
+	VariableIndex   = "DDOCKER_JOB_INDEX"   // the number in its name: from 1 in a sweep, the rank with LabelJobNodes, otherwise 0
+	VariableAttempt = "DDOCKER_JOB_ATTEMPT" // counts its starts, from 1
+	VariableCommit  = "DDOCKER_GIT_COMMIT"  // unset without a directory from git, like the next
+	VariableDirty   = "DDOCKER_GIT_DIRTY"   // 1 if the directory had changes, otherwise 0
 )
 
 // Limits of the labels above.
@@ -71,6 +82,8 @@ type Job struct {
 	// Ended is when the last member ended. It is zero while one waits or runs.
 	Ended   time.Time `json:",omitzero"`
 	Members []Member  `json:",omitempty"` // by Index
+	// Code is the name of the [CodeImage] that members have got last. Only [PathJob] has it, with [FeatureNewCode].
+	Code string `json:",omitempty"`
 	// Stop is that of the first member that must make way, or else of the first that has done so and waits. StopOf is
 	// that member's name, unless the members run together.
 	Stop   *Stop  `json:",omitempty"`

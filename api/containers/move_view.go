@@ -37,7 +37,10 @@ func (a *Containers) showMoves(node string, rows []containerRow) (shown []contai
 					continue
 				}
 			}
-			if p.IsMigrating() || p != nil && p.Migrated != nil {
+			if p == nil && isNextAttempt(l, node, row) {
+				continue
+			}
+			if p.IsMigrating() || p != nil && (p.Migrated != nil || p.Job != nil) {
 				if row.Data = showMoveInRow(l, p, node, row); row.Data == nil {
 					continue
 				}
@@ -47,6 +50,17 @@ func (a *Containers) showMoves(node string, rows []containerRow) (shown []contai
 		}
 	})
 	return shown
+}
+
+// isNextAttempt reports whether a row is that of a member's new container, which is not confirmed yet. The old one stands for it.
+func isNextAttempt(l *ledger.Ledger, node string, row containerRow) bool {
+	if readState(row.Data) != container.StateCreated {
+		return false
+	}
+	var names []string
+	json.Unmarshal(wire.Field(row.Data, "Names"), &names) // it stays empty
+	p := l.Placement(wire.Label(wire.Field(row.Data, "Labels"), engine.LabelPlacement))
+	return p.IsMade() && p.Job != nil && p.Node == node && slices.Contains(names, "/"+p.Name)
 }
 
 func readState(row []byte) (state container.ContainerState) {

@@ -46,6 +46,26 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
+// giveCode gives a member that does not run another directory for its next starts.
+func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	err, image := a.CheckKeeps("retries with new code", (*ledger.Ledger).KeepsJobRepairs), c.URL.Query().Get("image")
+	if err == nil && (t.Placement == nil || image == "") {
+		err = wire.Invalid("new code needs a member of a job, and the name of an image")
+	}
+	if err == nil {
+		_, err = a.Decide(c.Context(), ledger.Command{Recode: &ledger.Recode{Placement: t.Placement.ID, Image: image}})
+	}
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
 // putFirst puts a container before the others of its owner. If an administrator asks for it, it comes
 // before everybody's.
 func (a *Containers) putFirst(w http.ResponseWriter, c *fleet.Call) {

@@ -316,6 +316,8 @@ func (a *Fleet) Readied(ctx context.Context, p *ledger.Placement) (ledger.Target
 	if answer.Status != http.StatusOK || json.Unmarshal(answer.Body.Bytes(), &made) != nil {
 		return t, wire.ReadError(answer.Response(nil))
 	}
-	t.Container = made.ID
+	if t.Container = made.ID; made.ID != p.Container {
+		a.ReadSoon(ctx) // the client's next request has the old ID
+	}
 	return t, nil
 }

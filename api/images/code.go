@@ -25,8 +25,7 @@ const (
 	firstWithCode = 12
 
 	// labelCodeUser makes the images of two users differ, although they have the same files.
-	labelCodeUser   = "ddocker.code.user"
-	labelCodeCommit = "ddocker.code.commit"
+	labelCodeUser = "ddocker.code.user"
 )
 
 var codeCommit = regexp.MustCompile(`^([0-9a-f]{40,64}(-dirty)?)?$`)
@@ -62,7 +61,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 		CodeImage: protocol.CodeImage{Name: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })},
 		base:      base,
 		extension: image.Extension{
-			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, labelCodeCommit: commit},
+			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
 		},
 	}, nil
 }

@@ -49,7 +49,7 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		view := a.viewJobs(l, sees)
 		view.standings = standing.NewView(l, running, time.Now())
 		job, members := view.describe(c.Ref)
-		job.Members, job.Outdated = members, !isCurrent
+		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.members[c.Ref])
 		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
 			return p.Job.Index > 0 && p.Gang() == nil && time.Since(p.Created).Abs() < createGap
 		})

@@ -83,6 +83,8 @@ type Command struct {
 
 	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
 
+	Recode *Recode `json:"recode,omitempty"`
+
 	SetBackup *SetBackup `json:"setBackup,omitempty"`
 	Entrust   *Entrust   `json:"entrust,omitempty"`
 	Deposit   *Deposit   `json:"deposit,omitempty"`
@@ -129,7 +131,7 @@ func (c *Command) Overrides() bool {
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
-		c.Unblock != nil || c.ExpectStart != nil ||
+		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

@@ -436,6 +436,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.abortTransfer(c.AbortTransfer)
 	case c.AllowFollow != nil:
 		return l.allowFollow(c.AllowFollow)
+	case c.Recode != nil:
+		return l.recode(c.Recode)
 	case c.AllowRoam != nil:
 		return l.allowRoam(c.AllowRoam)
 	case c.Survey != nil:

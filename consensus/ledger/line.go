@@ -594,7 +594,11 @@ func (l *Ledger) begin(c *Begin) Result {
 	}
 	p := *old
 	p.Turn, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
-	p.changeJob(func(job *Job) { job.Body = "" })
+	p.changeJob(func(job *Job) {
+		if job.Body = ""; l.KeepsJobRepairs() {
+			job.Starts++
+		}
+	})
 	l.noteRun(&p)
 	return l.replace(&p)
 }

@@ -109,9 +109,9 @@ func (l *Ledger) nameImageUser(id string, ignored map[string]bool) Phrase {
 	return Phrase{}
 }
 
-// UsesImage reports whether the placement's container was made from the image or mounts it.
+// UsesImage reports whether the placement's container was made from the image, mounts it, or gets it as new code.
 func (p *Placement) UsesImage(id string) bool {
-	return p.ImageID == id || slices.Contains(p.Mounted, id)
+	return p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
 }
 
 func (l *Ledger) imageUserOn(n *Node, id string) string {
@@ -151,6 +151,9 @@ func (l *Ledger) ImageUsers(sees func(owner string) bool) map[string]int {
 	for _, p := range l.placements {
 		if p.ImageID != "" && sees(p.Owner) {
 			users[p.ImageID]++
+		}
+		if code := p.Code(); code != nil && code.ImageID != p.ImageID && sees(p.Owner) {
+			users[code.ImageID]++
 		}
 	}
 	for _, n := range l.nodes {

@@ -146,6 +146,7 @@ type Details struct {
 	Running bool
 	Paused  bool
 	Layout  string // label LabelLayout
+	Code    string // label LabelCode
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
 	// Failure says why its last start failed.
@@ -160,6 +161,9 @@ type Details struct {
 // LabelLayout is on the members of a job over several hosts. It has a hash of what the cluster has told the container
 // about the others, and the names of the variables that the cluster has set.
 const LabelLayout = "ddocker.job.layout"
+
+// LabelCode is on a member that has got new code. It has the cluster's ID of that image.
+const LabelCode = "ddocker.job.code"
 
 // Details returns the Details of a container. See IsNotFound.
 func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) {
@@ -179,7 +183,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	}
 	f = Details{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
 	if in.Config != nil {
-		f.Layout = in.Config.Labels[LabelLayout]
+		f.Layout, f.Code = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode]
 		if in.Config.StopTimeout != nil {
 			f.StopTimeout = *in.Config.StopTimeout
 		}

@@ -92,40 +92,40 @@ func (e *Engine) ImageLayers(ctx context.Context, ref string) (id string, diffID
 	return in.ID, in.RootFS.Layers, in.Size, nil
 }
 
-// ImageEnv returns the environment that containers get from an image. See IsNotFound.
-func (e *Engine) ImageEnv(ctx context.Context, ref string) ([]string, error) {
+// ImageConfig is what containers get from an image.
+type ImageConfig struct {
+	Env    []string
+	Labels map[string]string
+}
+
+// ImageConfig returns the ImageConfig of an image. See IsNotFound.
+func (e *Engine) ImageConfig(ctx context.Context, ref string) (ImageConfig, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
-		return nil, err
+		return ImageConfig{}, err
 	}
 	in, err := c.ImageInspect(ctx, ref)
 	if err != nil {
-		return nil, fmt.Errorf("inspect image %s: %w", ref, err)
+		return ImageConfig{}, fmt.Errorf("inspect image %s: %w", ref, err)
 	}
 	if in.Config == nil {
-		return nil, nil
+		return ImageConfig{}, nil
 	}
-	return in.Config.Env, nil
+	return ImageConfig{in.Config.Env, in.Config.Labels}, nil
+}
+
+// ImageEnv returns the environment that containers get from an image. See IsNotFound.
+func (e *Engine) ImageEnv(ctx context.Context, ref string) ([]string, error) {
+	config, err := e.ImageConfig(ctx, ref)
+	return config.Env, err
 }
 
 // ImageSecrets returns the image's label protocol.LabelSecrets. See IsNotFound.
 func (e *Engine) ImageSecrets(ctx context.Context, ref string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
-		return "", err
-	}
-	in, err := c.ImageInspect(ctx, ref)
-	if err != nil {
-		return "", fmt.Errorf("inspect image %s: %w", ref, err)
-	}
-	if in.Config == nil {
-		return "", nil
-	}
-	return in.Config.Labels[protocol.LabelSecrets], nil
+	config, err := e.ImageConfig(ctx, ref)
+	return config.Labels[protocol.LabelSecrets], err
 }
 
 // TagImage gives the image with this reference or ID another name. If another image has that name,

@@ -196,6 +196,30 @@ func (s *Store) ForgetDriver(ctx context.Context, container string) error {
 	return errors.Join(tree.RemoveDriverStubs(dirs.Layer), tree.ResetLinker(dirs.Layer))
 }
 
+// PassLayer gives a container that has never run the writable layer of a stopped one of this host, which [Store.Measure] has
+// accepted. It returns when that is on the disk. They share the files, so only one of them may run afterwards.
+func (s *Store) PassLayer(ctx context.Context, from, to string) error {
+	old, err := s.cfg.Disks.Directories(ctx, from, nil)
+	if err != nil {
+		return s.classify(err)
+	}
+	made, err := s.cfg.Disks.Directories(ctx, to, nil)
+	if err != nil {
+		return err
+	}
+	source := sourceOf(old, part{name: partLayer})
+	if err = tree.Clone(ctx, source, made.Layer); errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EMLINK) { // the first with project quotas
+		index := made.Layer + ".index"
+		defer os.Remove(index)
+		err = tree.Copy(ctx, source, tree.Target{Dir: made.Layer, Index: index, CheckRoom: s.watchRoom(made.Layer)})
+	}
+	if err != nil {
+		return s.classify(err)
+	}
+	// The engine does not sync all that it has written for the container, and the old one is removed next.
+	return errors.Join(s.cfg.Disks.Sync(ctx, made.Layer), s.cfg.Disks.Sync(ctx, filepath.Dir(made.Log.Dir)))
+}
+
 // PassLog gives a container that has never run the log of another one of this host, which has the same log driver. They share
 // the files, so only one of them may run afterwards.
 func (s *Store) PassLog(ctx context.Context, from, to string) error {

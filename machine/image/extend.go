@@ -16,7 +16,7 @@ import (
 // ErrWrongLayer means that the content of an [Extension] does not have its size and digest.
 var ErrWrongLayer = errors.New("the layer is incomplete, or does not have its digest")
 
-// Extension is one more layer for an image.
+// Extension is one more layer for an image. It replaces the top layer if that has the same Step.
 type Extension struct {
 	Base    string // the image's ID
 	DiffID  string
@@ -107,14 +107,18 @@ func extendImage(base *Image, e Extension) (*Image, error) {
 	for key, value := range e.Labels {
 		labels[key] = value
 	}
+	below := base.Layers
+	if history, _ := top["history"].([]any); len(history) > 0 { // a history has a step for each layer, or none
+		if last, _ := history[len(history)-1].(map[string]any); last["created_by"] == e.Step && len(below) > 0 {
+			history, below = history[:len(history)-1], below[:len(below)-1]
+		}
+		top["history"] = append(history, map[string]any{"created": top["created"], "created_by": e.Step})
+	}
 	var diffIDs []string
-	for _, l := range base.Layers {
+	for _, l := range below {
 		diffIDs = append(diffIDs, l.DiffID)
 	}
 	top["rootfs"] = map[string]any{"type": "layers", "diff_ids": append(diffIDs, e.DiffID)}
-	if history, _ := top["history"].([]any); len(history) > 0 { // a history has a step for each layer, or none
-		top["history"] = append(history, map[string]any{"created": top["created"], "created_by": e.Step})
-	}
 	text, err := json.Marshal(top)
 	if err != nil {
 		return nil, err
@@ -123,8 +127,8 @@ func extendImage(base *Image, e Extension) (*Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	copy(im.Layers, base.Layers)
-	im.Layers[len(base.Layers)].Size = e.Size
+	copy(im.Layers, below)
+	im.Layers[len(below)].Size = e.Size
 	return im, nil
 }
 

@@ -11,6 +11,8 @@ func TestAnExtensionKeepsTheConfigurationOfItsBase(t *testing.T) {
 	for base, want := range map[string]string{
 		`{"config":{"Healthcheck":{"Interval":9007199254740993},"Labels":{"a":"1","b":"2"},"User":"app"},"created":"T","history":[{"created_by":"ADD"}],"rootfs":{"diff_ids":["LOW"]},"variant":"v8"}`: `{"config":{"Healthcheck":{"Interval":9007199254740993},"Labels":{"a":"1","b":"3"},"User":"app"},"created":"T","history":[{"created_by":"ADD"},{"created":"T","created_by":"step"}],"rootfs":{"diff_ids":["LOW","TOP"],"type":"layers"},"variant":"v8"}`,
 
+		`{"history":[{"created_by":"ADD"},{"created_by":"step"}],"rootfs":{"diff_ids":["LOW","LOW"]}}`: `{"config":{"Labels":{"b":"3"}},"history":[{"created_by":"ADD"},{"created":null,"created_by":"step"}],"rootfs":{"diff_ids":["LOW","TOP"],"type":"layers"}}`,
+
 		`{"config":null,"rootfs":{"diff_ids":["LOW"]}}`: `{"config":{"Labels":{"b":"3"}},"rootfs":{"diff_ids":["LOW","TOP"],"type":"layers"}}`,
 	} {
 		im, err := ParseConfig([]byte(expand(base)))

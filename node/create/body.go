@@ -1,6 +1,7 @@
 package create
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -18,7 +19,13 @@ import (
 
 // CompleteBody returns the body of a create with the grant, and with the image unless that is empty.
 func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CPUSet, gpus GPUAccess, image string) ([]byte, error) {
-	body, err := WriteGrant(body, p, shared, gpus)
+	var err error
+	if p.Job != nil { // first, because only the body of a recreation has the placement's label yet
+		body, err = n.writeMember(body, p, cmp.Or(image, p.Image))
+	}
+	if err == nil {
+		body, err = WriteGrant(body, p, shared, gpus)
+	}
 	if err == nil && gpus.Way != engine.ByAlias { // an alias brings the files of its cards
 		body, err = WriteGPUFiles(body, p.Grant.GPUs, n.Cards.Files())
 	}

@@ -3,6 +3,8 @@
 package create
 
 import (
+	"sync/atomic"
+
 	"ddocker/machine/engine"
 	"ddocker/node/cards"
 	"ddocker/node/host"
@@ -23,6 +25,8 @@ type Creator struct {
 
 	pinning host.Mutex // held while containers are moved off pinned cores
 	starts  starts
+
+	lastImage atomic.Pointer[knownImage]
 
 	// Host.Mu guards the fields below.
 	confirming *confirmations       // the newest

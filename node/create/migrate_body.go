@@ -14,10 +14,7 @@ import (
 
 // ArrivalBody returns the body that makes the inspected container anew for a migration that has switched, without its grant.
 func ArrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
-	body, err := engine.Rebuild(inspection, "", p.Source() == p.Node)
-	if err == nil {
-		body, err = WithoutFilesLabel(body)
-	}
+	body, err := RebuildBody(inspection, p, p.Source() == p.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -87,23 +84,4 @@ func resizeSwap(memory, both, now int64) int64 {
 		return 0
 	}
 	return now + both - memory
-}
-
-// WithoutFilesLabel returns the body with an empty LabelFiles. Otherwise the container would inherit
-// the label from its image, and hand it on to images that users commit.
-func WithoutFilesLabel(body []byte) ([]byte, error) {
-	var top host.Object
-	labels := map[string]string{}
-	if err := json.Unmarshal(body, &top); err != nil {
-		return nil, err
-	}
-	if err := top.Get("Labels", &labels); err != nil {
-		return nil, err
-	}
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	labels[engine.LabelFiles] = ""
-	top.Set("Labels", labels)
-	return json.Marshal(top)
 }

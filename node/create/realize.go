@@ -135,7 +135,9 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 	as := *p // a container that waits is made with what it may get
 	as.Grant = *p.Place()
 	full, err := n.CompleteBody(body, &as, shared, n.GpuMeans(&as, cmp.Or(image, p.Image), body, cards), image)
-	if err != nil {
+	if engine.IsUnanswered(err) {
+		return nil, n.ReleaseBusy(id, "%s is %s: %v", n.Cfg.Name, host.EngineSilent, err)
+	} else if err != nil {
 		n.Release(id)
 		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
 	}

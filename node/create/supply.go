@@ -69,11 +69,11 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 	return anew || err != nil
 }
 
-// MustStopFirst reports whether a running container gets its cards at a restart only if it is made anew, for which
-// it must have stopped. After an error it would not get them at all, and should be left running.
+// MustStopFirst reports whether a running container is made anew at a restart, for its cards or for a member's next
+// attempt. It must have stopped for that. After an error it would not get its cards at all, and should be left running.
 func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
 	p := n.PlacementOf(container)
-	if p == nil || len(p.Grant.GPUs) == 0 {
+	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil {
 		return false, nil
 	}
 	has, err := n.Cfg.Engine.Details(ctx, container)
@@ -87,5 +87,5 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 		s := n.Cards.SupplyOf(p.Grant.GPUs)
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
 	}
-	return anew, err
+	return anew || err == nil && p.Job != nil, err
 }

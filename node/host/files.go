@@ -36,7 +36,8 @@ type Files interface {
 	Drop(ctx context.Context, stage string) error
 	// ForgetDriver removes what NVIDIA's toolkit has written into a container that cannot start meanwhile.
 	ForgetDriver(ctx context.Context, container string) error
-	// PassLog gives a new container the log of another one of this host.
+	// PassLayer and PassLog give a new container the writable layer and the log of another one of this host.
+	PassLayer(ctx context.Context, from, to string) error
 	PassLog(ctx context.Context, from, to string) error
 	// EmptyVolume removes the files of a volume that no container has.
 	EmptyVolume(ctx context.Context, name string) error

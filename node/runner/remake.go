@@ -14,14 +14,15 @@ import (
 
 // An engine fixes the cards of a container when it creates it. If the cards of a resting container
 // are taken and have no alias, it is made anew beside the old one, with its name, its volumes, and its files in an
-// image of their own. The old ID still leads to it.
+// image of their own. The old ID still leads to it. An engine also fixes the variables and the image, so the member of a job
+// is made anew for each attempt and for new code. Its files are passed on by hard links, which cost neither room nor a layer.
 
 // remake recreates the container of a placement with the GPUs that it is granted now. If that
 // fails, the old container is as before.
 func (n *Runners) remake(r *runner, p *ledger.Placement) (id string, err error) {
 	n.remember(r, func(m *Memory) { m.Recreating = true })
 	defer n.remember(r, func(m *Memory) { m.Recreating = false })
-	return n.makeAnew(p, besideContainer{n, p}, crash.RemakeMade)
+	return n.makeAnew(p, &besideContainer{n: n, p: p}, crash.RemakeMade)
 }
 
 // removeLeftover removes the old container of a recreation, or the unfinished new one. Its files are in the other one.
@@ -33,13 +34,17 @@ func (n *Runners) removeLeftover(r *runner, container string) error {
 	return nil
 }
 
-// besideContainer is a predecessor on this engine. Its files go into the new container's image.
+// besideContainer is a predecessor on this engine.
 type besideContainer struct {
 	n *Runners
 	p *ledger.Placement
+
+	passesLayer bool   // otherwise its files, if it has any, go into the new container's image
+	imageID     string // of the new code, if the new container gets that
+	proposed    bool   // the ledger may have the new container
 }
 
-func (b besideContainer) prepare() ([]byte, error) {
+func (b *besideContainer) prepare() ([]byte, error) {
 	n, p := b.n, b.p
 	old, err := n.container(p.Container)
 	if err != nil {
@@ -51,8 +56,10 @@ func (b besideContainer) prepare() ([]byte, error) {
 		}
 	}
 	n.Log.Info("recreating a container with the resources that it was given", "container", p.Name)
-	body, err := n.bodyAnew(p, old)
-	if err != nil {
+	body, err := b.makeBody(old)
+	if err != nil && p.Job != nil {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
 	}
 	if old.Name != host.AsideName(p, old.ID) {
@@ -64,19 +71,23 @@ func (b besideContainer) prepare() ([]byte, error) {
 	return body, nil
 }
 
-// giveFiles passes the log on. That is no reason to refuse a start.
-func (b besideContainer) giveFiles(id string) error {
+// giveFiles passes the layer and the log on. The log is no reason to refuse a start.
+func (b *besideContainer) giveFiles(id string) error {
 	if n := b.n; n.Cfg.Files != nil {
 		if err := n.Cfg.Files.PassLog(n.Life, b.p.Container, id); err != nil {
 			n.Log.Info("the log of a recreated container starts empty", "container", b.p.Name, "err", err)
 		}
 	}
+	if b.passesLayer {
+		return b.n.Cfg.Files.PassLayer(b.n.Life, b.p.Container, id)
+	}
 	return nil
 }
 
-func (b besideContainer) confirm(id string) error {
+func (b *besideContainer) confirm(id string) error {
 	n := b.n
-	confirm := &ledger.Confirm{Placement: b.p.ID, Node: n.Cfg.ID, Container: id}
+	b.proposed = true
+	confirm := &ledger.Confirm{Placement: b.p.ID, Node: n.Cfg.ID, Container: id, ImageID: b.imageID}
 	_, index, err := n.Cfg.Log.Propose(n.Life, ledger.Command{Confirm: confirm})
 	if err == nil {
 		err = n.Cfg.Log.Wait(n.Life, index)
@@ -84,9 +95,9 @@ func (b besideContainer) confirm(id string) error {
 	return err
 }
 
-func (b besideContainer) stay(id string, failure error) error {
+func (b *besideContainer) stay(id string, failure error) error {
 	n := b.n
-	if id != "" && ledger.RefusalIn(failure) == nil {
+	if b.proposed && ledger.RefusalIn(failure) == nil {
 		n.Current.Store(false)
 		n.Kick() // the ledger may still take the new container: see Settle
 		return failure
@@ -97,7 +108,7 @@ func (b besideContainer) stay(id string, failure error) error {
 	return errors.Join(failure, n.Cfg.Engine.Rename(n.Life, b.p.Container, b.p.Name))
 }
 
-func (b besideContainer) leave(string) error {
+func (b *besideContainer) leave(string) error {
 	n := b.n
 	n.Cfg.Crash.At(crash.RemakeConfirmed)
 	if err := n.Cfg.Engine.Remove(n.Life, b.p.Container, false, false); err != nil && !engine.IsNotFound(err) {
@@ -121,36 +132,46 @@ func (n *Runners) dropUnfinished(p *ledger.Placement) error {
 	return nil
 }
 
-// bodyAnew returns the body that makes the container anew, with the present grant. The files of a
-// container that has run, or into which files were copied, go into an image.
-func (n *Runners) bodyAnew(p *ledger.Placement, old *engine.Container) ([]byte, error) {
+// makeBody returns the body that makes the container anew, with the present grant.
+func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
+	n, p := b.n, b.p
 	inspection, err := n.Cfg.Engine.Inspect(n.Life, old.ID)
 	if err != nil {
 		return nil, err
 	}
-	body, err := engine.Rebuild(inspection, "", true)
+	body, err := create.RebuildBody(inspection, p, true)
 	if err != nil {
 		return nil, err
 	}
-	image := ""
-	if !old.Fresh || p.Written {
+	hasFiles := !old.Fresh || p.Written
+	if hasFiles && p.Job != nil {
+		if b.passesLayer, err = n.prepareLayer(p); err != nil {
+			return nil, err
+		}
+	}
+	image, needsCommit := "", hasFiles && !b.passesLayer
+	switch {
+	case lacksCode(p, old.Labels[engine.LabelCode]):
+		if image, err = n.provideCode(p, old, needsCommit); err == nil {
+			b.imageID = p.Code().ImageID
+			body, err = n.Creator.WriteCode(body, p.Code(), image)
+		}
+	case needsCommit:
 		if n.Cfg.Files != nil && !old.Running {
 			if err := n.Cfg.Files.ForgetDriver(n.Life, old.ID); err != nil { // it only matters after a move
 				n.Log.Info("a container keeps its settings for this host's GPU driver", "container", p.Name, "err", err)
 			}
 		}
-		if image, err = n.Images.SaveFiles(old); err != nil {
-			return nil, err
-		}
-	} else if old.Image == old.ImageID { // engines list the ID when the name has gone to another image
+		image, err = n.Images.SaveFiles(old)
+	case old.Image == old.ImageID: // engines list the ID when the name has gone to another image
 		image = old.ImageID
+	}
+	if err != nil {
+		return nil, err
 	}
 	granted, shared, cards := n.Creator.Granted(p.ID)
 	if granted == nil {
 		return nil, errors.New("the container was removed meanwhile")
-	}
-	if body, err = create.WithoutFilesLabel(body); err != nil {
-		return nil, err
 	}
 	return n.Creator.CompleteBody(body, granted, shared, n.Creator.GpuMeans(granted, cmp.Or(image, old.ImageID), body, cards), image)
 }

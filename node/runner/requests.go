@@ -94,10 +94,22 @@ func (n *Runners) startWithVolumes(ctx context.Context, container string, restar
 	return n.prepareAndSend(ctx, container, restart, admit, send)
 }
 
+// errHasRun keeps a member from being recreated for a start that has happened, and may not come again.
+var errHasRun = errors.New("the member has been started")
+
 // ReadyContainer prepares a container for a start that comes in another request, and returns the container that will run. It
 // asks for the volumes that are away, but does not wait for them.
 func (n *Runners) ReadyContainer(ctx context.Context, container string) (id string, err error) {
-	if err := n.prepareAndSend(ctx, container, false, func() error { return nil }, func(now string) { id = now }); err != nil {
+	admit := func() error {
+		if p := n.resolvePlacement(container); n.hasRunOnPlace(ctx, p) {
+			id = p.Container
+			return errHasRun
+		}
+		return nil
+	}
+	if err := n.prepareAndSend(ctx, container, false, admit, func(now string) { id = now }); errors.Is(err, errHasRun) {
+		return id, nil
+	} else if err != nil {
 		return "", err
 	}
 	if p := n.PlacementOf(id); p.State() == ledger.StateHolding { // the runner does it for a called container

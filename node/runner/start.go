@@ -184,7 +184,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // equip makes sure that a container that is about to start has the cores and cards of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
-	if p.Grant.Shares() && len(p.Grant.GPUs) == 0 && !p.HasTurn() {
+	if p.Grant.Shares() && len(p.Grant.GPUs) == 0 && !p.HasTurn() && p.Job == nil {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -231,6 +231,9 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	}
 	if !has.Running && !fits {
 		return n.remake(r, p)
+	}
+	if !has.Running && p.Job != nil {
+		return n.renew(r, p, &has)
 	}
 	return p.Container, nil
 }

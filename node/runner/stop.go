@@ -82,7 +82,13 @@ func (n *Runners) interruptRestart(container string, run *uint64, send func(id s
 func (n *Runners) StopForRestart(ctx context.Context, container string, send func(id string)) error {
 	r, id, err := n.take(ctx, container)
 	if err == nil {
-		n.stopBeside(r, id, func(id string) bool { send(id); return false })
+		n.stopBeside(r, id, func(id string) bool {
+			send(id)
+			if p := n.PlacementOf(id); p != nil && p.Job != nil { // its end is no failure, so it must not rest before the start
+				n.remember(r, func(m *Memory) { m.Readied = time.Now() })
+			}
+			return false
+		})
 	}
 	return err
 }

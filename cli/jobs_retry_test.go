@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"ddocker/protocol"
+)
+
+func TestARetryWithCodeGivesItToTheFailedAndQueuedMembersFirst(t *testing.T) {
+	t.Chdir(writeCode(t, map[string]int64{"train.py": 1, "lib/a.py": 1, "out/keep": 1}))
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/lr", http.StatusOK, `{"Name":"lr","Code":"code.ddocker/ann:old","Done":1,"Failed":1,"Waits":1,"Members":[
+		{"Name":"lr-1","State":"done"},{"Name":"lr-2","State":"failed"},{"Name":"lr-3","State":"waits"}]}`)
+	g.answers("GET /ddocker/jobs/bare", http.StatusOK, `{"Name":"bare","Failed":1,"Members":[{"Name":"bare","State":"failed"}]}`)
+	g.answers("GET /containers/lr-1/json", http.StatusOK, `{"Config":{"Labels":{"`+protocol.LabelJobDir+`":"project"}}}`)
+	g.answers("GET /containers/lr-2/changes", http.StatusOK, `[{"Path":"/workspace/train.py"},{"Path":"/workspace/lib","Kind":2},{"Path":"/workspace/out"},{"Path":"/workspace/out/x","Kind":1}]`)
+	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
+	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
+
+	g.runs(t, "", "jobs", "retry", "--code", "lr").wants(t, 1, "", `submitted from a directory named "project"`)
+	g.runs(t, "", "jobs", "retry", "--code", "lib", "lr").wants(t, 125, "", `write --code="lib"`)
+	g.runs(t, "", "jobs", "retry", "--code=", "lr").wants(t, 125, "", "--code= is empty")
+	g.runs(t, "", "jobs", "retry", "--code", "bare").wants(t, 1, "", "submitted without a directory")
+	r := g.runs(t, "", "jobs", "retry", "--code=./", "lr")
+	for _, said := range []string{`"train.py" does not reach lr-2`, `"lib/a.py" does not reach lr-2`, "goes to 2 members", "0 running and 1 done", "Queued 1 member"} {
+		r.wants(t, 0, "lr\n", said)
+	}
+	want := []string{"POST /ddocker/queue/lr-3/code?image=new", "POST /ddocker/queue/lr-2/code?image=new", "POST /ddocker/queue/lr-2/join"}
+	if got := g.changes(); !slices.Equal(got, want) || strings.Contains(r.stderr, "keep") {
+		t.Errorf("it did %q: %+v", got, r)
+	}
+}
