@@ -237,6 +237,7 @@ func (a *agent) buildNode() {
 		Started:  func(ctx context.Context, container string) { a.api.Containers.CheckStarted(ctx, container) },
 		Watching: func() { a.api.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    func(e engine.Event) { a.checkup.Notice(e); meter.Notice(e) },
+		Peak:     meter.Peak,
 		About:    func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
 		Leads:    a.Log.IsLeader,
 		Formers:  formerHosts{a},

@@ -131,3 +131,14 @@ func (w lineEscaper) Write(p []byte) (int, error) {
 
 // oneLine keeps text from starting a line or a column of its own.
 func oneLine(text string) string { return strings.NewReplacer("\n", "?", "\t", "?").Replace(text) }
+
+type lockedWriter struct {
+	out io.Writer
+	mu  *sync.Mutex
+}
+
+func (w lockedWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.out.Write(p)
+}

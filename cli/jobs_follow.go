@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +14,12 @@ import (
 	"ddocker/protocol"
 )
 
-// maxFollowed is how many members are followed at once. The output of the others comes later.
-const maxFollowed = protocol.MaxNodes
+const (
+	// maxFollowed is how many members are followed at once. The logs of the others are read now and then.
+	maxFollowed = protocol.MaxNodes
+	// pausePerMember, times the size of the job, is the time between two such readings of one log.
+	pausePerMember = 50 * time.Millisecond
+)
 
 // followJob shows the output of all members until the job has ended, and returns its exit code as an error.
 func (a *app) followJob(ctx context.Context, name string) error {
@@ -28,47 +32,99 @@ func (a *app) followJob(ctx context.Context, name string) error {
 		fmt.Fprintf(a.Stderr, "Job %[1]s goes on: \"ddocker jobs stop %[1]s\" stops it.\n", name)
 		return err
 	}
-	if job.Done < job.Size() || job.Size() > 1 {
-		fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(job)))
-		a.tellBlocked(job.Name, job.Blocked)
-	}
 	return exitWith(cluster.findExitCode(ctx, job))
 }
 
-type lockedWriter struct {
-	out io.Writer
-	mu  *sync.Mutex
-}
-
-func (w lockedWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.out.Write(p)
-}
-
 // follower shows the logs of a job's members. A log is read many times, because a member may be retried and a connection
-// may break: each reading begins after the last line that was shown.
+// may break: each reading begins after the last entry that was shown.
 type follower struct {
-	a       *app
+	a       *app // its messages go through the screen
 	cluster *connection
+	screen  *screen
+	stamped bool                  // lines are shown with their times
 	logs    map[string]*memberLog // by name
-	slots   chan struct{}         // has an element for each reader
-	readers sync.WaitGroup
-	stamped bool // lines are shown with their times
+	// following has an element for each reading that follows a log, and fetching for each other one.
+	following, fetching chan struct{}
+	readers             sync.WaitGroup
 }
 
 func (a *app) newFollower(cluster *connection) *follower {
-	shared, output := *a, new(sync.Mutex)
-	shared.Stdout, shared.Stderr = lockedWriter{a.Stdout, output}, lockedWriter{a.Stderr, output}
-	return &follower{a: &shared, cluster: cluster, logs: map[string]*memberLog{}, slots: make(chan struct{}, maxFollowed)}
+	shared, s := *a, &screen{a: a, terminal: isTerminal(a.Stdout) && isTerminal(a.Stderr)}
+	shared.Stderr = s.passTo(a.Stderr)
+	return &follower{a: &shared, cluster: cluster, screen: s, logs: map[string]*memberLog{},
+		following: make(chan struct{}, maxFollowed), fetching: make(chan struct{}, atOnce)}
 }
 
-// follow returns the job when it has ended and all its output is shown.
+// follow returns the job when it has ended and all its output is shown. It says how the job has ended, unless that is a
+// single success.
 func (f *follower) follow(ctx context.Context, name string) (*protocol.Job, error) {
 	reading, cancel := context.WithCancel(ctx)
-	defer f.readers.Wait()
-	defer cancel()
-	return f.a.awaitJob(ctx, f.cluster, name, func(job *protocol.Job) bool { return f.catchUp(reading, job) })
+	job, err := f.a.awaitJob(ctx, f.cluster, name, func(job *protocol.Job) bool { return f.catchUp(reading, job) })
+	cancel()
+	f.readers.Wait()
+	f.endLines()
+	if err == nil && (job.Done < job.Size() || job.Size() > 1 || job.Note != "") {
+		fmt.Fprintln(f.a.Stderr, oneLine(jobs.DescribeEnd(job)))
+		f.a.tellBlocked(job.Name, job.Blocked)
+	}
+	return job, err
+}
+
+func (f *follower) endLines() {
+	for _, log := range f.logs {
+		log.endLines()
+	}
+}
+
+// hasLog reports whether a member has ever run.
+func hasLog(m *protocol.Member) bool {
+	return m.ID != "" && (m.State != protocol.JobWaits || m.HasRun || !m.Started.IsZero())
+}
+
+// catchUp starts a reader for each member that may have more to show. It reports whether the job has ended, and then
+// returns when all is shown.
+func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete bool) {
+	complete = job.IsAtRest()
+	for _, m := range job.Members {
+		if !hasLog(&m) {
+			continue
+		}
+		log := f.logOf(m.Name)
+		if complete {
+			log.reading.Lock()
+		} else if !log.reading.TryLock() {
+			continue
+		}
+		runs, slots := m.State == protocol.JobRuns, f.fetching
+		isRecent := time.Since(log.asked) < pausePerMember*time.Duration(job.Size())
+		if runs && len(f.following) < maxFollowed {
+			slots = f.following
+			slots <- struct{}{}
+		} else if !runs && log.whole && log.ended.Equal(m.Ended) || isRecent && !complete {
+			log.reading.Unlock()
+			continue
+		}
+		f.readers.Go(func() {
+			defer log.reading.Unlock()
+			if slots == f.fetching {
+				slots <- struct{}{}
+			}
+			defer func() { <-slots }()
+			o := log.resume(logPrefix(job, &m), container.LogsOptions{Follow: slots == f.following})
+			err := f.cluster.copyLog(ctx, m.Name, o, log.stdout, log.stderr)
+			log.whole, log.ended = err == nil && !runs, m.Ended
+			if err != nil && complete && ctx.Err() == nil {
+				f.a.warn("the output of " + m.Name + " may be incomplete: " + describe(err))
+			}
+			if err == nil && (!runs || o.Follow) {
+				log.endLines()
+			}
+		})
+	}
+	if complete {
+		f.readers.Wait()
+	}
+	return complete
 }
 
 // logPrefix returns what stands before each line of a member's log.
@@ -84,76 +140,90 @@ func logPrefix(job *protocol.Job, m *protocol.Member) string {
 
 // memberLog says how much of a member's log was shown.
 type memberLog struct {
-	reading sync.Mutex // held by its reader; guards the fields below
-	shown   time.Time  // of the last line, by the engine's clock
-	whole   bool       // it was read after the member had ended
+	reading        sync.Mutex // held by its reader; guards the fields below
+	stdout, stderr *logStream
+	asked          time.Time // when the last reading began
+	whole          bool      // that reading came after a run, which had ended at ended
+	ended          time.Time
 }
 
-// catchUp starts a reader for each member that may have more to show. It reports whether the job has ended and all is shown.
-func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete bool) {
-	for _, m := range job.Members {
-		if f.logs[m.Name] == nil {
-			f.logs[m.Name] = &memberLog{}
+func (f *follower) logOf(member string) *memberLog {
+	if f.logs[member] == nil {
+		f.logs[member] = &memberLog{
+			stdout: &logStream{f: f, line: screenLine{out: raw(f.screen.a.Stdout)}},
+			stderr: &logStream{f: f, line: screenLine{out: raw(f.screen.a.Stderr)}},
 		}
-		log, ended := f.logs[m.Name], m.State != protocol.JobWaits && m.State != protocol.JobRuns
-		if job.IsAtRest() {
-			log.reading.Lock()
-		} else if len(f.slots) == maxFollowed || !log.reading.TryLock() {
-			continue
+	}
+	return f.logs[member]
+}
+
+// resume prepares a reading, and completes its options. All entries of a long line have the time of the first, so a
+// reading begins with an unfinished line again, and skips what was shown.
+func (log *memberLog) resume(prefix string, o container.LogsOptions) container.LogsOptions {
+	o.ShowStdout, o.ShowStderr, o.Timestamps, log.asked = true, true, true, time.Now()
+	shown := slices.MaxFunc([]time.Time{log.stdout.at, log.stderr.at}, time.Time.Compare)
+	for _, s := range []*logStream{log.stdout, log.stderr} {
+		if s.prefix, s.from, s.skip = prefix, shown.Add(1), s.parts; s.parts > 0 {
+			s.from = s.at
 		}
-		if log.whole = log.whole && ended; log.whole || m.State == protocol.JobWaits || m.ID == "" {
-			log.reading.Unlock()
-			continue
-		}
-		prefix := logPrefix(job, &m)
-		f.slots <- struct{}{}
-		f.readers.Go(func() {
-			defer func() { <-f.slots }()
-			defer log.reading.Unlock()
-			if err := f.showLog(ctx, m, log, prefix); err != nil && ended && ctx.Err() == nil {
-				f.a.warn("the output of " + m.Name + " may be incomplete: " + describe(err))
-			}
-			log.whole = ended
-		})
 	}
-	if job.IsAtRest() {
-		f.readers.Wait()
+	if !shown.IsZero() {
+		o.Since = slices.MinFunc([]time.Time{log.stdout.from, log.stderr.from}, time.Time.Compare).Format(time.RFC3339Nano)
 	}
-	return job.IsAtRest()
+	return o
 }
 
-// showLog shows what is new in a member's log, and follows the log if the member runs.
-func (f *follower) showLog(ctx context.Context, m protocol.Member, log *memberLog, prefix string) error {
-	o := container.LogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: m.State == protocol.JobRuns}
-	if !log.shown.IsZero() {
-		o.Since = log.shown.Add(1).Format(time.RFC3339Nano)
-	}
-	return f.copyLog(ctx, m.Name, o, log, prefix)
+func (log *memberLog) endLines() {
+	log.stdout.f.screen.end(&log.stdout.line)
+	log.stderr.f.screen.end(&log.stderr.line)
 }
 
-func (f *follower) copyLog(ctx context.Context, name string, o container.LogsOptions, log *memberLog, prefix string) error {
-	return f.cluster.copyLog(ctx, name, o, entryWriter{raw(f.a.Stdout), log, prefix, f.stamped}, entryWriter{raw(f.a.Stderr), log, prefix, f.stamped})
+// logStream shows one stream of a member's log. Each Write takes an entry, or a preview of the next.
+type logStream struct {
+	f      *follower
+	prefix string
+	line   screenLine
+	at     time.Time // of the last entry, by the engine's clock
+	parts  int       // how many entries its line has had, if that is unfinished
+	// A reading leaves out the entries before from, and then skip further ones.
+	from time.Time
+	skip int
 }
 
-// entryWriter takes one entry of a log with each Write, and shows it.
-type entryWriter struct {
-	out     io.Writer
-	log     *memberLog
-	prefix  string // if it is not empty, each entry gets a line of its own that begins with it
-	stamped bool   // the entry keeps its time
-}
-
-func (w entryWriter) Write(entry []byte) (int, error) {
+func (s *logStream) Write(entry []byte) (int, error) {
 	at, text := cutTime(entry)
-	if at.After(w.log.shown) {
-		w.log.shown = at
+	isPreview := at.IsZero() && len(text) < len(entry)
+	if !at.IsZero() && !s.admit(at, text) {
+		return len(entry), nil
 	}
-	if w.stamped {
-		text = entry
+	switch {
+	case s.f.stamped && isPreview: // it waits for its time
+		return len(entry), s.f.screen.add(&s.line, text, s.prefix, false)
+	case s.f.stamped:
+		return len(entry), s.f.screen.add(&s.line, text, s.prefix+string(entry[:len(entry)-len(text)]), false)
+	case s.prefix == "":
+		return len(entry), s.f.screen.passTo(s.line.out)(text)
 	}
-	if w.prefix != "" {
-		text = fmt.Appendf(nil, "%s%s\n", w.prefix, bytes.TrimSuffix(text, []byte("\n")))
+	return len(entry), s.f.screen.add(&s.line, text, s.prefix, isPreview)
+}
+
+// admit notes an entry, and reports whether it is new.
+func (s *logStream) admit(at time.Time, text []byte) bool {
+	if at.Before(s.from) {
+		return false
 	}
-	_, err := w.out.Write(text)
-	return len(entry), err
+	if at.Equal(s.from) && s.skip > 0 {
+		s.skip--
+		return false
+	}
+	if s.parts > 0 && !at.Equal(s.at) && !s.line.paused { // the run has ended inside the line
+		s.f.screen.end(&s.line)
+	}
+	if !at.Equal(s.at) {
+		s.parts = 0
+	}
+	if s.from, s.at, s.parts = (time.Time{}), at, s.parts+1; bytes.HasSuffix(text, []byte("\n")) {
+		s.parts = 0
+	}
+	return true
 }

@@ -7,12 +7,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
+	timetypes "github.com/docker/docker/api/types/time"
 	"github.com/docker/docker/pkg/stdcopy"
 	"github.com/spf13/cobra"
 
@@ -32,7 +36,7 @@ func (c *connection) gangNamed(ctx context.Context, name string, err error) *pro
 	return nil
 }
 
-// extendLogs lets docker's logs take the name of a job.
+// extendLogs lets docker's logs take the name of a job, and show the progress bars of a member.
 func (a *app) extendLogs(c *cobra.Command) {
 	run := c.RunE
 	if c.Name() != "logs" || run == nil {
@@ -44,131 +48,97 @@ func (a *app) extendLogs(c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		return cluster.onContainerOrJob(c.Context(), args[0], func() error { return run(c, args) }, func(job *protocol.Job) error {
-			text := func(flag string) string { return c.Flag(flag).Value.String() }
-			o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
-			return a.showJobLogs(c.Context(), cluster, job, o)
-		})
+		ctx, text := c.Context(), func(flag string) string { return c.Flag(flag).Value.String() }
+		o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+		onContainer := func() error {
+			if !o.Follow || o.Timestamps || text("details") == "true" || !cluster.isMember(ctx, args[0]) {
+				return run(c, args)
+			}
+			log := a.newFollower(cluster).logOf(args[0])
+			return cluster.copyLog(ctx, args[0], log.resume("", o), log.stdout, log.stderr)
+		}
+		return cluster.onContainerOrJob(ctx, args[0], onContainer, func(job *protocol.Job) error { return a.showJobLogs(ctx, cluster, job, o) })
 	}
+}
+
+// isMember reports whether a container is known to belong to a job.
+func (c *connection) isMember(ctx context.Context, name string) bool {
+	config, err := c.containerConfig(ctx, name)
+	return err == nil && config.Labels[protocol.LabelJob] != ""
 }
 
 // showJobLogs shows the logs of a job's members. Those of a sweep have nothing to do with each other, so they come one
-// after the other. With Follow, new lines then come as they are written, also of members that start later.
+// after the other. Those that run together are merged by their hosts' clocks. With Follow, it then goes on as submit does.
 func (a *app) showJobLogs(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions) error {
-	stamped, follows := o.Timestamps, o.Follow && o.Until == ""
-	o.ShowStdout, o.ShowStderr, o.Timestamps = true, true, true
-	if job.Nodes > 0 {
-		return a.mergeLogs(ctx, cluster, job, o, stamped)
-	}
-	f := a.newFollower(cluster)
-	f.stamped, o.Follow = stamped, false
-	var failed error
-	for _, m := range job.Members {
-		if m.ID == "" || m.State == protocol.JobWaits && m.Started.IsZero() {
-			continue
-		}
-		log, asked := &memberLog{}, time.Now()
-		f.logs[m.Name] = log
-		if err := f.copyLog(ctx, m.Name, o, log, logPrefix(job, &m)); ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			a.complain(fmt.Errorf("%s: %w", m.Name, err))
-			failed = exitWith(1)
-		}
-		if log.shown.IsZero() && (o.Since != "" || o.Tail == "0") { // the lines that were left out must not come later
-			log.shown = asked
-		}
-	}
-	if len(f.logs) == 0 {
+	f, follows := a.newFollower(cluster), o.Follow && o.Until == ""
+	f.stamped, o.Follow = o.Timestamps, false
+	members := slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !hasLog(&m) })
+	if len(members) == 0 {
 		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
 	}
-	if !follows || job.HasEnded() {
-		return failed
-	}
-	_, err := f.follow(ctx, job.Name)
-	return cmp.Or(err, failed)
-}
-
-// logEntry is a line of a member's log.
-type logEntry struct {
-	at         time.Time
-	out        io.Writer
-	name, host string
-	line, text []byte // with and without its time
-}
-
-// mergeLogs shows the logs of all members in the order of their hosts' clocks, or with Follow as they come, also after
-// the job has made way. Its last line says which member has failed first.
-func (a *app) mergeLogs(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions, stamped bool) error {
-	isAway := func(j *protocol.Job) bool { return j.Stop != nil && j.Stop.Stage != protocol.StopNoticed }
-	for shown := map[string]time.Time{}; ; {
-		failed := a.mergeRun(ctx, cluster, job, o, stamped, shown)
-		now, err := cluster.job(ctx, job.Name)
-		if err == nil && now.FailedFirst != "" {
-			fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(&now)))
-		}
-		if failed != nil || err != nil || !o.Follow || o.Until != "" || !isAway(&now) {
-			return failed
-		}
-		if job, err = a.awaitJob(ctx, cluster, job.Name, func(j *protocol.Job) bool { return !isAway(j) }); err != nil {
-			return err
-		}
-	}
-}
-
-// mergeRun is mergeLogs until all members have ended. Shown has the time of each member's last line, and gets the new ones.
-func (a *app) mergeRun(ctx context.Context, cluster *connection, job *protocol.Job, o container.LogsOptions, stamped bool, shown map[string]time.Time) error {
-	var reading sync.WaitGroup
-	sources := make([]chan logEntry, len(job.Members))
-	shared, failures := make(chan logEntry), make([]error, len(job.Members))
-	for i, m := range job.Members {
-		if sources[i] = shared; !o.Follow {
-			sources[i] = make(chan logEntry)
-		}
-		o := o
-		if last := shown[m.Name]; !last.IsZero() {
-			o.Since, o.Tail = last.Add(1).Format(time.RFC3339Nano), ""
-		}
-		reading.Go(func() {
-			if failures[i] = a.readLog(ctx, cluster, m, o, sources[i]); !o.Follow {
-				close(sources[i])
+	var failed error
+	for together := range slices.Chunk(members, max(1, job.Nodes)) {
+		for i, err := range f.mergeLogs(ctx, job, together, o) {
+			if ctx.Err() != nil {
+				return ctx.Err()
 			}
+			m, log := together[i], f.logOf(together[i].Name)
+			if log.whole, log.ended = err == nil && m.State != protocol.JobRuns, m.Ended; log.whole || !follows {
+				log.endLines()
+			}
+			if err != nil {
+				f.a.complain(fmt.Errorf("%s: %w", m.Name, err))
+				failed = exitWith(1)
+			}
+			if log.stdout.at.IsZero() && log.stderr.at.IsZero() && (o.Since != "" || o.Tail == "0") {
+				log.stdout.at = log.asked // the lines that were left out must not come later
+			}
+		}
+	}
+	if follows {
+		_, err := f.follow(ctx, job.Name)
+		return cmp.Or(err, failed)
+	}
+	if job.FailedFirst != "" {
+		fmt.Fprintln(a.Stderr, oneLine(jobs.DescribeEnd(job)))
+	}
+	return failed
+}
+
+// logEntry is an entry of a member's log, with its time, on its way to its stream.
+type logEntry struct {
+	at   time.Time
+	text []byte
+	to   *logStream
+}
+
+// mergeLogs shows what the members' logs have now, in the order of time. It returns the error of each.
+func (f *follower) mergeLogs(ctx context.Context, job *protocol.Job, members []protocol.Member, o container.LogsOptions) []error {
+	var reading sync.WaitGroup
+	sources, failures := make([]chan logEntry, len(members)), make([]error, len(members))
+	for i, m := range members {
+		sources[i] = make(chan logEntry, 64)
+		sendTo := func(stream *logStream) writerFunc {
+			return func(entry []byte) error {
+				at, _ := cutTime(entry)
+				sources[i] <- logEntry{at, bytes.Clone(entry), stream}
+				return nil
+			}
+		}
+		log := f.logOf(m.Name)
+		o := log.resume(logPrefix(job, &m), o)
+		reading.Go(func() {
+			defer close(sources[i])
+			failures[i] = f.cluster.copyLog(ctx, m.Name, o, sendTo(log.stdout), sendTo(log.stderr))
 		})
 	}
-	go func() {
-		reading.Wait()
-		close(shared)
-	}()
-	show := func(e logEntry) {
-		if stamped {
-			e.text = e.line
-		}
-		if e.at.After(shown[e.name]) {
-			shown[e.name] = e.at
-		}
-		fmt.Fprintf(e.out, "%s (%s) | %s\n", e.name, e.host, bytes.TrimSuffix(e.text, []byte("\n")))
-	}
-	if !o.Follow {
-		mergeByTime(sources, show)
-	}
-	for e := range shared {
-		show(e)
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	code := 0
-	for i, err := range failures {
-		if err != nil {
-			a.complain(fmt.Errorf("%s: %w", job.Members[i].Name, err))
-			code = 1
-		}
-	}
-	return exitWith(code)
+	mergeByTime(sources)
+	reading.Wait()
+	return failures
 }
 
 // mergeByTime shows the entries of sources that are each in order, and holds one entry of each.
-func mergeByTime(sources []chan logEntry, show func(logEntry)) {
+func mergeByTime(sources []chan logEntry) {
 	type head struct {
 		logEntry
 		rest chan logEntry
@@ -186,28 +156,9 @@ func mergeByTime(sources []chan logEntry, show func(logEntry)) {
 	for len(heads) > 0 {
 		first := heads[0]
 		heads = heads[1:]
-		show(first.logEntry)
+		first.to.Write(first.text) // an error of the output ends the program
 		next(first.rest)
 	}
-}
-
-// readLog sends the entries of a member's log, which o must ask for with their times.
-func (a *app) readLog(ctx context.Context, cluster *connection, m protocol.Member, o container.LogsOptions, to chan<- logEntry) error {
-	sender := func(out io.Writer) writerFunc {
-		return func(entry []byte) {
-			e := logEntry{out: out, name: m.Name, host: m.Host, line: bytes.Clone(entry)}
-			e.at, e.text = cutTime(e.line)
-			to <- e
-		}
-	}
-	return cluster.copyLog(ctx, m.Name, o, sender(raw(a.Stdout)), sender(raw(a.Stderr)))
-}
-
-type writerFunc func([]byte)
-
-func (f writerFunc) Write(p []byte) (int, error) {
-	f(p)
-	return len(p), nil
 }
 
 // cutTime returns the time of a log's entry, or zero if it has none, and its text.
@@ -220,24 +171,37 @@ func cutTime(entry []byte) (time.Time, []byte) {
 	return at, text
 }
 
-// copyLog writes each entry of a container's log with one call.
-func (c *connection) copyLog(ctx context.Context, name string, o container.LogsOptions, stdout, stderr io.Writer) error {
-	config, err := c.containerConfig(ctx, name)
+// copyLog writes each entry of a container's log with one call. With Timestamps and Follow it also writes previews: see
+// [protocol.QueryLive].
+func (c *connection) copyLog(ctx context.Context, name string, o container.LogsOptions, stdout, stderr io.Writer) (err error) {
+	query := url.Values{protocol.QueryLive: {"1"}, "tail": {cmp.Or(o.Tail, "all")}}
+	for key, on := range map[string]bool{"stdout": o.ShowStdout, "stderr": o.ShowStderr, "timestamps": o.Timestamps, "follow": o.Follow} {
+		query.Set(key, strconv.FormatBool(on))
+	}
+	for key, typed := range map[string]string{"since": o.Since, "until": o.Until} {
+		if typed == "" {
+			continue
+		}
+		at, err := timetypes.GetTimestamp(typed, time.Now())
+		if err != nil {
+			return fmt.Errorf("invalid value for %q: %w", key, err)
+		}
+		query.Set(key, at)
+	}
+	answer, err := c.send(ctx, http.MethodGet, "/containers/"+name+"/logs", query, nil)
 	if err != nil {
 		return err
 	}
-	stream, err := c.docker.ContainerLogs(ctx, name, o)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	if !config.Tty {
+	defer answer.Body.Close()
+	stream := bufio.NewReaderSize(answer.Body, 64<<10)
+	first, err := stream.Peek(1)
+	if err == nil && first[0] <= byte(stdcopy.Systemerr) {
 		_, err = stdcopy.StdCopy(stdout, stderr, stream)
 		return err
 	}
-	for lines := bufio.NewReaderSize(stream, 1<<20); err == nil || err == bufio.ErrBufferFull; {
+	for err == nil || err == bufio.ErrBufferFull { // the log of a terminal has no frames
 		var line []byte
-		if line, err = lines.ReadSlice('\n'); len(line) > 0 {
+		if line, err = stream.ReadSlice('\n'); len(line) > 0 {
 			stdout.Write(line)
 		}
 	}

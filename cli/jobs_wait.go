@@ -87,6 +87,7 @@ func (a *app) awaitJobs(ctx context.Context, cluster *connection, names []string
 		}
 		job.Name = names[i] // that of a member, if only a member was awaited
 		fmt.Fprintln(shared.Stderr, oneLine(jobs.DescribeEnd(job)))
+		shared.tellLastLines(ctx, cluster, job)
 		shared.tellBlocked(job.Name, job.Blocked)
 		ended := endedJob{newJobRow(job, turns.Stable), cluster.findExitCode(ctx, job), newMemberRows(job, turns.Stable)}
 		if code = cmp.Or(code, ended.ExitCode); l.isPlain() {

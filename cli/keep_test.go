@@ -137,19 +137,19 @@ func TestTheWarningAboutTheShareComesOnce(t *testing.T) {
 
 func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	g := newAgent(t)
-	var looks, readings atomic.Int32
+	var looks atomic.Int32
 	away := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonSpare, At: longAgo}
 	g.HandleFunc("/ddocker/jobs/llm", func(w http.ResponseWriter, _ *http.Request) {
-		job := protocol.Job{Name: "llm", Nodes: 1, Runs: 1, Members: []protocol.Member{{Name: "llm-0", Host: "h1"}}}
-		if n := looks.Add(1); n == 2 || n == 3 {
-			job.Stop = away
+		job := protocol.Job{Name: "llm", Nodes: 1, Waits: 1, Stop: away, Members: []protocol.Member{{Name: "llm-0", ID: "0", Host: "h1", State: protocol.JobWaits, Started: longAgo}}}
+		if looks.Add(1) > 2 {
+			job.Waits, job.Done, job.Stop, job.Members[0].State, job.Members[0].Ended = 0, 1, nil, protocol.JobDone, longAgo
 		}
 		fmt.Fprint(w, asJSON(job))
 	})
 	g.answers("/containers/llm/json", http.StatusNotFound, `{"message":"No such container: llm"}`)
-	g.answers("/containers/llm-0/json", http.StatusOK, `{"Config":{"Tty":true}}`)
+	var readings atomic.Int32
 	g.HandleFunc("/containers/llm-0/logs", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, "2020-01-01T00:00:00Z run %d, goes on: %t\n", readings.Add(1), r.URL.Query().Get("since") != "")
+		fmt.Fprintf(w, "2020-01-01T00:00:0%dZ run %[1]d, goes on: %t\n", readings.Add(1), r.URL.Query().Get("since") != "")
 	})
 	got := g.runs(t, "", "logs", "-f", "llm")
 	if want := (result{0, "llm-0 (h1) | run 1, goes on: false\nllm-0 (h1) | run 2, goes on: true\n", "llm: " + turns.Plain.DescribeStop(away, time.Now()) + "\n"}); got != want {

@@ -46,7 +46,7 @@ func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
 
 func TestTheLogsOfAJobWithNodesAreMergedAndSayWhichFailedFirst(t *testing.T) {
 	g := newAgent(t)
-	job, _ := json.Marshal(protocol.Job{Name: "g", Nodes: 2, FailedFirst: "g-1", Note: "g-1 failed first", Members: []protocol.Member{{Name: "g-0", Host: "h1"}, {Name: "g-1", Host: "h2"}}})
+	job, _ := json.Marshal(protocol.Job{Name: "g", Nodes: 2, FailedFirst: "g-1", Note: "g-1 failed first", Members: []protocol.Member{{Name: "g-0", ID: "0", Host: "h1"}, {Name: "g-1", ID: "1", Host: "h2"}}})
 	g.answers("GET /ddocker/jobs/g", http.StatusOK, string(job))
 	g.answers("GET /containers/g/json", http.StatusNotFound, `{"message":"No such container: g"}`)
 	g.answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Tty":true}}`)

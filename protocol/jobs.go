@@ -131,9 +131,8 @@ type Member struct {
 // QueryDetails makes [PathJob] ask the members' hosts for what only they know. What they do not tell in time is left out.
 const QueryDetails = "details"
 
-// QueryLive asks for a container's log in frames, also if it has a terminal. With "follow", a line comes in pieces while
-// it grows. With "timestamps", each frame begins with a time, which is zero for a piece that the engine's log lacks so far.
-// An older agent ignores it.
+// QueryLive, with "timestamps", asks for a container's log in frames, also if it has a terminal. With "follow", a line
+// comes in pieces while it grows. The time of a piece that the engine's log lacks so far is zero. An older agent ignores it.
 const QueryLive = "ddocker.live"
 
 // MemberName returns the name that submit gives to the container of a job with this index.

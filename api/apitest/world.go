@@ -150,6 +150,7 @@ func (w *World) Add(name string) {
 		Started:  func(ctx context.Context, container string) { h.API.Containers.CheckStarted(ctx, container) },
 		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    meter.Notice,
+		Peak:     meter.Peak,
 		AdmitStart: func(ctx context.Context, container string) (func(), error) {
 			return h.API.Containers.AdmitClusterStart(ctx, container)
 		},

@@ -108,6 +108,7 @@ func New(cfg Config) *Local {
 			return err
 		}
 		l.watchPresence(r)
+		l.enliven(r)
 		return modify(r)
 	}
 	return l
@@ -163,6 +164,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case PathLogSizes:
 		l.logSizes(w, r)
+		return
+	case PathMembers:
+		l.members(w, r)
 		return
 	case PathSettle:
 		l.settle(w, r)

@@ -59,6 +59,9 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
 		return
 	}
+	if wire.ParseBool(c.URL.Query().Get(protocol.QueryDetails)) {
+		a.addDetails(c.Context(), job.Members)
+	}
 	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)
 }
@@ -173,6 +176,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
 	}
 	job.AwaitedBy = slices.DeleteFunc(slices.Clone(v.awaiting[name]), func(other string) bool { return v.members[other] == nil })
+	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.State == protocol.JobDone && m.OutOfMemory }); at >= 0 {
+		job.Note = cmp.Or(job.Note, members[at].Name+": "+starvedProcess)
+	}
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
@@ -200,6 +206,8 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 		if m.Ended = p.End.At; p.End.Cause != ledger.CausePreempted {
 			m.ExitCode = &p.End.Code
 		}
+		m.OutOfMemory = p.End.Starved || p.End.Cause == ledger.CauseMemory
+		m.PeakMemory, m.PeakGPUMemory = p.End.Peak.Memory, p.End.Peak.GPUMemory
 	}
 	isRequeuedRank := m.State == protocol.JobWaits && p.Gang() != nil && p.Gang().Bound // a gang in line has no End
 	if p.End != nil || m.State == protocol.JobRuns || isRequeuedRank {
@@ -225,6 +233,8 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 		}
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
 		m.Why = "host " + m.Host + " does not answer"
+	case m.State == protocol.JobDone && m.OutOfMemory:
+		m.Why = starvedProcess
 	case m.State != protocol.JobFailed:
 	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
 		m.Why = "lost with host " + m.Host

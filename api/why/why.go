@@ -198,6 +198,8 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	switch {
 	case end != nil && end.Cause == ledger.CauseEngine:
 		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted. "
+	case end != nil && end.Starved:
+		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory. "
 	case end == nil || end.Code == 0 || end.Cause == ledger.CauseGang:
 		return ""
 	case end.Cause == ledger.CauseMemory:

@@ -47,6 +47,24 @@ type End struct {
 	Code  int       `json:"code,omitempty"`
 	Cause Cause     `json:"cause,omitempty"`
 	At    time.Time `json:"at"`
+	// Starved says that the kernel has killed a process of a job's member at the memory limit, although the code is 0.
+	Starved bool `json:"starved,omitempty"`
+	Peak    Peak `json:"peak,omitzero"` // of a job's member
+}
+
+// Peak is the most that a run has used, in bytes. A figure is 0 if it is unknown.
+type Peak struct {
+	Memory    int64 `json:"memory,omitempty"`
+	GPUMemory int64 `json:"gpuMemory,omitempty"`
+}
+
+// hasFigures reports whether an end, which may be nil, says more about memory than its cause does.
+func (e *End) hasFigures() bool { return e != nil && (e.Starved || e.Peak != Peak{}) }
+
+// ofFigures reports whether the command has such an end.
+func (c *Command) ofFigures() bool {
+	return c.Rest != nil && c.Rest.End.hasFigures() ||
+		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.End.hasFigures() })
 }
 
 // Cause is why a run has failed, beyond its exit code.

@@ -158,7 +158,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofRepairs(), c.ofAttempts():
+	case c.ofRepairs(), c.ofAttempts(), c.ofFigures():
 		return level22
 	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21
@@ -257,6 +257,11 @@ func (c Command) At(level int) Command {
 		d := *c.Define
 		d.Subnets, d.Confined = nil, ""
 		c.Define = &d
+	}
+	if c.Rest != nil && c.Rest.End.hasFigures() && level < level22 {
+		r, end := *c.Rest, *c.Rest.End
+		end.Starved, end.Peak, r.End = false, Peak{}, &end
+		c.Rest = &r
 	}
 	if c.Rest != nil && level < level12 {
 		r := *c.Rest

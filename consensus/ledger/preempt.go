@@ -371,7 +371,8 @@ func (p *Preemption) endRun() *Preemption {
 // line again. P is about to replace its placement. The members of a gang wait for the end of their round.
 func (l *Ledger) endPreempted(p *Placement) {
 	if p.End != nil {
-		p.End = &End{Code: p.End.Code, Cause: CausePreempted, At: p.End.At}
+		end := *p.End
+		end.Cause, p.End = CausePreempted, &end
 	}
 	if p.Start = ""; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
 		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}

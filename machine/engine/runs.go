@@ -20,6 +20,8 @@ type Run struct {
 
 	counter string // the file with its CPU time; empty if none was found
 	root    string // its files, as its first process sees them; empty likewise
+	memory  memoryGroup
+	pid     int // of its first process
 }
 
 // FindRun returns the present run of the container with this whole ID, or nil if it is gone or does not run. One that
@@ -42,7 +44,9 @@ func (e *Engine) FindRun(ctx context.Context, id string) (*Run, error) {
 	}
 	run := &Run{Container: id, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove}
 	if e.local {
-		run.counter = findCounter(e.root, string(process{e.root, in.State.Pid}.read("cgroup")), id)
+		groups := string(process{e.root, in.State.Pid}.read("cgroup"))
+		run.pid, run.counter = in.State.Pid, findCounter(e.root, groups, id)
+		run.memory.dir, run.memory.unified = findGroup(e.root, groups, id, "memory")
 	}
 	if run.counter != "" { // so the process is the container's
 		run.root = filepath.Join(e.root, "proc", strconv.Itoa(in.State.Pid), "root")
@@ -72,9 +76,21 @@ func (e *Engine) CPUTime(r *Run) (time.Duration, error) {
 	return time.Duration(used) * unit, err
 }
 
-// findCounter returns the file with a container's CPU time, or "". Groups is the text of /proc/PID/cgroup of its
-// first process, which may have moved to a group below the container's, as systemd does.
-func findCounter(root, groups, id string) (file string) {
+// findCounter returns the file with a container's CPU time, or "".
+func findCounter(root, groups, id string) string {
+	switch dir, unified := findGroup(root, groups, id, "cpuacct"); {
+	case unified:
+		return filepath.Join(dir, "cpu.stat")
+	case dir != "":
+		return filepath.Join(dir, "cpuacct.usage")
+	}
+	return ""
+}
+
+// findGroup returns the directory of a container's control group for a controller of cgroup v1, or else that of v2, or "".
+// Groups is the text of /proc/PID/cgroup of its first process, which may have moved to a group below the container's, as
+// systemd does.
+func findGroup(root, groups, id, controller string) (dir string, unified bool) {
 	for line := range strings.Lines(groups) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // number, controllers, path
 		if len(fields) < 3 {
@@ -86,12 +102,12 @@ func findCounter(root, groups, id string) (file string) {
 			continue
 		}
 		group := filepath.Join(parts[:own+1]...)
-		if slices.Contains(strings.Split(fields[1], ","), "cpuacct") {
-			return filepath.Join(root, "sys/fs/cgroup", fields[1], group, "cpuacct.usage")
+		if slices.Contains(strings.Split(fields[1], ","), controller) {
+			return filepath.Join(root, "sys/fs/cgroup", fields[1], group), false
 		}
 		if fields[0] == "0" {
-			file = filepath.Join(root, "sys/fs/cgroup", group, "cpu.stat")
+			dir = filepath.Join(root, "sys/fs/cgroup", group)
 		}
 	}
-	return file
+	return dir, dir != ""
 }

@@ -40,6 +40,7 @@ type Engine interface {
 	FindRun(ctx context.Context, container string) (*engine.Run, error)
 	CPUTime(*engine.Run) (time.Duration, error)
 	LastKey(*engine.Run) time.Time
+	FollowMemory(ctx context.Context, run *engine.Run, needed func(bytes int64))
 }
 
 // ErrEngineSilent means that it is not known which containers run.
@@ -52,7 +53,8 @@ type watch struct {
 	gpus   func() gpu.State
 	engine Engine
 
-	wake chan struct{} // has an element if a container waits for its inspection
+	wake    chan struct{}  // has an element if a container waits for its inspection
+	helpers sync.WaitGroup // the goroutines of Watch
 
 	mu      sync.Mutex // guards what follows
 	cards   cardWatch
@@ -68,6 +70,7 @@ type holder struct {
 	since time.Time   // when it got its cards, or was last started
 	run   *engine.Run // nil if it does not run, or has not been inspected
 	cpu   cpuWatch
+	peak  *peakWatch // nil unless it is a member of a job
 	// touched is when a user last did something in it. Key is the last answer of [Engine.LastKey].
 	touched, key time.Time
 	// inspected is closed after its first inspection. The next begins at due, unless one is under way.
@@ -85,11 +88,10 @@ func newWatch(node string, view func(func(*ledger.Ledger)), gpus func() gpu.Stat
 
 // Watch follows the cards and the containers until ctx ends. Without it, no container sleeps.
 func (w *watch) Watch(ctx context.Context) {
-	var helpers sync.WaitGroup
-	defer helpers.Wait()
-	helpers.Go(func() { w.keepPinging(ctx) })
+	defer w.helpers.Wait()
+	w.helpers.Go(func() { w.keepPinging(ctx) })
 	for range maxInspections {
-		helpers.Go(func() { w.keepInspecting(ctx) })
+		w.helpers.Go(func() { w.keepInspecting(ctx) })
 	}
 	for clock.Tick(ctx, lookEvery) {
 		placed, cards := w.listPlaced(), w.gpus().Cards
@@ -125,9 +127,12 @@ func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.D
 	w.looked = now
 	w.cards.note(cards, now)
 	w.follow(placed)
-	for _, h := range w.holders {
+	for id, h := range w.holders {
 		if blind {
 			h.touched = now
+		}
+		if h.run != nil && h.peak != nil {
+			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.cards, cards))
 		}
 		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
 			w.readRun(h, now)
@@ -151,14 +156,18 @@ func (w *watch) follow(placed []*ledger.Placement) {
 		}
 		h := before[p.Container]
 		if h == nil || !slices.Equal(h.cards, p.Grant.GPUs) {
-			h = newHolder(p.Grant.GPUs)
+			h = newHolder(p.Grant.GPUs, p.Job != nil)
 		}
 		w.holders[p.Container] = h
 	}
 }
 
-func newHolder(cards []string) *holder {
-	return &holder{cards: cards, since: time.Now(), inspected: make(chan struct{})}
+func newHolder(cards []string, isMember bool) *holder {
+	h := &holder{cards: cards, since: time.Now(), inspected: make(chan struct{})}
+	if isMember {
+		h.peak = &peakWatch{}
+	}
+	return h
 }
 
 // readRun reads the CPU time and the terminals of a running container. The caller must hold mu.
@@ -228,6 +237,7 @@ func (w *watch) inspect(ctx context.Context, id string, h *holder) {
 	}
 	if run != nil {
 		w.readRun(h, now)
+		w.followMemory(ctx, run, h.peak)
 	}
 }
 
@@ -254,14 +264,16 @@ func (w *watch) Notice(e engine.Event) {
 	if e.Kind != "container" || e.Action != "start" && e.Action != "die" {
 		return
 	}
+	placed := w.listPlaced() // a short run would be over before the next look
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.follow(placed)
 	switch h := w.holders[e.ID]; {
 	case h == nil:
 	case e.Action == "die":
-		w.holders[e.ID] = &holder{cards: h.cards, since: h.since, due: time.Now().Add(inspectEvery)}
+		w.holders[e.ID] = &holder{cards: h.cards, since: h.since, peak: h.peak, due: time.Now().Add(inspectEvery)}
 	default:
-		w.holders[e.ID] = newHolder(h.cards)
+		w.holders[e.ID] = newHolder(h.cards, h.peak != nil)
 		w.wakeInspector()
 	}
 }
@@ -271,8 +283,8 @@ func (w *watch) NoticeGap() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, h := range w.holders {
-		w.holders[id] = newHolder(h.cards)
-		w.holders[id].since = h.since
+		w.holders[id] = newHolder(h.cards, false)
+		w.holders[id].since, w.holders[id].peak = h.since, h.peak
 	}
 }
 

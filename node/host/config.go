@@ -107,7 +107,7 @@ type Spreading struct {
 }
 
 // Config identifies a node, and connects it to the rest of the agent. All fields are needed, except
-// Started, Watching, Event, Leads, Formers, Admit and Crash.
+// Peak, Started, Watching, Event, Leads, Formers, Admit and Crash.
 type Config struct {
 	ID, Name string
 	// Address is host:port of the node's one port, as others reach it.
@@ -122,6 +122,8 @@ type Config struct {
 	Engine  *engine.Engine
 	Peers   Peers
 	Machine Machine
+	// Peak returns the peaks of a job's member that still has its place.
+	Peak func(container string) ledger.Peak
 	// OutgoingPorts is the machine's port range for outgoing connections.
 	OutgoingPorts engine.PortRange
 	// Images brings images to this node's engine, Library reads what they consist of.

@@ -21,6 +21,9 @@ import (
 func (n *Runners) rest(r *runner, l *Look) error {
 	p, c := l.Placement, l.Container
 	end := endOf(p, c, l.Memory, n.Cfg.Machine.GPUs())
+	if p.Job != nil && n.Cfg.Peak != nil {
+		end.Peak = n.Cfg.Peak(p.Container)
+	}
 	if p.Rests() {
 		return n.giveBack(p, "", end)
 	}
@@ -65,6 +68,7 @@ func endOf(p *ledger.Placement, has *engine.Details, m Memory, cards gpu.State) 
 	case has.Started == "", p.Job != nil && !p.Stopped && m.wasInterrupted(has):
 		end.Cause = ledger.CauseEngine
 	case end.Code == 0:
+		end.Starved = p.Job != nil && (has.OutOfMemory || m.Starved) // older engines may tell it only by the event
 	case has.OutOfMemory:
 		end.Cause = ledger.CauseMemory
 	case slices.ContainsFunc(p.Grant.GPUs, broken):

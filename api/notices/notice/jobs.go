@@ -78,6 +78,8 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 			n.Text = n.Text.then("; %s", job.Note)
 		}
 		n.Text = n.Text.then(". See %s", command("ddocker jobs "+job.Name))
+	} else if job.Note != "" { // a process may have run out of memory
+		n.Text = n.Text.then("; %s", job.Note)
 	}
 	return []Notice{n}
 }

@@ -55,6 +55,24 @@ func (t *Twin) Exit(container string, code int) bool {
 	return true
 }
 
+// Print adds text to the log of a container, if the engine has it.
+func (t *Twin) Print(container, text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b, _ := t.lookup(container); b != nil {
+		b.print(text)
+	}
+}
+
+// Starve kills a process of a container at the memory limit, but not its first. Only the event tells, as on older engines.
+func (t *Twin) Starve(container string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b, _ := t.lookup(container); b != nil {
+		t.tell(b, "oom")
+	}
+}
+
 // Hang makes the engine accept connections and requests without answering.
 func (t *Twin) Hang() {
 	t.mu.Lock()

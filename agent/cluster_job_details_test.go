@@ -1,0 +1,66 @@
+package agent
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"ddocker/machine/gpu"
+	"ddocker/protocol"
+)
+
+func (h *member) readDetails(job string) (details protocol.Job) {
+	h.of.t.Helper()
+	if err := h.ask(http.MethodGet, protocol.PathJobs+"/"+job+"?"+protocol.QueryDetails+"=1", &details); err != nil {
+		h.of.t.Fatal(err)
+	}
+	return details
+}
+
+func TestAMembersPeakOutlivesItsHostAndItsLastLineComesFromThere(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		time.Sleep(time.Minute)
+		w.hosts[0].submit("fit", 0)
+		w.hosts[0].wantJob(time.Second, "fit", "runs")
+		holder := w.holderOf("fit")
+		other := w.hosts[(slices.Index(w.hosts, holder)+1)%3]
+		id := other.readDetails("fit").Members[0].ID
+		for _, used := range []int64{3 << 30, 1 << 30} {
+			cards := slices.Clone(holder.machine.gpus.State().Cards)
+			cards[0].Used, cards[0].Processes = 9<<30, []gpu.Process{{PID: 7, Container: id, Memory: used}}
+			holder.machine.gpus.Set(cards...)
+			time.Sleep(5 * time.Second)
+		}
+		holder.twin.Print("fit", "up\r\n\r 1%\r\x1b[31m 2%\x1b[0m\r\n\r\n")
+		if m := other.readDetails("fit").Members[0]; m.PeakGPUMemory != 3<<30 || m.PeakMemory != 0 || m.LastLine != "" {
+			t.Errorf("while it runs: %+v", m)
+		}
+		w.exit("fit", 3)
+		other.wantJob(5*time.Second, "fit", "failed: exit code 3")
+		if m := other.readDetails("fit").Members[0]; m.PeakGPUMemory != 3<<30 || m.LastLine != "2%" {
+			t.Errorf("after its end: %+v", m)
+		}
+		holder.stop()
+		time.Sleep(time.Minute)
+		if m := other.readDetails("fit").Members[0]; m.PeakGPUMemory != 3<<30 || m.LastLine != "" {
+			t.Errorf("without its host: %+v", m)
+		}
+	})
+}
+
+func TestAJobThatRanOutOfMemoryBehindAPipeIsDoneWithANote(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.submit("fit", 0)
+		h.submit("report", 0, "after=fit")
+		h.wantJob(time.Minute, "fit", "runs")
+		h.twin.Starve("fit")
+		w.exit("fit", 0)
+		h.wantJob(time.Second, "fit", "done: a process ran out of memory")
+		h.wantJob(time.Second, "report", "runs")
+		if job := h.readDetails("fit"); job.Note != "fit: a process ran out of memory" || !job.Members[0].OutOfMemory {
+			t.Errorf("%+v", job)
+		}
+	})
+}

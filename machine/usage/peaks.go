@@ -1,0 +1,63 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
+)
+
+// peakWatch has the peaks of one run of a job's member.
+type peakWatch struct {
+	ledger.Peak
+	followed bool // a goroutine reads its memory
+}
+
+// Peak returns the peaks of a job's member that has its place on this host, in its present or last run. They are zero for
+// other containers.
+func (w *watch) Peak(container string) ledger.Peak {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if h := w.holders[container]; h != nil && h.peak != nil {
+		return h.peak.Peak
+	}
+	return ledger.Peak{}
+}
+
+// followMemory raises a peak until the run or ctx ends. The caller must hold mu.
+func (w *watch) followMemory(ctx context.Context, run *engine.Run, peak *peakWatch) {
+	if peak == nil || peak.followed {
+		return
+	}
+	peak.followed = true
+	w.helpers.Go(func() {
+		w.engine.FollowMemory(ctx, run, func(bytes int64) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			peak.Memory = max(peak.Memory, bytes)
+		})
+	})
+}
+
+// sumGPUMemory returns the bytes that a container uses on the cards that it holds. If the driver does not count by
+// process, a card counts as a whole, unless it has a process of another container: the reading may be older than the run.
+func sumGPUMemory(container string, uuids []string, cards []gpu.Card) (sum int64) {
+	for _, c := range cards {
+		if !slices.Contains(uuids, c.UUID) {
+			continue
+		}
+		own, whole := int64(0), max(c.Used, 0)
+		for _, p := range c.Processes {
+			if p.Container == container {
+				own += max(p.Memory, 0)
+			} else if p.Container != "" {
+				whole = 0
+			}
+		}
+		sum += cmp.Or(own, whole)
+	}
+	return sum
+}
