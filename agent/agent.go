@@ -248,7 +248,7 @@ func (a *agent) buildNode() {
 		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return a.api.Activities(ctx, node)
 		},
-		TellHalt: a.tellHalt, Machines: a.machines, Preempted: a.recordPreemption, FailedOver: a.recordFailover, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
+		TellHalt: a.tellHalt, Machines: a.machines, Preempted: a.recordPreemption, Expired: a.recordExpiry, FailedOver: a.recordFailover, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,

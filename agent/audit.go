@@ -22,12 +22,21 @@ const (
 // recordPreemption writes to the audit log that a container is stopped to make way.
 func (a *agent) recordPreemption(p *ledger.Placement) {
 	args := url.Values{"reason": {string(p.Preemption.Reason)}, "owner": {p.Owner}, "for": {p.Preemption.Name}, "user": {p.Preemption.Owner}}
+	a.recordStop(p, "limits", args)
+}
+
+// recordExpiry writes to the audit log that a job's member is stopped at its time limit.
+func (a *agent) recordExpiry(p *ledger.Placement) {
+	a.recordStop(p, protocol.FromTimeLimit, url.Values{"limit": {protocol.FormatDuration(p.TimeLimit())}, "owner": {p.Owner}})
+}
+
+func (a *agent) recordStop(p *ledger.Placement, from string, args url.Values) {
 	e := protocol.AuditEntry{
-		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: "limits", Method: http.MethodPost, Route: "/containers/{}/stop",
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: from, Method: http.MethodPost, Route: "/containers/{}/stop",
 		Object: p.Name, Owner: p.Owner, Args: args.Encode(), Status: http.StatusNoContent,
 	}
 	if err := a.audit.Append(e); err != nil {
-		a.Cfg.Logger.Error("cannot write a preemption to the audit log", "container", p.Name, "err", err)
+		a.Cfg.Logger.Error("cannot write a stop to the audit log", "container", p.Name, "err", err)
 	}
 }
 

@@ -188,6 +188,9 @@ func auditRequest(d *protocol.AuditEntry, words turns.Words) string {
 	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && d.From == protocol.FromFailover {
 		return fmt.Sprintf("failover of %s from host %s", d.Object, args.Get("from"))
 	}
+	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && d.From == protocol.FromTimeLimit {
+		return fmt.Sprintf("stop of %s: time limit of %s reached", d.Object, args.Get("limit"))
+	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path
 	if d.Args != "" {

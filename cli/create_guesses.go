@@ -122,7 +122,11 @@ func (a *app) warnOfSlurmHabits(c *cobra.Command, o *createOptions) {
 		a.warn(fmt.Sprintf("-c is docker's --cpu-shares, and reserves no cores. For cores, use --cpus %d", n))
 	}
 	if flags.Changed("tty") && wallTime.MatchString(o.image) {
-		a.warn("-t is docker's --tty. For a time limit, use --time, as in --time 2h")
+		limit := "--time"
+		if flags.Lookup("time-limit") != nil {
+			limit = "--time-limit"
+		}
+		a.warn(fmt.Sprintf("-t is docker's --tty. For a time limit, use %[1]s, as in %[1]s 2h", limit))
 	}
 	if ports := flags.Lookup("publish").Value.String(); flags.Changed("publish") && !strings.ContainsAny(ports, "0123456789") {
 		a.warn("-p is docker's --publish. The cluster has no partitions: choose hardware with --gpus 1:MODEL or --type")
@@ -134,7 +138,7 @@ func (a *app) warnOfSlurmHabits(c *cobra.Command, o *createOptions) {
 	}
 	for _, word := range o.command[:min(len(o.command), 2)] { // "./run.sh", or "bash run.sh"
 		if o.code.sends() && hasSbatchLines(filepath.Join(o.code.dir, word)) {
-			a.warn("the #SBATCH lines of " + word + " are not read: pass --gpus, --cpus, --memory and --each before the image")
+			a.warn("the #SBATCH lines of " + word + " are not read: pass --gpus, --cpus, --memory, --time-limit and --each before the image")
 		}
 	}
 }

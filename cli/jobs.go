@@ -47,6 +47,7 @@ type memberRow struct {
 	Job, User, FullID                             string
 	SweptValues                                   map[string]string
 	IsQueued, IsRunning, HasFailed, IsOutOfMemory bool
+	HasTimedOut                                   bool
 	StartedTime, EndedTime                        *time.Time
 	RunSeconds                                    *float64
 	PeakMemory, PeakGPUMemory, LastLine           string
@@ -235,7 +236,7 @@ func newMemberRows(job *protocol.Job, w turns.Words) []memberRow {
 			Name: m.Name, ID: shortID(m.ID), Host: dash(m.Host), Index: m.Index, Values: dash(oneLine(m.Values)),
 			State: w.DescribeState(m.State), ExitCode: m.ExitCode, Retried: m.Retried, Time: "-",
 			Job: job.Name, User: job.User, FullID: m.ID, SweptValues: parseSweptValues(m.Values),
-			IsQueued: m.State == protocol.JobWaits, IsRunning: m.State == protocol.JobRuns, HasFailed: m.State == protocol.JobFailed,
+			IsQueued: m.State == protocol.JobWaits, IsRunning: m.State == protocol.JobRuns, HasFailed: m.State == protocol.JobFailed, HasTimedOut: m.TimedOut,
 			IsOutOfMemory: m.OutOfMemory || m.Why == protocol.FailureMemory, LastLine: m.LastLine, preemptionFields: newPreemptionFields(m.Standing, nil),
 		}
 		row.PeakMemory, row.PeakMemoryBytes = describePeak(m.PeakMemory)

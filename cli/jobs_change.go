@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -82,8 +84,19 @@ func endMembers(job *protocol.Job, end func(name string) error) error {
 	return errors.Join(changeMembers(job.ListMembers(protocol.JobWaits), end), changeMembers(job.ListMembers(protocol.JobRuns), end))
 }
 
+// stopJob returns when all members have ended. Those of a sweep are all signalled first, so that they share one grace.
 func (c *connection) stopJob(ctx context.Context, job *protocol.Job, grace *int) error {
-	return endMembers(job, func(name string) error { return c.stop(ctx, name, grace) })
+	if job.Nodes > 0 || job.Runs <= atOnce {
+		return endMembers(job, func(name string) error { return c.stop(ctx, name, grace) })
+	}
+	query := url.Values{protocol.QueryDetach: {"1"}}
+	if grace != nil {
+		query.Set("t", strconv.Itoa(*grace))
+	}
+	begun := endMembers(job, func(name string) error {
+		return c.sendPatiently(ctx, "/containers/"+name+"/stop", query)
+	})
+	return cmp.Or(begun, changeMembers(job.ListMembers(protocol.JobRuns), func(name string) error { return c.stop(ctx, name, nil) }))
 }
 
 func newJobsStop(a *app) *cobra.Command {
@@ -97,7 +110,7 @@ func newJobsStop(a *app) *cobra.Command {
 		defer a.tellBlockedBy(ctx, cluster, job)
 		return cluster.stopJob(ctx, job, grace)
 	})
-	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its own, or 10)")
+	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its --stop-timeout, or your grace period)")
 	return c
 }
 

@@ -30,6 +30,7 @@ type submitOptions struct {
 	createOptions
 	after, afterAny   []string
 	retries, parallel uint
+	timeLimit         string
 	dryRun, follow    bool
 	list              listing
 	nodesFlags
@@ -73,6 +74,7 @@ func newSubmit(a *app) *cobra.Command {
 	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start only after this `JOB` has ended, whether it has succeeded or not")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
+	f.StringVar(&o.timeLimit, "time-limit", "", "Stop a member that has run for this `TIME`, such as 12h; it has then failed")
 	o.nodesFlags.addFlags(f)
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only list the members and the files, and check that the cluster would take them")
 	f.StringVar(&o.list.format, "format", "", "With --dry-run: print 'json', or use a Go template")
@@ -90,6 +92,9 @@ func newSubmit(a *app) *cobra.Command {
 // checkSubmit refuses a command line that contradicts itself, and warns of one that is probably not meant as it reads.
 func (a *app) checkSubmit(c *cobra.Command, o *submitOptions) error {
 	if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
+		return err
+	}
+	if err := o.checkTimes(c.Flags().Changed("time-limit")); err != nil {
 		return err
 	}
 	if o.list.format != "" && !o.dryRun {
@@ -194,6 +199,9 @@ func (o *submitOptions) completeRequest() {
 	if o.parallel > 0 {
 		config.Labels[protocol.LabelJobParallel] = fmt.Sprint(min(o.parallel, protocol.MaxMembers))
 	}
+	if o.timeLimit != "" {
+		config.Labels[protocol.LabelJobTimeLimit] = o.timeLimit
+	}
 	o.nodesFlags.labels(config.Labels)
 	public := o.createRequest()
 	public.Name, public.Config.Env = "", slices.DeleteFunc(slices.Clone(config.Env), func(variable string) bool {
@@ -234,6 +242,9 @@ func checkJob(ctx context.Context, cluster *connection, o *submitOptions) (known
 	known, err = cluster.jobs(ctx)
 	if err == nil {
 		err = cluster.markOwn(ctx, known)
+	}
+	if err == nil && o.timeLimit != "" {
+		err = requireFeature(ctx, cluster.creator, protocol.FeatureTimeLimit, "--time-limit")
 	}
 	if err == nil && o.nodes > 0 {
 		err = requireFeature(ctx, cluster.creator, protocol.FeatureNodes, "--nodes")

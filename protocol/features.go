@@ -12,6 +12,7 @@ const (
 	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
 	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
+	FeatureTimeLimit   Feature = "time-limit"   // LabelJobTimeLimit
 	FeatureBackup      Feature = "backup"       // LabelBackup
 	FeatureFailover    Feature = "failover"     // LabelFailover
 	FeatureNewCode     Feature = "new-code"     // Job.Code and PathQueueCode
@@ -20,4 +21,4 @@ const (
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)
+const Features = string(FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)

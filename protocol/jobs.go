@@ -18,6 +18,8 @@ const (
 	LabelJobRetries  = "ddocker.job.retries"   // how often it is started again after a failure
 	LabelJobParallel = "ddocker.job.parallel"  // how many members of the job may run at once
 	LabelJobDir      = "ddocker.job.dir"       // the last part of the path of the directory that was submitted
+	// LabelJobTimeLimit is how long the member may run until it is stopped and has failed, such as 12h.
+	LabelJobTimeLimit = "ddocker.job.time-limit"
 	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
 	// member is its rank plus one. The next two labels need it, and have no value.
 	LabelJobNodes = "ddocker.job.nodes"
@@ -74,6 +76,8 @@ type Job struct {
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
 	// what the job waits for, if that is another job.
 	Note string `json:",omitempty"`
+	// TimeLimit is how many seconds each member may run, or 0 for no limit.
+	TimeLimit int64 `json:",omitempty"`
 	// Nodes is the number of members if they run together. Hosts are then their hosts by rank, once they have had
 	// places, and FailedFirst is the member because of which the others were stopped.
 	Nodes       int      `json:",omitempty"`
@@ -112,6 +116,8 @@ type Member struct {
 	Blocked *Blocked `json:",omitempty"`
 	// HasRun says that it has been started at some time. Started is only about its present or last run, and may be unset.
 	HasRun bool `json:",omitempty"`
+	// TimedOut says that its last run was stopped at the job's TimeLimit.
+	TimedOut bool `json:",omitempty"`
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
@@ -134,6 +140,13 @@ const QueryDetails = "details"
 // QueryLive, with "timestamps", asks for a container's log in frames, also if it has a terminal. With "follow", a line
 // comes in pieces while it grows. The time of a piece that the engine's log lacks so far is zero. An older agent ignores it.
 const QueryLive = "ddocker.live"
+
+// QueryDetach makes the stop of a member return as soon as it has begun. A later stop without "t" waits for its end. An older
+// agent ignores it, and waits at once.
+const QueryDetach = "ddocker.detach"
+
+// FromTimeLimit is the From of the audit log's entry for a member that has reached its time limit. Its Args have the "limit".
+const FromTimeLimit = "time-limit"
 
 // MemberName returns the name that submit gives to the container of a job with this index.
 func MemberName(job string, index int) string {

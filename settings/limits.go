@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tailscale/hujson"
+
+	"ddocker/protocol"
 )
 
 // Everybody is the line of [Limits] for what a user's own line leaves out.
@@ -100,25 +99,6 @@ func (s *Settings) SetsHardLimits() bool {
 // SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.
 func (s *Settings) SetsTurns() bool { return s.Limits != nil || len(s.Notify) > 0 }
 
-// unitSpace matches a unit of time with the spaces around it.
-var unitSpace = regexp.MustCompile(` *([dhms]) *`)
-
-// ParseDuration reads a length of time as people write it, such as 90m, 8h, 3d or 1d12h. It is false for anything else.
-func ParseDuration(text string) (time.Duration, bool) {
-	plain := unitSpace.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "$1")
-	var days float64
-	if number, rest, ok := strings.Cut(plain, "d"); ok {
-		var err error
-		if days, err = strconv.ParseFloat(number, 64); err != nil || !(days >= 0 && days <= 1e4) {
-			return 0, false
-		}
-		plain = cmp.Or(rest, "0")
-	}
-	rest, err := time.ParseDuration(plain)
-	whole := time.Duration(math.Round(days * float64(24*time.Hour)))
-	return whole + rest, err == nil && rest >= 0 && whole+rest >= 0
-}
-
 func (r *reader) limits(c cursor) Limits {
 	if c.saysNone() {
 		return nil
@@ -175,7 +155,7 @@ func (c cursor) durationOrNone() time.Duration {
 // duration reads a length of time of at least a second. Other ends the error with what else is allowed.
 func (c cursor) duration(longest time.Duration, other string) time.Duration {
 	if lit, ok := c.value.Value.(hujson.Literal); ok && lit.Kind() == '"' {
-		if d, ok := ParseDuration(lit.String()); ok && d >= time.Second && d <= longest {
+		if d, ok := protocol.ParseDuration(lit.String()); ok && d >= time.Second && d <= longest {
 			return d
 		}
 	}
@@ -183,20 +163,12 @@ func (c cursor) duration(longest time.Duration, other string) time.Duration {
 	return 0
 }
 
-// formatDuration writes a length of time without the parts that are zero.
+// formatDuration writes a length of time as the settings have it.
 func formatDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d == Unlimited:
+	if d == Unlimited {
 		return "none"
-	case d%day == 0 && d > 3*day:
-		return fmt.Sprint(int64(d/day), "d")
-	case d%time.Hour == 0:
-		return strings.TrimSuffix(d.String(), "0m0s")
-	case d%time.Minute == 0:
-		return strings.TrimSuffix(d.String(), "0s")
 	}
-	return d.String()
+	return protocol.FormatDuration(d)
 }
 
 // formatLimits returns a row of info.json for each line, that for everybody first.

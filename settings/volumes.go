@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tailscale/hujson"
+
+	"ddocker/protocol"
 )
 
 // defaultVolumeFollow is the size up to which a volume follows a container if the file does not set volume_follow.
@@ -93,7 +95,7 @@ func (c cursor) backupPeriod() time.Duration {
 
 // ParseBackupPeriod reads the time between two backups. It returns 0 and false if that is not allowed.
 func ParseBackupPeriod(text string) (time.Duration, bool) {
-	period, ok := ParseDuration(text)
+	period, ok := protocol.ParseDuration(text)
 	if !ok || period < minBackup || period > maxBackup {
 		return 0, false
 	}

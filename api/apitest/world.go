@@ -161,7 +161,7 @@ func (w *World) Add(name string) {
 			return h.API.Local.AdmitCreate(ctx, p, body)
 		},
 		Leads:     func() bool { return name == "n1" && w.Led.Load() },
-		Preempted: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
+		Preempted: func(*ledger.Placement) {}, Expired: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
 		Peers: gossiped{w}, Formers: silentFormers{}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{

@@ -40,16 +40,16 @@ func (a *Containers) NameMember(c *fleet.Call) string {
 	return member.Name
 }
 
-// endSlack is how long a stop waits for the members beyond their grace. After that it asks the engine.
+// endSlack is how long a stop waits for the members beyond their grace. After that it asks the holder.
 const endSlack = 30 * time.Second
 
 // stopGang ends the round of a member's gang, or takes the gang out of the line. With wait it returns when the members
 // on hosts that answer have ended.
 func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
 	var grace *int
-	patience := endSlack
+	patience := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits.Of(p.Owner).Grace
 	if seconds, err := strconv.ParseInt(c.URL.Query().Get("t"), 10, 32); err == nil {
-		grace, patience = new(int(seconds)), patience+time.Duration(max(seconds, 0))*time.Second
+		grace, patience = new(int(seconds)), time.Duration(max(seconds, 0))*time.Second
 	}
 	if isRestart := strings.HasSuffix(c.Row.Path, "/restart"); isRestart && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsJobRepairs) {
 		if _, err := a.Decide(c.Context(), ledger.Command{ExpectStart: &ledger.ExpectStart{Placement: p.ID, Within: patience}}); err != nil {
@@ -59,7 +59,7 @@ func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 	if _, err := a.RecordStop(c.Context(), p, grace); err != nil || !wait {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.Context(), patience+endSlack)
 	defer cancel()
 	a.AwaitMates(ctx, p, func(m *ledger.Placement) bool { return m.Rests() || !a.Hosts.Answers(m.Node) }) // the caller looks again
 	return nil

@@ -81,6 +81,11 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		o.Reserve.Project = ""
 		delete(o.Reserve.Labels, wire.LabelProject)
 	}
+	if job.TimeLimit > 0 {
+		if err := a.CheckKeeps("time limits", (*ledger.Ledger).KeepsJobRepairs); err != nil {
+			return err
+		}
+	}
 	return a.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 

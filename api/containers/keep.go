@@ -12,7 +12,6 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/settings"
 )
 
 const (
@@ -27,7 +26,7 @@ const (
 func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 	var lasts time.Duration
 	if text, valid := c.URL.Query().Get("for"), true; text != "" {
-		if lasts, valid = settings.ParseDuration(text); !valid || lasts < time.Minute || lasts > maxKeep {
+		if lasts, valid = protocol.ParseDuration(text); !valid || lasts < time.Minute || lasts > maxKeep {
 			wire.FailWith(w, wire.Invalid("%q is not a time from 1m to 30d: write it like 90m, 8h or 3d", text))
 			return
 		}

@@ -378,6 +378,8 @@ func DescribeEnd(end *ledger.End) string {
 		return "lost its GPU"
 	case ledger.CausePreempted:
 		return "made way"
+	case ledger.CauseTimeLimit:
+		return "time limit of " + protocol.FormatDuration(end.Limit) + " reached"
 	case ledger.CauseGang:
 		return "ended with its job"
 	case ledger.CauseEngine:

@@ -43,6 +43,8 @@ type Node interface {
 	SignalContainer(ctx context.Context, container string, run *uint64, hangup bool, send func(id string) bool) error
 	RenameContainer(ctx context.Context, container string, send func(id string)) error
 	RemoveContainer(ctx context.Context, container string, force bool, send func(id string)) error
+	// StopMember stops a job's member so that it can save a checkpoint. It reports false for a container that is left to the engine.
+	StopMember(container string, seconds *int, wait bool) (stopped bool, err error)
 	// ReadyContainer prepares a start without making it, and GiveUpPlace takes that back.
 	ReadyContainer(ctx context.Context, container string) (id string, err error)
 	GiveUpPlace(ctx context.Context, container string)

@@ -16,6 +16,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/protocol"
 )
 
 // The requests that start, stop, rename or remove a container reach the engine in the turn of the container's runner.
@@ -53,7 +54,7 @@ func (l *Local) serveLife(w http.ResponseWriter, r *http.Request, version, path 
 	}
 	// send passes the request on for the container that has the placement by now.
 	send := func(w http.ResponseWriter, r *http.Request, id string) {
-		l.pass(w, r, version, strings.Replace(path, container, id, 1))
+		l.passLife(w, r, version, strings.Replace(path, container, id, 1), id)
 	}
 	var err error
 	switch {
@@ -77,6 +78,32 @@ func (l *Local) serveLife(w http.ResponseWriter, r *http.Request, version, path 
 		wire.FailWith(w, err)
 	}
 	return true
+}
+
+// passLife passes a request for a container to the engine. The runner stops a job's member itself, unless the request names a signal.
+func (l *Local) passLife(w http.ResponseWriter, r *http.Request, version, path, id string) {
+	query, isStop := r.URL.Query(), strings.HasSuffix(path, "/stop")
+	seconds, invalid := strconv.Atoi(cmp.Or(query.Get("t"), "0")) // the engine words the refusal
+	if (isStop || strings.HasSuffix(path, "/restart")) && invalid == nil && query.Get("signal") == "" {
+		var grace *int
+		if query.Get("t") != "" {
+			grace = &seconds
+		}
+		detach := strings.HasSuffix(r.URL.Path, "/stop") && wire.ParseBool(query.Get(protocol.QueryDetach))
+		switch stopped, err := l.Cfg.Node.StopMember(id, grace, !detach); {
+		case err != nil:
+			wire.FailWith(w, fmt.Errorf("stop container %s on host %s: %w", ledger.Short(id), l.Cfg.Name, err))
+			return
+		case stopped && isStop:
+			w.WriteHeader(http.StatusNoContent)
+			return
+		case stopped: // the grace may have used up the time for the start
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
+			defer cancel()
+			r = r.WithContext(ctx)
+		}
+	}
+	l.pass(w, r, version, path)
 }
 
 // checkInService refuses a change to a displaced container if the client means its successor, or does not know that it was given up.
@@ -159,7 +186,7 @@ func (l *Local) stopIfNeeded(restart *http.Request, version, container string) e
 		return err
 	}
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-	err = l.Cfg.Node.StopForRestart(restart.Context(), container, func(id string) { l.pass(answer, restart, version, "/containers/"+id+"/stop") })
+	err = l.Cfg.Node.StopForRestart(restart.Context(), container, func(id string) { l.passLife(answer, restart, version, "/containers/"+id+"/stop", id) })
 	if err == nil && answer.Status >= http.StatusBadRequest {
 		return wire.ReadError(answer.Response(nil))
 	}

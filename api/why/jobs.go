@@ -160,7 +160,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 			}
 		}
 		if job.Created.IsZero() || p.Created.Before(job.Created) {
-			job.Created, job.User = p.Created, p.Owner
+			job.Created, job.User, job.TimeLimit = p.Created, p.Owner, int64(p.TimeLimit()/time.Second)
 		}
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
@@ -196,6 +196,7 @@ func rankStop(s *protocol.Stop) int {
 func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.progress.StateOf(p), Retried: p.Job.Retried, FailedOver: standby.FindLast(p)}
 	m.HasRun, m.Blocked = p.HasRun(), v.progress.Blocked(p)
+	m.TimedOut = m.State == protocol.JobFailed && p.HasTimedOut()
 	loss, lost := v.lost[p]
 	if lost {
 		m.Host = loss.Host

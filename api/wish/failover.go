@@ -10,7 +10,6 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/settings"
 )
 
 // The bounds of a failover's delay. In less than minFailover, a few lost packets look like a dead machine.
@@ -36,7 +35,7 @@ func (w *Wish) Failover() (time.Duration, error) {
 			word += "s"
 		}
 		var ok bool
-		if delay, ok = settings.ParseDuration(word); !ok || delay < minFailover || delay > maxFailover {
+		if delay, ok = protocol.ParseDuration(word); !ok || delay < minFailover || delay > maxFailover {
 			return 0, fmt.Errorf("--failover and the label ddocker.failover take true, false or a delay from 5s to 7d, such as 30s or 5m, not %q", text)
 		}
 	}

@@ -21,7 +21,7 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 func (w *Wish) Job() (*ledger.Job, error) {
 	name, member := w.Labels[protocol.LabelJob]
 	if !member {
-		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobNodes} {
+		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobTimeLimit, protocol.LabelJobNodes} {
 			if w.Labels[label] != "" {
 				return nil, fmt.Errorf("label %s needs the label %s", label, protocol.LabelJob)
 			}
@@ -34,6 +34,12 @@ func (w *Wish) Job() (*ledger.Job, error) {
 	}
 	if len(job.Values) > protocol.MaxValues || strings.ContainsFunc(job.Values, unicode.IsControl) {
 		return nil, fmt.Errorf("the values of a job must be one line of at most %d bytes", protocol.MaxValues)
+	}
+	if text := w.Labels[protocol.LabelJobTimeLimit]; text != "" {
+		var err error
+		if job.TimeLimit, err = protocol.ParseTimeLimit(text); err != nil {
+			return nil, err
+		}
 	}
 	var errs [5]error
 	job.Index, errs[0] = w.count(protocol.LabelJobIndex, protocol.MaxMembers)

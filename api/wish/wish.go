@@ -156,7 +156,7 @@ func (w *Wish) Patience() (wait bool, need time.Duration, spare bool, err error)
 		return
 	}
 	if text := w.Labels[protocol.LabelTime]; text != "" {
-		need, err = ParseTime(text)
+		need, err = protocol.ParseTime(text)
 	}
 	return wait, need, spare, err
 }
@@ -172,18 +172,6 @@ func (w *Wish) flag(label string) (bool, error) {
 		return false, fmt.Errorf("label %s is set without a value, or to true or false, not to %q", label, value)
 	}
 	return is, nil
-}
-
-// maxTime is the longest time that a container can say it needs.
-const maxTime = 366 * 24 * time.Hour
-
-// ParseTime reads how long a container needs, such as 90m, 8h or 3d.
-func ParseTime(text string) (time.Duration, error) {
-	d, ok := settings.ParseDuration(text)
-	if !ok || d < time.Minute || d > maxTime {
-		return 0, fmt.Errorf("%q is not a time from 1m to 366d: write it like 90m, 8h or 3d", text)
-	}
-	return d, nil
 }
 
 // Expose adds ports to those that the container exposes.

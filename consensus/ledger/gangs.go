@@ -72,6 +72,8 @@ const (
 	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in line
 	// OutcomePreempted says that the gang makes way for another container, and then stands in line again.
 	OutcomePreempted OutcomeKind = "preempted"
+	// OutcomeExpired says that the member has reached the time limit. All that still ran have failed, and use no retry.
+	OutcomeExpired OutcomeKind = "expired"
 )
 
 // Ready says that a member can start. Only the holder sends it.
@@ -246,7 +248,7 @@ func (l *Ledger) halt(c *Halt) Result {
 		return Result{}
 	case c.Kind == OutcomeAgain && !g.IsLaunched():
 		l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.noteTry(p.Node, l.at) })
-	case c.Kind != OutcomeFailed && c.Kind != OutcomeSilent || !g.IsLaunched():
+	case !slices.Contains([]OutcomeKind{OutcomeFailed, OutcomeSilent, OutcomeExpired}, c.Kind) || !g.IsLaunched():
 		return Result{}
 	}
 	if g.Outcome == nil {
@@ -271,7 +273,8 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 		return refuse(Conflict, l.say(noMemberWords), p.Job.Name, missing)
 	}
 	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
-		p.Why, p.Stopped, p.Start, p.Job.Retried, p.Preemption = "", false, "", 0, nil
+		p.Why, p.Stopped, p.Start, p.Preemption = "", false, "", nil
+		p.Job.beginAnew()
 		l.beginRun(p)
 	})
 	l.enqueueGang(p.Job.Name, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
@@ -291,7 +294,10 @@ func endMember(p *Placement) {
 	gang := *p.Gang()
 	gang.Phase = PhaseBegun
 	p.changeJob(func(job *Job) { job.Gang = &gang })
-	if o, end := gang.Outcome, *p.End; o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU && end.Cause != CausePreempted {
+	if o, end := gang.Outcome, *p.End; o != nil && o.Kind == OutcomeExpired {
+		end.Cause = CauseTimeLimit
+		p.End = &end
+	} else if o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU && end.Cause != CausePreempted {
 		end.Cause = CauseGang
 		p.End = &end
 	}
@@ -389,7 +395,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 		for rank := range first.Gang().Size {
 			l.noteSuccess(&Placement{Owner: first.Owner, Job: &Job{Name: job, Index: rank + 1}})
 		}
-	case outcome.Kind == OutcomeStopped, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
+	case outcome.Kind == OutcomeStopped, outcome.Kind == OutcomeExpired, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
 	case outcome.Kind == OutcomeAgain && first.Turn != nil:
 		l.enqueueGang(job, *first.Turn)
 	case outcome.Kind == OutcomePreempted:
@@ -397,7 +403,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Preemption = members[at].Preemption })
 		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: first.Created})
 	case retried < first.Job.Retries:
-		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried = retried + 1 })
+		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried, p.Job.Spent = retried+1, 0 })
 		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
 	}
 }
@@ -415,6 +421,8 @@ func findOutcome(members []*Placement) *Outcome {
 			if finished++; g.MPI || finished == g.Size {
 				return &Outcome{Kind: OutcomeDone}
 			}
+		case p.HasTimedOut():
+			return &Outcome{Kind: OutcomeExpired, Rank: p.Rank()}
 		case g.Size == 1 && p.Waits():
 			return &Outcome{Kind: OutcomeAgain}
 		case g.Size > 1 || !p.LacksEnd(): // otherwise its holder is about to tell

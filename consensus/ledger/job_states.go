@@ -85,7 +85,7 @@ func (g *Progress) stateInGang(p *Placement) protocol.JobState {
 		return protocol.JobRuns
 	case p.awaitsNextRound():
 		return protocol.JobWaits
-	case o.IsFailure() && o.Rank == p.Rank():
+	case o.IsFailure() && o.Rank == p.Rank(), p.HasTimedOut() && !p.Stopped:
 		return protocol.JobFailed
 	case p.Waits() && gang.Phase == "":
 		return protocol.JobWaits

@@ -29,6 +29,9 @@ type Job struct {
 	// Retries is how often it is put back in line after a failure, and Retried how often it was.
 	Retries int `json:"retries,omitempty"`
 	Retried int `json:"retried,omitempty"`
+	// TimeLimit is how long it may run, or 0. Spent is how much of that it had used before its latest preemption or move.
+	TimeLimit time.Duration `json:"timeLimit,omitempty"`
+	Spent     time.Duration `json:"spent,omitempty"`
 	// Parallel is how many members may have a place at once; 0 for any number.
 	Parallel int `json:"parallel,omitempty"`
 	// Body is that of its create. With it another host can make the container while its own is down. It is
@@ -50,6 +53,9 @@ type End struct {
 	// Starved says that the kernel has killed a process of a job's member at the memory limit, although the code is 0.
 	Starved bool `json:"starved,omitempty"`
 	Peak    Peak `json:"peak,omitzero"` // of a job's member
+	// Limit is the job's TimeLimit, and Spent how much of it is used with this run, by the holder's clock.
+	Limit time.Duration `json:"limit,omitempty"`
+	Spent time.Duration `json:"spent,omitempty"`
 }
 
 // Peak is the most that a run has used, in bytes. A figure is 0 if it is unknown.
@@ -78,6 +84,8 @@ const (
 	CauseGang   Cause = "gang"   // its gang's round was ending already
 	// CausePreempted says that it has made way for another container. The code may be 0.
 	CausePreempted Cause = "preempted"
+	// CauseTimeLimit says that it was stopped at its job's TimeLimit. The code may be 0.
+	CauseTimeLimit Cause = "time-limit"
 )
 
 // KeepsJobs reports whether all nodes read Job, End and ClientStart.
@@ -184,10 +192,10 @@ func (l *Ledger) endJob(p *Placement) {
 		endMember(p)
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
-	} else if p.WasPreempted() {
+	} else if p.WasPreempted() || p.HasTimedOut() {
 		return // it uses no retry
 	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
-		job.Retried++
+		job.Retried, job.Spent = job.Retried+1, 0
 		p.Job, p.Turn = &job, &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: true}
 	}
 }

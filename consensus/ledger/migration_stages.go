@@ -75,7 +75,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			m.Started = c.Started
 		}
 	case MigrationStopped:
-		m.Started, m.End = c.Started, c.End
+		if m.Started, m.End = c.Started, c.End; m.Ran {
+			p.spend(c.End)
+		}
 	case MigrationSwitched:
 		p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 		l.switchVolumes(p)
@@ -101,7 +103,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			turn.Roam, p.Turn = nil, &turn
 		}
 		if m.Start && !m.Ran && !p.HasTurn() {
-			p.changeJob(func(job *Job) { job.Retried = 0 }) // as by a Wake
+			p.changeJob((*Job).beginAnew) // as by a Wake
 		}
 		l.endMigration(p, m.Ran || m.Start, "")
 		return Result{}

@@ -370,6 +370,11 @@ func (p *Preemption) endRun() *Preemption {
 // endPreempted decides what follows when a preempted container has ended: a job or a spare container stands in
 // line again. P is about to replace its placement. The members of a gang wait for the end of their round.
 func (l *Ledger) endPreempted(p *Placement) {
+	if p.spend(p.End); p.HasTimedOut() && p.Gang() == nil { // it has failed, and does not return
+		l.noteFreed(p.Preemption)
+		p.Preemption = nil
+		return
+	}
 	if p.End != nil {
 		end := *p.End
 		end.Cause, p.End = CausePreempted, &end

@@ -284,7 +284,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	l.beginRun(&p)
 	if p.Why, p.Start = "", c.Start; p.Gang() == nil {
 		p.Stopped, p.Preemption = false, nil
-		p.changeJob(func(job *Job) { job.Retried = 0 })
+		p.changeJob((*Job).beginAnew)
 	}
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}

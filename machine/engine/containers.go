@@ -141,6 +141,8 @@ type Details struct {
 	AutoRemove bool
 	// StopTimeout is its --stop-timeout in seconds: 0 if it has none, and negative for no limit.
 	StopTimeout int
+	// HasStopTimeout tells a --stop-timeout of 0 from none.
+	HasStopTimeout bool
 	// Started is when it was last started, as the engine writes it; "" if never.
 	Started string
 	Running bool
@@ -156,6 +158,12 @@ type Details struct {
 	Finished    time.Time
 	ExitCode    int
 	OutOfMemory bool
+}
+
+// StartedAt returns Started as a time, which is zero if the container has never run.
+func (d *Details) StartedAt() time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, d.Started)
+	return at
 }
 
 // LabelLayout is on the members of a job over several hosts. It has a hash of what the cluster has told the container
@@ -185,7 +193,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	if in.Config != nil {
 		f.Layout, f.Code = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode]
 		if in.Config.StopTimeout != nil {
-			f.StopTimeout = *in.Config.StopTimeout
+			f.StopTimeout, f.HasStopTimeout = *in.Config.StopTimeout, true
 		}
 	}
 	f.Name, f.Setup = strings.TrimPrefix(in.Name, "/"), setupOf(in)

@@ -27,36 +27,54 @@ const (
 // them. It calls note with each step. When it is repeated with the last of those as done, it does not signal them again.
 //
 // The container ends with its first process. So if the engine's signal may end that, it comes after the others have
-// ended: at the latest after half of the grace for a program that handles it, and else at the end.
+// ended: at the latest after half of the grace for a program that handles it, and else at the end. The workers of a launcher
+// have the whole grace.
 func (e *Engine) Terminate(ctx context.Context, id string, grace time.Duration, done Signalled, note func(Signalled)) error {
-	return e.stopAll(ctx, id, grace, false, done, note)
+	return e.stopAll(ctx, id, grace, untilEnded, done, note)
+}
+
+// Conclude is [Engine.Terminate] without a grace for a container in which no program would get the signal.
+func (e *Engine) Conclude(ctx context.Context, id string, grace time.Duration, done Signalled, note func(Signalled)) error {
+	return e.stopAll(ctx, id, grace, ifHeard, done, note)
 }
 
 // Interrupt is [Engine.Terminate] for a container that is to run again at once. Its grace ends when all programs that
 // handle the stop signal have ended: a shell or a sleep at the top would let all of it pass.
 func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) error {
-	return e.stopAll(ctx, id, grace, true, SignalledNone, func(Signalled) {})
+	return e.stopAll(ctx, id, grace, untilSaved, SignalledNone, func(Signalled) {})
 }
 
-func (e *Engine) stopAll(ctx context.Context, id string, grace time.Duration, soon bool, done Signalled, note func(Signalled)) error {
+// patience says how much of the grace a first process gets that does not handle the stop signal.
+type patience int
+
+const (
+	untilEnded patience = iota // all
+	ifHeard                    // all if another program handles it, so that a script can copy the checkpoint
+	untilSaved                 // as much as the other programs take
+)
+
+func (e *Engine) stopAll(ctx context.Context, id string, grace time.Duration, patient patience, done Signalled, note func(Signalled)) error {
 	defer e.pauses.admit(ctx, id)() // frozen programs could not use their grace
 	if others := e.findUnreached(ctx, id); others != nil {
 		defer others.Close()
-		if done == SignalledNone {
+		if done == SignalledNone && !others.IsEmpty() {
 			others.Signal()
 			done = SignalledOthers
 			note(done)
 		}
 		began, before := time.Now(), map[inside.Hearing]time.Duration{inside.Handled: grace / 2, inside.Fatal: grace}[others.First]
-		if soon && others.First == inside.Dropped {
+		if others.HasLaunchers() || patient == untilSaved && others.First == inside.Dropped {
 			before = grace
 		}
 		waiting, cancel := context.WithTimeout(ctx, before)
 		defer cancel()
 		others.Wait(waiting)
 		grace = max(0, grace-time.Since(began))
-		if soon { // a shell may have a trap for its end
+		switch {
+		case patient == untilSaved: // a shell may have a trap for its end
 			grace = map[inside.Hearing]time.Duration{inside.Handled: grace, inside.Fatal: time.Second}[others.First]
+		case patient == ifHeard && others.First == inside.Dropped && done == SignalledNone:
+			grace = 0
 		}
 	}
 	if ctx.Err() != nil {

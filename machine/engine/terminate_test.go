@@ -99,6 +99,7 @@ func TestATrainingHearsTheStopSignalOnceWhereverItRuns(t *testing.T) {
 			{name: "first, with --init", config: `"Cmd":["sh","/out/train","TERM"]`, host: `"Init":true,`},
 			{name: "below a shell, with --stop-signal", config: `"Cmd":["sh","-c","sh /out/train USR1; true"],"StopSignal":"usr1"`},
 			{name: "below a shell, with --init, paused", config: shell, host: `"Init":true,`, paused: true},
+			{name: "below a trap that must wait", config: `"Cmd":["sh","-c","trap true TERM; sh /out/train TERM; true"]`},
 			{name: "in exec, with --init", config: `"Cmd":["sleep","9999"]`, host: `"Init":true,`, exec: `["sh","/out/train","TERM"]`},
 			// With Terminate, the first process of these two would let the hour pass.
 			{name: "interrupted in exec", config: `"Cmd":["sleep","9999"]`, exec: `["sh","/out/train","TERM"]`, soon: true},
@@ -156,7 +157,8 @@ func TestARunTellsItsCPUTimeUntilItEnds(t *testing.T) {
 			}
 			return used > 200*time.Millisecond
 		})
-		if err := e.Terminate(ctx, id, 0, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
+		// No program handles the signal, so the hour does not pass.
+		if err := e.Conclude(ctx, id, time.Hour, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
 			t.Fatal(err)
 		}
 		if again, err := e.FindRun(ctx, id); again != nil || err != nil {

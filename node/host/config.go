@@ -166,6 +166,8 @@ type Config struct {
 	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
 	Activities func(ctx context.Context, node string) (map[string]protocol.Activity, error)
 	Preempted  func(*ledger.Placement)
+	// Expired writes to the audit log that a member is stopped at its time limit.
+	Expired func(*ledger.Placement)
 	// FailedOver writes to the audit log that this host takes a container over. Tests may leave it nil.
 	FailedOver func(*ledger.Placement)
 	// WhyUnstartable returns why the start of a container in line is bound to fail, or "". Only a leader with limits needs it.

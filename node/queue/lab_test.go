@@ -104,7 +104,7 @@ func (w *lab) step(verb string, args []string) {
 		if at >= len(args) {
 			return 0
 		}
-		d, _ := settings.ParseDuration(args[at])
+		d, _ := protocol.ParseDuration(args[at])
 		return d
 	}
 	var p *ledger.Placement
@@ -189,7 +189,7 @@ func (w *lab) add(args []string) {
 	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: true, Spare: has("spare"), AutoRemove: has("rm")}
 	r.Request.GPUs = make([]sched.GPUWish, gpus)
 	r.Request.Memory, _ = strconv.ParseInt(value("mem"), 10, 64)
-	r.Time, _ = settings.ParseDuration(value("time"))
+	r.Time, _ = protocol.ParseDuration(value("time"))
 	if w.removed[name] = has("rm"); args[2] != "any" {
 		r.Candidates, r.Request.Host = args[2:3], args[2]
 	}

@@ -25,7 +25,7 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 		}
 	}
 	switch action {
-	case StopMember, StopPreempted, StopFrozen, StopOwed, StopUnfilled, Shelve:
+	case FinishStop, StopMember, StopPreempted, StopFrozen, StopOwed, StopUnfilled, Shelve:
 		n.beside(r, Stopping, try)
 	case CopyMost, CopyRest, Arrive:
 		n.beside(r, Moving, try)
@@ -41,6 +41,9 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	switch action {
 	case NoteFailure:
 		n.noteHalt(p, haltOf(p, ledger.OutcomeFailed), true)
+		return nil
+	case Expire:
+		n.expire(r, p, c)
 		return nil
 	case RecordStop:
 		return n.recordStop(r)
@@ -95,6 +98,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case FinishMove:
 		return n.finishMigration(p, move)
 
+	case FinishStop:
+		return n.endMember(r, p, c, nil)
 	case StopMember:
 		return n.stopMember(r, p, c)
 	case StopPreempted:
@@ -102,7 +107,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case StopFrozen:
 		return n.stopFrozen(p, c)
 	case StopOwed:
-		return n.stopOwed(r, p)
+		return n.stopOwed(r, p, c)
 	case StopUnfilled:
 		return n.stopWithoutFiles(p)
 	case Shelve:

@@ -42,6 +42,9 @@ func (l *Look) hasEnded() bool {
 	return l.Placement != nil && l.Container != nil && !l.Container.Running
 }
 
+// isEnding reports whether the stop of a job's member has begun, and its container still runs.
+func (l *Look) isEnding() bool { return l.runs() && l.Memory.Ending.isOf(l.Container) }
+
 // isInRound reports whether the placement is a gang's member that may run.
 func (l *Look) isInRound() bool {
 	gang := l.Placement.Gang()
@@ -68,7 +71,7 @@ func (l *Look) hasFailedInRound() bool {
 
 // wasInterrupted reports whether SIGTERM may have ended a container. A job may save its state then, and end with the code 0.
 func (m *Memory) wasInterrupted(c *engine.Details) bool {
-	return !m.Terminated.IsZero() && c.Finished.Sub(m.Terminated) < timeToSave(c)
+	return m.Ending.isOf(c) || !m.Terminated.IsZero() && c.Finished.Sub(m.Terminated) < timeToSave(c)
 }
 
 func timeToSave(c *engine.Details) time.Duration {
@@ -366,6 +369,10 @@ func (l *Look) NextLook() (next time.Time) {
 	if l.Takeover != nil {
 		consider(l.lastProbeAt())
 	}
+	if l.Container == nil && l.containerID() != "" && l.Placement.TimeLimit() > 0 && !l.Placement.Rests() {
+		consider(l.Now.Add(host.ReconcileEvery)) // the engine has not answered
+	}
+	consider(l.expiresAt())
 	consider(l.DrainDue)
 	return next
 }

@@ -15,9 +15,8 @@ const recoverWithin = 2 * time.Minute
 // wentDownWithEngine judges a container that does not run. Engines give the code 255 to one that they find dead when they start, and
 // SIGTERM and SIGKILL end the others at a shutdown. In doubt, the program has ended by itself.
 func wentDownWithEngine(c *engine.Details, m *Memory, engineStarted time.Time) bool {
-	started, _ := time.Parse(time.RFC3339Nano, c.Started) // zero if it has never run
 	switch {
-	case !started.Before(engineStarted):
+	case !c.StartedAt().Before(engineStarted):
 		return false
 	case c.Restart != "", c.OutOfMemory: // the engine has had a reason not to start it again
 		return false

@@ -195,4 +195,7 @@ func (m *Memory) observe(l *Look) {
 	if l.Current {
 		m.Notes.prune(p, l.Node)
 	}
+	if l.Current && l.hasEnded() && p.Rests() && !p.LacksEnd() {
+		m.Ending = nil
+	}
 }

@@ -57,6 +57,7 @@ func (n *Runners) confirmFrozen(p *ledger.Placement, has *engine.Details) error 
 	var end *ledger.End
 	if has.Started != "" {
 		end = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
+		countTime(end, p, has)
 	}
 	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started, End: end})
 }

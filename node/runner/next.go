@@ -1,6 +1,8 @@
 package runner
 
 import (
+	"slices"
+
 	"ddocker/consensus/ledger"
 )
 
@@ -13,6 +15,7 @@ const (
 	CatchUp               // read the ledger, because this replica may be behind
 
 	NoteFailure // end the gang's round, because this member has failed
+	Expire      // begin the stop of a member that has reached its time limit
 	RecordStop  // propose a user's stop
 	UndoStop    // propose that the container runs in spite of its stop
 	Sight       // propose what has become of a container that fails over
@@ -44,6 +47,7 @@ const (
 	FinishMove    // propose that the move is done
 
 	// These are tasks, which run beside the runner.
+	FinishStop    // carry out the noted stop of a job's member
 	StopMember    // stop a member whose round is over
 	StopPreempted // stop a container that must make room
 	StopFrozen    // stop a container for its move
@@ -70,12 +74,16 @@ func worksWithoutLeader(l *Look, action Action) bool {
 	if action == StopMember { // after a reboot the replica goes through earlier rounds, and their outcomes
 		return l.WasCurrent || l.Memory.Halt != nil
 	}
-	return action == Nothing || action == NoteFailure || action == RecordStop
+	return slices.Contains([]Action{Nothing, NoteFailure, RecordStop, Expire, FinishStop}, action)
 }
 
 // findDue returns the action of the first case that holds. So their order settles every conflict between features.
 func findDue(l *Look) Action {
 	switch {
+	// The stop of a job's member goes on whatever else wants to stop it, so that its program gets one signal.
+	case l.isEnding() && !l.Memory.Tasks.has(Stopping):
+		return FinishStop
+
 	// A gang ends as a whole, also without a leader.
 	case l.runsAfterItsRound():
 		return StopMember
@@ -89,6 +97,8 @@ func findDue(l *Look) Action {
 	// A stop by the cluster is under way. What follows depends on its end.
 	case l.Memory.Tasks.has(Stopping):
 		return Nothing
+	case l.isOverdue():
+		return Expire
 	case l.lacksContainer():
 		return Inspect
 

@@ -258,6 +258,7 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	})
 	counts[Next(&Look{Current: true, Displaced: &ledger.Displaced{}, Container: &engine.Details{}})]++
 	walkFailovers(t, counts[:])
+	walkTimeLimits(t, counts[:])
 	for running, want := range map[bool]Action{true: StopOwed, false: ConfirmStop} {
 		l.Placement, l.Container = &ledger.Placement{Stopped: true, StopOwed: true}, &engine.Details{Running: running}
 		l.Memory, l.Current = Memory{}, true
@@ -297,6 +298,30 @@ func walkFailovers(t *testing.T, counts []int) {
 		}
 		if l.Current = false; Next(l) == FailOver {
 			t.Error("the standby acts on a replica that may be behind")
+		}
+	}
+}
+
+// walkTimeLimits adds the looks at a member that has run for an hour, also with a replica that is behind.
+func walkTimeLimits(t *testing.T, counts []int) {
+	started := longAgo.Format(time.RFC3339Nano)
+	for name, c := range map[string]struct {
+		job     ledger.Job
+		memory  Memory
+		current bool
+		want    Action
+	}{
+		"within its limit":           {job: ledger.Job{TimeLimit: 2 * time.Hour}, current: true, want: Nothing},
+		"at its limit":               {job: ledger.Job{TimeLimit: time.Hour}, want: Expire},
+		"with earlier runs":          {job: ledger.Job{TimeLimit: 2 * time.Hour, Spent: time.Hour}, current: true, want: Expire},
+		"with an outdated count":     {job: ledger.Job{TimeLimit: 2 * time.Hour, Spent: time.Hour}, want: Nothing},
+		"with a noted stop":          {job: ledger.Job{TimeLimit: time.Hour}, memory: Memory{Notes: Notes{Ending: &Ending{Started: started}}}, want: FinishStop},
+		"with an earlier run's stop": {memory: Memory{Notes: Notes{Ending: &Ending{Started: "before"}}}, want: Nothing},
+	} {
+		l := &Look{Now: noon, Placement: &ledger.Placement{Job: &c.job}, Container: &engine.Details{Running: true, Started: started}}
+		l.Memory, l.Current, l.WasCurrent = c.memory, c.current, c.current
+		if counts[c.want]++; Next(l) != c.want {
+			t.Errorf("%s: action %d, want %d", name, Next(l), c.want)
 		}
 	}
 }

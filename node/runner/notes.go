@@ -21,6 +21,8 @@ type Notes struct {
 	Stop *ledger.Stop `json:"stop,omitempty"`
 	// Signal is a user's signal that may still end the container.
 	Signal *Signal `json:"signal,omitempty"`
+	// Ending is the stop of a job's member, until the ledger has its end.
+	Ending *Ending `json:"ending,omitempty"`
 	// Call is written before a container that has run before is started from the queue.
 	Call *Call `json:"call,omitempty"`
 	// Paused is the container that a move will start again. Without a leader only this note keeps it from being removed.
@@ -69,7 +71,7 @@ func (notes *Notes) prune(p *ledger.Placement, node string) {
 		notes.Decided, notes.Signalled = time.Time{}, engine.SignalledNone
 	}
 	if p == nil || p.Node != node {
-		notes.Signal = nil
+		notes.Signal, notes.Ending = nil, nil
 	}
 	if !notes.Call.isOf(p) {
 		notes.Call = nil

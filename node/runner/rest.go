@@ -64,7 +64,10 @@ func endOf(p *ledger.Placement, has *engine.Details, m Memory, cards gpu.State) 
 		at := slices.IndexFunc(cards.Cards, func(c gpu.Card) bool { return c.UUID == uuid })
 		return at < 0 && cards.Known || at >= 0 && cards.Cards[at].Fault.StopsPrograms()
 	}
+	countTime(end, p, has)
 	switch {
+	case m.Ending.isOf(has) && m.Ending.Expired, p.IsStopping() && end.Limit > 0 && end.Spent >= end.Limit:
+		end.Cause = ledger.CauseTimeLimit
 	case has.Started == "", p.Job != nil && !p.Stopped && m.wasInterrupted(has):
 		end.Cause = ledger.CauseEngine
 	case end.Code == 0:

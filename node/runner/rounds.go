@@ -166,28 +166,13 @@ func (n *Runners) recordHalt(p *ledger.Placement, halt *ledger.Halt) error {
 }
 
 // stopMember stops the container of a member whose round ends. The rest follows as after any end.
-func (n *Runners) stopMember(r *runner, p *ledger.Placement, has *engine.Details) (err error) {
+func (n *Runners) stopMember(r *runner, p *ledger.Placement, has *engine.Details) error {
 	if p.IsStopping() {
-		err = n.terminate(r, p, has)
-	} else {
-		err = n.Cfg.Engine.Stop(n.Life, p.Container, n.graceOfMember(p, has))
+		return n.terminate(r, p, has)
 	}
-	if err != nil && !engine.IsNotFound(err) {
-		n.Log.Warn("member of a job that ends not stopped yet", "container", p.Name, "err", err)
-	}
-	return err
-}
-
-// graceOfMember returns the seconds that a member gets to end, or nil for its own stop timeout. A round that ends is not
-// preempted, so with limits it must end within the owner's longest grace.
-func (n *Runners) graceOfMember(p *ledger.Placement, has *engine.Details) (asked *int) {
+	var seconds *int
 	if outcome := p.Gang().Outcome; outcome != nil {
-		asked = outcome.Grace
+		seconds = outcome.Grace
 	}
-	limits := ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits
-	if limits == nil || (asked == nil && has.StopTimeout == 0) {
-		return asked
-	}
-	seconds := *cmp.Or(asked, &has.StopTimeout)
-	return new(int(limits.Of(p.Owner).CapStopTimeout(seconds) / time.Second))
+	return n.endMember(r, p, has, seconds)
 }

@@ -44,9 +44,10 @@ type Runners struct {
 
 // runner owns the containers of one placement.
 type runner struct {
-	key   string        // the ID of the placement, or of a container without one
-	turn  host.Mutex    // held during a look and its action, and during a user's request
-	woken chan struct{} // has an entry when another look is due
+	key    string        // the ID of the placement, or of a container without one
+	turn   host.Mutex    // held during a look and its action, and during a user's request
+	ending host.Mutex    // held while the noted Ending is carried out
+	woken  chan struct{} // has an entry when another look is due
 
 	users   int  // its goroutine, tasks and requests
 	looping bool // it has a goroutine
@@ -75,7 +76,7 @@ func New(c *create.Creator) *Runners {
 func (n *Runners) find(key string) *runner {
 	n.loadNotes()
 	if n.all[key] == nil {
-		n.all[key] = &runner{key: key, turn: make(host.Mutex, 1), woken: make(chan struct{}, 1)}
+		n.all[key] = &runner{key: key, turn: make(host.Mutex, 1), ending: make(host.Mutex, 1), woken: make(chan struct{}, 1)}
 	}
 	return n.all[key]
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 )
 
 // A user's stop is in the ledger before its signal, or in the notes if there is no leader. The runner proposes a noted stop
@@ -185,12 +186,15 @@ func (n *Runners) forgetStop(r *runner) {
 }
 
 // stopOwed carries out a user's stop whose signal has never been sent.
-func (n *Runners) stopOwed(r *runner, p *ledger.Placement) error {
+func (n *Runners) stopOwed(r *runner, p *ledger.Placement, has *engine.Details) error {
 	if err := n.ReadLedger(); err != nil { // after an absence the replica goes through earlier states
 		return err
 	}
 	if now := n.Placement(p.ID); now == nil || !now.StopOwed {
 		return nil
+	}
+	if p.Job != nil {
+		return n.endMember(r, p, has, nil)
 	}
 	if err := n.Cfg.Engine.Stop(n.Life, p.Container, nil); err != nil {
 		return err

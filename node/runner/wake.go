@@ -72,7 +72,7 @@ func needsRunner(p *ledger.Placement) bool {
 	if p.StopOwed || p.Rests() {
 		return p.StopOwed
 	}
-	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != ""
+	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0
 }
 
 // FollowLedger wakes the runners whose placements have changed, and watches the other hosts of their gangs, moves and

@@ -69,9 +69,8 @@ func (s Session) HangUp(ctx context.Context, notifiers *Notifiers) {
 
 // hasTerminal reports whether the session has a controlling terminal: see proc_pid_stat(5).
 func (s Session) hasTerminal() bool {
-	stat, _ := os.ReadFile(procFile(s.PID, "stat")) // on an error the process has ended
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	return len(fields) > 4 && string(fields[4]) != "0"
+	fields := readStat(s.PID)
+	return len(fields) > 4 && fields[4] != "0"
 }
 
 // members returns the processes of the group.

@@ -13,9 +13,9 @@ type process struct {
 	terminal    int    // the device number of its controlling terminal, or 0
 	command     string // all its arguments
 	program     string // the first of them, without a directory
-	// caught and blocked are sets of signals, with bit 0 for signal 1. A program that waits for a signal blocks it.
-	caught, blocked uint64
-	isInit          bool // it is process 1 of its namespace: the kernel drops signals that it does not handle
+	// These are sets of signals, with bit 0 for signal 1. A program that waits for a signal blocks it.
+	caught, blocked, ignored uint64
+	isInit                   bool // it is process 1 of its namespace: the kernel drops signals that it does not handle
 }
 
 // isShell reports whether the program is a shell.
@@ -28,11 +28,17 @@ func (p *process) forwards() bool {
 	return slices.Contains([]string{"docker-init", "tini", "tini-static", "dumb-init", "catatonit"}, p.program)
 }
 
+// isInBackground reports whether a script has started the program with &. The shell makes such a program ignore these signals.
+func (p *process) isInBackground() bool {
+	return has(p.ignored, unix.SIGINT) || has(p.ignored, unix.SIGQUIT)
+}
+
+func has(set uint64, s unix.Signal) bool { return set>>(s-1)&1 == 1 }
+
 // handles reports whether the process can use the signal to save its work.
 func (p *process) handles(signal unix.Signal) bool {
-	has := func(set uint64, s unix.Signal) bool { return set>>(s-1)&1 == 1 }
 	switch {
-	case p.forwards(), slices.Contains([]string{"sshd", "su", "runuser", "tmux", "screen", "SCREEN"}, p.program):
+	case p.forwards(), slices.Contains([]string{"ssh", "sshd", "sshd-session", "su", "runuser", "tmux", "screen", "SCREEN"}, p.program), p.launcher() == remoteLauncher:
 		return false // these end what runs below them
 	case p.isShell():
 		// Shells catch SIGINT without a trap. With a trap for EXIT or a terminal, bash catches all that would end it.
@@ -57,12 +63,20 @@ type tree struct {
 	children map[int][]*process // by the PID of their parent, oldest first
 }
 
+func newTree(all []*process, signal unix.Signal) tree {
+	t := tree{signal, map[int][]*process{}}
+	for _, p := range all {
+		t.children[p.parent] = append(t.children[p.parent], p)
+	}
+	return t
+}
+
 // planStop returns the processes that handle a signal and would not get it from the engine, and what the engine's does.
 // All has the processes of a container, oldest first.
 func planStop(all []*process, first int, signal unix.Signal) (unreached []*process, h Hearing) {
-	t, byPID := tree{signal, map[int][]*process{}}, map[int]*process{}
+	t, byPID := newTree(all, signal), map[int]*process{}
 	for _, p := range all {
-		t.children[p.parent], byPID[p.pid] = append(t.children[p.parent], p), p
+		byPID[p.pid] = p
 	}
 	main := byPID[first]
 	if main == nil {
@@ -77,9 +91,12 @@ func planStop(all []*process, first int, signal unix.Signal) (unreached []*proce
 		main = t.children[main.pid][0]
 	}
 	switch {
-	case main.handles(signal): // some inits forward to the whole group
-		return slices.DeleteFunc(unreached, func(p *process) bool { return p.group == main.group }), Handled
-	case main.isInit && !main.forwards() && main.caught>>(signal-1)&1 == 0:
+	case main.handles(signal):
+		below := t.findHandlers(main)
+		return slices.DeleteFunc(unreached, func(p *process) bool {
+			return p == main || p.group == main.group && !slices.Contains(below, p) // some inits forward to the whole group
+		}), Handled
+	case main.isInit && !main.forwards() && !has(main.caught, signal):
 		return unreached, Dropped
 	}
 	return unreached, Fatal
@@ -88,13 +105,23 @@ func planStop(all []*process, first int, signal unix.Signal) (unreached []*proce
 // findHandlers returns the nearest processes from p downwards that handle the signal. One without a handler gets none: it
 // would only die, and might take a pipe or the container with it.
 func (t tree) findHandlers(p *process) (found []*process) {
-	if p.handles(t.signal) {
-		// A server of terminals would hang up on their programs.
-		if found = t.findInTerminals(p); found == nil {
-			found = []*process{p}
-		}
+	if !p.handles(t.signal) {
+		return t.findBelow(p)
+	}
+	// A server of terminals would hang up on their programs, and a launcher would kill its workers too soon.
+	if found = t.findInDanger(p); found != nil {
 		return found
 	}
+	for _, child := range t.children[p.pid] {
+		if p.isShell() && !child.isInBackground() { // the shell's trap runs only when this program has ended
+			found = append(found, t.findHandlers(child)...)
+		}
+	}
+	return append(found, p)
+}
+
+// findBelow is findHandlers for the children of p.
+func (t tree) findBelow(p *process) (found []*process) {
 	for _, child := range t.children[p.pid] {
 		if p.isShell() || child.command != p.command { // else it is a worker, such as a data loader
 			found = append(found, t.findHandlers(child)...)
@@ -103,13 +130,16 @@ func (t tree) findHandlers(p *process) (found []*process) {
 	return found
 }
 
-// findInTerminals is findHandlers for the terminals that were opened below p. What runs there is no worker of p.
-func (t tree) findInTerminals(p *process) (found []*process) {
+// findInDanger is findHandlers for the workers of launchers from p downwards, and for the terminals that were opened below p.
+func (t tree) findInDanger(p *process) (found []*process) {
+	if p.launcher() != noLauncher {
+		return t.findBelow(p)
+	}
 	for _, child := range t.children[p.pid] {
 		if child.terminal != 0 && child.terminal != p.terminal {
 			found = append(found, t.findHandlers(child)...)
 		} else {
-			found = append(found, t.findInTerminals(child)...)
+			found = append(found, t.findInDanger(child)...)
 		}
 	}
 	return found

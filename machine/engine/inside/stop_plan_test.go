@@ -9,11 +9,12 @@ import (
 )
 
 // parseProcesses reads a tree: one process a line, indented by a space for each ancestor. The first is the container's.
-// After the command come marks: ! it catches SIGTERM, * all signals, @ it has a new terminal, + a new process group.
+// After the command come marks: ! it catches SIGTERM, * all signals, @ it has a new terminal, + a new process group,
+// & a script has started it in the background.
 func parseProcesses(text string) (all []*process) {
 	var above []*process
 	for i, line := range strings.Split(text, "\n") {
-		command := strings.Trim(line, " !*@+")
+		command := strings.Trim(line, " !*@+&")
 		p := &process{pid: 100 + i, group: 100 + i, command: command, program: strings.Fields(command)[0], isInit: i == 0}
 		if above = above[:len(line)-len(strings.TrimLeft(line, " "))]; len(above) > 0 {
 			parent := above[len(above)-1]
@@ -27,6 +28,8 @@ func parseProcesses(text string) (all []*process) {
 				p.caught = ^uint64(0)
 			case '@':
 				p.group, p.terminal = p.pid, p.pid
+			case '&':
+				p.ignored = 1 << (unix.SIGQUIT - 1)
 			case '+':
 				p.group = p.pid
 			}
@@ -46,8 +49,9 @@ func TestTheStopSignalGoesToTheNearestHandlers(t *testing.T) {
 		{"below a shell, with a pipe", "sh -c\n python train!\n  python train!\n tee log", []int{1}, Dropped},
 		{"loaders of one without a handler", "sh -c\n python train\n  python train!", nil, Dropped},
 		{"below a launcher", "bash run.sh\n bash run.sh\n  conda run\n   python a!\n   python b!", []int{3, 4}, Dropped},
-		{"a launcher that handles it", "sh -c\n torchrun!\n  python train!+", []int{1}, Dropped},
-		{"a shell with a trap", "sh run.sh!\n python train!", nil, Handled},
+		{"a launcher that handles it", "sh -c\n uv run!\n  python train!+", []int{1}, Dropped},
+		{"a shell with a trap that passes it on", "sh run.sh!\n python train!&", nil, Handled},
+		{"a shell whose trap must wait", "sh run.sh!\n python train!\n  python train!", []int{1}, Handled},
 		{"bash with a trap for EXIT", "bash run.sh*\n python train!", []int{1}, Fatal},
 		{"a program in Go", "server*\n worker!", nil, Handled},
 		{"in exec", "sleep infinity\nbash*@\n python train!+", []int{2}, Dropped},
@@ -60,12 +64,44 @@ func TestTheStopSignalGoesToTheNearestHandlers(t *testing.T) {
 		{"below sshd", "sshd!\n sshd alice!+\n  python train!+", []int{2}, Fatal},
 	} {
 		found, first := planStop(parseProcesses(c.tree), 100, unix.SIGTERM)
-		var got []int
-		for _, p := range found {
-			got = append(got, p.pid-100)
-		}
-		if !slices.Equal(got, c.want) || first != c.first {
+		if got := linesOf(found); !slices.Equal(got, c.want) || first != c.first {
 			t.Errorf("%s: got %v and %d, want %v and %d", c.name, got, first, c.want, c.first)
+		}
+	}
+}
+
+func linesOf(found []*process) (lines []int) {
+	for _, p := range found {
+		lines = append(lines, p.pid-100)
+	}
+	return lines
+}
+
+func TestTheWorkersOfALauncherGetTheSignalAndTheLauncherIsAwaited(t *testing.T) {
+	for _, c := range []struct {
+		name, tree         string
+		signalled, awaited []int // lines of the tree
+	}{
+		{"torchrun with loaders", "python3.12 /bin/torchrun a!\n python -u a!+\n  python -u a!\n python -u a!+", []int{1, 3}, []int{0}},
+		{"as a module, below a shell", "sh -c\n python -m torch.distributed.run a!\n  python a!+", []int{2}, []int{1}},
+		{"below a trap that would pass it on", "bash run.sh!\n python /bin/accelerate launch!&\n  python a!+", []int{2}, []int{1}},
+		{"below timeout", "timeout 9h!\n python torchrun!\n  python a!+", []int{2}, []int{1}},
+		{"workers behind scripts", "python torchrun!\n bash w.sh+\n  python a!", []int{2}, []int{0}},
+		{"workers without a handler", "sh -c\n python torchrun!\n  python a+\n   python a!", []int{1}, nil},
+		{"DeepSpeed", "python /bin/deepspeed a\n python -u -m deepspeed.launcher.launch!\n  python -u a!\n  python -u a!", []int{2, 3}, []int{0, 1}},
+		{"Open MPI 4", "mpirun.openmpi a!\n ssh llm-1 orted!+\n python a!+", []int{2}, []int{0}},
+		{"Open MPI 5 with --init", "docker-init\n prterun a!+\n  python a!+", []int{2}, []int{1}},
+		{"Open MPI without a handler", "mpirun a!\n ssh llm-1 orted!+\n python a+", nil, nil},
+		{"a remote rank", "sshd!\n sshd root!+\n  sh session+\n   prted!\n    ssh llm-2 prted!\n    python a!+", []int{5}, []int{3}},
+		{"a remote rank without a handler", "sshd!\n orted!+\n  python a+", nil, []int{1}},
+		{"MPICH without a handler", "mpiexec.hydra a!\n hydra_pmi_proxy!+\n  python a+", nil, nil},
+		{"a program that only names one", "python train.py --with deepspeed!\n python -c spawn!", nil, nil},
+	} {
+		all := parseProcesses(c.tree)
+		found, _ := planStop(all, 100, unix.SIGTERM)
+		signalled, awaited := linesOf(found), linesOf(findLaunchers(all, found, unix.SIGTERM))
+		if !slices.Equal(signalled, c.signalled) || !slices.Equal(awaited, c.awaited) {
+			t.Errorf("%s: got %v and %v, want %v and %v", c.name, signalled, awaited, c.signalled, c.awaited)
 		}
 	}
 }

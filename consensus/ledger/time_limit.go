@@ -1,0 +1,38 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// The holder of a member measures its time, and stops it at the limit. A preemption or a move does not give it more time. A
+// retry has the whole limit again.
+
+// TimeLimit returns that of the placement's job, or 0. P may be nil.
+func (p *Placement) TimeLimit() time.Duration {
+	if p == nil || p.Job == nil {
+		return 0
+	}
+	return p.Job.TimeLimit
+}
+
+// HasTimedOut reports whether the container's last run was stopped at its time limit.
+func (p *Placement) HasTimedOut() bool { return p.End != nil && p.End.Cause == CauseTimeLimit }
+
+// spend counts a run that the cluster has interrupted, in the copy of a placement. End may be nil.
+func (p *Placement) spend(end *End) {
+	if end != nil && p.TimeLimit() > 0 {
+		p.changeJob(func(job *Job) { job.Spent = end.Spent })
+	}
+}
+
+// beginAnew gives the copy of a job all its retries and all its time, because a user starts it.
+func (job *Job) beginAnew() { job.Retried, job.Spent = 0, 0 }
+
+// ofTimeLimits reports whether the command brings a time limit into the ledger. All else about limits needs a job that has one.
+func (c *Command) ofTimeLimits() bool {
+	if c.Inherit != nil {
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.TimeLimit() > 0 })
+	}
+	return c.Reserve != nil && c.Reserve.Job != nil && c.Reserve.Job.TimeLimit > 0
+}
