@@ -71,8 +71,7 @@ func TestAMemberFailsAtItsTimeLimitAlsoWithoutALeaderOrItsAgent(t *testing.T) {
 		h.wantJob(20*time.Second, "fit", "runs")
 		holder := w.holderOf("fit")
 		restartAgent := func() {
-			holder.off()
-			<-holder.ended
+			holder.kill()
 			holder.start()
 		}
 		restartAgent()
@@ -90,7 +89,9 @@ func TestAMemberFailsAtItsTimeLimitAlsoWithoutALeaderOrItsAgent(t *testing.T) {
 		w.want("more signals", heard(), "[]")
 		w.wantSaid(h.get("/ddocker/jobs/fit"), `"TimeLimit":60`, `"TimedOut":true`, `"ExitCode":0`)
 		w.wantSaid(h.get("/ddocker/why/fit"), "stopped at its time limit of 1m")
-		w.wantSaid(h.get(protocol.PathAudit), `"time-limit"`, "limit=1m")
+		if stops := holder.preemptions(); len(stops) != 1 || stops[0].From != protocol.FromTimeLimit {
+			t.Errorf("the audit log has %+v", stops)
+		}
 
 		h.mustPost("/ddocker/queue/fit/join")
 		h.wantJob(55*time.Second, "fit", "runs")

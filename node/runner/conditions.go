@@ -169,6 +169,9 @@ func (l *Look) restsEarly() bool {
 	if !l.MayRest || !l.isOver() || l.keepsPlaceForVolumes() {
 		return false
 	}
+	if l.Memory.Ending != nil && l.Memory.Stops > 0 { // the request may be a restart
+		return false
+	}
 	if l.PlaceWanted {
 		return true
 	}
