@@ -148,6 +148,7 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	if err != nil {
 		return err
 	}
+	a.warnOfLauncher(o, tree)
 	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job
 		o.request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
 	}
@@ -248,6 +249,9 @@ func checkJob(ctx context.Context, cluster *connection, o *submitOptions) (known
 	}
 	if err == nil && o.nodes > 0 {
 		err = requireFeature(ctx, cluster.creator, protocol.FeatureNodes, "--nodes")
+	}
+	if err == nil && o.rank0 {
+		err = requireFeature(ctx, cluster.creator, protocol.FeatureRank0, "--end-with-rank0")
 	}
 	if err != nil {
 		return nil, err

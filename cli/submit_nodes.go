@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"ddocker/cli/code"
 	"ddocker/cli/jobs"
 	"ddocker/cli/turns"
 	"ddocker/protocol"
@@ -20,19 +23,21 @@ import (
 type nodesFlags struct {
 	nodes     uint // 0 for other jobs
 	mpi, rdma bool
+	rank0     bool
 }
 
 func (o *nodesFlags) addFlags(f *pflag.FlagSet) {
 	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts at once, with the requested resources on each")
 	f.BoolVar(&o.mpi, "mpi", false, "With --nodes: run the command on the first host, and the image's sshd on the others")
+	f.BoolVar(&o.rank0, "end-with-rank0", false, "With --nodes: end the job when its first member ends, as Ray needs")
 	f.BoolVar(&o.rdma, "rdma", false, "With --nodes: use hosts with InfiniBand or RoCE, and their devices")
 }
 
 // checkNodes refuses what does not go with --nodes, or needs it. Given says that the flag is on the command line.
 func (o *submitOptions) checkNodes(given bool) error {
 	switch {
-	case !given && (o.mpi || o.rdma):
-		return errors.New("--mpi and --rdma need --nodes")
+	case !given && (o.mpi || o.rdma || o.rank0):
+		return errors.New("--mpi, --rdma and --end-with-rank0 need --nodes")
 	case !given:
 	case o.nodes < 1 || o.nodes > protocol.MaxNodes:
 		return fmt.Errorf("--nodes takes a number from 1 to %d", protocol.MaxNodes)
@@ -62,6 +67,28 @@ func (o *nodesFlags) labels(to map[string]string) {
 	}
 	if o.rdma {
 		to[protocol.LabelJobRDMA] = ""
+	}
+	if o.rank0 {
+		to[protocol.LabelJobRank0] = ""
+	}
+}
+
+// warnOfLauncher warns of a command whose processes would not form one training. The tree may be nil.
+func (a *app) warnOfLauncher(o *submitOptions, tree *code.Tree) {
+	if o.nodes < 2 || o.mpi {
+		return
+	}
+	var dir fs.FS
+	if tree != nil {
+		dir = os.DirFS(tree.Root)
+	}
+	severalGPUs := o.serviceType != "" // only the cluster knows how many a type has
+	for i, r := range o.request.HostConfig.DeviceRequests {
+		severalGPUs = i > 0 || r.Count+len(r.DeviceIDs) != 1 // the count of "all" is -1
+	}
+	command := strings.Join(slices.Concat(o.request.Config.Entrypoint, o.command), " ")
+	if warning := jobs.ReadLaunch(strings.ReplaceAll(command, code.Dir+"/", ""), dir).Check(severalGPUs); warning != "" {
+		a.warn(warning)
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"ddocker/cli/jobs"
@@ -14,7 +16,7 @@ import (
 func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
 	g := newJobCluster(t)
 	for flags, words := range map[string]string{
-		"--nodes 0": "from 1 to 64", "--nodes 65": "from 1 to 64", "--mpi": "need --nodes", "--rdma": "need --nodes",
+		"--nodes 0": "from 1 to 64", "--nodes 65": "from 1 to 64", "--mpi": "need --nodes", "--rdma": "need --nodes", "--end-with-rank0": "need --nodes",
 		"--nodes 2 --each a=1,2": "--each cannot be combined", "--nodes 2 --parallel 1": "--parallel cannot be combined", "--nodes 2 --hostname x": "--hostname cannot be combined",
 	} {
 		g.submits(t, flags+" img true").wants(t, 125, "", words)
@@ -22,8 +24,48 @@ func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
 	old := newJobCluster(t)
 	old.features = string(protocol.FeatureSecrets)
 	old.submits(t, "--nodes 2 img true").wants(t, 125, "", "the agent is too old for --nodes")
+	old.features = string(protocol.FeatureNodes)
+	old.submits(t, "--nodes 2 --end-with-rank0 img true").wants(t, 125, "", "the agent is too old for --end-with-rank0")
 	if changes := slices.Concat(g.changes(), old.changes()); len(changes) > 0 {
 		t.Errorf("it has sent %q", changes)
+	}
+}
+
+func TestSubmitWarnsOfLaunchersThatWouldTrainSeparately(t *testing.T) {
+	g := newJobCluster(t)
+	for name, text := range map[string]string{
+		"lit.py":   "import lightning as L",
+		"gpt.py":   `"""torchrun --standalone gpt.py"""`,
+		"alone.sh": "accelerate \\\n  launch train.py",
+		"all.sh":   "# mpirun train.py\npip install deepspeed\npython prepare.py\ntorchrun train.py --deepspeed ds.json",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for line, want := range map[string]string{
+		"img accelerate launch train.py":                        "accelerate launch without --machine_rank",
+		"--entrypoint accelerate img launch train.py":           "accelerate launch without --machine_rank",
+		"img bash ./alone.sh":                                   "accelerate launch without --machine_rank",
+		"img accelerate launch --machine_rank $R train.py":      "",
+		"img /opt/bin/deepspeed --num_gpus 2 train.py":          "deepspeed without --no_ssh",
+		"--gpus 2 img deepspeed --no_ssh train.py":              "",
+		"img torchrun --standalone train.py":                    "remove --standalone",
+		"img python -m torch.distributed.run --nnodes=1 gpt.py": "remove --standalone",
+		"--gpus 2 img torchrun --nnodes=16 gpt.py":              "",
+		"img mpirun python train.py":                            "add --mpi",
+		"--mpi --gpus 2 img mpirun python train.py":             "",
+		"--gpus 2 img python train.py":                          "use torchrun",
+		"--gpus all img python3 -u -m train":                    "use torchrun",
+		"--gpus 1 img python train.py":                          "",
+		"--gpus 2 img python lit.py":                            "",
+		"--gpus 2 img sh all.sh":                                "",
+		"--nodes 1 img accelerate launch train.py":              "",
+	} {
+		got := g.submits(t, "--dry-run --nodes 2 "+line)
+		if got.code != 0 || !strings.Contains(got.stderr, want) || strings.Contains(got.stderr, "each host") != (want != "") {
+			t.Errorf("%s: %+v, want %q", line, got, want)
+		}
 	}
 }
 

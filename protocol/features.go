@@ -21,4 +21,4 @@ const (
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)
+const Features = string(FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)

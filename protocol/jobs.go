@@ -21,10 +21,11 @@ const (
 	// LabelJobTimeLimit is how long the member may run until it is stopped and has failed, such as 12h.
 	LabelJobTimeLimit = "ddocker.job.time-limit"
 	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
-	// member is its rank plus one. The next two labels need it, and have no value.
+	// member is its rank plus one. The next three labels need it, and have no value.
 	LabelJobNodes = "ddocker.job.nodes"
-	LabelJobMPI   = "ddocker.job.mpi"  // the job is over when rank 0 has ended
-	LabelJobRDMA  = "ddocker.job.rdma" // the members get the devices of InfiniBand or RoCE
+	LabelJobMPI   = "ddocker.job.mpi"   // the job is over when rank 0 has ended
+	LabelJobRDMA  = "ddocker.job.rdma"  // the members get the devices of InfiniBand or RoCE
+	LabelJobRank0 = "ddocker.job.rank0" // as with LabelJobMPI, but other members may finish before rank 0
 )
 
 // What the members of a job with LabelJobNodes find in their containers, beside the variables of frameworks.

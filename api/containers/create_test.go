@@ -209,7 +209,7 @@ func TestSharedMemorySuitsTheMemory(t *testing.T) {
 		const ours = `"Labels":{"ddocker.ports":"0"}`
 		want(512<<20, ours+`,"HostConfig":{"Memory":1073741824}`)
 		want(64<<20, ours+`,"HostConfig":{"Memory":33554432}`)
-		want(8<<30, ours)
+		want(10<<30, ours)
 		want(s.Types[0].Memory/2, `"Labels":{"ddocker.type":"0"}`)
 		want(1<<20, ours+`,"HostConfig":{"Memory":1073741824,"ShmSize":1048576}`)
 		want(0, ours+`,"HostConfig":{"IpcMode":"host"}`)

@@ -32,6 +32,11 @@ func (a *Containers) orderGang(c *fleet.Call, w *wish.Wish, job *ledger.Job, o *
 	if err := a.CheckKeeps("jobs with --nodes", (*ledger.Ledger).KeepsGangs); err != nil {
 		return err
 	}
+	if g.EndsWithRank0 {
+		if err := a.CheckKeeps("jobs with --end-with-rank0", (*ledger.Ledger).KeepsJobRepairs); err != nil {
+			return err
+		}
+	}
 	if g.RDMA && !a.Who(c).Admin() && !ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Allows(settings.AllowRDMA) {
 		return admission.Refused("--rdma", "", settings.AllowRDMA)
 	}

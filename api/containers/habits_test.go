@@ -57,7 +57,7 @@ func TestOnlyDdockersRunGetsTheOptionsAndOnlyByTheSetting(t *testing.T) {
 			if got.Config.Tty || got.Config.OpenStdin {
 				t.Errorf("%s is attached, and has got the lab's -t or -i", name)
 			}
-			if size := got.HostConfig.ShmSize; (size == 8<<30) != c.gets {
+			if size := got.HostConfig.ShmSize; (size == 10<<30) != c.gets {
 				t.Errorf("%s has %d bytes of shared memory", name, size)
 			}
 		}

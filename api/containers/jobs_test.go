@@ -86,6 +86,8 @@ func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
 		h := w.Hosts[0]
 		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 12}})
 		h.Want(http.StatusConflict, "jobs with --nodes need this version", wire.Post, "/containers/create", rank("g", "", ""))
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 21}})
+		h.Want(http.StatusConflict, "jobs with --end-with-rank0 need this version", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rank0":""`, ""))
 		w.Newest()
 		w.As("bob", "member")
 		h.Want(http.StatusForbidden, "rdma", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))

@@ -56,10 +56,11 @@ func (w *Wish) Job() (*ledger.Job, error) {
 // gang returns what the labels say about the members of a job that run together, or nil if they do not.
 func (w *Wish) gang(job *ledger.Job) (*ledger.Gang, error) {
 	g := &ledger.Gang{}
-	var errs [3]error
+	var errs [4]error
 	g.Size, errs[0] = w.count(protocol.LabelJobNodes, protocol.MaxNodes)
 	g.MPI, errs[1] = w.flag(protocol.LabelJobMPI)
 	g.RDMA, errs[2] = w.flag(protocol.LabelJobRDMA)
+	g.EndsWithRank0, errs[3] = w.flag(protocol.LabelJobRank0)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil || *g == ledger.Gang{}:
 		return nil, err

@@ -6,6 +6,11 @@ sshd=$(PATH=$PATH:/usr/sbin:/sbin:/usr/local/sbin command -v sshd) || fail "need
 command -v ssh >/dev/null || fail "needs ssh in the image: install openssh-client"
 id -un >/dev/null 2>&1 || fail "needs a user that the image's /etc/passwd has"
 ! grep -Eq "^$(id -un):.*/(nologin|false)$" /etc/passwd || fail "needs a user with a shell: $(id -un) has none in the image's /etc/passwd"
+pam=
+if grep -qs "^$(id -un):!" /etc/shadow; then # as root in Red Hat's images. Only with PAM does sshd accept a key then
+  pam="UsePAM yes"
+  ! "$sshd" -t -f /dev/null -o "$pam" 2>&1 | grep -q UsePAM || fail "needs an sshd with PAM, because $(id -un) is locked in the image's /etc/shadow"
+fi
 
 mask=$(umask)
 umask 077
@@ -31,6 +36,21 @@ CheckHostIP no
 BatchMode yes
 ConnectTimeout 10
 END
+# Starts each process of mpirun, which would otherwise inherit the member's RANK and WORLD_SIZE. PyTorch reads these.
+cat >"$dir/process" <<'END'
+export RANK="$OMPI_COMM_WORLD_RANK" WORLD_SIZE="$OMPI_COMM_WORLD_SIZE" LOCAL_RANK="$OMPI_COMM_WORLD_LOCAL_RANK"
+command -v "$1" >/dev/null && exec "$@"
+exec ./"$@"
+END
+export OMPI_MCA_orte_fork_agent="${OMPI_MCA_orte_fork_agent-/bin/sh $dir/process}"
+export PRTE_MCA_odls_base_exec_agent="${PRTE_MCA_odls_base_exec_agent-$OMPI_MCA_orte_fork_agent}"
+case $* in
+*[Pp][Ee]=* | *-cpus-per-* | *rankfile*) ;; # these bind processes as the user wants
+*) # Open MPI would bind a process, with all its threads and data loaders, to one core
+  export OMPI_MCA_hwloc_base_binding_policy="${OMPI_MCA_hwloc_base_binding_policy-none}"
+  export PRTE_MCA_hwloc_default_binding_policy="${PRTE_MCA_hwloc_default_binding_policy-$OMPI_MCA_hwloc_base_binding_policy}"
+  ;;
+esac
 export OMPI_MCA_orte_default_hostfile="${OMPI_MCA_orte_default_hostfile-$dir/hostfile}"
 export OMPI_MCA_plm_rsh_args="${OMPI_MCA_plm_rsh_args--F $dir/ssh_config}"
 export PRTE_MCA_prte_default_hostfile="${PRTE_MCA_prte_default_hostfile-$OMPI_MCA_orte_default_hostfile}"
@@ -65,6 +85,7 @@ ForceCommand /bin/sh $dir/session
 PidFile none
 StrictModes no
 LogLevel ERROR
+$pam
 END
 if [ "$(id -u)" = 0 ]; then
   mkdir -p /run/sshd 2>/dev/null && chmod 755 /run/sshd || true

@@ -17,6 +17,8 @@ type Gang struct {
 	// MPI says that the round is over when rank 0 has ended. RDMA says that its hosts need an active port.
 	MPI  bool `json:"mpi,omitempty"`
 	RDMA bool `json:"rdma,omitempty"`
+	// EndsWithRank0 is like MPI, but the other members run the command too, and may finish earlier.
+	EndsWithRank0 bool `json:"rank0,omitempty"`
 
 	// The fields above are the same for all members. A Reserve does not set those below.
 
@@ -215,7 +217,14 @@ func (g *Gang) terms() Gang {
 	if g == nil {
 		return Gang{}
 	}
-	return Gang{Size: g.Size, Network: g.Network, MPI: g.MPI, RDMA: g.RDMA}
+	return Gang{Size: g.Size, Network: g.Network, MPI: g.MPI, RDMA: g.RDMA, EndsWithRank0: g.EndsWithRank0}
+}
+
+// ofRank0 reports whether the command has a member of a gang with EndsWithRank0.
+func (c *Command) ofRank0() bool {
+	ends := func(j *Job) bool { return j != nil && j.Gang.terms().EndsWithRank0 }
+	return c.Reserve != nil && ends(c.Reserve.Job) ||
+		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return ends(lost.Placement.Job) })
 }
 
 // fitsGang reports whether a returning member still belongs to the job that has its name.
@@ -418,7 +427,7 @@ func findOutcome(members []*Placement) *Outcome {
 		switch g := p.Gang(); {
 		case !p.Rests():
 		case p.HasFinished() && (!g.MPI || p.Rank() == 0):
-			if finished++; g.MPI || finished == g.Size {
+			if finished++; g.MPI || finished == g.Size || g.EndsWithRank0 && p.Rank() == 0 {
 				return &Outcome{Kind: OutcomeDone}
 			}
 		case p.HasTimedOut():

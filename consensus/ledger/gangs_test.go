@@ -44,14 +44,15 @@ func consistentGangs(t fataler, l *Ledger) {
 	}
 }
 
-// gang reads the options nodes=N, net=own|host, mpi and rdma of a job.
+// gang reads the options nodes=N, net=own|host, mpi, rdma and rank0 of a job.
 func (a args) gang(said map[string]string) *Gang {
 	if said["nodes"] == "" {
 		return nil
 	}
 	_, mpi := said["mpi"]
 	_, rdma := said["rdma"]
-	return &Gang{Size: int(a.number(said["nodes"])), Network: GangNetwork(said["net"]), MPI: mpi, RDMA: rdma}
+	_, rank0 := said["rank0"]
+	return &Gang{Size: int(a.number(said["nodes"])), Network: GangNetwork(said["net"]), MPI: mpi, RDMA: rdma, EndsWithRank0: rank0}
 }
 
 // gangWaits returns the steps that make a gang of a and b with these options. Both wait on n1, and each needs a whole host.
@@ -108,6 +109,10 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 		"no retry is left":       {"/retries=1", bFails + aEnds + `; wait 1; call a on=n1,n2;` + gangStarts + bFails + aEnds, "resting &{failed 1 <nil>}"},
 		"a stop after a failure": {"/retries=1", bFails + `rest b - quit stop;` + aEnds, "resting &{failed 1 <nil>}"},
 		"rank 0 of MPI finishes": {"/mpi", `rest a ca on=n1 exit=0;` + bFails + "line", "resting &{done 0 <nil>}"},
+		"a driver finishes":      {"/rank0/retries=1", `rest a ca on=n1 exit=0;` + bFails + "line", "resting &{done 0 <nil>}"},
+		"a driver fails":         {"/rank0", `rest a ca on=n1 exit=1; rest b cb2 on=n2 exit=0`, "resting &{failed 0 <nil>}"},
+		"its worker finishes":    {"/rank0", `rest b cb2 on=n2 exit=0; a is holding; rest a ca on=n1 exit=0`, "resting &{done 0 <nil>}"},
+		"its worker fails":       {"/rank0", bFails + aEnds, "resting &{failed 1 <nil>}"},
 		"an sshd of MPI ends":    {"/mpi", `rest b cb2 on=n2 exit=0;` + aEnds, "resting &{failed 1 <nil>}"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -116,6 +121,17 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 				t.Errorf("a is %s, want %s", got, c.want)
 			}
 		})
+	}
+}
+
+func TestAGangThatEndsWithRank0NeedsLevel22(t *testing.T) {
+	job := &Job{Name: "g", Index: 1, Gang: &Gang{Size: 2, EndsWithRank0: true}}
+	restored := &Inherit{}
+	restored.Containers = []Lost{{Placement: Placement{Job: job}}}
+	for _, c := range []Command{{Reserve: &Reserve{Job: job}}, {Inherit: restored}} {
+		if c.Since() != level22 {
+			t.Errorf("%+v is of version %d", c, c.Since())
+		}
 	}
 }
 

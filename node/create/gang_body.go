@@ -29,6 +29,7 @@ type Layout struct {
 	Variables map[string]string
 	// Hosts has the members' addresses by their host names, on the network of the hosts.
 	Hosts map[string]string
+	GPUs  int // of this member
 }
 
 // layoutOf returns the layout of a member of this host.
@@ -61,7 +62,7 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 	g, rank := p.Gang(), strconv.Itoa(p.Rank())
 	ports := slices.Repeat([]int{sshPort}, g.Size)
 	ports[0] = masterPort
-	y := Layout{Variables: map[string]string{}}
+	y := Layout{Variables: map[string]string{}, GPUs: len(p.Place().GPUs)}
 	if p.OnHostNetwork() {
 		y.Hosts = map[string]string{}
 		for _, m := range l.Mates(p) {
@@ -74,13 +75,14 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 	maps.Copy(y.Variables, map[string]string{
 		"MASTER_ADDR": ledger.MemberHostName(p.Job.Name, 0), "MASTER_PORT": strconv.Itoa(ports[0]),
 		"NNODES": strconv.Itoa(g.Size), "NODE_RANK": rank, "WORLD_SIZE": strconv.Itoa(g.Size), "RANK": rank,
-		"NPROC_PER_NODE": strconv.Itoa(max(1, len(p.Place().GPUs))),
+		"NPROC_PER_NODE": strconv.Itoa(max(1, y.GPUs)),
 	})
 	if device != "" {
 		y.Variables["NCCL_SOCKET_IFNAME"], y.Variables["GLOO_SOCKET_IFNAME"] = "="+device, device // NCCL would take it for a prefix
 	}
 	if g.MPI && device != "" {
 		y.Variables["OMPI_MCA_btl_tcp_if_include"], y.Variables["OMPI_MCA_oob_tcp_if_include"] = device, device
+		y.Variables["PRTE_MCA_prte_if_include"] = device // Open MPI 5's name for the second
 	}
 	if g.MPI {
 		var members []string
@@ -110,10 +112,13 @@ func (y Layout) Write(body []byte) ([]byte, error) {
 	var top, config host.Object
 	var env, hosts []string
 	var labels map[string]string
+	var devices []json.RawMessage
+	var privileged bool
 	if err := json.Unmarshal(body, &top); err != nil {
 		return nil, fmt.Errorf("read the request: %w", err)
 	}
-	if err := errors.Join(top.Get("Env", &env), top.Get("Labels", &labels), top.Get("HostConfig", &config), config.Get("ExtraHosts", &hosts)); err != nil {
+	if err := errors.Join(top.Get("Env", &env), top.Get("Labels", &labels), top.Get("HostConfig", &config), config.Get("ExtraHosts", &hosts),
+		config.Get("Devices", &devices), config.Get("Privileged", &privileged)); err != nil {
 		return nil, err
 	}
 	earlier, values := strings.Fields(labels[engine.LabelLayout]), map[string]string{}
@@ -139,6 +144,15 @@ func (y Layout) Write(body []byte) ([]byte, error) {
 	}
 	set("JAX_COORDINATOR_ADDRESS", values["MASTER_ADDR"]+":"+values["MASTER_PORT"])
 	set("RAY_ADDRESS", values["MASTER_ADDR"]+":"+values["MASTER_PORT"])
+	set("PL_TRAINER_NUM_NODES", values["NNODES"]) // Lightning's Trainer and Fabric assume one host
+	set("LT_NUM_NODES", values["NNODES"])
+	switch {
+	case y.GPUs == 1 && values["NPROC_PER_NODE"] == "1":
+		// Without LOCAL_RANK, accelerate trains alone or on the CPU. With it, Lightning starts no processes for further GPUs.
+		set("LOCAL_RANK", "0")
+	case y.GPUs == 0 && len(devices) == 0 && !privileged: // a device may be another maker's GPU
+		set("ACCELERATE_USE_CPU", "true") // otherwise accelerate 1.13 ignores WORLD_SIZE
+	}
 	if len(y.Hosts) > 0 {
 		hosts = slices.DeleteFunc(hosts, func(entry string) bool {
 			name, _, _ := strings.Cut(entry, ":")

@@ -2,7 +2,10 @@ package create
 
 import (
 	"encoding/json"
+	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -28,8 +31,31 @@ func TestANewLayoutReplacesTheOldOneAndKeepsWhatTheUserHasSet(t *testing.T) {
 	want := []string{
 		"MASTER_PORT=1234", "RANK", "GLOO_SOCKET_IFNAME=to-10.0.0.2", "MASTER_ADDR=llm-0", "PET_MASTER_ADDR=llm-0", "PET_MASTER_PORT=1234",
 		"PET_NNODES=", "PET_NODE_RANK=", "PET_NPROC_PER_NODE=", "JAX_COORDINATOR_ADDRESS=llm-0:1234", "RAY_ADDRESS=llm-0:1234",
+		"PL_TRAINER_NUM_NODES=", "LT_NUM_NODES=", "ACCELERATE_USE_CPU=true",
 	}
 	if !slices.Equal(got.Env, want) || !slices.Equal(got.HostConfig.ExtraHosts, []string{"db:10.0.0.9", "llm-0:10.0.0.2"}) {
 		t.Errorf("the body is %s", body)
+	}
+}
+
+func TestTheVariablesOfAccelerateDependOnTheMembersGPUs(t *testing.T) {
+	for name, c := range map[string]struct {
+		gpus              int
+		env, config, want string
+	}{
+		"one GPU":            {1, ``, ``, "LOCAL_RANK=0"},
+		"several GPUs":       {2, ``, ``, ""},
+		"a shared GPU":       {1, `"NPROC_PER_NODE=2"`, ``, ""},
+		"the user's own":     {1, `"LOCAL_RANK=-1"`, ``, "LOCAL_RANK=-1"},
+		"no GPU":             {0, ``, ``, "ACCELERATE_USE_CPU=true"},
+		"an unknown device":  {0, ``, `"Devices":[{"PathOnHost":"/dev/kfd"}]`, ""},
+		"the host's devices": {0, ``, `"Privileged":true`, ""},
+	} {
+		y := Layout{GPUs: c.gpus, Variables: map[string]string{"NPROC_PER_NODE": fmt.Sprint(max(1, c.gpus))}}
+		body, err := y.Write(fmt.Appendf(nil, `{"Env":[%s],"Labels":{},"HostConfig":{%s}}`, c.env, c.config))
+		got := regexp.MustCompile(`(LOCAL_RANK|ACCELERATE_USE_CPU)=[^"]*`).FindAllString(string(body), -1)
+		if err != nil || strings.Join(got, " ") != c.want {
+			t.Errorf("%s: %q, %v, want %q", name, got, err, c.want)
+		}
 	}
 }

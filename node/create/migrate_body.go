@@ -56,7 +56,7 @@ func ArrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	}
 	if memory := p.Request.Memory; memory != before.Request.Memory {
 		h.Set("Memory", memory)
-		if had.ShmSize == engine.SizeSharedMemory(had.Memory) { // otherwise the user or the engine has chosen it
+		if engine.IsUsualSharedMemory(had.ShmSize, had.Memory) {
 			h.Set("ShmSize", engine.SizeSharedMemory(memory))
 		}
 		h.Set("MemorySwap", resizeSwap(had.Memory, had.MemorySwap, memory))

@@ -2,7 +2,11 @@
 # build DIR: puts into DIR what the tests of this directory need, unless it is there:
 #
 #   debian.tar  the files of an image: Debian with Open MPI, mpi4py and an sshd
-#   torch/      PyTorch's CPU build of conda-forge, which containers mount at the same path
+#   torch/      PyTorch's newest CPU build, for torchrun
+#   launchers/  accelerate, Lightning, Ray and JAX, with the PyTorch that they agree on
+#   mpi4/ mpi5/ Open MPI 4 and 5 with mpi4py
+#
+# The directories are environments of conda-forge, which containers mount at the same path.
 set -euo pipefail
 dir=$(realpath -m "$1")
 for program in mmdebstrap micromamba; do
@@ -10,7 +14,13 @@ for program in mmdebstrap micromamba; do
 done
 mkdir -p "$dir"
 cd "$dir"
-[ -x torch/bin/torchrun ] || micromamba create -qy -p "$dir/torch" -c conda-forge pytorch-cpu 'libblas=*=*openblas' python=3.12
+create() { # DIRECTORY PROGRAM PACKAGE…
+  [ -x "$1/bin/$2" ] || micromamba create -qy -p "$dir/$1" -c conda-forge python=3.12 "${@:3}"
+}
+create torch torchrun pytorch-cpu 'libblas=*=*openblas'
+create launchers ray pytorch-cpu 'libblas=*=*openblas' accelerate lightning ray-core jax 'jaxlib=*=cpu*'
+create mpi4 mpirun openmpi=4 mpi4py
+create mpi5 mpirun openmpi=5 mpi4py
 if [ ! -e debian.tar ]; then
   mmdebstrap --quiet --variant=essential --include=openmpi-bin,python3-mpi4py,openssh-server,openssh-client bookworm new.tar
   mv new.tar debian.tar

@@ -22,12 +22,15 @@ func TestTraining(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=installed")
+	for _, h := range l.Hosts() {
+		h.GPUs(t, "gpu", "gpu")
+	}
 	l.Cluster(t)
 	alice := l.Host(1).NewLaptop(t, "alice")
 	l.Host(1).DDocker(t, "import", tools+"/debian.tar", "debian")
 	allow := func(words string) {
 		alice.Want(t, `echo '{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0}, "allow": [`+words+`],
-			"additional_options": ["-v `+tools+`/torch:`+tools+`/torch:ro"]}' >info.json`, "")
+			"additional_options": ["-v `+tools+`:`+tools+`:ro"]}' >info.json`, "")
 		l.Host(1).DDocker(t, "config", "apply", alice.Home+"/info.json")
 	}
 	submit, torchrun := "ddocker submit --nodes 2 --code "+code+" ", " debian "+tools+"/torch/bin/torchrun allreduce.py"
@@ -55,6 +58,7 @@ func TestTraining(t *testing.T) {
 	})
 
 	alice.Want(t, "ddocker run --name adding debian useradd -u 1234 ann && ddocker commit adding users:1", "")
+	t.Run("the manual", func(t *testing.T) { typeManual(t, alice, tools, code) })
 	t.Run("Open MPI without a shell", func(t *testing.T) {
 		alice.Want(t, "! "+submit+"--follow --mpi --user daemon debian true", "needs a user with a shell")
 	})
