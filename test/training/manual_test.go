@@ -34,7 +34,7 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 	}
 	page := string(text)
 	alice.Want(t, `ddocker run --name locking debian sed -i 's/^root:[^:]*:/root:!locked:/' /etc/shadow`, "")
-	for image, from := range map[string]string{"torch": "adding", "launchers": "adding", "mpi4": "adding", "mpi5": "adding", "mpi4:locked": "locking", "mpi5:locked": "locking"} {
+	for image, from := range map[string]string{"torch:1": "adding", "launchers:1": "adding", "mpi4:1": "adding", "mpi5:1": "adding", "mpi4:locked": "locking", "mpi5:locked": "locking"} {
 		dir, _, _ := strings.Cut(image, ":")
 		alice.Want(t, fmt.Sprintf(`ddocker commit -c 'ENV PATH=%s/%s/bin:/workspace/bin:/usr/bin RAY_USAGE_STATS_ENABLED=0 HF_HUB_DISABLE_TELEMETRY=1' %s %s`, tools, dir, from, image), "")
 	}
@@ -52,21 +52,21 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 		want                       string
 		fails                      bool
 	}{
-		{name: "torchrun", after: torchrun, image: "torch", script: "allreduce.py", gpus: 2, want: four},
-		{name: "accelerate", after: accelerate, image: "launchers", script: "with_accelerate.py", gpus: 2, want: four},
-		{name: "accelerate without a launcher", after: plain, image: "launchers", script: "with_accelerate.py", want: two},
-		{name: "Lightning with torchrun", after: torchrun, image: "launchers", script: "with_lightning.py", gpus: 1, want: two},
-		{name: "Lightning without a launcher", after: plain, image: "launchers", script: "with_lightning.py", gpus: 2, want: four},
-		{name: "JAX", after: plain, image: "launchers", script: "with_jax.py", gpus: 2, want: two},
-		{name: "Ray", after: "**Ray", image: "launchers", script: "with_ray.py", gpus: 2, want: `sum 10 on 2 hosts`},
-		{name: "Ray with a failing driver", after: "**Ray", image: "launchers", script: "fails.py", gpus: 1, fails: true, want: `-0 failed first, on h\d: exit code 7`},
-		{name: "DeepSpeed", after: "**DeepSpeed", image: "torch", script: "allreduce.py", gpus: 2,
+		{name: "torchrun", after: torchrun, image: "torch:1", script: "allreduce.py", gpus: 2, want: four},
+		{name: "accelerate", after: accelerate, image: "launchers:1", script: "with_accelerate.py", gpus: 2, want: four},
+		{name: "accelerate without a launcher", after: plain, image: "launchers:1", script: "with_accelerate.py", want: two},
+		{name: "Lightning with torchrun", after: torchrun, image: "launchers:1", script: "with_lightning.py", gpus: 1, want: two},
+		{name: "Lightning without a launcher", after: plain, image: "launchers:1", script: "with_lightning.py", gpus: 2, want: four},
+		{name: "JAX", after: plain, image: "launchers:1", script: "with_jax.py", gpus: 2, want: two},
+		{name: "Ray", after: "**Ray", image: "launchers:1", script: "with_ray.py", gpus: 2, want: `sum 10 on 2 hosts`},
+		{name: "Ray with a failing driver", after: "**Ray", image: "launchers:1", script: "fails.py", gpus: 1, fails: true, want: `-0 failed first, on h\d: exit code 7`},
+		{name: "DeepSpeed", after: "**DeepSpeed", image: "torch:1", script: "allreduce.py", gpus: 2,
 			want: `--node_rank 1 --master_addr (\S+)-0 --master_port 29500 train.py with \S+-0 slots=2 \S+-1 slots=2`},
-		{name: "Open MPI 4", after: mpi, image: "mpi4", script: "with_mpi.py", gpus: 2, want: four},
-		{name: "Open MPI 5", after: mpi, image: "mpi5", script: "with_mpi.py", gpus: 2, want: four},
+		{name: "Open MPI 4", after: mpi, image: "mpi4:1", script: "with_mpi.py", gpus: 2, want: four},
+		{name: "Open MPI 5", after: mpi, image: "mpi5:1", script: "with_mpi.py", gpus: 2, want: four},
 		{name: "Open MPI 4 with a locked root", after: mpi, image: "mpi4:locked", script: "with_mpi.py", gpus: 1, want: two},
 		{name: "Open MPI 5 with a locked root", after: mpi, image: "mpi5:locked", script: "with_mpi.py", gpus: 1, want: two},
-		{name: "Open MPI 5 as a user on the hosts' network", after: mpi, image: "mpi5", script: "with_mpi.py", gpus: 1, flags: "--user ann --network host", want: two},
+		{name: "Open MPI 5 as a user on the hosts' network", after: mpi, image: "mpi5:1", script: "with_mpi.py", gpus: 1, flags: "--user ann --network host", want: two},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			alice.Want(t, `for job in $(`+list+`); do ddocker jobs rm -f $job; done`, "")
