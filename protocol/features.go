@@ -12,6 +12,7 @@ const (
 	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
 	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
 	FeatureNodes       Feature = "nodes"        // LabelJobNodes
+	FeatureRank0       Feature = "rank0"        // LabelJobRank0
 	FeatureTimeLimit   Feature = "time-limit"   // LabelJobTimeLimit
 	FeatureBackup      Feature = "backup"       // LabelBackup
 	FeatureFailover    Feature = "failover"     // LabelFailover
