@@ -135,7 +135,7 @@ func (w *world) shareDirectory(dir string) string {
 	return file
 }
 
-// packPython returns an archive with this machine's Python.
+// packPython returns an archive with this machine's Python and its sh.
 func packPython(t *testing.T) string {
 	t.Helper()
 	const python = "/usr/bin/python3"
@@ -145,7 +145,7 @@ func packPython(t *testing.T) string {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "python.tar")
-	args := []string{"--create", "--dereference", "--exclude", "config-*", "--file", file, python, string(library)}
+	args := []string{"--create", "--dereference", "--exclude", "config-*", "--file", file, python, "/bin/sh", string(library)}
 	if out, err := exec.Command("tar", append(args, regexp.MustCompile(`/\S+`).FindAllString(string(linked), -1)...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -1,0 +1,3 @@
+set -e
+/usr/bin/python3 train.py "$@"
+echo finished
