@@ -122,7 +122,14 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 		}
 	}
 	mustGo := func(p *ledger.Placement) bool { return r.mustMakeWay(r.find(p.Name), w) }
-	return len(slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return countRoom(r.log.book, node, mustGo) < w.gpus })) >= len(w.gang)
+	lacksRoom := func(node string) bool {
+		room := countRoom(r.log.book, node, mustGo)
+		if r.isKeptFrom(w, node) {
+			room -= countRoom(r.log.book, node, func(*ledger.Placement) bool { return false })
+		}
+		return room < w.gpus
+	}
+	return len(slices.DeleteFunc(slices.Clone(nodes), lacksRoom)) >= len(w.gang)
 }
 
 // mustMakeWay reports whether a container must make way for a waiter, now or as soon as it has slept long enough.

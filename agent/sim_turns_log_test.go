@@ -95,6 +95,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	for w, p := range r.log.promises {
 		hadRoom[w] = r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping)
 	}
+	barred := r.listBarred()
 	for _, wrong := range slices.Concat(passed(l, index, at, data), findPartial(l)) { // passed applies it
 		r.wrong("%s", wrong)
 	}
@@ -111,6 +112,9 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 		}
 		if holds(now) && !holds(was) {
 			granted = append(granted, t)
+			if w := barred[t][now.Node]; w != nil && !runsAlready(data) {
+				r.wrong("entry %d starts %s beyond its owner's share on a host that is kept for %s", index, t.name, w.name)
+			}
 		}
 	}
 	for w, p := range r.log.promises {
@@ -224,12 +228,55 @@ func (r *rivalry) hasRoom(w *tenant, nodes []string, leaves func(*ledger.Placeme
 // mayBreak reports whether another container may take the room of a waiter. That is so if it runs already, or if the
 // leader has given the earmark up and may have had a reason: other limits, a full share, or a host that seemed down.
 func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
-	var c ledger.Command
-	if json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs {
+	if runsAlready(entry) {
 		return true
 	}
 	return !slices.Equal(r.placeOf(w).Turn.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
 		r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(p.since-gossipLag, r.log.at) }) != nil)
+}
+
+func runsAlready(entry []byte) bool {
+	var c ledger.Command
+	return json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs
+}
+
+// listBarred returns, for each container that is spare or would be beyond its owner's share, the nodes that are kept for
+// other users' waiters within theirs. No program of this family has a --time with which it could fill a gap.
+func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
+	barred := map[*tenant]map[string]*tenant{}
+	for _, w := range r.tenants {
+		p := r.placeOf(w)
+		if !p.Waits() || p.Turn.Host == "" || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) {
+			continue
+		}
+		r.count("entries of the log with a kept host")
+		for _, t := range r.tenants {
+			if t.owner == w.owner || t.gpus == 0 || r.placeOf(t.gang[0]).IsEarmarked() || r.isWithinShare(t, nil) {
+				continue
+			}
+			if barred[t] == nil {
+				barred[t] = map[string]*tenant{}
+			}
+			for _, node := range p.Turn.Kept() {
+				barred[t][node] = w
+			}
+		}
+	}
+	return barred
+}
+
+// isKeptFrom reports whether a waiter must leave the free cards of a node to another one, because its owner holds and
+// waits for more than the share.
+func (r *rivalry) isKeptFrom(w *tenant, node string) bool {
+	asked, isKept := 0, false
+	for _, t := range r.tenants {
+		p := r.placeOf(t)
+		if t.owner == w.owner && (r.countsForShare(t, nil) || p.Waits() && !t.spare) {
+			asked += t.gpus
+		}
+		isKept = isKept || t != w && p.Waits() && slices.Contains(p.Turn.Kept(), node)
+	}
+	return isKept && asked > r.plan.Rules[r.version()].shareOf(w.owner)
 }
 
 // findSpell returns a fault for which is reports true, or nil.

@@ -125,7 +125,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		kept = append(kept, nameOf(l, node))
 	}
 	if slices.Sort(kept); len(kept) > 0 {
-		row.Why += "; reserved for it: " + strings.Join(kept, ", ")
+		row.Why += "; reserved for it" + describeBound(l, p) + ": " + strings.Join(kept, ", ")
 	}
 	for _, m := range l.Mates(p) {
 		if !a.Hosts.Answers(m.Node) && m.NeedsItsHost() {

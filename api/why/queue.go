@@ -3,6 +3,7 @@ package why
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,8 +59,9 @@ func (a *Explainer) Line() []Waiter {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		known := map[string]outlook{} // many ask for the same
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		view, gate := standing.NewView(l, nil, now), l.Gate()
-		for _, p := range l.Line(now) {
+		view, gate, kept, line := standing.NewView(l, nil, now), l.Gate(), l.KeptHosts(), l.Line(now)
+		keepers := slices.DeleteFunc(slices.Clone(line), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
+		for _, p := range line {
 			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
 			row.Size = new(wish.CountRequested(&p.Request))
 			if g := p.Gang(); g != nil {
@@ -96,13 +98,16 @@ func (a *Explainer) Line() []Waiter {
 				key += hosts[0].ID
 			}
 			key += fmt.Sprint(p.Volumes, p.Turn.Follows)
+			for _, w := range keepers {
+				key += fmt.Sprint(l.Node(w.Turn.Host) != nil && kept.Binds(w, p, w.Turn.Host))
+			}
 			isBarred := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0 // from some hosts that have room
 			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || isBarred {
 				key += p.ID
 			}
 			all, ok := known[key]
 			if !ok {
-				all = a.outlookOf(l, asRoaming(p), hosts, now)
+				all = a.outlookOf(l, asRoaming(p), hosts, kept, now)
 				known[key] = all
 			}
 			why := all.why
@@ -144,7 +149,7 @@ func describeSkip(p *ledger.Placement) string {
 }
 
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
-func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, now time.Time) outlook {
+func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, kept *ledger.KeptHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
 	crowd := l.CrowdOf(p)
 	misfit := sched.Misfit{Request: new(crowd.Restrict(p.Request))}
@@ -168,7 +173,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "down"})
 		} else if lack, ok := sched.Fit(h, &p.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
-		} else if l.KeptFor(h.ID, p, &p.Request, now) != nil {
+		} else if kept.For(h.ID, p, &p.Request, now) != nil {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
@@ -194,10 +199,10 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 	switch {
 	case !a.Hosts.Answers(p.Node) && p.NeedsItsHost():
 		return "host " + l.Node(p.Node).Name + ", which has its container, does not answer"
+	case kept != nil:
+		return "host " + kept.Name + " is reserved for it" + describeBound(l, p) + "; " + lacks
 	case p.Turn.Away:
 		return "no host with free resources can get its image now"
-	case kept != nil:
-		return "host " + kept.Name + " is reserved for it; " + lacks
 	}
 	return lacks
 }

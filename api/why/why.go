@@ -277,10 +277,10 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 	p = l.EntryOf(p)
 	at := slices.IndexFunc(line, func(w *ledger.Placement) bool { return w.ID == p.ID })
 	if at <= 0 {
-		return "It is next in the queue."
+		return "It is next in the queue." + explainKept(l, p)
 	}
 	before := line[at-1]
-	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now))
+	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + explainKept(l, p)
 }
 
 // shownName returns the name of a container, if the caller may see it.
@@ -411,12 +411,7 @@ func (a *Explainer) answering(may map[string]bool) (nodes []string) {
 
 // reasons says for each host what it lacks. P is nil for a new container.
 func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
-	list, asks := []protocol.HostReason{}, &ledger.Placement{Time: r.Time}
-	if entry := l.EntryOf(p); entry.IsEarmarked() {
-		asks = entry
-	} else if p != nil {
-		asks.ID = entry.ID
-	}
+	list, asks, kept := []protocol.HostReason{}, cmp.Or(l.EntryOf(p), r.Draft()), l.KeptHosts()
 	home, why, refusal := l.RequiredHome(r)
 	ahead, crowd := l.Ahead(asks.ID, now), l.CrowdOf(cmp.Or(p, r.Draft()))
 	var forwarders map[string]sched.Lack
@@ -496,10 +491,10 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 					one.Reason, one.Room = "it is "+describeSkip(p), &retry
 				}
 			}
-			if first := l.KeptFor(h.ID, asks, &r.Request, now); first.IsEarmarked() {
+			if first := kept.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
 				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {
-				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", which is queued", nil
+				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil
 			}
 		}
 		list = append(list, one)

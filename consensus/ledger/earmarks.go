@@ -95,18 +95,28 @@ func (v *layout) fits(p *Placement, gone func(*Placement) bool) bool {
 	return !forwards
 }
 
+// FitsWithout reports whether a waiting placement would have room on a node without some containers, earmarks aside.
+func (l *Ledger) FitsWithout(p *Placement, node string, gone func(*Placement) bool) bool {
+	return (&layout{ledger: l, node: l.nodes[node], leaves: noPlacement}).fits(p, gone)
+}
+
 // Vacancy is the room that a node will have for an entry of the line. It is valid as long as its ledger does not change.
 type Vacancy struct {
 	// end is the node when all notices are carried out, and sure if none of them is.
 	end, sure *layout
 }
 
-// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free cards of a host that is kept for
-// another entry are not a part of it.
-func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
+// WidestVacancy is [Ledger.Vacancy] as if the node were kept for no entry.
+func (l *Ledger) WidestVacancy(node string, w *Placement) Vacancy {
 	n := l.nodes[node]
-	v := Vacancy{l.layOut(n, w.ID, true, nil), l.layOut(n, w.ID, false, nil)}
-	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return k.ID != w.ID && l.countWanted(k) > 0 }) {
+	return Vacancy{l.layOut(n, w.ID, true, nil), l.layOut(n, w.ID, false, nil)}
+}
+
+// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free cards of a host that is kept
+// against w are not a part of it.
+func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
+	n, v := l.nodes[node], l.WidestVacancy(node, w)
+	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.KeptHosts().Binds(k, w, node) }) {
 		var kept sched.Grant
 		for _, c := range n.host.Cards {
 			if !n.host.Held.HasGPU(c.UUID) {

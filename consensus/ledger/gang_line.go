@@ -131,7 +131,7 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 }
 
 // findPlaces returns the nodes and the grants that the members would get beside the rooms, by rank.
-func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
+func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
 	grants = make([]*sched.Grant, len(members))
 	full := map[string]bool{} // members differ only in their ports
 	nodes = l.MatchHosts(members, func(p *Placement, node string) bool {
@@ -143,7 +143,7 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, now t
 			h = at.host
 		}
 		lack, fits := sched.Fit(h, &r)
-		if !fits || l.isKept(node, members[0], &r, now) || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
+		if !fits || kept.For(node, members[0], &r, now) != nil || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
 			full[node] = fits || lack.Kind != sched.NoPort
 			return false
 		}
@@ -154,8 +154,8 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, now t
 }
 
 // settleAll is settle for the gang whose entry in line is w. It returns the node of rank 0, or "".
-func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, now time.Time, may func(*Placement, string) bool) string {
-	nodes, grants := l.findPlaces(l.Mates(w), rooms, now, may)
+func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) string {
+	nodes, grants := l.findPlaces(l.Mates(w), rooms, kept, now, may)
 	if slices.Contains(nodes, "") {
 		return ""
 	}
@@ -168,14 +168,14 @@ func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, now time.Time,
 // CountRoom returns how many members of a waiting gang would find a host now, if may allows it.
 func (l *Ledger) CountRoom(p *Placement, now time.Time, may func(node string) bool) int {
 	members := l.Mates(p)
-	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), now, func(_ *Placement, node string) bool { return may(node) })
+	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), l.KeptHosts(), now, func(_ *Placement, node string) bool { return may(node) })
 	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))
 }
 
 // callGang gives all members of a whole gang their places, or none.
 func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahead) Result {
 	first := members[0]
-	nodes, grants := l.findPlaces(members, before, l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
+	nodes, grants := l.findPlaces(members, before, l.KeptHosts(), l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
 	if slices.Contains(nodes, "") {
 		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf(l.say(gangFullWords), first.Job.Name, len(members))}}
 	}

@@ -158,7 +158,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofRepairs(), c.ofAttempts(), c.ofTimeLimits(), c.ofFigures(), c.ofRank0():
+	case c.ofRepairs(), c.ofAttempts(), c.ofTimeLimits(), c.ofFigures(), c.ofRank0(), c.Arrange != nil && c.Arrange.Soft:
 		return level22
 	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21

@@ -38,6 +38,8 @@ type Turn struct {
 	Until time.Time `json:"until,omitzero"`
 	// More are the other nodes that are kept for a gang.
 	More []string `json:"more,omitempty"`
+	// Soft says that these nodes are kept only against users who want more than their share: see [KeptHosts.Yields].
+	Soft bool `json:"soft,omitempty"`
 	// Earmarked are the nodes on which room is being made for it, by rank: see Preempt. Freed is the leader's time
 	// when a container was last stopped for it, or ended.
 	Earmarked []string  `json:"earmarked,omitempty"`
@@ -117,6 +119,7 @@ type Arrange struct {
 	Host      string    `json:"host,omitempty"`
 	Until     time.Time `json:"until,omitzero"`
 	More      []string  `json:"more,omitempty"`
+	Soft      bool      `json:"soft,omitempty"`
 }
 
 // First puts a container before the others of its owner, or with All before everybody's.
@@ -263,7 +266,7 @@ type ahead struct {
 // aheadOf returns the nodes on which containers in line before the given one fit now. An empty
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
-	rooms, gate, seen := map[string]*ahead{}, l.Gate(), 0
+	rooms, gate, kept, seen := map[string]*ahead{}, l.Gate(), l.KeptHosts(), 0
 	for _, w := range l.Line(now) {
 		if w.ID == placement || seen == maxAhead {
 			break
@@ -271,7 +274,7 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 		if gate.Bar(w) != BarNone {
 			continue
 		}
-		if seen++; !w.Turn.Away && l.settle(w, rooms, now, func(string) bool { return true }) != "" {
+		if seen++; !w.Turn.Away && l.settle(w, rooms, kept, now, func(string) bool { return true }) != "" {
 			gate.pass(w)
 		}
 	}
@@ -280,9 +283,9 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 
 // settle adds a container in line to the rooms, on the first host that may take it and has room. It
 // returns that node, or "".
-func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, may func(node string) bool) (node string) {
+func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(node string) bool) (node string) {
 	if w.Gang() != nil {
-		return l.settleAll(w, rooms, now, func(_ *Placement, node string) bool { return may(node) })
+		return l.settleAll(w, rooms, kept, now, func(_ *Placement, node string) bool { return may(node) })
 	}
 	var taken map[string]sched.Lack // hosts that forward one of its ports
 	if len(w.Request.Ports) > 0 {
@@ -305,7 +308,7 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, now time.Time, ma
 		}
 		r := w.next(h.ID)
 		g, _, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
-		if !ok || !may(h.ID) || l.isKept(h.ID, w, &r, now) || l.CheckHardLimit(w, h.ID, g) != nil {
+		if !ok || !may(h.ID) || kept.For(h.ID, w, &r, now) != nil || l.CheckHardLimit(w, h.ID, g) != nil {
 			continue
 		}
 		l.takeAhead(rooms, h.ID, w, g)
@@ -332,8 +335,8 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	rooms := map[string]*ahead{}
 	line = l.Line(now)
 	nodes = make([]string, len(line))
-	nowhere := map[sched.Demand]bool{} // many ask for the same, and rooms only get smaller
-	gate := l.GateAt(now)
+	roomy := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
+	gate, kept := l.GateAt(now), l.KeptHosts()
 	for i, w := range line {
 		if gate.Bar(w) != BarNone {
 			continue
@@ -341,17 +344,24 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		r := w.next("")
 		r.Ports = nil
 		key := r.Demand()
-		nowhere[key] = nowhere[key] || !slices.ContainsFunc(l.hosts, func(h *sched.Host) bool {
+		if _, known := roomy[key]; !known {
+			roomy[key] = slices.Clone(l.hosts)
+		}
+		roomy[key] = slices.DeleteFunc(roomy[key], func(h *sched.Host) bool {
 			if at := rooms[h.ID]; at != nil {
 				h = at.host
 			}
 			_, fits := sched.Fit(h, &r)
-			return fits
+			return !fits
 		})
-		if !nowhere[key] && w.Gang() != nil {
-			nodes[i] = l.settleAll(w, rooms, now, may)
-		} else if !nowhere[key] {
-			nodes[i] = l.settle(w, rooms, now, func(node string) bool { return may(w, node) })
+		// A whole sweep may wait beside the free GPUs of a kept host, and must not search all hosts for each member.
+		if !slices.ContainsFunc(roomy[key], func(h *sched.Host) bool { return kept.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
+			continue
+		}
+		if w.Gang() != nil {
+			nodes[i] = l.settleAll(w, rooms, kept, now, may)
+		} else {
+			nodes[i] = l.settle(w, rooms, kept, now, func(node string) bool { return may(w, node) })
 		}
 		if nodes[i] != "" {
 			gate.pass(w)
@@ -410,39 +420,9 @@ func (p *Placement) next(node string) sched.Request {
 	return r
 }
 
-// isKept reports whether the node is kept for another container in line than p, so that p must not run there
-// with the request r. It may if it ends before, or takes nothing that the other one lacks. Room that is earmarked is
-// kept against all, and a host that is kept is open for those for which a container there has made way.
+// isKept reports whether p must not run on the node with the request r: see [KeptHosts.For].
 func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Time) bool {
-	return l.KeptFor(node, p, r, now) != nil
-}
-
-// KeptFor returns that other container of isKept, or nil.
-func (l *Ledger) KeptFor(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
-	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) && !p.Turn.Freed.IsZero() {
-		return w
-	}
-	for _, w := range l.listUnder(&l.keptOn, node) {
-		if w.ID == p.ID || p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until) {
-			continue
-		}
-		if !l.isHarmless(l.nodes[node], w, r) {
-			return w
-		}
-	}
-	return nil
-}
-
-// isHarmless reports whether the waiting container w lacks no more on the node when it also runs r.
-func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
-	wants, with := w.next(n.Node), *n.host
-	with.Held = n.host.Held.Clone()
-	g, _, ok := sched.Allocate(&with, r, l.settings.StartPort, nil)
-	if !ok {
-		return true // it has no room in any case
-	}
-	with.Held.Add(g)
-	return slices.Equal(sched.Lacks(n.host, &wants), sched.Lacks(&with, &wants))
+	return l.KeptHosts().For(node, p, r, now) != nil
 }
 
 // inLine returns why a request finds no room on a node although the node itself has it, or nil.
@@ -560,6 +540,7 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 	turn := *p.Turn
 	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
+	turn.Soft = false
 	now := *p
 	l.beginRun(&now)
 	if now.Turn, now.Woke = &turn, l.at.UTC(); l.KeepsTurns() {
@@ -609,7 +590,7 @@ func (l *Ledger) arrange(c *Arrange) Result {
 		return Result{}
 	}
 	p, turn := *old, *old.Turn
-	turn.Away, turn.Host, turn.More, turn.Until = c.Away, c.Host, c.More, c.Until
+	turn.Away, turn.Host, turn.More, turn.Until, turn.Soft = c.Away, c.Host, c.More, c.Until, c.Soft
 	p.Turn = &turn
 	return l.replace(&p)
 }

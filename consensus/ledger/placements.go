@@ -151,12 +151,12 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 // if there is no room; misfit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
 func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
 	before := l.aheadOf("", now)
-	draft := c.Draft()
+	draft, kept := c.Draft(), l.KeptHosts()
 	for _, sparing := range []bool{true, false} {
 		for _, n := range nodes {
 			host, replaces := l.vacated(n, c)
 			if replaces == "" {
-				if l.isKept(n.Node, draft, &c.Request, now) {
+				if kept.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
 						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)})
 					}

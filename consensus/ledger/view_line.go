@@ -164,8 +164,8 @@ func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Re
 // RoomAgain is RoomFor for a resting placement, if it asked for the resources and the time of c.
 func (l *Ledger) RoomAgain(p *Placement, c *Reserve, now time.Time, nodes []string) string {
 	asks := *p
-	asks.Request, asks.Time, asks.Turn = c.Request, c.Time, cmp.Or(p.Turn, &Turn{Stays: true})
-	return l.settle(&asks, l.aheadOf(p.ID, now), now, func(node string) bool { return slices.Contains(nodes, node) })
+	asks.Request, asks.Time, asks.Turn = c.Request, c.Time, cmp.Or(p.Turn, &Turn{Stays: true, Rank: now})
+	return l.settle(&asks, l.aheadOf(p.ID, now), l.KeptHosts(), now, func(node string) bool { return slices.Contains(nodes, node) })
 }
 
 // Ahead returns, by node, the containers in line that are about to get a place there, before the given one

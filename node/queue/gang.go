@@ -29,10 +29,10 @@ type prospect struct {
 
 // chooseKeptForGang is chooseKept with a host for each member, sorted, or with none. Until is when the last of them
 // should have room. It is zero if that is not known.
-func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, now time.Time) (nodes []string, until time.Time) {
+func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (nodes []string, until time.Time) {
 	var list []prospect
 	for _, h := range l.Hosts() {
-		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() {
+		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() || !soft.isOpen(p, h.ID) {
 			continue
 		}
 		r := p.Request
@@ -52,15 +52,28 @@ func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, now time
 	slices.SortStableFunc(list, func(a, b prospect) int {
 		return cmp.Or(unknown[a.at.IsZero()]-unknown[b.at.IsZero()], a.at.Compare(b.at), cmp.Compare(a.lacks, b.lacks))
 	})
-	members, best := l.Mates(p), map[string]bool{}
-	for _, last := range list {
-		if best[last.node] = true; len(best) < len(members) {
+	ranked := make([]string, len(list))
+	for i := range list {
+		ranked[i] = list[i].node
+	}
+	if nodes, last := f.matchBest(l, p, ranked); nodes != nil {
+		return nodes, list[last].at.Truncate(time.Minute)
+	}
+	return nil, time.Time{}
+}
+
+// matchBest gives each member of an entry one of the first ranked nodes. It returns those sorted, or nil, and the index
+// of the last one that it needed.
+func (f Facts) matchBest(l *ledger.Ledger, p *ledger.Placement, ranked []string) (nodes []string, last int) {
+	members, best := l.Entrants(p), map[string]bool{}
+	for i, node := range ranked {
+		if best[node] = true; len(best) < len(members) {
 			continue
 		}
 		nodes = l.MatchHosts(members, func(m *ledger.Placement, node string) bool { return best[node] && f.mayCall(l, m, node) })
 		if slices.Sort(nodes); nodes[0] != "" {
-			return nodes, last.at.Truncate(time.Minute)
+			return nodes, i
 		}
 	}
-	return nil, time.Time{}
+	return nil, 0
 }

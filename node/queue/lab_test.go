@@ -29,9 +29,11 @@ type lab struct {
 
 const usualLimits = `{"*": {"gpus": 2, "time": "72h", "idle": "2h"}, "hog": {"gpus": 1}, "rich": {"gpus": "none"}, "richer": {"gpus": "none"}}`
 
-func newLab(t *testing.T) *lab {
+func newLab(t *testing.T) *lab { return newLabAt(t, ledger.Version) }
+
+func newLabAt(t *testing.T, level int) *lab {
 	w := &lab{t: t, l: ledger.New(), now: noon, asleep: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
-	w.must(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	w.must(ledger.Command{Raise: &ledger.Raise{To: level}})
 	w.limit(usualLimits)
 	for _, node := range []string{"a", "b"} {
 		has := ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
@@ -76,7 +78,9 @@ func (w *lab) must(c ledger.Command) {
 // play carries out the steps of a story, which stand between semicolons. After each, the leader does all that it wants
 // to, and the ledger is restored from its snapshot.
 //
-//	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB]
+//	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB] [sweep=JOB] [after=JOB]
+//	    [parallel=N] [port] [now] [refused]   now is without --wait
+//	kept NAME [HOST…], first NAME [all], wake NAME [refused], move NAME HOST [refused]
 //	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, drain HOST, silent HOST
 //	yield ENTRY HOST [refused]   the holder agrees at the end of the notices
 //	fail NAME                    its next start fails
@@ -144,6 +148,16 @@ func (w *lab) step(verb string, args []string) {
 		w.must(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true}})
 	case "rm":
 		w.must(ledger.Command{Release: &ledger.Release{Placement: p.ID}})
+	case "wake":
+		w.expect(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: p.Node}}, args)
+	case "move":
+		w.expect(ledger.Command{Migrate: &ledger.Migrate{Placement: p.ID, Container: p.Container, Request: sched.Request{GPUs: p.Request.GPUs}, Candidates: args[1:2]}}, args)
+	case "first":
+		w.must(ledger.Command{First: &ledger.First{Placement: p.ID, All: len(args) > 1}})
+	case "kept":
+		if !slices.Equal(p.Turn.Kept(), args[1:]) {
+			w.t.Fatalf("kept %s: it has %s", args, p.Turn.Kept())
+		}
 	case "want":
 		for _, one := range args {
 			if name, want, _ := strings.Cut(one, "="); w.state(name) != want {
@@ -158,6 +172,15 @@ func (w *lab) step(verb string, args []string) {
 		}
 	default:
 		w.t.Fatalf("unknown step %s", verb)
+	}
+}
+
+// expect applies a command, which a kept host must refuse if the step says so.
+func (w *lab) expect(c ledger.Command, args []string) {
+	if !slices.Contains(args, "refused") {
+		w.must(c)
+	} else if refusal := w.apply(c); refusal == nil || !strings.Contains(refusal.Message, "reserved for a queued container") {
+		w.t.Fatalf("%s: %v", args, refusal)
 	}
 }
 
@@ -186,12 +209,15 @@ func (w *lab) add(args []string) {
 		return ""
 	}
 	gpus, _ := strconv.Atoi(args[3])
-	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: true, Spare: has("spare"), AutoRemove: has("rm")}
+	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: !has("now"), Spare: has("spare"), AutoRemove: has("rm")}
 	r.Request.GPUs = make([]sched.GPUWish, gpus)
 	r.Request.Memory, _ = strconv.ParseInt(value("mem"), 10, 64)
 	r.Time, _ = protocol.ParseDuration(value("time"))
 	if w.removed[name] = has("rm"); args[2] != "any" {
 		r.Candidates, r.Request.Host = args[2:3], args[2]
+	}
+	if has("port") {
+		r.Request.Ports = []sched.PortWish{{Container: 80, Proto: "tcp"}}
 	}
 	if has("compose") {
 		r.Labels = map[string]string{"com.docker.compose.project": "shop"}
@@ -202,6 +228,11 @@ func (w *lab) add(args []string) {
 		members[0] = &ledger.Job{Name: name, Retries: 1}
 	case value("member") != "":
 		members[0] = &ledger.Job{Name: value("member"), Index: int(w.l.Index()), Parallel: 1}
+	case value("sweep") != "":
+		members[0] = &ledger.Job{Name: value("sweep"), Index: int(w.l.Index())}
+		members[0].Parallel, _ = strconv.Atoi(value("parallel"))
+	case value("after") != "":
+		members[0] = &ledger.Job{Name: name, After: []ledger.Dependency{{Job: value("after")}}}
 	case has("gang"):
 		gang := &ledger.Gang{Size: 2, Network: ledger.GangHostNetwork}
 		members = []*ledger.Job{{Name: name, Index: 1, Retries: 1, Gang: gang}, {Name: name, Index: 2, Retries: 1, Gang: gang}}
@@ -211,7 +242,9 @@ func (w *lab) add(args []string) {
 			r.Name = fmt.Sprint(name, rank)
 		}
 		r.Placement = r.Name
-		w.must(ledger.Command{Reserve: &r})
+		if w.expect(ledger.Command{Reserve: &r}, args); has("refused") {
+			return
+		}
 		w.must(ledger.Command{Confirm: &ledger.Confirm{Placement: r.Name, Container: "id of " + r.Name}})
 	}
 }

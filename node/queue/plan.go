@@ -37,24 +37,23 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	if slices.Contains(nodes, "") {
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
-	gate := l.Gate()
+	gate, soft := l.Gate(), hosts.planSoft(l, line, nodes, now)
 	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range line {
 		// The ledger must not keep room for a container that cannot be called there.
-		stranded := func(p *ledger.Placement) bool { return !hosts.canCarry(p) }
-		stuck := stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
+		stuck := hosts.isStuck(l, p)
 		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
 		switch {
 		case i != first || nodes[i] != "" || stuck || p.IsEarmarked():
 		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
-			if kept, until := hosts.chooseKeptForGang(l, p, now); len(kept) > 0 {
+			if kept, until := hosts.chooseKeptForGang(l, p, soft, now); len(kept) > 0 {
 				arrange.Host, arrange.More, arrange.Until = kept[0], kept[1:], until
 			}
 		case !away:
-			arrange.Host, arrange.Until = hosts.chooseKept(l, p, now)
+			arrange.Host, arrange.Until = hosts.chooseKept(l, p, soft, now)
 		}
-		if away != p.Turn.Away || arrange.Host != p.Turn.Host || !slices.Equal(arrange.More, p.Turn.More) || !arrange.Until.Equal(p.Turn.Until) {
+		if soft.complete(arrange, p); isNews(arrange, p.Turn) {
 			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
 		if nodes[i] != "" && !away && p.IsMade() {
@@ -66,6 +65,17 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		}
 	}
 	return commands
+}
+
+func isNews(a *ledger.Arrange, t *ledger.Turn) bool {
+	keepsSame := a.Host == t.Host && slices.Equal(a.More, t.More) && a.Until.Equal(t.Until) && a.Soft == t.Soft
+	return !keepsSame || a.Away != t.Away
+}
+
+// isStuck reports whether an entry of the line cannot be called anywhere, because a host that it needs is silent.
+func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
+	stranded := func(p *ledger.Placement) bool { return !f.canCarry(p) }
+	return stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
 }
 
 // canCarry reports whether another host can learn how to make the placement's container.
@@ -94,10 +104,10 @@ func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool 
 // chooseKept returns the host that should be kept for the first in line, and until when: the one where
 // all that is in its way ends first, within a day. Once it has waited for a day, the one that it lacks
 // least will do.
-func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, now time.Time) (node string, until time.Time) {
+func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
 	least := int64(-1)
 	for _, h := range l.MayTake(p) {
-		if !f.mayCall(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) {
+		if !f.mayCall(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
 			continue
 		}
 		at, known := l.RoomAt(p, h.ID, now)

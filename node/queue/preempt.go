@@ -123,7 +123,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	nodes, bare := map[string]bool{}, *w
 	bare.Request.Ports = nil
 	for _, h := range p.l.Hosts() {
-		if p.l.Vacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
+		if p.l.WidestVacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
 			return v.IsNoticed() || len(p.shares.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
 		}) {
 			nodes[h.ID] = true

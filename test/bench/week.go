@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"runtime"
 	"time"
 
@@ -18,33 +19,46 @@ type weeks []week.Result
 func (w weeks) sample(unit string, figure func(*week.Result) float64) sample {
 	s := sample{unit: unit}
 	for i := range w {
-		s.values = append(s.values, figure(&w[i]))
+		if value := figure(&w[i]); !math.IsNaN(value) { // a week may have no wait of some kind
+			s.values = append(s.values, value)
+		}
 	}
 	return s
 }
 
-// week plays the same weeks of a lab with and without limits.
-func (b *bench) week(ctx context.Context) error {
-	with, without := make(weeks, b.n), make(weeks, b.n)
+// playWeeks plays the same seeds under each of the configs.
+func (b *bench) playWeeks(ctx context.Context, configs ...week.Config) ([]weeks, error) {
+	all := make([]weeks, len(configs))
 	playing, ctx := errgroup.WithContext(ctx)
 	playing.SetLimit(runtime.GOMAXPROCS(0))
-	for limits, results := range map[bool]weeks{true: with, false: without} {
-		for i := range results {
+	for at, like := range configs {
+		all[at] = make(weeks, b.n)
+		for i := range b.n {
 			playing.Go(func() error {
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
-				config := week.Config{Seed: uint64(1 + i), Limits: limits, Days: b.size(7, 2), Hosts: 5, Sweep: 150}
-				if results[i] = week.Play(config); len(results[i].Faults) > 0 {
-					return fmt.Errorf("%+v: %s", config, results[i].Faults[0])
+				config := like
+				config.Seed, config.Days, config.Hosts, config.Sweep = uint64(1+i), b.size(7, 2), 5, 150
+				if all[at][i] = week.Play(config); len(all[at][i].Faults) > 0 {
+					return fmt.Errorf("%+v: %s", config, all[at][i].Faults[0])
 				}
 				return nil
 			})
 		}
 	}
-	if err := playing.Wait(); err != nil {
+	return all, playing.Wait()
+}
+
+func percent(r *week.Result, d time.Duration) float64 { return 100 * d.Hours() / r.Capacity.Hours() }
+
+// week plays the same weeks of a lab with and without limits.
+func (b *bench) week(ctx context.Context) error {
+	all, err := b.playWeeks(ctx, week.Config{Limits: true}, week.Config{})
+	if err != nil {
 		return err
 	}
+	with, without := all[0], all[1]
 	compare := func(what, unit string, figure func(*week.Result) float64) {
 		if a, c := with.sample(unit, figure), without.sample(unit, figure); c.median() > 0 {
 			b.ratio(what, a, c, 0)
@@ -52,7 +66,6 @@ func (b *bench) week(ctx context.Context) error {
 			b.limited(what+" (with limits)", a.median(), "%.0f "+unit, 0, fmt.Sprintf("%s; without: %s", a, c))
 		}
 	}
-	percent := func(r *week.Result, d time.Duration) float64 { return 100 * d.Hours() / r.Capacity.Hours() }
 	compare("a model of a lab's week, with ÷ without limits: GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
 	compare("  GPUs held", "%", func(r *week.Result) float64 { return percent(r, r.Held) })
 	compare("  jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
@@ -86,6 +99,32 @@ func (b *bench) week(ctx context.Context) error {
 	atAll := func(r *week.Result) float64 { return r.OverdueAtAll.Minutes() }
 	overdue = with.sample("min", atAll)
 	b.limited("  … without the three exceptions", overdue.quantile(1), "%.0f min", 0, fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
+	return b.largeJobs(ctx)
+}
+
+// largeJobs compares weeks with and without hosts that are reserved at once. The quota is 4, which a 4-GPU job can be within.
+func (b *bench) largeJobs(ctx context.Context) error {
+	const before = 21 // the last level of the ledger without such reservations
+	all, err := b.playWeeks(ctx, week.Config{Limits: true, Share: 4}, week.Config{Limits: true, Share: 4, Level: before})
+	if err != nil {
+		return err
+	}
+	compare := func(what, unit string, figure func(*week.Result) float64) {
+		now, then := all[0].sample(unit, figure), all[1].sample(unit, figure)
+		b.limited(what, now.median(), "%.0f "+unit, 0, fmt.Sprintf("%s; at level %d: %s", now, before, then))
+	}
+	wait := func(q float64, has func(week.Wait) bool) func(*week.Result) float64 {
+		return func(r *week.Result) float64 {
+			minutes, _ := sampleWaits(r, has)
+			return minutes.quantile(q)
+		}
+	}
+	compare("  with a quota of 4: the longest that a 4-GPU job waits within it", "min", func(r *week.Result) float64 { return r.FindLongestLargeWait().Minutes() })
+	compare("  … its longest whole wait, if that begins within the quota", "min", wait(1, func(w week.Wait) bool { return w.Large && w.Within }))
+	compare("  … the longest wait of the others within it", "min", wait(1, func(w week.Wait) bool { return !w.Large && w.Within }))
+	compare("  … the median wait of the hog", "min", wait(0.5, func(w week.Wait) bool { return w.Hog }))
+	compare("  … GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
+	compare("  … jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
 	return nil
 }
 

@@ -12,11 +12,11 @@ import (
 
 // The limits, where there are any.
 const (
-	share     = 2
-	timeLimit = 72 * time.Hour
-	idle      = 2 * time.Hour
-	notice    = settings.DefaultNotice
-	grace     = settings.DefaultGrace
+	usualShare = 2
+	timeLimit  = 72 * time.Hour
+	idle       = 2 * time.Hour
+	notice     = settings.DefaultNotice
+	grace      = settings.DefaultGrace
 )
 
 // cluster is a ledger with a clock.
@@ -29,9 +29,9 @@ type cluster struct {
 	faults []string
 }
 
-func newCluster(hosts, gpus int) *cluster {
+func newCluster(hosts, gpus, level int) *cluster {
 	c := &cluster{Ledger: ledger.New()}
-	c.apply(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	c.apply(ledger.Command{Raise: &ledger.Raise{To: level}})
 	for i := range hosts {
 		node, has := fmt.Sprintf("h%03d", i), ledger.Capacity{Memory: 512 << 30}
 		for core := range 32 {
@@ -48,7 +48,7 @@ func newCluster(hosts, gpus int) *cluster {
 	return c
 }
 
-func (c *cluster) setLimits() {
+func (c *cluster) setLimits(share int) {
 	set := settings.Default()
 	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(share), Time: timeLimit, Idle: idle}}
 	c.apply(ledger.Command{Configure: &set})

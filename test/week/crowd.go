@@ -25,12 +25,12 @@ type Crowd struct {
 // earmarks. Each GPU has a container, and each user two of them. Those in line are other users', and want one GPU or
 // two. One container on each earmarked host sleeps.
 func NewCrowd(size int, limits bool) (*Crowd, error) {
-	c := &Crowd{cluster: newCluster(50*size, crowdGPUs), seen: queue.Activities{}}
+	c := &Crowd{cluster: newCluster(50*size, crowdGPUs, ledger.Version), seen: queue.Activities{}}
 	for h, node := range c.nodes {
 		c.seen[node] = map[string]protocol.Activity{}
 		for g := range crowdGPUs {
 			name := fmt.Sprint("runs-", h, "-", g)
-			c.apply(ledger.Command{Reserve: newReserve(name, fmt.Sprint("holder", h, "-", g/share), 1, []string{node})})
+			c.apply(ledger.Command{Reserve: newReserve(name, fmt.Sprint("holder", h, "-", g/usualShare), 1, []string{node})})
 			c.confirm(name)
 			c.seen[node][c.Placement(name).Container] = protocol.Activity{}
 		}
@@ -39,7 +39,7 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 		return nil, err
 	}
 	if c.now += idle; limits {
-		c.setLimits()
+		c.setLimits(usualShare)
 		for h, node := range c.nodes[:30*size] {
 			sleeper := c.Placement(fmt.Sprint("runs-", h, "-0"))
 			c.seen[node][sleeper.Container] = protocol.Activity{Asleep: idle}
@@ -47,6 +47,9 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 				For: fmt.Sprint("waits-", 2*h), Nodes: []string{node}, Victims: []ledger.Victim{{Placement: sleeper.ID, Reason: ledger.ReasonAsleep, Asleep: idle}},
 			}})
 		}
+	}
+	for _, keep := range queue.Plan(c.Ledger, c.clock(), allWell()) {
+		c.apply(keep)
 	}
 	return c, c.getError()
 }

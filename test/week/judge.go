@@ -25,6 +25,16 @@ type Result struct {
 	Faults []string
 }
 
+// FindLongestLargeWait returns the most that a job for a whole host has waited within its owner's share.
+func (r *Result) FindLongestLargeWait() (longest time.Duration) {
+	for _, w := range r.Waits {
+		if w.Large {
+			longest = max(longest, w.Entitled)
+		}
+	}
+	return longest
+}
+
 // Wait is the time from a create, a start or a stop by the cluster until the container runs.
 type Wait struct {
 	For time.Duration
@@ -34,6 +44,10 @@ type Wait struct {
 	Served bool
 	// Hog says that it is a member of a sweep.
 	Hog bool
+	// Large says that it needs all four GPUs of a host.
+	Large bool
+	// Entitled is the part of For in which it would have been within the share, beside all that its owner held.
+	Entitled time.Duration
 }
 
 // account is what the judge remembers of a task.
@@ -43,6 +57,7 @@ type account struct {
 	overdue, overdueAtAll time.Duration
 	pushed                map[*task]int // how often these have made way for it since its owner has last started it
 	roomMade              bool          // others have made way for its present wait or run
+	keptBefore            []string      // see [lab.noteKept]
 }
 
 // countGPUs returns how many GPUs count for the share of a user in tasks with these states.
@@ -90,7 +105,7 @@ func (l *lab) beginWait(t *task, after ledger.Reason) {
 		t.pushed = map[*task]int{}
 	}
 	t.state, t.since, t.after, t.overdue, t.overdueAtAll, t.roomMade = waiting, l.now, after, 0, 0, false
-	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= share, Hog: t.sweep != ""}
+	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= l.Share, Hog: t.sweep != "", Large: t.gpus == gpusPerHost}
 }
 
 func (l *lab) endWait(t *task, served bool) {
@@ -110,14 +125,14 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 		l.Stops = map[ledger.Reason]int{}
 	}
 	l.Stops[reason]++
-	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)-l.countOwnVictims(w)+w.gpus*w.hosts > share {
+	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)-l.countOwnVictims(w)+w.gpus*w.hosts > l.Share {
 		l.failf("%s is stopped while none waits for it within a share", t.name)
 		return
 	}
 	told := t.noticed > 0 && l.now-t.noticed >= notice
 	if !map[ledger.Reason]bool{
 		ledger.ReasonSpare:  t.spare,
-		ledger.ReasonShare:  l.countGPUs(t.owner, running) > share,
+		ledger.ReasonShare:  l.countGPUs(t.owner, running) > l.Share,
 		ledger.ReasonAsleep: told && l.now-notice >= l.sleepsAt(t),
 		ledger.ReasonTime:   told && l.now-notice >= l.overAt(t),
 	}[reason] {
@@ -127,6 +142,31 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	w.roomMade = true
 	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.roomMade && reason == ledger.ReasonShare {
 		l.failf("%s got its place from others, and %s pushes it out in turn", t.name, w.name)
+	}
+}
+
+// checkStart holds the start of t against the hosts that are kept: none that is spare or beyond its owner's share
+// starts on a host that is kept for a waiter within a share.
+func (l *lab) checkStart(t *task) {
+	if !l.Limits || t.roomMade || !t.spare && l.countGPUs(t.owner, running)+t.gpus*t.hosts <= l.Share {
+		return
+	}
+	for _, w := range l.tasks {
+		if w.state != waiting || w.owner == t.owner || w.spare || l.countGPUs(w.owner, running)+w.gpus*w.hosts > l.Share {
+			continue
+		}
+		if p := l.Placement(w.ids[0]); p.Waits() && slices.ContainsFunc(w.keptBefore, func(node string) bool {
+			return slices.Contains(t.nodes, node) && slices.Contains(p.Turn.Kept(), node)
+		}) {
+			l.failf("%s starts beyond its owner's share on a host that is kept for %s", t.name, w.name)
+		}
+	}
+}
+
+// noteKept records the hosts that are kept at the beginning of a step. One that is chosen later may follow a start.
+func (l *lab) noteKept(t *task) {
+	if t.keptBefore = nil; t.state == waiting {
+		t.keptBefore = l.Placement(t.ids[0]).Turn.Kept()
 	}
 }
 
@@ -140,7 +180,8 @@ func (l *lab) noteAnswer(t *task) {
 // checkPromise adds a step for those who wait within their shares while sleeping cards would give them room. The
 // promise has three exceptions:
 //   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
-//   - Room that is being made for another waiter does not count, and fills the share of that waiter's owner.
+//   - Room that is being made for another waiter does not count, and fills the share of that waiter's owner. Nor do the
+//     free cards of a host that is kept softly for another waiter, if the owner asks for more than the share.
 //   - A job that is in line because it slept itself does not count.
 func (l *lab) checkPromise() {
 	if !l.HasLine() {
@@ -162,19 +203,36 @@ func (l *lab) checkPromise() {
 			coming[w.Owner] += len(w.Request.GPUs)
 		}
 	}
+	keptFor, asked := map[string]*task{}, map[string]int{} // by node; by owner
+	for _, t := range l.tasks {
+		if (t.state == waiting || t.state == running) && !t.spare {
+			asked[t.owner] += t.gpus * t.hosts
+		}
+		if t.state == waiting && l.Placement(t.ids[0]).Turn.Soft {
+			for _, node := range l.Placement(t.ids[0]).Turn.Kept() {
+				keptFor[node] = t
+			}
+		}
+	}
 	for _, t := range l.tasks {
 		if t.state != waiting {
 			continue
 		}
-		within := !t.spare && held[t.owner]+t.gpus*t.hosts <= share
+		within := !t.spare && held[t.owner]+t.gpus*t.hosts <= l.Share
+		if within {
+			t.wait.Entitled += step
+		}
 		if t.overdueAtAll += step; !within || !l.hasRoom(t, asleep, func(node string) int { return free[node] }) {
 			t.overdueAtAll = 0
 		}
 		earmarked := l.Placement(t.ids[0]).Turn.Earmarked
-		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > share
+		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Share
 		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasRoom(t, asleep, func(node string) int {
 			if slices.Contains(earmarked, node) {
 				return free[node] - promised[node] + t.gpus
+			}
+			if w := keptFor[node]; w != nil && w != t && asked[t.owner] > l.Share {
+				return -promised[node]
 			}
 			return free[node] - promised[node]
 		}) {

@@ -26,6 +26,8 @@ type Config struct {
 	Days   int  // how many of its seven
 	Hosts  int  // with four GPUs each
 	Sweep  int  // how many jobs each of the hog's two sweeps has
+	Share  int  // each user's GPU quota, if it is not 2
+	Level  int  // of the ledger, for the rules of an earlier release; 0 for today's
 }
 
 // state is what a task does.
@@ -69,15 +71,17 @@ type lab struct {
 
 // Play plays a week. The same Config gives the same Result.
 func Play(config Config) Result {
-	l := &lab{cluster: newCluster(config.Hosts, gpusPerHost), Config: config, named: map[string]*task{}, looks: map[time.Duration]bool{}}
+	config.Share, config.Level = cmp.Or(config.Share, usualShare), cmp.Or(config.Level, ledger.Version)
+	l := &lab{cluster: newCluster(config.Hosts, gpusPerHost, config.Level), Config: config, named: map[string]*task{}, looks: map[time.Duration]bool{}}
 	if config.Limits {
-		l.setLimits()
+		l.setLimits(config.Share)
 	}
 	coming := drawWishes(config.Seed, config.Sweep)
 	slices.SortStableFunc(coming, func(a, b *wish) int { return cmp.Compare(a.submitted, b.submitted) })
 	for ; l.now < time.Duration(config.Days)*day && len(l.faults) == 0; l.now += step {
 		before := l.accepted
 		for _, t := range slices.Clone(l.tasks) {
+			l.noteKept(t)
 			l.live(t)
 		}
 		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
@@ -261,6 +265,7 @@ func (l *lab) start(t *task) {
 	for rank, id := range t.ids {
 		l.apply(ledger.Command{Begin: &ledger.Begin{Placement: id, Node: t.nodes[rank]}})
 	}
+	l.checkStart(t)
 	l.endWait(t, true)
 	t.state, t.started, t.worked, t.kept, t.keptUntil = running, l.now, l.now, 0, 0
 }

@@ -26,3 +26,9 @@ func TestWithoutLimitsSleepersStay(t *testing.T) {
 		t.Errorf("the faults are %q, the stops %v, and the longest wait for a sleeper is %s", r.Faults, r.Stops, r.Overdue)
 	}
 }
+
+func TestTurnsAreFairWhenAWholeHostIsWithinAShare(t *testing.T) {
+	if r := Play(Config{Seed: 2, Limits: true, Share: 4, Days: 2, Hosts: 3, Sweep: 30}); len(r.Faults) > 0 || r.FindLongestLargeWait() == 0 {
+		t.Errorf("the faults are %q, and a 4-GPU job waits for %s", r.Faults, r.FindLongestLargeWait())
+	}
+}

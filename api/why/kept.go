@@ -1,0 +1,52 @@
+package why
+
+import (
+	"slices"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/settings"
+)
+
+// describeBound says against which containers the hosts of an entry are reserved, in words that follow "reserved for it".
+// It returns "" if that is all.
+func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
+	switch kept := l.KeptHosts(); {
+	case w.Turn.Soft && (kept.HasShare(w.Owner) || kept.HasShare(settings.Everybody)):
+		return " against users who ask for more than their quota"
+	case w.Turn.Soft:
+		return " against users whose jobs ask for more GPUs"
+	case l.KeepsJobRepairs() && w.Turn.First == 0 && !l.Shares().Covers(w):
+		return " only against spare and over-quota containers"
+	}
+	return ""
+}
+
+// explainKept returns a sentence about the hosts that are reserved for an entry of the line, or "".
+func explainKept(l *ledger.Ledger, w *ledger.Placement) string {
+	var names []string
+	for _, node := range w.Turn.Kept() {
+		names = append(names, nameOf(l, node))
+	}
+	switch slices.Sort(names); len(names) {
+	case 0:
+		return ""
+	case 1:
+		return " Host " + names[0] + " is reserved for it" + describeBound(l, w) + "."
+	}
+	return " Hosts " + strings.Join(names, ", ") + " are reserved for it" + describeBound(l, w) + "."
+}
+
+// describeYielding says why p must stay off a host that is reserved for w while other containers may start there, or
+// returns "".
+func describeYielding(l *ledger.Ledger, w, p *ledger.Placement) string {
+	switch {
+	case !w.Turn.Soft:
+		return ""
+	case p.Spare:
+		return "; this container is spare"
+	case l.KeptHosts().HasShare(p.Owner):
+		return "; this container's owner holds and asks for more GPUs than the quota"
+	}
+	return "; this job's owner holds and asks for more GPUs"
+}

@@ -1,0 +1,159 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/sched"
+	"ddocker/settings"
+)
+
+// The leader keeps hosts for entries of the line, so that small containers do not take each GPU as it becomes free.
+// This file decides which containers must stay off such a host.
+
+// KeptHosts applies the kept hosts to requests. It is valid as long as its ledger does not change. It counts the
+// users' GPUs once, and only if a request meets a kept host.
+type KeptHosts struct {
+	ledger *Ledger
+	shares *Shares
+	held   map[string]int64 // GPUs by owner, spare ones included; nil until count has run
+	queued map[string]int   // GPUs that would count for an owner's share if all queued containers had room
+}
+
+// KeptHosts returns the KeptHosts of the present state.
+func (l *Ledger) KeptHosts() *KeptHosts { return &KeptHosts{ledger: l} }
+
+func (k *KeptHosts) count() {
+	if k.held != nil {
+		return
+	}
+	l, gate := k.ledger, k.ledger.Gate()
+	k.shares, k.queued = l.Shares(), map[string]int{}
+	k.held, _ = l.shares()
+	for _, w := range l.listIndexed(l.waiting) {
+		if !w.Spare && !w.IsEarmarked() && gate.Bar(w) == BarNone {
+			gate.pass(w)
+			k.queued[w.Owner] += l.countWanted(w)
+		}
+	}
+}
+
+// For returns the other entry of the line because of which p must not run on the node with the request r, or nil. P may
+// run there if it ends in time, or takes nothing that the entry lacks. Room that is earmarked is kept against all, and
+// a host that is kept is open for those for which a container there has made way.
+func (k *KeptHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
+	l := k.ledger
+	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) && !p.Turn.Freed.IsZero() {
+		return w
+	}
+	for _, w := range l.listUnder(&l.keptOn, node) {
+		endsInTime := p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until)
+		if !endsInTime && k.Binds(w, p, node) && !l.isHarmless(l.nodes[node], w, r) {
+			return w
+		}
+	}
+	return nil
+}
+
+// isHarmless reports whether the waiting container w lacks no more on the node when it also runs r.
+func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
+	wants, with := w.next(n.Node), *n.host
+	with.Held = n.host.Held.Clone()
+	g, _, ok := sched.Allocate(&with, r, l.settings.StartPort, nil)
+	if !ok {
+		return true // it has no room in any case
+	}
+	with.Held.Add(g)
+	return slices.Equal(sched.Lacks(n.host, &wants), sched.Lacks(&with, &wants))
+}
+
+// Binds reports whether p must respect that the node is kept for the entry w. P may be a draft, or may move or resize.
+func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
+	if w.ID == p.ID || !k.ledger.KeepsJobRepairs() {
+		return w.ID != p.ID
+	}
+	k.count()
+	if !k.shares.Covers(w) && w.Turn.First == 0 && k.shares.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
+		return false
+	}
+	if !w.Turn.Soft || k.Yields(p, w, node) {
+		return true
+	}
+	// The host has drained. The last members of the sweep, which come first now, must not take it after all.
+	_, fits := sched.Fit(k.ledger.nodes[node].host, new(w.next(node)))
+	return fits && w.Gang() == nil && !isPutBefore(p, w)
+}
+
+// Yields reports whether p must stay off the node if that is kept softly for the entry w: see [Turn.Soft].
+//
+// The owner's queued containers count, too. A sweep's owner drops within her share whenever a member ends, and the next
+// member would take that place for ever. Between users without a share, the measure is what w's owner would hold, and
+// only jobs yield.
+func (k *KeptHosts) Yields(p, w *Placement, node string) bool {
+	k.count()
+	wanted, gone := k.countOn(p, node), k.listReplaced(p)
+	hasThem := func(old *Placement) bool { return old.Node == node && len(old.Grant.GPUs) >= wanted }
+	switch {
+	case isPutBefore(p, w), slices.ContainsFunc(gone, hasThem):
+		return false
+	case p.Spare || wanted == 0:
+		return p.Spare
+	}
+	coming := k.queued[p.Owner]
+	if !k.ledger.waiting[p.ID] {
+		coming += wanted
+	}
+	if k.HasShare(p.Owner) {
+		asked := k.shares.countHeld(p.Owner, gone) + k.shares.earmarked[p.Owner] + coming
+		return asked > k.shares.Of(p.Owner).GPUs || !k.shares.CoversGPUs(p, wanted, gone)
+	}
+	asksForMore := k.Held(p.Owner)+coming > k.Held(w.Owner)+k.ledger.countWanted(w)
+	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasShare(w.Owner)
+}
+
+// isPutBefore reports whether an administrator or the owner of both wants one queued container to start before another.
+func isPutBefore(p, w *Placement) bool {
+	if !p.Waits() {
+		return false
+	}
+	if p.Turn.First != w.Turn.First {
+		return p.Turn.First > w.Turn.First
+	}
+	return p.Owner == w.Owner && p.Turn.Rank.Before(w.Turn.Rank)
+}
+
+// countOn returns how many GPUs a container, with its gang, would get on hosts like the node.
+func (k *KeptHosts) countOn(p *Placement, node string) int {
+	if !p.Request.AllGPUs && p.Waits() {
+		return k.ledger.countWanted(p)
+	}
+	each := len(p.Request.GPUs)
+	if p.Request.AllGPUs {
+		each = len(k.ledger.nodes[node].host.Cards)
+	}
+	if g := p.Gang(); g != nil {
+		return each * g.Size
+	}
+	return each
+}
+
+// listReplaced returns the placements whose GPUs are given back when p gets its place: its own if it moves.
+func (k *KeptHosts) listReplaced(p *Placement) (gone []*Placement) {
+	for _, id := range []string{p.ID, p.Replaces} {
+		if old := k.ledger.placements[id]; old != nil && !old.Rests() {
+			gone = append(gone, old)
+		}
+	}
+	return gone
+}
+
+// HasShare reports whether the settings limit the GPUs that a user can count on.
+func (k *KeptHosts) HasShare(user string) bool {
+	return k.ledger.settings.Limits.Of(user).GPUs != settings.Unlimited
+}
+
+// Held returns how many GPUs a user's containers hold, as the order of the line counts them.
+func (k *KeptHosts) Held(user string) int {
+	k.count()
+	return int(k.held[user])
+}

@@ -1,0 +1,225 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// maxSoftTries is for how many entries of the line hosts are compared in one plan, so that its time stays linear.
+const maxSoftTries = 16
+
+// softPlan has the hosts that are kept softly: see [ledger.Turn.Soft].
+type softPlan struct {
+	Facts
+	l      *ledger.Ledger
+	now    time.Time
+	shares *ledger.Shares
+	kept   *ledger.KeptHosts
+	nodes  map[string][]string          // by entry, sorted
+	takers map[string]*ledger.Placement // entries by node
+}
+
+// planSoft keeps hosts for the first entry within its owner's share that is large and can be helped. Entries that have
+// hosts already keep them wherever they stand: a sweep comes first again when it has drained. Rooms is as Ledger.Next
+// returns it.
+func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []string, now time.Time) *softPlan {
+	s := &softPlan{Facts: f, l: l, now: now, shares: l.Shares(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
+	if !l.KeepsJobRepairs() {
+		return s
+	}
+	gate, tries := l.GateAt(now), 0
+	mayKeep := func(p *ledger.Placement) bool {
+		hasClaim := !p.Spare && s.shares.Covers(p) && (s.shares != nil || p.Request.AllGPUs || len(p.Request.GPUs) > 0)
+		return hasClaim && gate.Bar(p) == ledger.BarNone && !f.isStuck(l, p)
+	}
+	for _, p := range line {
+		// An entry keeps its hosts beside an earmark, too, because an owner may answer the notice.
+		if p.Turn.Host != "" && tries < maxSoftTries && mayKeep(p) {
+			tries++
+			s.keep(p)
+		}
+	}
+	var passed []*ledger.Placement
+	tried := map[string]bool{} // the members of a sweep are alike
+	for i, p := range line {
+		if s.nodes[p.ID] != nil || tries == maxSoftTries {
+			break
+		}
+		if rooms[i] != "" || p.IsEarmarked() || tried[nameKind(p)] || !mayKeep(p) {
+			continue
+		}
+		tries++
+		if tried[nameKind(p)] = true; !s.wouldOvertake(p, passed) && s.keep(p) {
+			break
+		}
+		passed = append(passed, p)
+	}
+	return s
+}
+
+func nameKind(p *ledger.Placement) string {
+	if p.Job != nil {
+		return p.Job.Name
+	}
+	return p.ID
+}
+
+// wouldOvertake reports whether a host for p would hold up an entry before it whose owner has no more GPUs.
+func (s *softPlan) wouldOvertake(p *ledger.Placement, before []*ledger.Placement) bool {
+	return slices.ContainsFunc(before, func(b *ledger.Placement) bool {
+		return s.kept.Held(b.Owner) <= s.kept.Held(p.Owner) && s.kept.Yields(b, p, b.Node)
+	})
+}
+
+// isOpen reports whether the node may be kept for p against all. Two entries must not keep each other off one host.
+func (s *softPlan) isOpen(p *ledger.Placement, node string) bool {
+	w := s.takers[node]
+	return w == nil || !s.kept.Binds(w, p, node)
+}
+
+// stay is how long a running container is likely to be in the way.
+type stay uint8
+
+const (
+	stayPreemptible stay = iota
+	stayEnds             // a job, or a container whose time ends within a day
+	stayUnknown
+	stayLasts // a host that is kept because of it would only idle
+)
+
+// judgeStay returns the stay of a container that is in the way of the entry w.
+func (s *softPlan) judgeStay(p, w *ledger.Placement) stay {
+	if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID { // that one will be in the way instead
+		if heir.Job != nil {
+			return stayEnds
+		}
+		return stayUnknown
+	}
+	preempts := func(r ledger.Reason) bool { return ledger.MayPreempt(w, p, r) }
+	if !s.l.NeverMakesWay(p) && slices.ContainsFunc(s.shares.Reasons(p, 0, s.now), preempts) {
+		return stayPreemptible
+	}
+	end, isOld := p.EndsAt(), s.now.Sub(p.HeldSince()) >= keepWithin
+	serves := s.l.IsComposed(p) || p.Failover != 0 || len(p.Grant.Ports) > 0
+	switch {
+	case isOfSweep(p): // a sweep's --time is seldom more than a bound
+		return stayEnds
+	case end.After(s.now) && end.Sub(s.now) < keepWithin:
+		return stayEnds
+	case end.After(s.now), isOld:
+		return stayLasts
+	case p.Job != nil:
+		return stayEnds
+	case serves:
+		return stayLasts
+	}
+	return stayUnknown
+}
+
+func isOfSweep(p *ledger.Placement) bool { return p.Job != nil && p.Job.Index > 0 && p.Gang() == nil }
+
+// drain is what an entry would wait for on a host.
+type drain struct {
+	node    string
+	longest stay  // of the containers that must go, and at least stayEnds
+	changes int   // 1 unless the host is kept for the entry already
+	singles int   // GPUs that other containers than a sweep's members must give back; those tend to run longer
+	awaited int64 // GPUs that are neither free nor preemptible
+}
+
+// judgeDrain returns false if keeping the host would not help the entry w.
+func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
+	d, r := drain{node: h.ID, longest: stayEnds, changes: 1}, w.Request
+	if slices.Contains(w.Turn.Kept(), h.ID) {
+		d.changes = 0
+	}
+	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
+	lacks, lacksOthers := sched.Lacks(h, &r), false
+	for _, lack := range lacks {
+		if lack.Kind == sched.NoGPU {
+			d.awaited = lack.Need - lack.Free
+		} else {
+			lacksOthers = true
+		}
+	}
+	// One GPU goes to the first in line in any case. With room, something else is in the way.
+	isLarge := w.Gang() != nil || len(lacks) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
+	if !isLarge && (d.changes > 0 || !w.Turn.Soft && len(lacks) > 0) {
+		return d, false
+	}
+	stays, members := map[string]stay{}, 0
+	for _, p := range s.l.Placed(h.ID) {
+		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
+			d.awaited -= int64(len(p.Grant.GPUs))
+		} else if isOfSweep(p) {
+			members += len(p.Grant.GPUs)
+		}
+	}
+	d.singles = max(0, int(d.awaited)-members)
+	bearable := stayUnknown
+	if s.shares == nil { // without limits, nothing makes a forgotten container leave
+		bearable = stayEnds
+	}
+	for ; d.longest <= bearable; d.longest++ {
+		if s.l.FitsWithout(w, h.ID, func(p *ledger.Placement) bool { return stays[p.ID] <= d.longest }) {
+			return d, true
+		}
+	}
+	return d, false
+}
+
+// keep gives an entry the hosts that are likely to have room first, and reports whether there are enough. It stays with
+// its present ones unless others are surer to become free.
+func (s *softPlan) keep(w *ledger.Placement) bool {
+	var drains []drain
+	asked := map[string]bool{}
+	for _, m := range s.l.Entrants(w) {
+		for _, h := range s.l.MayTake(m) {
+			isFree := s.takers[h.ID] == nil && h.Closed == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
+			if asked[h.ID] || !isFree || !s.mayCall(s.l, m, h.ID) {
+				continue
+			}
+			asked[h.ID] = true
+			if d, helps := s.judgeDrain(w, h); helps {
+				drains = append(drains, d)
+			}
+		}
+	}
+	slices.SortStableFunc(drains, func(a, b drain) int {
+		return cmp.Or(cmp.Compare(a.longest, b.longest), a.changes-b.changes, a.singles-b.singles, cmp.Compare(a.awaited, b.awaited))
+	})
+	ranked := make([]string, len(drains))
+	for i, d := range drains {
+		ranked[i] = d.node
+	}
+	nodes, _ := s.matchBest(s.l, w, ranked)
+	for _, node := range nodes {
+		s.nodes[w.ID], s.takers[node] = nodes, w
+	}
+	return nodes != nil
+}
+
+// complete gives an arrangement the entry's soft hosts, unless it has hosts with a known time. They replace those
+// that are kept against all after a day's wait, so that the entry does not lose what has drained.
+func (s *softPlan) complete(arrange *ledger.Arrange, p *ledger.Placement) {
+	nodes := s.nodes[p.ID]
+	if nodes == nil || !arrange.Until.IsZero() {
+		return
+	}
+	arrange.Host, arrange.More, arrange.Soft = nodes[0], nodes[1:], arrange.Host == ""
+	var until time.Time
+	for _, node := range nodes {
+		at, known := s.l.RoomAt(p, node, s.now)
+		if !known {
+			return
+		}
+		if at.After(until) {
+			until = at
+		}
+	}
+	arrange.Until = until.Truncate(time.Minute)
+}
