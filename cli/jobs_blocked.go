@@ -124,11 +124,13 @@ func (c *connection) checkAfter(ctx context.Context, o *submitOptions, known []p
 			flag = "--after-any"
 		}
 		at := slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == name })
-		if at < 0 {
-			part, err := c.jobOrMember(ctx, name)
-			if at = slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == part.Name }); err != nil || at < 0 {
-				return fmt.Errorf(`%s: there is no job %q: "ddocker jobs" lists them`, flag, name)
+		if at < 0 && slices.ContainsFunc(known, func(j protocol.Job) bool { return strings.HasPrefix(name, j.Name+"-") }) {
+			if part, err := c.jobOrMember(ctx, name); err == nil {
+				at = slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == part.Name })
 			}
+		}
+		if at < 0 {
+			return fmt.Errorf(`%s: there is no job %q: "ddocker jobs" lists them`, flag, name)
 		}
 		if j := &known[at]; j.IsForeign() {
 			return fmt.Errorf("%s: job %s belongs to %s: a job can run only after your own", flag, j.Name, j.User)
