@@ -223,7 +223,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 	}
 	err = write(a.Stdout, t, o.listing, rows)
 	for _, j := range all {
-		if o.format == "" && !o.quiet && !j.IsForeign() {
+		if o.format == "" && !o.quiet && needsAdvice(&j) {
 			a.tellBlocked(j.Name, j.Blocked)
 		}
 	}

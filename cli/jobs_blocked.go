@@ -77,6 +77,11 @@ func (a *app) tellBlocked(name string, b *protocol.Blocked) {
 	}
 }
 
+// needsAdvice reports whether a list of jobs ends with the remedies for this one. The first blocked job of a pipeline speaks for the later ones.
+func needsAdvice(j *protocol.Job) bool {
+	return j.Blocked != nil && j.Blocked.Via == "" && !j.IsForeign()
+}
+
 // tellBlockedNow calls tellBlocked for the blocked jobs that matter.
 func (a *app) tellBlockedNow(ctx context.Context, cluster *connection, matters func(*protocol.Job) bool) {
 	all, _ := cluster.jobs(ctx) // it only adds to a command that has succeeded

@@ -123,7 +123,7 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 			"Room": "ROOM", "Why": "WHY IT WAITS"},
 	}
 	if o.format == "" && !o.quiet && slices.ContainsFunc(rows, func(r waitingRow) bool { return r.Blocked != nil }) {
-		defer a.tellBlockedNow(ctx, cluster, func(j *protocol.Job) bool { return !j.IsForeign() })
+		defer a.tellBlockedNow(ctx, cluster, needsAdvice)
 	}
 	return write(a.Stdout, t, o, rows)
 }
