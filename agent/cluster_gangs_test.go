@@ -175,7 +175,7 @@ func TestAGangWithRetriesWaitsForItsMachineAndAStoppedOneIsNotDone(t *testing.T)
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		first, second := w.runningGang("llm", "retries=1")
 		second.kill()
-		first.wantJob(runner.SilentFor+15*time.Second, "llm", "stopped: ended because of llm-1", "waits: host "+second.name+" did not answer, and the retry waits for it")
+		first.wantJob(runner.SilentFor+15*time.Second, "llm", "waits: its other members are ending", "waits: host "+second.name+" did not answer, and the retry waits for it")
 		second.start()
 		w.whole()
 		first.wantJob(time.Minute, "llm", "runs", "runs")

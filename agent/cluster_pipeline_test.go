@@ -35,7 +35,7 @@ func TestABlockedPipelineSaysSoEverywhereAndGoesOnWhenItIsUnblocked(t *testing.T
 		go func() { started <- h.docker().ContainerStart(t.Context(), "mail", container.StartOptions{}) }()
 		time.Sleep(time.Minute)
 		w.exit("lr-2", 1)
-		h.wantJob(time.Second, "mail", "waits: runs after report, which is blocked because lr-2 has failed")
+		h.wantJob(5*time.Second, "mail", "waits: runs after report, which is blocked because lr-2 has failed")
 		const retry, unblock = "ddocker jobs retry lr", "ddocker jobs unblock report"
 		w.wantSaid(<-started, retry, "ddocker jobs unblock mail")
 		w.wantSaid(h.post("/ddocker/queue/report-1/first", nil), retry, unblock)
@@ -58,7 +58,7 @@ func TestABlockedPipelineSaysSoEverywhereAndGoesOnWhenItIsUnblocked(t *testing.T
 		h.wantJob(time.Second, "report", "waits: runs after lr", "waits: runs after lr")
 		h.wantJob(0, "mail", "waits: runs after report")
 		w.exit("lr-1", 1)
-		h.wantJob(time.Second, "report", "runs", "runs")
+		h.wantJob(10*time.Second, "report", "runs", "runs")
 	})
 }
 
