@@ -284,8 +284,8 @@ func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
 	}
 	asked := t.hasRequest((*tenant).listEnders, func(request span) bool { return request.from <= s.from })
 	halted := slices.ContainsFunc(r.placeOf(t).halts, func(at time.Duration) bool { return at >= run.from })
-	hasOwnGrace := !s.given || s.grace == t.stopTimeout // with limits, the holder names a member's stop timeout, to cap it
-	return (asked && (!s.given || s.grace <= userGrace)) || (halted && hasOwnGrace)
+	hasOwnGrace := s.grace == t.stopTimeout || t.stopTimeout == 0 && s.grace > userGrace // without a stop timeout, that of the limits
+	return (asked && s.grace <= userGrace) || (halted && hasOwnGrace)
 }
 
 func TestTheJudgeAllowsAHaltedGangsMemberOnlyItsOwnStopTimeout(t *testing.T) {

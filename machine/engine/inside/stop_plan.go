@@ -123,7 +123,7 @@ func (t tree) findHandlers(p *process) (found []*process) {
 // findBelow is findHandlers for the children of p.
 func (t tree) findBelow(p *process) (found []*process) {
 	for _, child := range t.children[p.pid] {
-		if p.isShell() || child.command != p.command { // else it is a worker, such as a data loader
+		if p.isShell() || p.launcher() != noLauncher || child.command != p.command { // else it is a worker, such as a data loader
 			found = append(found, t.findHandlers(child)...)
 		}
 	}

@@ -93,6 +93,7 @@ func TestTheWorkersOfALauncherGetTheSignalAndTheLauncherIsAwaited(t *testing.T) 
 		{"Open MPI 5 with --init", "docker-init\n prterun a!+\n  python a!+", []int{2}, []int{1}},
 		{"Open MPI without a handler", "mpirun a!\n ssh llm-1 orted!+\n python a+", nil, nil},
 		{"a remote rank", "sshd!\n sshd root!+\n  sh session+\n   prted!\n    ssh llm-2 prted!\n    python a!+", []int{5}, []int{3}},
+		{"a remote rank below a daemon's fork", "sshd!\n prted a\n  prted a!+\n   python a!+\n    python a!", []int{3}, []int{1, 2}},
 		{"a remote rank without a handler", "sshd!\n orted!+\n  python a+", nil, []int{1}},
 		{"MPICH without a handler", "mpiexec.hydra a!\n hydra_pmi_proxy!+\n  python a+", nil, nil},
 		{"a program that only names one", "python train.py --with deepspeed!\n python -c spawn!", nil, nil},
