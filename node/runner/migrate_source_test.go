@@ -36,7 +36,7 @@ func withFrozen(t *testing.T, job *ledger.Job, body string, play func(h *nodetes
 
 func abort(h *nodetest.Host, p *ledger.Placement) {
 	h.W.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID}})
-	h.W.Within(time.Minute, "it runs again", func() bool { return runs(h, p.Container) })
+	h.W.Within(time.Minute, "it runs again", func() bool { return runs(h, h.W.Placement(p.ID).Container) })
 }
 
 func TestAnAbortedMoveStartsTheContainerWithItsNameAndItsRestartPolicy(t *testing.T) {
