@@ -25,7 +25,8 @@ type growingLine struct {
 	ahead  []byte    // was previewed, and is not in the log yet
 	seen   []byte    // of the attach, and not sent yet
 	joined bool      // seen begins where the client's text ends
-	owed   int       // bytes that the log has had before the attach
+	owed   int       // bytes that the log has had before the attach, while joined
+	sought []byte    // the last entry, if its line goes on and the attach may still bring it
 	moved  time.Time // when the attach last had the end of a line, or the log an entry that the attach had not announced
 	cut    bool      // the last entry ended inside a character
 }
@@ -52,6 +53,8 @@ func (g *growingLine) preview() []byte {
 	if time.Since(g.moved) < logDelay || len(g.ahead) > maxSeen {
 		return nil
 	}
+	g.skipSeen(g.sought)
+	g.sought = nil
 	if end := bytes.LastIndexByte(g.seen, '\n'); end >= 0 {
 		g.seen, g.joined = g.seen[end+1:], true
 	}
@@ -83,7 +86,10 @@ func (g *growingLine) settle(text []byte) []byte {
 	} else if len(g.ahead) > 0 { // rather twice than not at all
 		text, g.ahead = slices.Concat([]byte("\r"), text), nil
 	}
-	if ends || !g.skipSeen(text) {
+	if g.sought = nil; !ends && !g.skipSeen(text) {
+		g.sought = bytes.Clone(text)
+	}
+	if ends || g.sought != nil {
 		g.moved, g.joined, g.owed = time.Now(), false, 0
 	}
 	return text
@@ -102,7 +108,6 @@ func (g *growingLine) skipSeen(text []byte) bool {
 	if at := bytes.Index(g.seen, text); at >= 0 {
 		end = at + len(text)
 	} else if end < minOverlap || end > min(len(text), len(g.seen)) {
-		g.seen = nil
 		return false
 	}
 	g.seen, g.joined = g.seen[end:], true

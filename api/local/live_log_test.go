@@ -39,12 +39,13 @@ func TestALineIsPreviewedAndComesOnce(t *testing.T) {
 		logFirst bool // the log is quicker than the attach
 		want     []string
 	}{
-		"two long bars":          {writes: bar, want: bar},
-		"the log is quicker":     {writes: slices.Concat([]string{"up\n"}, drawBar("#", 300), []string{"\n"}), logFirst: true},
-		"attached inside a bar":  {writes: bar, missed: 3, want: slices.Concat(bar[:1], bar[3:])},
-		"dots":                   {writes: slices.Concat([]string{"up\n"}, slices.Repeat([]string{"."}, 9), []string{"\n"})},
-		"a character in pieces":  {writes: []string{"up\n", "\r\xe2\x96", "\x88", "\n"}},
-		"attached inside a line": {writes: []string{"Loading", "...", "\r", "\n"}, missed: 1},
+		"two long bars":                   {writes: bar, want: bar},
+		"the log is quicker":              {writes: slices.Concat([]string{"up\n"}, drawBar("#", 300), []string{"\n"}), logFirst: true},
+		"a burst, and the log is quicker": {writes: []string{strings.Join(drawBar("#", 200), ""), "\n"}, logFirst: true},
+		"attached inside a bar":           {writes: bar, missed: 3, want: slices.Concat(bar[:1], bar[3:])},
+		"dots":                            {writes: slices.Concat([]string{"up\n"}, slices.Repeat([]string{"."}, 9), []string{"\n"})},
+		"a character in pieces":           {writes: []string{"up\n", "\r\xe2\x96", "\x88", "\n"}},
+		"attached inside a line":          {writes: []string{"Loading", "...", "\r", "\n"}, missed: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var line growingLine
