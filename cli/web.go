@@ -125,6 +125,7 @@ func (a *app) webConfig() (web.Config, error) {
 			}
 			return (&mover{cluster: cluster, name: name}).ask(ctx, r, nil)
 		},
+		ChangeJob: cluster.changeJobByForm,
 		Create: func(ctx context.Context, f web.Form, news, warnings io.Writer) error {
 			return a.createByForm(ctx, cluster, f, news, warnings)
 		},

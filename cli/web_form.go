@@ -180,3 +180,21 @@ func (a *app) createByForm(ctx context.Context, cluster *connection, f web.Form,
 	}
 	return err
 }
+
+func (c *connection) changeJobByForm(ctx context.Context, name string, f web.JobForm) error {
+	job, err := c.job(ctx, name)
+	switch {
+	case err != nil:
+	case f.Command == "stop":
+		err = c.stopJob(ctx, &job, nil)
+	case f.Command == "retry":
+		_, err = c.retryJob(ctx, &job, f.Stopped)
+	case f.Command != "rm":
+		err = fmt.Errorf("%q is not a command for jobs", f.Command)
+	case !f.Force && !job.HasEnded():
+		err = fmt.Errorf("job %s was not removed, because it has been retried meanwhile", name)
+	default:
+		err = c.removeJob(ctx, &job, &rmOptions{force: f.Force})
+	}
+	return err
+}

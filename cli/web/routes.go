@@ -46,6 +46,12 @@ type MoveForm struct {
 	Start, DryRun                  bool
 }
 
+// JobForm is a subcommand of "ddocker jobs" with its flags.
+type JobForm struct {
+	Command        string // stop, retry or rm
+	Stopped, Force bool
+}
+
 // api returns all that the page can ask for.
 func (s *Server) api() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
@@ -77,6 +83,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"POST /api/why":                   s.why,
 		"POST /api/create":                s.create,
 		"POST /api/move/{name}":           s.move,
+		"POST /api/job/{name}":            s.changeJob,
 		"POST /api/forward/{name}/{port}": s.forward,
 		"GET /api/services/{name}":        s.socket(s.watchServices),
 		"GET /api/logs/{name}":            s.socket(s.logs),
@@ -165,6 +172,13 @@ func (s *Server) move(w http.ResponseWriter, r *http.Request) {
 	if f, ok := readForm[MoveForm](w, r); ok {
 		plan, err := s.Move(ctx, r.PathValue("name"), f)
 		s.answer(w, plan, err)
+	}
+}
+
+// changeJob goes on if the page is closed: half a sweep must not keep running.
+func (s *Server) changeJob(w http.ResponseWriter, r *http.Request) {
+	if f, ok := readForm[JobForm](w, r); ok {
+		s.answer(w, nil, s.ChangeJob(context.WithoutCancel(r.Context()), r.PathValue("name"), f))
 	}
 }
 

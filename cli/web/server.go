@@ -45,6 +45,8 @@ type Config struct {
 	Create func(ctx context.Context, f Form, news, warnings io.Writer) error
 	// Move begins a move, or only plans it. The cluster goes on with it.
 	Move func(ctx context.Context, name string, f MoveForm) (protocol.MovePlan, error)
+	// ChangeJob does to all members of a job what the commands of "ddocker jobs" do.
+	ChangeJob func(ctx context.Context, name string, f JobForm) error
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }

@@ -275,14 +275,14 @@ const plays = {
 
   async 'a sweep is one row, which opens'(alice) {
     member('submit', '--name', 'lr', '--parallel', '1', '--each', 'word=<b>x</b>,b,c,d', '-l', 'ddocker.node=h2', 'busybox',
-      'sh', '-c', 'echo "ran with $0"; case $0 in ?) exec sleep 999; esac; exit 3', '{word}');
+      'sh', '-c', 'echo "ran with $0"; case $0 in ?) trap exit TERM; sleep 999 & wait; esac; exit 3', '{word}');
     await see(alice, '#yours [data-job=lr]', /1 failed · 1 running · 2 queued.*lr-1: exit code 3/);
     await see(alice, '#line .mine', /lr.*2 queued/);
     await see(alice, '[data-name=site]', 'running'); // its engine lists only what is no resting member
     assert.equal(await alice.locator('#line li, #yours li').count(), 3);
     await look(alice, 'sweep');
     await click(alice, 'Open lr');
-    await see(alice, '[data-name=lr-1]', /failed.*word=<b>x<\/b>.*exit code 3/i);
+    await see(alice, '[data-name=lr-1]', /failed.*word=<b>x<\/b>.*exit code 3.*Last line: ran with <b>x<\/b>/i);
     const waiter = await alice.locator('#members li', { hasText: 'queued' }).first().getAttribute('data-name');
     assert.deepEqual(await alice.locator(`[data-name=${waiter}] button`).allInnerTexts(), ['Leave the queue']);
     await click(alice, 'Leave the queue ' + waiter);
@@ -292,7 +292,17 @@ const plays = {
     await see(alice, 'pre', 'ran with <b>x</b>');
     await click(alice, 'Retry lr-1');
     await see(alice, '#why', 'only 1 at a time');
-    member('jobs', 'rm', '-f', 'lr');
+    member('submit', '--name', 'report', '--after', 'lr', 'busybox', 'true');
+    await click(alice, 'Overview');
+    await click(alice, 'Stop job lr');
+    await see(alice, '#yours [data-job=lr]', '4 stopped');
+    await see(alice, '#yours [data-job=report] .badge', 'blocked');
+    await look(alice, 'blocked');
+    await click(alice, 'Remove job report');
+    await click(alice, 'Open lr');
+    await click(alice, 'Retry 4 stopped of job lr');
+    await see(alice, '[data-job=lr]', '1 failed · 1 running · 2 queued');
+    await click(alice, 'Remove job lr');
     await see(alice, 'main', 'There is no job lr');
     await click(alice, 'Back to the overview');
     member('submit', '--name', 'once', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is NaN; exit 3');

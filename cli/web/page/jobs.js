@@ -1,12 +1,15 @@
 // A job as one row, and its members in the form of containers.
 import { h } from './dom.js';
+import { jobButtons } from './job_actions.js';
 import { standingLine } from './keep.js';
-import { badge, clock, count, facts, nameState, person, since, sum } from './parts.js';
+import { badge, clock, count, facts, nameState, person, since, size, sum } from './parts.js';
 import { findClosest } from './standing.js';
 import { recent, state } from './state.js';
 
 const words = { waits: 'waiting', runs: 'running', done: 'done', failed: 'failed', stopped: 'stopped' };
-const shares = job => Object.entries({ done: job.Done, failed: job.Failed, stopped: job.Stopped, running: job.Runs, waiting: job.Waits }).filter(([, n]) => n > 0);
+const blocked = job => job.BlockedMembers ?? 0;
+const shares = job => Object.entries({ done: job.Done, failed: job.Failed, stopped: job.Stopped, running: job.Runs, waiting: job.Waits - blocked(job), blocked: blocked(job) })
+  .filter(([, n]) => n > 0);
 
 export const hasEnded = job => job.Waits + job.Runs === 0;
 
@@ -16,39 +19,47 @@ export const progress = job => [
     h('div.progress', { 'aria-hidden': 'true' }, shares(job).map(([word, n]) => h('span', { key: word, class: word, vars: { part: n } }))),
     h('p.soft', facts(...shares(job).map(([word, n]) => `${n} ${nameState(word)}`))),
   ],
-  job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst) && 'bad' }, job.Note),
+  job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst || job.Blocked) && 'bad' }, job.Note),
 ];
 
-function describe(job, size) {
-  if (!job.Nodes) return size > 1 ? `sweep of ${size}` : 'job';
+function describe(job, members) {
+  if (!job.Nodes) return members > 1 ? `sweep of ${members}` : 'job';
   return 'job on ' + (job.Hosts?.join(', ') ?? count(job.Nodes, 'host'));
 }
 
 export function jobRow(job, { opens = true } = {}) {
-  const word = job.Runs ? 'running' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
-  const size = sum(shares(job), ([, n]) => n);
+  const word = job.Runs ? 'running' : job.Blocked ? 'blocked' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
+  const members = sum(shares(job), ([, n]) => n);
   const closest = findClosest(job);
   return h('li', { key: ' ' + job.Name, 'data-job': job.Name },
     h('div.grow', h('b', job.Name), ' ', badge(word), ' ', job.User !== state.now.User && person(job.User),
-      h('p.soft', facts(describe(job, size), 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
-    opens && h('div.buttons', h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open')),
-    standingLine(closest.Standing, job.Name, job.User, { subject: !job.Nodes && size > 1 && closest.Name }));
+      h('p.soft', facts(describe(job, members), 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
+    h('div.buttons', opens && h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open'), jobButtons(job, members)),
+    standingLine(closest.Standing, job.Name, job.User, { subject: !job.Nodes && members > 1 && closest.Name }));
 }
 
 // askMembers returns {value, error} with the job's members. They are asked for only while a page shows them.
 export const askMembers = job => recent('/ddocker/jobs/' + job.Name, 5, job);
 
+// askDetails returns what only a member's host knows. All hosts of the job are asked for that, so it is renewed less often.
+function askDetails(job, member) {
+  const told = recent(`/ddocker/jobs/${job.Name}?details=1`, 20, job.Failed).value?.Members.find(m => m.Name === member.Name);
+  return told?.State === member.State && told.Started === member.Started ? told : member;
+}
+
 // asContainer returns a member in the form of state.mine, which knows more about those that have a place.
 export function asContainer(job, member) {
   const host = state.now.Hosts.find(host => host.Name === member.Host) ?? { Name: member.Host, Address: '', Containers: [] };
   const placed = member.State === 'runs' && host.Containers.find(c => c.Name === member.Name);
-  const failed = member.State === 'failed';
+  const hasTrouble = member.State === 'failed' || member.OutOfMemory || member.Blocked;
   const time = member.State !== 'waits' && (member.Ended ? 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started));
+  const { LastLine, PeakMemory, PeakGPUMemory } = askDetails(job, member);
   return {
     Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, member,
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
-    Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !failed && member.Why),
-    Why: failed && member.Why,
+    Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !hasTrouble && member.Why,
+      PeakMemory && 'peak memory ' + size(PeakMemory), PeakGPUMemory && 'peak GPU memory ' + size(PeakGPUMemory)),
+    Why: hasTrouble && member.Why, LastLine,
     Standing: (placed || member).Standing,
   };
 }

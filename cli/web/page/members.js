@@ -17,7 +17,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
       filter = event.target.value.toLowerCase();
       redraw();
     };
-    const matches = c => filter.split(' ').every(word => facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why).toLowerCase().includes(word));
+    const matches = c => filter.split(' ').every(word => facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why, c.LastLine).toLowerCase().includes(word));
     const rows = members.map(member => asContainer(job, member)).filter(matches);
     const notable = new Set(rows.filter(c => ['runs', 'failed'].includes(c.member.State)).slice(0, shortList));
     return [
