@@ -3,14 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
-	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
-	"ddocker/cli/jobs"
 	"ddocker/protocol"
 )
 
@@ -18,99 +16,171 @@ func newJobsFetch(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "fetch NAME PATH [DIRECTORY]",
 		Short: "Copy a file or directory of each member to this machine",
-		Long: "Copy a file, or the content of a directory, from each member that has started to DIRECTORY/MEMBER on this " +
+		Long: "Copy a file, or the content of a directory, from each member that has ever run to DIRECTORY/MEMBER on this " +
 			"machine. A relative PATH starts at the member's working directory. DIRECTORY defaults to the current directory. " +
-			"Files of the same name are replaced.",
-		Example:           "  ddocker jobs fetch lr out results    # results/lr-1/, results/lr-2/, ...",
-		Args:              named(2, 3, 1),
+			"Files of the same name are replaced.\n\n" +
+			"NAME is a job, a member, or a pattern of members. PATH can be a pattern too, in which ** stands for any number " +
+			"of directories. Quote patterns.\n\n" +
+			"DIRECTORY/MEMBER.json gets the member's values, state, exit code, attempt and commit, and DIRECTORY/MEMBER.log its log.\n\n" +
+			"The exit code is 1 if a member cannot be read, if no member has the path, or if a successful member of a sweep lacks it.",
+		Example: "  ddocker jobs fetch lr out results    # results/lr-1/, results/lr-1.json, ...\n" +
+			"  ddocker jobs fetch 'lr-[1-4]' 'checkpoints/**/best*' results",
+		Args:              arguments(2, 3),
 		ValidArgsFunction: a.completeNames(1, jobNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.fetchJob(c.Context(), args[0], args[1], append(args, ".")[2])
+			cluster, err := a.connect()
+			if err != nil {
+				return err
+			}
+			f := &fetcher{a: a, cluster: cluster, from: args[1], to: append(args, ".")[2]}
+			return f.fetchAll(c.Context(), args[0])
 		},
 	}
 }
 
-func (a *app) fetchJob(ctx context.Context, name, from, to string) error {
-	cluster, err := a.connect()
+// fetcher copies a path of members into a directory of this machine.
+type fetcher struct {
+	a        *app
+	cluster  *connection
+	from, to string
+}
+
+// fetchedMember is the fetch of one member. The fields after done may be read once that is closed.
+type fetchedMember struct {
+	protocol.Member
+	job *protocol.Job
+
+	done     chan struct{}
+	hasPath  bool
+	warnings []string
+	err      error
+}
+
+func (f *fetcher) fetchAll(ctx context.Context, name string) error {
+	members, names, err := f.listStarted(ctx, name)
 	if err != nil {
 		return err
 	}
-	job, err := cluster.jobOrMember(ctx, name)
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	defer func() { // no unfinished file is left behind
+		cancel()
+		<-ended
+	}()
+	go func() {
+		defer close(ended)
+		var group errgroup.Group
+		group.SetLimit(atOnce)
+		for _, name := range names {
+			group.Go(func() error {
+				defer close(members[name].done)
+				members[name].err = f.fetchMember(ctx, members[name])
+				return nil
+			})
+		}
+		group.Wait()
+	}()
+	var lacking []string
+	err = f.a.each(ctx, names, func(name string) error {
+		m := members[name]
+		<-m.done
+		for _, warning := range m.warnings {
+			f.a.warn(name + ": " + warning)
+		}
+		switch {
+		case m.err != nil:
+			return fmt.Errorf("fetch from %s: %w", name, m.err)
+		case m.hasPath:
+			fmt.Fprintln(f.a.Stdout, filepath.Join(f.to, name))
+		case m.State == protocol.JobDone && m.job.Nodes == 0: // a script must not take its results for complete
+			return fmt.Errorf("fetch from %s: it has succeeded, but has no %q", name, f.from)
+		default:
+			lacking = append(lacking, name)
+		}
+		return nil
+	})
+	if len(lacking) == len(names) {
+		return fmt.Errorf("no member of %s has %q: only values and logs were fetched", name, f.from)
+	}
+	if len(lacking) > 0 {
+		f.a.warn(fmt.Sprintf("%q is missing in %s: %s", f.from, count(len(lacking), "member"), strings.Join(lacking, ", ")))
+	}
+	return err
+}
+
+// listStarted returns the members that a name means and that have ever run, and their names in order. It warns of incomplete jobs.
+func (f *fetcher) listStarted(ctx context.Context, name string) (members map[string]*fetchedMember, names []string, err error) {
+	all, err := f.cluster.matchMembers(ctx, name)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	var names []string
-	requeued := 0
-	for _, m := range job.Members {
-		if m.State != protocol.JobDone && m.Started.IsZero() {
-			continue
+	members = map[string]*fetchedMember{}
+	for _, job := range all {
+		unstarted, requeued := job.Size(), 0
+		for _, m := range job.Members {
+			if hasRun := m.HasRun || m.State == protocol.JobDone || !m.Started.IsZero(); !hasRun { // older agents lack HasRun
+				continue
+			}
+			members[m.Name], names = &fetchedMember{Member: m, job: &job, done: make(chan struct{})}, append(names, m.Name)
+			if unstarted--; m.State == protocol.JobWaits {
+				requeued++
+			}
 		}
-		if names = append(names, m.Name); m.State == protocol.JobWaits {
-			requeued++
-		}
-	}
-	if len(names) == 0 {
-		return fmt.Errorf(`no member of job %[1]s has started: see "ddocker jobs %[1]s"`, name)
-	}
-	if len(names) < job.Size() || job.Runs+requeued > 0 {
-		warning := fmt.Sprintf("job %s is not complete: %d still running, %d not started", name, job.Runs, job.Size()-len(names))
+		warning := fmt.Sprintf("job %s is not complete: %d still running, %d not started", job.Name, job.Runs, unstarted)
 		if requeued > 0 {
 			warning += fmt.Sprintf(", %d queued again", requeued)
 		}
-		a.warn(warning)
-	}
-	return a.each(ctx, names, func(member string) error {
-		if err := a.fetchMember(ctx, cluster, member, from, to); err != nil {
-			return fmt.Errorf("fetch from %s: %w", member, err)
+		if len(names) > 0 && job.Runs+unstarted+requeued > 0 {
+			f.a.warn(warning)
 		}
-		fmt.Fprintln(a.Stdout, filepath.Join(to, member))
-		return nil
-	})
+	}
+	if len(names) == 0 {
+		return nil, nil, fmt.Errorf(`no member of job %s has started: see "ddocker jobs %s"`, name, all[0].Name)
+	}
+	return members, names, nil
 }
 
-func (a *app) fetchMember(ctx context.Context, cluster *connection, member, from, to string) error {
-	if !path.IsAbs(from) {
-		config, err := cluster.containerConfig(ctx, member)
-		if err != nil {
-			return err
-		}
-		from = path.Join("/", config.WorkingDir, from)
+// matchMembers is jobOrMember, but also takes a pattern for the names of members. It returns at least one job. Those of other users
+// count only if the caller has no matching member.
+func (c *connection) matchMembers(ctx context.Context, pattern string) (matching []protocol.Job, err error) {
+	if !protocol.IsPattern(pattern) {
+		job, err := c.jobOrMember(ctx, pattern)
+		return []protocol.Job{job}, err
 	}
-	return transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
-		archive, stat, err := cluster.docker.CopyFromContainer(ctx, member, path.Clean(from))
-		if err == nil && stat.LinkTarget != "" {
-			archive.Close()
-			archive, _, err = cluster.docker.CopyFromContainer(ctx, member, linkTarget(path.Clean(from), stat.LinkTarget))
-		}
-		if err != nil {
-			return err
-		}
-		defer archive.Close()
-		dir, err := openBelow(to, member)
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		skipped, err := jobs.Unpack(watch(archive), dir, a.System)
-		if len(skipped) > 0 {
-			a.warn(fmt.Sprintf("%s: left out %s, such as %q: devices, links that lead outside the directory, and names that this system does not allow are not fetched", member, count(len(skipped), "path"), skipped[0]))
-		}
-		return err
-	})
-}
-
-// openBelow makes and opens a directory that is inside parent, whatever its name is.
-func openBelow(parent, name string) (*os.Root, error) {
-	if err := os.MkdirAll(parent, 0o777); err != nil {
-		return nil, err
+	known, err := c.jobs(ctx)
+	if err == nil {
+		err = c.markOwn(ctx, known)
 	}
-	root, err := os.OpenRoot(parent)
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close()
-	if err := root.MkdirAll(name, 0o777); err != nil {
-		return nil, err
+	matches := func(m protocol.Member) bool { return protocol.MatchName(pattern, m.Name) }
+	for _, foreign := range []bool{false, true} {
+		for _, listed := range known {
+			if listed.IsForeign() != foreign || !mayMatch(pattern, listed.Name) {
+				continue
+			}
+			job, err := c.job(ctx, listed.Name)
+			if err != nil {
+				return nil, err
+			}
+			if job = narrowJob(&job, matches); len(job.Members) > 0 {
+				matching = append(matching, job)
+			}
+		}
+		if len(matching) > 0 {
+			return matching, nil
+		}
 	}
-	return root.OpenRoot(name)
+	return nil, fmt.Errorf(`no member of a job matches %q: "ddocker jobs" lists the jobs`, pattern)
+}
+
+// mayMatch reports whether a pattern matches a name that submit could give to a member of the job.
+func mayMatch(pattern, job string) bool {
+	for number := range protocol.MaxMembers + 1 {
+		if protocol.MatchName(pattern, protocol.RankName(job, number)) {
+			return true
+		}
+	}
+	return protocol.MatchName(pattern, job)
 }

@@ -75,19 +75,24 @@ func (c *connection) askJobOrMember(ctx context.Context, name string, query url.
 
 // pickMember returns a job as if it had only the member with this name.
 func pickMember(whole *protocol.Job, name string) (job protocol.Job, has bool) {
-	at := slices.IndexFunc(whole.Members, func(m protocol.Member) bool { return m.Name == name })
-	if at < 0 {
-		return job, false
+	if job = narrowJob(whole, func(m protocol.Member) bool { return m.Name == name }); len(job.Members) == 0 {
+		return protocol.Job{}, false
 	}
-	m := &whole.Members[at]
-	job = protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Code: whole.Code, Members: whole.Members[at : at+1]}
-	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
-	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)
+	m := &job.Members[0]
 	job.Note, job.Ended, job.AwaitedBy, job.Outdated = m.Why, m.Ended, whole.AwaitedBy, whole.Outdated
 	if job.Blocked = m.Blocked; m.Blocked != nil {
 		job.BlockedMembers = 1
 	}
 	return job, true
+}
+
+// narrowJob returns a job with only some of its members, and their counts.
+func narrowJob(whole *protocol.Job, keeps func(protocol.Member) bool) protocol.Job {
+	job := protocol.Job{Name: whole.Name, User: whole.User, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Code: whole.Code}
+	job.Members = slices.DeleteFunc(slices.Clone(whole.Members), func(m protocol.Member) bool { return !keeps(m) })
+	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
+	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)
+	return job
 }
 
 // isPart reports whether a job of askJobOrMember stands for one of several members.

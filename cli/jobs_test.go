@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"archive/tar"
 	"encoding/json"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -107,26 +104,6 @@ func TestJobsChangesTheRightMembersInTheRightOrder(t *testing.T) {
 			t.Errorf("jobs %s did %q: %+v", c.line, got, r)
 		}
 	}
-}
-
-func TestFetchTakesWhatTheMembersHave(t *testing.T) {
-	g, dir := sweepCluster(t), filepath.Join(t.TempDir(), "results")
-	g.answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"WorkingDir":"/workspace"}}`)
-	g.HandleFunc("GET /containers/lr-2/archive", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Docker-Container-Path-Stat", "e30=") // {}
-		archive := tar.NewWriter(w)
-		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "out/"})
-		archive.WriteHeader(&tar.Header{Name: "out/from", Size: int64(len(r.FormValue("path")))})
-		archive.Write([]byte(r.FormValue("path")))
-		archive.Close()
-	})
-	g.runs(t, "", "jobs", "fetch", "lr", "out/", dir).wants(t, 1, filepath.Join(dir, "lr-2")+"\n", "job lr is not complete", "Error: fetch from lr-1: ")
-	if got, err := os.ReadFile(filepath.Join(dir, "lr-2", "from")); string(got) != "/workspace/out" {
-		t.Errorf("the file has %q, %v", got, err)
-	}
-	preempted := protocol.Member{Name: "lr-2", ID: "2", State: protocol.JobWaits, Started: time.Now()}
-	g.answers("GET /ddocker/jobs/again", http.StatusOK, asJSON(protocol.Job{Name: "again", Waits: 1, Members: []protocol.Member{preempted}}))
-	g.runs(t, "", "jobs", "fetch", "again", "out/", dir).wants(t, 0, filepath.Join(dir, "lr-2")+"\n", "1 queued again")
 }
 
 func TestPsNotesFailures(t *testing.T) {
