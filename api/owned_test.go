@@ -61,7 +61,7 @@ func containerRoutes() map[string]reach {
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
 		"GET " + protocol.PathRevive: nothing, "POST " + protocol.PathRevive: nothing,
 		"POST " + protocol.PathDial: nothing, "POST " + protocol.PathListen: nothing, "POST " + protocol.PathAccept: nothing,
-		"POST " + protocol.PathPorts: nothing, "POST " + protocol.PathSessionLogin: nothing,
+		"POST " + protocol.PathDebug: nothing, "POST " + protocol.PathPorts: nothing, "POST " + protocol.PathSessionLogin: nothing,
 
 		// These read a copy, not the container. The tests of backups show whose volumes they hand out.
 		"HEAD " + protocol.PathBackupArchive: nothing, "GET " + protocol.PathBackupArchive: nothing,

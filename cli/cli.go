@@ -126,7 +126,7 @@ func newRoot(a *app) *cobra.Command {
 		"Agent to connect to: a socket path, HOST[:PORT] (over TLS) or ssh://HOST. With a comma-separated list, the first agent that answers")
 	root.Flags().BoolP("version", "v", false, "Print version information and quit")
 	root.PersistentFlags().Bool("help", false, "Print usage")
-	addGroup(root, containerTitle, newCreate(a), newPs(a), newInspect(a), newExec(a), newStart(a), newStop(a), newRm(a),
+	addGroup(root, containerTitle, newCreate(a), newPs(a), newInspect(a), newExec(a), newDebug(a), newStart(a), newStop(a), newRm(a),
 		newStats(a), newMove(a), newBackup(a), newForward(a), newSSH(a))
 	addGroup(root, jobTitle, newSubmit(a), newJobs(a), newQueue(a), newWhy(a), newKeep(a))
 	addGroup(root, clusterTitle, newSMI(a), newNodes(a), newWhoami(a), newUsage(a), newNotices(a), newWeb(a), newVersion(a))

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/cli/pkg/kvfile"
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 type execOptions struct {
@@ -39,12 +40,17 @@ func newExec(a *app) *cobra.Command {
 	f.BoolVarP(&o.tty, "tty", "t", false, "Allocate a pseudo-TTY")
 	f.BoolVarP(&o.detach, "detach", "d", false, "Detached mode: run command in the background")
 	f.BoolVar(&o.privileged, "privileged", false, "Give extended privileges to the command")
+	f.StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
+	o.addProcessFlags(f)
+	return c
+}
+
+// addProcessFlags adds the flags that debug has, too.
+func (o *execOptions) addProcessFlags(f *pflag.FlagSet) {
 	f.StringVarP(&o.user, "user", "u", "", `Username or UID (format: "<name|uid>[:<group|gid>]")`)
 	f.StringVarP(&o.workdir, "workdir", "w", "", "Working directory inside the container")
-	f.StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	f.StringArrayVarP(&o.env, "env", "e", nil, "Set environment variables")
 	f.StringArrayVar(&o.envFiles, "env-file", nil, "Read in a file of environment variables")
-	return c
 }
 
 func (a *app) exec(ctx context.Context, o *execOptions, name string, command []string) error {
@@ -66,7 +72,7 @@ func (a *app) exec(ctx context.Context, o *execOptions, name string, command []s
 	}
 	id, err := cluster.createExec(ctx, name, config)
 	if err != nil {
-		return err // like docker: exec ends with 1 here, run with 125
+		return cluster.adviseDebug(ctx, name, err) // like docker: exec ends with 1 here, run with 125
 	}
 	if o.detach {
 		return refused(cluster.startExec(ctx, id, config.Tty))

@@ -30,11 +30,40 @@ const (
 
 type moveOptions struct {
 	protocol.MoveRequest
+	size   sizeFlags
+	cancel bool
+	format answerFormat
+}
+
+// sizeFlags give a container, or its copy, other resources than it has.
+type sizeFlags struct {
 	cpus   opts.NanoCPUs
 	memory opts.MemBytes
 	gpus   []string
-	cancel bool
-	format answerFormat
+}
+
+func (o *sizeFlags) add(c *cobra.Command) {
+	f := c.Flags()
+	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' for no GPUs")
+	f.Var(amountFlag{&o.cpus}, "cpus", "Number of CPUs; 0 for no limit")
+	f.VarP(amountFlag{&o.memory}, "memory", "m", "Memory limit; 0 for no limit")
+}
+
+func (o *sizeFlags) read(c *cobra.Command) (size protocol.Size, err error) {
+	if c.Flag("cpus").Changed {
+		size.NanoCPUs = new(o.cpus.Value())
+	}
+	if c.Flag("memory").Changed {
+		size.Memory = new(o.memory.Value())
+	}
+	for _, text := range o.gpus {
+		requests, err := parseNewGPUs(text)
+		if err != nil {
+			return size, flagError(c, fmt.Errorf(`invalid argument %q for "--gpus" flag: %w`, text, err))
+		}
+		size.GPUs = append(size.GPUs, requests...)
+	}
+	return size, nil
 }
 
 func newMove(a *app) *cobra.Command {
@@ -58,9 +87,7 @@ func newMove(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' releases the GPUs")
-	f.Var(amountFlag{&o.cpus}, "cpus", "Number of CPUs; 0 for no limit")
-	f.VarP(amountFlag{&o.memory}, "memory", "m", "Memory limit; 0 for no limit")
+	o.size.add(c)
 	f.StringVar(&o.Type, "type", "", "Service type (name or number), which sets cores, memory and GPUs")
 	f.BoolVar(&o.Start, "start", false, "Start a stopped container after the move")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only show the target host and how much would be copied")
@@ -77,19 +104,11 @@ func (o *moveOptions) read(c *cobra.Command, args []string) error {
 			return usageError{c, 1, "the name of the host is empty"}
 		}
 	}
-	if c.Flag("cpus").Changed {
-		o.NanoCPUs = new(o.cpus.Value())
+	size, err := o.size.read(c)
+	if err != nil {
+		return err
 	}
-	if c.Flag("memory").Changed {
-		o.Memory = new(o.memory.Value())
-	}
-	for _, text := range o.gpus {
-		requests, err := parseNewGPUs(text)
-		if err != nil {
-			return flagError(c, fmt.Errorf(`invalid argument %q for "--gpus" flag: %w`, text, err))
-		}
-		o.GPUs = append(o.GPUs, requests...)
-	}
+	o.NanoCPUs, o.Memory, o.GPUs = size.NanoCPUs, size.Memory, size.GPUs
 	if o.cancel && (o.Host != "" || o.Resizes() || o.Start || o.DryRun) {
 		return usageError{c, 125, "--cancel takes only the name of the container"}
 	}

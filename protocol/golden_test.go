@@ -41,6 +41,7 @@ var all = []any{
 	protocol.CodeImage{},
 	protocol.Complaint{},
 	protocol.ContainerExtra{},
+	protocol.Size{},
 	protocol.Departure{},
 	protocol.ObjectFacts{},
 	protocol.VolumeMove{},

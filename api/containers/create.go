@@ -44,10 +44,6 @@ const (
 	createTimeout = 11 * time.Minute
 )
 
-// create reserves a place for a container and asks the holder to make it there. It tries again if
-// the holder is busy or cannot be reached, if the name has just become free, after it has
-// moved a Compose project to make room, with networks that spread, and last with volumes that follow. What an engine refuses may be
-// tried on others.
 func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 	var order *Order
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
@@ -58,6 +54,14 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
 		return
 	}
+	a.createOrdered(w, c, order)
+}
+
+// createOrdered reserves a place for a container and asks the holder to make it there. It tries again if
+// the holder is busy or cannot be reached, if the name has just become free, after it has
+// moved a Compose project to make room, with networks that spread, and last with volumes that follow. What an engine refuses may be
+// tried on others.
+func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) {
 	order.following.spread = order.Reserve.Spread
 	a.awaitPrevious(c.Context(), order)
 	for try := 1; ; try++ {

@@ -50,7 +50,7 @@ func findCreatePath(c fleet.Call, o *Order) string {
 	if len(o.Reserve.Mounted) > 0 && c.Version != "" && versions.LessThan(c.Version, mountsImages) {
 		c.Version = mountsImages
 	}
-	return c.EnginePath("")
+	return c.VersionedPath("/containers/create")
 }
 
 // FindMounters returns the rule for the hosts whose engines can mount an image.

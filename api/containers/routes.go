@@ -35,6 +35,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathUnblock, May: fleet.OwnContainer, Verb: a.unblock},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
+		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},
 		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Verb: a.removeContainer},
 	}
 }

@@ -97,6 +97,9 @@ type Images interface {
 	// owner, claim and index of i are those of the claim. Without a claim the image gets no name.
 	// The rest is the request for the engine.
 	Commit(ctx context.Context, i ledger.Image, version, query string, body []byte) (status int, reply []byte, err error)
+	// CommitFiles makes an image without a name that has a container's files and none of its variables, and returns the cluster's
+	// ID of it. Only the container's owner may use the image. The node removes it after [engine.FilesAge] unless it is in use.
+	CommitFiles(container string) (id string, err error)
 	// Bring makes sure that this node has the image with the ID, under the name if that is not
 	// empty. Any goroutine may call report until Bring returns.
 	Bring(ctx context.Context, id, name string, report func(image.Progress)) error

@@ -18,6 +18,9 @@ import (
 const (
 	PathBring  = "/ddocker/local/bring"  // fetch an image to this node
 	PathSettle = "/ddocker/local/settle" // make the engine's names of images agree with the ledger
+	// PathSaveFiles makes an image with the files of the query's "container", and answers with its ID: see [Images.CommitFiles].
+	PathSaveFiles = "/ddocker/local/save-files"
+
 	QueryClaim = "ddocker.claim"
 	QueryName  = "ddocker.name"
 	QueryOwner = "ddocker.owner"
@@ -114,4 +117,13 @@ func (l *Local) commit(w http.ResponseWriter, r *http.Request, version string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	w.Write(answer)
+}
+
+func (l *Local) saveFiles(w http.ResponseWriter, r *http.Request) {
+	id, err := l.Cfg.Images.CommitFiles(r.URL.Query().Get("container"))
+	if err != nil {
+		wire.Fail(w, http.StatusInternalServerError, "%s", err) // only an older node answers with 404
+		return
+	}
+	io.WriteString(w, id)
 }

@@ -107,6 +107,7 @@ func New(cfg Config) *Local {
 		if err := l.nameHostIn(r); err != nil {
 			return err
 		}
+		applyMatch(r)
 		l.watchPresence(r)
 		l.enliven(r)
 		return modify(r)
@@ -143,6 +144,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case PathBring:
 		l.bring(w, r)
+		return
+	case PathSaveFiles:
+		l.saveFiles(w, r)
 		return
 	case PathGPUs:
 		l.cards(w)

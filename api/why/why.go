@@ -268,6 +268,9 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 		if p.IsDoneJob() {
 			return fmt.Sprintf(`It has finished, and its files are on host %s: "ddocker jobs fetch %s PATH" copies them.`, h.Name, p.Name)
 		}
+		if p.Job != nil && p.End != nil {
+			where += fmt.Sprintf(`. "ddocker debug %s" opens a shell in a copy of it`, p.Name)
+		}
 		if p.Job != nil && p.Gang() == nil {
 			return fmt.Sprintf(`%s. To run it again, use "ddocker jobs retry --stopped %s".`, where, p.Name)
 		}

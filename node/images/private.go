@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -162,4 +163,20 @@ func (n *Images) SaveFiles(of *engine.Container) (id string, err error) {
 		return "", fmt.Errorf("save the files of container %s: %s", of.Name, cmp.Or(answer.Message, string(reply)))
 	}
 	return answer.ID, nil
+}
+
+// CommitFiles is [Images.SaveFiles] for an image that the cluster knows. It returns the cluster's ID.
+func (n *Images) CommitFiles(container string) (id string, err error) {
+	found, err := n.Cfg.Engine.ContainersByID(n.Life, container)
+	if err != nil || len(found) == 0 {
+		return "", cmp.Or(err, errors.New("the container was removed or started again meanwhile"))
+	}
+	found[0].Placement = cmp.Or(found[0].Placement, "outside") // an empty label would neither protect the image nor get it swept
+	if id, err = n.SaveFiles(&found[0]); err == nil {
+		id, _, err = n.clusterImage(n.Life, id)
+	}
+	if err != nil {
+		return "", err
+	}
+	return id, n.record(ledger.Image{}, id)
 }

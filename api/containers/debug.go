@@ -1,0 +1,166 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/protocol"
+)
+
+// A copy for "ddocker debug" is an ordinary container with --rm, made from an image with the original's files. Nothing has to
+// remember either of them: the image is removed right after the create, and the copy ends with the connection to its input.
+
+// createCopy serves [protocol.PathDebug].
+func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) {
+	var size protocol.Size
+	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody)).Decode(&size); err != nil {
+		wire.FailWith(w, wire.Invalid("read the request: %s", err))
+		return
+	}
+	t, ok := a.Locate(w, c, c.Ref)
+	if !ok {
+		return
+	}
+	var inspection json.RawMessage
+	if err := a.ReadInspection(c.Context(), t.Node, t.Container, &inspection); err != nil {
+		wire.FailWith(w, fmt.Errorf("inspect container %s on host %s: %w", t.Name, a.Hosts.Name(t.Node), err))
+		return
+	}
+	if string(wire.Field(inspection, "State/Running")) == "true" {
+		wire.Fail(w, http.StatusConflict, `container %[1]s is running: open a shell in it with "ddocker exec %[1]s"`, t.Name)
+		return
+	}
+	// The cleanup needs the outcome of each step, also if the client has gone.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), createTimeout)
+	defer cancel()
+	image, err := a.saveFiles(ctx, t)
+	if err != nil {
+		wire.FailWith(w, err)
+		return
+	}
+	order, err := a.orderCopy(c, t, a.showInspection(c, t, inspection), image, &size)
+	if err == nil {
+		a.createOrdered(w, c, order)
+	} else {
+		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+	}
+	// An engine keeps the layers of a container whose image is removed by force before the start.
+	_, err = a.Hosts.Do(ctx, wire.Del, t.Node, "/images/"+image, url.Values{"force": {"1"}, "noprune": {"1"}})
+	if order != nil && c.Context().Err() != nil {
+		a.ReadSoon(ctx)
+		made := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(order.last.placement) })
+		if made.IsMade() {
+			_, failed := a.Hosts.Do(ctx, wire.Del, made.Node, "/containers/"+made.Container, nil)
+			err = errors.Join(err, failed)
+		}
+	}
+	if err != nil {
+		a.Log.Warn("the copy of a container was not cleaned up", "container", t.Name, "err", err)
+	}
+}
+
+// saveFiles returns the ID of a new image with a container's files: see [local.PathSaveFiles].
+func (a *Containers) saveFiles(ctx context.Context, t ledger.Target) (image string, err error) {
+	answer, err := a.Hosts.Do(ctx, wire.Post, t.Node, local.PathSaveFiles, url.Values{"container": {t.Container}})
+	if refused, is := errors.AsType[*wire.StatusError](err); is && refused.Status == http.StatusNotFound {
+		return "", &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
+			`host %s runs an older ddocker, which cannot copy a container: an admin can upgrade it with "ddocker setup --upgrade"`, a.Hosts.Name(t.Node))}
+	}
+	if err != nil {
+		return "", fmt.Errorf("copy the files of container %s on host %s: %w", t.Name, a.Hosts.Name(t.Node), err)
+	}
+	return string(answer), nil
+}
+
+// orderCopy returns the order for a copy of the inspected container. Its fields are not admitted again: they include what
+// additional_options and the engine have added, and the caller may start the original with them. The holder checks the mounts.
+func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte, image string, size *protocol.Size) (*Order, error) {
+	body, err := engine.Rebuild(inspection, "", true)
+	if err != nil {
+		return nil, err
+	}
+	var top, config wire.Row
+	var labels map[string]string
+	if err := errors.Join(json.Unmarshal(body, &top), wish.DecodeField(top, "HostConfig", &config), wish.DecodeField(top, "Labels", &labels)); err != nil {
+		return nil, err
+	}
+	own := map[string]string{protocol.LabelNode: a.Hosts.Name(t.Node), protocol.LabelSecrets: labels[protocol.LabelSecrets]}
+	setFields(top, map[string]any{
+		"Image": image, "Labels": own, "Entrypoint": []string{"/bin/sh", "-c", "read line"}, "Cmd": []string{},
+		"OpenStdin": true, "StdinOnce": true, "Tty": false, "Healthcheck": map[string][]string{"Test": {"NONE"}},
+		"NetworkingConfig": struct{}{}, "MacAddress": "", // the original keeps its addresses and aliases
+	})
+	setApart(config)
+	setSize(config, t.Placement, size)
+	top["HostConfig"] = wire.Raw(config)
+	o, err := a.order(c, top)
+	if err != nil {
+		return nil, err
+	}
+	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the cards that it had last
+		r.GPUs, r.AllGPUs = p.Request.GPUs, p.Request.AllGPUs
+	}
+	// The image has the original's labels, and an engine can only overwrite them. An order would take some empty ones for wishes.
+	blank := map[string]string{engine.LabelFiles: ""}
+	for label := range labels {
+		blank[label] = ""
+	}
+	maps.Copy(blank, own)
+	o.body = wire.Set(o.body, "Labels", blank)
+	return o, nil
+}
+
+func setFields(object wire.Row, values map[string]any) {
+	for field, value := range values {
+		object[field] = wire.Raw(value)
+	}
+}
+
+// setApart changes a HostConfig so that its container is thrown away, and takes nothing from the original.
+func setApart(config wire.Row) {
+	setFields(config, map[string]any{"AutoRemove": true, "RestartPolicy": struct{}{}, "PortBindings": nil, "PublishAllPorts": false, "Links": nil})
+	if network, _ := wire.StringField(config, "NetworkMode"); ledger.IsJobNetwork(network) { // the engine has written a string
+		config["NetworkMode"] = wire.Raw("default")
+	}
+	config["Binds"] = wire.EditString(config["Binds"], "*", func(bind string) string {
+		if parts := strings.Split(bind, ":"); len(parts) > 1 && engine.AnonymousName.MatchString(parts[0]) { // the original's own files
+			return parts[0] + ":" + parts[1] + ":ro"
+		}
+		return bind
+	})
+}
+
+// setSize gives a HostConfig the cores of the original, whose placement may be nil, and then what the client has asked for.
+func setSize(config wire.Row, original *ledger.Placement, size *protocol.Size) {
+	cores := size.NanoCPUs
+	if cores == nil && original != nil {
+		cores = new(wish.CountRequested(&original.Request).MilliCPU * 1e6)
+	}
+	if cores != nil {
+		setFields(config, map[string]any{"NanoCpus": *cores, "CpuQuota": 0, "CpuPeriod": 0})
+	}
+	if size.Memory != nil {
+		setFields(config, map[string]any{"Memory": *size.Memory, "MemorySwap": 0, "MemoryReservation": 0})
+	}
+	var requests []wish.DeviceWish
+	for _, g := range size.GPUs {
+		r := wish.DeviceWish{Count: g.Count, DeviceIDs: g.Devices, Options: map[string]string{}, Capabilities: [][]string{{"gpu"}}} // see wish.WantsNone
+		maps.Copy(r.Options, g.Options)
+		requests = append(requests, r)
+	}
+	if requests != nil {
+		config["DeviceRequests"] = wire.Raw(requests)
+	}
+}
