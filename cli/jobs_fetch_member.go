@@ -43,7 +43,7 @@ func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
 	if stem != m.Name {
 		m.warnings = append(m.warnings, fmt.Sprintf("%[1]s.json or %[1]s.log is not from a fetch, so the values and the log are in %[2]s.json and %[2]s.log", m.Name, stem))
 	}
-	if errdefs.IsNotImplemented(err) { // its log driver keeps none
+	if refusal, is := errors.AsType[*apiError](err); is && refusal.status == http.StatusNotImplemented { // its log driver keeps none
 		m.warnings, err = append(m.warnings, "no log: "+describe(err)), nil
 	}
 	return cmp.Or(failed, err)
