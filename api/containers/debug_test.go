@@ -28,7 +28,7 @@ func TestACopyHasTheSizeOfAMemberAndLeavesNoImage(t *testing.T) {
 		}
 		debug(http.StatusConflict, "ddocker exec fit", "early", "{}")
 		holder.Twin.Exit("fit", 3)
-		time.Sleep(time.Second)
+		w.Settle()
 		member := w.Placement("fit")
 		images, _ := holder.Docker.ImageNames(w.Context())
 
@@ -50,7 +50,7 @@ func TestACopyHasTheSizeOfAMemberAndLeavesNoImage(t *testing.T) {
 			t.Errorf("the images were %v, and are %v, %v", images, after, err)
 		}
 		if now := w.Placement("fit"); now.Container != member.Container || now.Run != member.Run || !now.Rests() || now.End.Code != 3 {
-			t.Errorf("the member has become %+v", now)
+			t.Errorf("the member has container %s, run %d and the end %+v", now.Container, now.Run, now.End)
 		}
 	})
 }
