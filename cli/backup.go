@@ -68,7 +68,7 @@ func (a *app) addBackupRun(kind backupKind, names nameSource, c *cobra.Command) 
 		}
 		return kind.explainOldAgent(err)
 	}
-	c.Flags().BoolVar(&force, "force", false, `With "off": delete the backup even if it is the last copy of the files`)
+	c.Flags().BoolVar(&force, "force", false, `With "off": delete even the last copy of the files`)
 	c.Flags().Bool("pause", false, pauseUsage)
 	list.formatFlag(c)
 	list.truncFlag(c)

@@ -11,7 +11,7 @@ import (
 	"ddocker/protocol"
 )
 
-const pauseUsage = "If the files never stand still, pause the containers that write to them for up to 5 seconds, so that the backup is consistent"
+const pauseUsage = "Pause writing containers for up to 5 seconds if a consistent backup needs that"
 
 // readPause returns the query for the --pause of a command that changes a backup. It is empty without the flag.
 func readPause(c *cobra.Command, cluster *connection, args []string) (url.Values, error) {

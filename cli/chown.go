@@ -17,7 +17,7 @@ import (
 // ownedKinds returns the kinds of things that have an owner.
 func ownedKinds() []string { return []string{"container", "volume", "network", "image"} }
 
-const renameUsage = "Rename a volume to NAME--OLD if the new owner already has that name"
+const renameUsage = "Rename a volume to NAME--OLD if the new owner has that name"
 
 func newChown(a *app) *cobra.Command {
 	from, rename := "", false

@@ -44,7 +44,7 @@ func newConfig(a *app) *cobra.Command {
 		},
 	}
 	format.flag(apply)
-	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Only check the file, and list the containers that its limits could preempt")
+	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Only check the file, and list what its limits could preempt")
 	template := &cobra.Command{
 		Use:               "template",
 		Short:             "Print an example info.json with explanations",

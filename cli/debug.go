@@ -24,7 +24,7 @@ func newDebug(a *app) *cobra.Command {
 	o := &execOptions{}
 	c := &cobra.Command{
 		Use:   "debug [OPTIONS] CONTAINER [COMMAND] [ARG...]",
-		Short: "Open a shell in a copy of a failed member or a stopped container",
+		Short: "Open a shell in a copy of a stopped container",
 		Long: "Run a shell or a command in a temporary copy of a container that is not running. The copy has the container's files, " +
 			"variables, user, mounts and resources, and runs on the same host. It is removed when the command ends.\n\n" +
 			"The container's own files do not change, but named volumes and host paths are shared with the copy. " +

@@ -20,7 +20,7 @@ import (
 const unblockWord = "unblock"
 
 func newJobsUnblock(a *app) *cobra.Command {
-	c := newJobsChange(a, unblockWord, "Let jobs start although a job that they run after cannot succeed", a.unblockJob)
+	c := newJobsChange(a, unblockWord, "Let jobs start although their dependencies have failed", a.unblockJob)
 	c.Long = c.Short + ". A job still waits for the members that are queued or running, and then starts however they end, " +
 		"as with \"submit --after-any\". NAME is a job, or one of its members."
 	c.Example = "  ddocker jobs unblock report"

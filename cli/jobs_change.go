@@ -102,7 +102,7 @@ func (c *connection) stopJob(ctx context.Context, job *protocol.Job, grace *int)
 func newJobsStop(a *app) *cobra.Command {
 	var c *cobra.Command
 	seconds := 0
-	c = newJobsChange(a, "stop [OPTIONS]", "Stop the running members, and remove the others from the queue", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
+	c = newJobsChange(a, "stop [OPTIONS]", "Stop the running and queued members", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		var grace *int
 		if c.Flags().Changed("timeout") {
 			grace = &seconds
@@ -126,8 +126,8 @@ func newJobsRm(a *app) *cobra.Command {
 		defer a.tellBlockedBy(ctx, cluster, job)
 		return cluster.removeJob(ctx, job, o)
 	})
-	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove a job with queued or running members")
-	c.Flags().BoolVarP(&o.volumes, "volumes", "v", false, "Remove the anonymous volumes of the members")
+	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove queued and running members")
+	c.Flags().BoolVarP(&o.volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
 	return c
 }
 
@@ -140,8 +140,8 @@ func newJobsPrune(a *app) *cobra.Command {
 	older, force := "", false
 	c := &cobra.Command{
 		Use:               "prune [OPTIONS]",
-		Short:             "Remove your jobs that have ended, with their logs and files",
-		Long:              "Remove your jobs that have ended, with their logs and files. A job stays while a queued job runs after it.",
+		Short:             "Remove your ended jobs, with their logs and files",
+		Long:              "Remove your ended jobs, with their logs and files. A job stays while a queued job runs after it.",
 		Example:           "  ddocker jobs prune --older 14d",
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -158,7 +158,7 @@ func newJobsPrune(a *app) *cobra.Command {
 			return a.pruneJobs(c.Context(), age, force)
 		},
 	}
-	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 12h or 14d")
+	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
 	c.Flags().BoolVarP(&force, "force", "f", false, "Do not prompt for confirmation")
 	return c
 }

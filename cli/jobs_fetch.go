@@ -15,7 +15,7 @@ import (
 func newJobsFetch(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "fetch NAME PATH [DIRECTORY]",
-		Short: "Copy a file or directory of each member to this machine",
+		Short: "Copy files from each member to this machine",
 		Long: "Copy a file, or the content of a directory, from each member that has ever run to DIRECTORY/MEMBER on this " +
 			"machine. A relative PATH starts at the member's working directory. DIRECTORY defaults to the current directory. " +
 			"Files of the same name are replaced.\n\n" +

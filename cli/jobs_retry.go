@@ -30,7 +30,7 @@ func newJobsRetry(a *app) *cobra.Command {
 		return a.checkRetryCode(c.Context(), o.code.dir, names)
 	}
 	f := c.Flags()
-	f.BoolVar(&o.stopped, "stopped", false, "Also retry the members that were stopped")
+	f.BoolVar(&o.stopped, "stopped", false, "Also retry stopped members")
 	f.StringVar(&o.code.dir, "code", "", "Send the current directory again, or `DIR`")
 	f.Lookup("code").NoOptDefVal = "."
 	f.BoolVar(&o.code.yes, "yes", false, "Send the directory even if it is over "+formatCodeSize(largeCode))

@@ -58,7 +58,7 @@ func newJobsWait(a *app) *cobra.Command {
 			return a.awaitJobs(c.Context(), cluster, names, *l)
 		},
 	}
-	c.Flags().StringVar(&l.format, "format", "", "Print each job with its members when it has ended: 'json', or a Go template")
+	c.Flags().StringVar(&l.format, "format", "", "Print each ended job with its members: 'json', or a Go template")
 	return c
 }
 

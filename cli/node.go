@@ -23,7 +23,7 @@ func newNode(a *app) *cobra.Command {
 func newNodeActivate(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "activate NAME [NAME...]",
-		Short:             "End the drain of hosts, so that they take containers again",
+		Short:             "Let drained hosts take containers again",
 		Example:           "  ddocker node activate gpu2",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: a.completeNames(0, nodeNames),

@@ -21,7 +21,7 @@ const (
 	// secretsLimit is the largest such file, in bytes.
 	secretsLimit = 1 << 20
 
-	secretUsage = "Set the variable `NAME` from your environment or ~/.ddocker/secrets.env, and keep its value out of images"
+	secretUsage = "Set variable `NAME` from your environment or ~/.ddocker/secrets.env, and keep its value out of images"
 )
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)

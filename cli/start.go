@@ -48,11 +48,11 @@ func newStart(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.attach, "attach", "a", false, "Attach STDOUT/STDERR")
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
-	c.Flags().BoolVar(&o.move, "move", false, "If the container's host is full or drained, or its volume is elsewhere, move the container and its files to another host. With --wait, take the first host that frees up")
+	c.Flags().BoolVar(&o.move, "move", false, "Move the container with its files if its host is full or drained, or lacks its volume. With --wait, take the first host that frees up")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
-	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: if there are two backups, delete the backup that you do not start")
+	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: of two backups, delete the one that is not started")
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	return c
 }

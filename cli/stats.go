@@ -28,7 +28,7 @@ func newStats(a *app) *cobra.Command {
 	o := &statsOptions{}
 	c := &cobra.Command{
 		Use:   "stats [OPTIONS] [CONTAINER...]",
-		Short: "Display a live stream of the containers' resource usage",
+		Short: "Show the containers' resource usage live",
 		Long: "Display a live stream of how much CPU, memory, network, disk and GPU the running or\n" +
 			"the named containers use, on all hosts.\n\n" +
 			"GPU MEM is the GPU memory of the container's own processes. \"--\" means that the\n" +

@@ -27,9 +27,9 @@ type nodesFlags struct {
 }
 
 func (o *nodesFlags) addFlags(f *pflag.FlagSet) {
-	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts at once, with the requested resources on each")
-	f.BoolVar(&o.mpi, "mpi", false, "With --nodes: run the command on the first host, and the image's sshd on the others")
-	f.BoolVar(&o.rank0, "end-with-rank0", false, "With --nodes: end the job when its first member ends, as Ray needs")
+	f.UintVar(&o.nodes, "nodes", 0, "Run on `N` hosts, with the requested resources on each")
+	f.BoolVar(&o.mpi, "mpi", false, "With --nodes: run the command on rank 0, and sshd on the others")
+	f.BoolVar(&o.rank0, "end-with-rank0", false, "With --nodes: end the job when rank 0 ends")
 	f.BoolVar(&o.rdma, "rdma", false, "With --nodes: use hosts with InfiniBand or RoCE, and their devices")
 }
 

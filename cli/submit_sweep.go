@@ -19,8 +19,8 @@ type sweepFlags struct {
 }
 
 func (o *sweepFlags) addFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&o.each, "each", nil, "Run once for each of the values in `NAME=LIST`, such as lr=1e-3,3e-4 or seed=1..5")
-	f.StringVar(&o.runsFile, "runs", "", "Run once for each row of a CSV or JSON lines `FILE`, or of standard input with -")
+	f.StringArrayVar(&o.each, "each", nil, "Run once for each value in `NAME=LIST`, such as lr=1e-3,3e-4 or seed=1..5")
+	f.StringVar(&o.runsFile, "runs", "", "Run once for each row of a CSV or JSON lines `FILE`")
 }
 
 func (o *sweepFlags) isSweep() bool { return len(o.each) > 0 || o.runsFile != "" }

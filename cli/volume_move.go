@@ -35,7 +35,7 @@ func newVolumeMove(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "Only show the target host and how much would be copied")
-	c.Flags().BoolVar(&cancel, "cancel", false, "Cancel a move in progress, also one that a container or a drain has begun")
+	c.Flags().BoolVar(&cancel, "cancel", false, "Cancel a move in progress, also an automatic one")
 	format.flag(c)
 	return c
 }

@@ -77,7 +77,7 @@ func newWhy(a *app) *cobra.Command {
 	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Has no effect")
 	shown := []string{"cpus", "env", "gpus", "image", "label", "memory", "network", "node", "ports", "publish", "spare", "time", "type", "volume"}
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(shown, f.Name) })
-	c.Flag("image").Usage = "Rule out the hosts whose GPUs or driver cannot run this `IMAGE`"
+	c.Flag("image").Usage = "Rule out hosts whose GPUs or driver cannot run this `IMAGE`"
 	list.formatFlag(c)
 	list.truncFlag(c)
 	return c
