@@ -71,7 +71,6 @@ func TestSubmitWarnsOfLaunchersThatWouldTrainSeparately(t *testing.T) {
 
 func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
 	g := newJobCluster(t)
-	g.answers("GET /images/img/json", http.StatusOK, `{"Config":{"Entrypoint":["enter"],"Cmd":["train"]}}`)
 	const line = "--no-code --name g --nodes 2 --mpi img"
 	g.members("g-1")
 	g.submits(t, line).wants(t, 125, "", "Job g has 1 of its 2 members")

@@ -61,7 +61,9 @@ func newJobCluster(t *testing.T) *jobCluster {
 		w.Header().Set(protocol.HeaderWaits, fmt.Sprint(len(g.made) > 2))
 		return container.CreateResponse{ID: "0123", Warnings: g.warnings}
 	})
-	handle("/images/img/json", func(http.ResponseWriter, *http.Request) any { return struct{}{} })
+	handle("GET /images/img/json", func(http.ResponseWriter, *http.Request) any {
+		return json.RawMessage(`{"Config":{"Entrypoint":["enter"],"Cmd":["train"]}}`)
+	})
 	handle(protocol.PathWhyNew, func(http.ResponseWriter, *http.Request) any { return protocol.Explanation{} })
 	handle("GET /containers/{name}/json", func(_ http.ResponseWriter, r *http.Request) any {
 		return map[string]any{"Config": g.made[r.PathValue("name")].Config}
