@@ -28,8 +28,8 @@ var (
 	workbook = [][]byte{[]byte("PK\x03\x04"), []byte("\xd0\xcf\x11\xe0")}
 	// jsonStart matches a file with JSON objects, also after comments.
 	jsonStart = regexp.MustCompile(`^(\s*(#|//).*\n)*[\s\[]*\{\s*["'}]`)
-	// codeFence matches the lines around a text that was copied from a chat.
-	codeFence = regexp.MustCompile("(?m)^```\\w*[ \t]*$")
+	// markdown matches the lines around a text that was copied from a chat, and the line below the header of a table.
+	markdown = regexp.MustCompile("(?m)^(```\\w*|[-: ]*\\|[-:| ]*---[-:| ]*)[ \t]*$")
 )
 
 // ReadRuns returns a point for each row of a CSV file, or for each object of a file with JSON lines. Wanted has the
@@ -45,7 +45,7 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 	if err != nil {
 		return nil, nil, err
 	}
-	text = codeFence.ReplaceAllString(strings.TrimPrefix(text, "\ufeff"), "")
+	text = markdown.ReplaceAllString(strings.TrimPrefix(text, "\ufeff"), "")
 	var rows []row
 	if jsonStart.MatchString(text) {
 		rows, err = readObjects(text)
@@ -70,7 +70,14 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 		}
 		runs = append(runs, Point{len(runs) + 1, names, r.cells})
 	}
+	if at := slices.IndexFunc(runs[0].Values, isNested); at >= 0 && len(runs) == 1 { // as pandas writes JSON by default, or a grid
+		warnings = append(warnings, fmt.Sprintf("the file has a single run, with %.60s as one value of %s: for several runs, write a line for each", runs[0].Values[at], names[at]))
+	}
 	return runs, warnings, nil
+}
+
+func isNested(value string) bool {
+	return strings.HasPrefix(value, "[") || strings.HasPrefix(value, "{")
 }
 
 func hasControl(value string) bool { return strings.ContainsFunc(value, unicode.IsControl) }

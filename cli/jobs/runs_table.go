@@ -82,7 +82,9 @@ func splitTable(text string, separator rune, wanted []string) table {
 		for i := range cells {
 			cells[i] = strings.TrimSpace(cells[i])
 		}
-		if line, _ := in.FieldPos(0); countFilled(cells) > 0 {
+		// In a file with one column, Python and pandas write an empty value as "".
+		isEmptyValue := len(t.rows) > 0 && len(cells) == 1 && strings.HasSuffix(strings.TrimSuffix(text[:in.InputOffset()], "\n"), "\n\"\"")
+		if line, _ := in.FieldPos(0); countFilled(cells) > 0 || isEmptyValue {
 			t.rows = append(t.rows, row{line, cells})
 		}
 	}
@@ -166,6 +168,8 @@ func (t table) checkCells() (warnings []string, err error) {
 			case typesetNumber.MatchString(cell), isShown && isLikelyNumber:
 				return nil, errors.New(says + ", which may be a number: write numbers as in 1234.5. If you mean this text, list the runs as JSON lines")
 			case doubt != "":
+			case at == 0 && strings.HasPrefix(cell, "#"):
+				doubt = says + ", and the line is a run: CSV has no comments"
 			case isShown:
 				doubt = says + ", and is passed on with its comma. If you mean a number, write it as in 1234.5"
 			case t.separator == ';' && pointedNumber.MatchString(cell):

@@ -30,6 +30,7 @@ func TestRunsReadTheSameHoweverTheyAreSaved(t *testing.T) {
 		"spaces and case": "Model , LR, AMP\n resnet, 0.001 ,--amp\n \"wide, deep\", 3e-4, \n",
 		"pandas":          ",model,lr,amp\n0,resnet,0.001,--amp\n1,\"wide, deep\",3e-4,\n",
 		"a chat":          "```csv\n" + cleanRuns + "```\n",
+		"a chat's table":  "| model | lr | amp |\n|:---|---:| --- |\n| resnet | 0.001 | --amp |\n| wide, deep | 3e-4 | |\n",
 		"JSON lines":      cleanJSON,
 		"a JSON array":    "\ufeff// runs\n[\n" + strings.ReplaceAll(cleanJSON, "}", "},") + "]",
 	} {
@@ -40,11 +41,21 @@ func TestRunsReadTheSameHoweverTheyAreSaved(t *testing.T) {
 	}
 }
 
+func TestAnEmptyValueOfTheOnlyColumnIsARun(t *testing.T) {
+	runs, _, err := ReadRuns([]byte("\"\"\namp\n\"\"\n \n\n--amp\n\"\""), wantedNames)
+	if got := fmt.Sprint(runs); got != `[amp="" amp=--amp amp=""]` {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestDoubtfulRunsAreReadWithAWarning(t *testing.T) {
 	for file, want := range map[string]string{
 		"Sweep, March\n\nlr;n\n1;2\n":         "above line 3",
 		"lr,n\n1,2\nn/a,3\n4,5\n":             `line 3: lr is "n/a"`,
 		"model,size\na,\"64,64\"\n":           "with its comma",
+		"model,n\na,1\n#b,2\n":                "no comments",
+		`{"lr": [1, 2], "n": [3, 4]}`:         "a single run",
+		`{"lr": {"0": 1, "1": 2}}`:            "a single run",
 		"model;steps\na;1.000\n":              "decimal point",
 		"Runs of today\nepochs,n\n1,2\n3,4\n": "above line 2",
 	} {
