@@ -105,6 +105,7 @@ func TestSubmitWarnsOfWordsThatMeanSomethingElse(t *testing.T) {
 	g := newJobCluster(t)
 	g.submits(t, "--dry-run --format {{.Image}} --each seed=1-3 img --gpus {seed}").wants(t, 0, "img\n", "write seed=1..3", "--gpus comes after the image")
 	g.submits(t, "--dry-run --format {{.Image}} img train {n} --each n=1,2").wants(t, 0, "img\n", "--each comes after the image", "{n} has no values")
+	g.submits(t, "--dry-run --format {{.Image}} img train --time-limit=2h").wants(t, 0, "img\n", "--time-limit comes after the image")
 	g.submits(t, "--dry-run train.py").wants(t, 125, "", "looks like a command")
 	execute(t, unread{t}, map[string]string{"DDOCKER_HOST": g.socket + "-gone"}, "submit", "--dry-run", "--format", "{{.Image}}", "img").
 		wants(t, 0, "img\n", "not checked against the cluster")

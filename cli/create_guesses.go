@@ -143,14 +143,17 @@ func (a *app) warnOfSlurmHabits(c *cobra.Command, o *createOptions) {
 	}
 }
 
-// warnOfLateFlags warns of a flag of ddocker that stands in the command. After the command's first word, only flags count that
-// programs rarely have.
+// rareFlags are the flags of submit that programs rarely have.
+var rareFlags = []string{"after", "after-any", "dry-run", "end-with-rank0", "follow", "gpus", "no-code", "retries", "time-limit"}
+
+// warnOfLateFlags warns of a flag of ddocker that stands in the command. After the command's first word, only --each and
+// rareFlags count.
 func (a *app) warnOfLateFlags(c *cobra.Command, command []string) {
 	flags := c.Flags()
 	for i, word := range command {
 		word, _, _ = strings.Cut(word, "=")
 		name, isLong := strings.CutPrefix(word, "--")
-		isLate := isLong && slices.Contains([]string{"each", "after", "after-any", "no-code", "gpus"}, name) && !flags.Changed(name)
+		isLate := isLong && slices.Contains(rareFlags, name) && !flags.Changed(name)
 		if i == 0 && !flags.Changed("entrypoint") {
 			isLate = isLong && flags.Lookup(name) != nil || slices.Contains([]string{"--", "-e", "-f", "-v"}, word)
 		}
