@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"ddocker/protocol"
 )
@@ -62,24 +62,22 @@ func (f *fetcher) fetchAll(ctx context.Context, name string) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	defer func() { // no unfinished file is left behind
-		cancel()
-		<-ended
-	}()
-	go func() {
-		defer close(ended)
-		var group errgroup.Group
-		group.SetLimit(atOnce)
-		for _, name := range names {
-			group.Go(func() error {
-				defer close(members[name].done)
-				members[name].err = f.fetchMember(ctx, members[name])
-				return nil
-			})
-		}
-		group.Wait()
-	}()
+	var fetching sync.WaitGroup
+	defer fetching.Wait() // no unfinished file is left behind
+	defer cancel()
+	queue := make(chan *fetchedMember, len(names))
+	for _, name := range names {
+		queue <- members[name]
+	}
+	close(queue)
+	for range atOnce {
+		fetching.Go(func() {
+			for m := range queue {
+				m.err = f.fetchMember(ctx, m)
+				close(m.done)
+			}
+		})
+	}
 	var lacking []string
 	err = f.a.each(ctx, names, func(name string) error {
 		m := members[name]
@@ -140,8 +138,7 @@ func (f *fetcher) listStarted(ctx context.Context, name string) (members map[str
 	return members, names, nil
 }
 
-// matchMembers is jobOrMember, but also takes a pattern for the names of members. It returns at least one job. Those of other users
-// count only if the caller has no matching member.
+// matchMembers is jobOrMember, but also takes a pattern for the names of the caller's members. It returns at least one job.
 func (c *connection) matchMembers(ctx context.Context, pattern string) (matching []protocol.Job, err error) {
 	if !protocol.IsPattern(pattern) {
 		job, err := c.jobOrMember(ctx, pattern)
@@ -154,33 +151,22 @@ func (c *connection) matchMembers(ctx context.Context, pattern string) (matching
 	if err != nil {
 		return nil, err
 	}
-	matches := func(m protocol.Member) bool { return protocol.MatchName(pattern, m.Name) }
-	for _, foreign := range []bool{false, true} {
-		for _, listed := range known {
-			if listed.IsForeign() != foreign || !mayMatch(pattern, listed.Name) {
-				continue
-			}
-			job, err := c.job(ctx, listed.Name)
-			if err != nil {
-				return nil, err
-			}
-			if job = narrowJob(&job, matches); len(job.Members) > 0 {
-				matching = append(matching, job)
-			}
+	start := pattern[:strings.IndexAny(pattern, "*?[")]
+	for _, listed := range known {
+		mayMatch := strings.HasPrefix(listed.Name, start) || strings.HasPrefix(start, listed.Name) // a member's name begins with its job's
+		if listed.IsForeign() || !mayMatch {
+			continue
 		}
-		if len(matching) > 0 {
-			return matching, nil
+		job, err := c.job(ctx, listed.Name)
+		if err != nil {
+			return nil, err
+		}
+		if job = narrowJob(&job, func(m protocol.Member) bool { return protocol.MatchName(pattern, m.Name) }); len(job.Members) > 0 {
+			matching = append(matching, job)
 		}
 	}
-	return nil, fmt.Errorf(`no member of a job matches %q: "ddocker jobs" lists the jobs`, pattern)
-}
-
-// mayMatch reports whether a pattern matches a name that submit could give to a member of the job.
-func mayMatch(pattern, job string) bool {
-	for number := range protocol.MaxMembers + 1 {
-		if protocol.MatchName(pattern, protocol.RankName(job, number)) {
-			return true
-		}
+	if len(matching) == 0 {
+		return nil, fmt.Errorf(`no member of your jobs matches %q: "ddocker jobs" lists the jobs`, pattern)
 	}
-	return protocol.MatchName(pattern, job)
+	return matching, nil
 }

@@ -85,7 +85,7 @@ func TestFetch(t *testing.T) {
 		{"lr*", "out/lr*", 1, "lr-3", "lr-1.json lr-2.json lr-3/lr-3.json lr-3.json", []string{`Error: fetch from lr-1: it has succeeded, but has no "out/lr*"`}},
 		{"lr-2", "out", 1, "", "lr-2.json", []string{`no member of lr-2 has "out"`}},
 		{"lr-4", "out", 1, "", "", []string{"has started"}},
-		{"lr-9?", "out", 1, "", "", []string{"no member of a job matches"}},
+		{"lr.?", "out", 1, "", "", []string{"no member of your jobs matches"}},
 		{"ddp", "out/w", 0, "ddp-0", "ddp-0/w ddp-0.json ddp-1.json", []string{"missing in 1 member: ddp-1"}},
 		{"far", "out/w", 1, "lr-1", "lr-1/w lr-1.json", []string{"Error: fetch from far-1: host h2 does not answer"}},
 	} {
