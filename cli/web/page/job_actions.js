@@ -24,8 +24,8 @@ export function jobButtons(job, members) {
   const unfinished = `${job.Runs} running and ${job.Waits} queued`;
   const retry = (text, Stopped) => button(text, () => change(job, 'Queuing…', '', { Command: 'retry', Stopped }), 'of job');
   const stop = () => change(job, 'Stopping…', `Stop job ${job.Name} (${unfinished})?` + (own ? '' : ` It belongs to ${job.User}.`), { Command: 'stop' });
-  const remove = () => change(job, 'Removing…',
-    `Remove job ${job.Name} with the logs and files of ${count(members, 'member')}?` + (active ? ` This ends ${unfinished}.` : ''), { Command: 'rm', Force: active > 0 });
+  const harm = (active ? ` This ends ${unfinished}.` : '') + (job.AwaitedBy?.length ? ` It is needed by ${job.AwaitedBy.join(', ')}.` : '');
+  const remove = () => change(job, 'Removing…', `Remove job ${job.Name} with the logs and files of ${count(members, 'member')}?${harm}`, { Command: 'rm', Force: active > 0 });
   return [
     manages(job.User) && active > 0 && button('Stop', stop),
     own && job.Failed > 0 && !job.Nodes && retry(`Retry ${job.Failed} failed`, false),
