@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/jobs"
@@ -29,7 +30,9 @@ func (a *app) followJob(ctx context.Context, name string) error {
 	}
 	job, err := a.newFollower(cluster).follow(ctx, name)
 	if err != nil {
-		fmt.Fprintf(a.Stderr, "Job %[1]s goes on: \"ddocker jobs stop %[1]s\" stops it.\n", name)
+		if !errdefs.IsNotFound(err) {
+			fmt.Fprintf(a.Stderr, "Job %[1]s goes on: \"ddocker jobs stop %[1]s\" stops it. \"ddocker logs -f %[1]s\" shows its output.\n", name)
+		}
 		return err
 	}
 	return exitWith(cluster.findExitCode(ctx, job))
@@ -96,11 +99,12 @@ func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete boo
 			continue
 		}
 		runs, slots := m.State == protocol.JobRuns, f.fetching
+		isShown := !runs && log.whole && log.ended.Equal(m.Ended)
 		isRecent := time.Since(log.asked) < pausePerMember*time.Duration(job.Size())
 		if runs && len(f.following) < maxFollowed {
 			slots = f.following
 			slots <- struct{}{}
-		} else if !runs && log.whole && log.ended.Equal(m.Ended) || isRecent && !complete {
+		} else if isShown || isRecent && !complete {
 			log.reading.Unlock()
 			continue
 		}
