@@ -146,13 +146,8 @@ func newJobsPrune(a *app) *cobra.Command {
 		Args:              arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, _ []string) error {
-			age, err := time.ParseDuration(older)
-			if days, ok := strings.CutSuffix(older, "d"); ok {
-				var n uint64
-				n, err = strconv.ParseUint(days, 10, 16)
-				age = time.Duration(n) * 24 * time.Hour
-			}
-			if c.Flags().Changed("older") && (err != nil || age < 0) {
+			age, isValid := protocol.ParseDuration(older)
+			if c.Flags().Changed("older") && !isValid {
 				return exitError{125, fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
 			}
 			return a.pruneJobs(c.Context(), age, force)

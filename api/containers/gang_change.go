@@ -52,7 +52,7 @@ func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 		grace, patience = new(int(seconds)), time.Duration(max(seconds, 0))*time.Second
 	}
 	if isRestart := strings.HasSuffix(c.Row.Path, "/restart"); isRestart && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsJobRepairs) {
-		if _, err := a.Decide(c.Context(), ledger.Command{ExpectStart: &ledger.ExpectStart{Placement: p.ID, Within: patience}}); err != nil {
+		if _, err := a.Decide(c.Context(), ledger.Command{ExpectStart: &ledger.ExpectStart{Placement: p.ID}}); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/settings"
 )
 
@@ -73,6 +74,20 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 		h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
 		apitest.WantList(t, "containers", slices.Sorted(slices.Values(h.ContainerNames())), "done", "failed", "report", "runs")
 		h.Want(http.StatusOK, `"NetworksDeleted":["byhand","unused"]`, wire.Post, "/networks/prune", "")
+	})
+}
+
+func TestAPruneLeavesTheUnconfirmedContainerOfAMembersNextAttempt(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		h.Create("fit", member("fit", "", ""))
+		time.Sleep(time.Second)
+		body := member("fit", fmt.Sprintf(`,%q:%q`, engine.LabelPlacement, w.Placement("fit").ID), "")
+		if status, reply, err := h.Docker.Create(w.Context(), "next", "", []byte(body)); status != http.StatusCreated {
+			t.Fatalf("%s: %v", reply, err)
+		}
+		h.Want(http.StatusOK, `"ContainersDeleted":null`, wire.Post, "/containers/prune", "")
 	})
 }
 

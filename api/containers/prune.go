@@ -33,7 +33,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				known := a.holdings(one.ID)
 				for _, r := range list {
 					owner := known.ownerOf(r.ID)
-					if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(r.Labels[engine.LabelPlacement]).IsMigrating() }) {
+					if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayBeRecreated(l.Placement(r.Labels[engine.LabelPlacement])) }) {
 						continue // also its new container, which the ledger may not know yet
 					}
 					if stopped := slices.Contains([]string{"created", "exited", "dead"}, r.State); stopped && (owner == a.Who(c).Name || a.Who(c).Admin()) {
@@ -65,6 +65,11 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 			return now[0].SizeRw, nil
 		},
 	}
+}
+
+// mayBeRecreated reports whether a placement, which may be nil, can have a second container: for a move, or for a member's next attempt.
+func mayBeRecreated(p *ledger.Placement) bool {
+	return p.IsMigrating() || p != nil && p.Job != nil && p.State() != ledger.StateResting
 }
 
 // pruneContainers removes the stopped containers of all hosts that answer. For a user who is not

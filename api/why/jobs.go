@@ -111,14 +111,14 @@ type jobsView struct {
 	sees      func(owner string) bool
 	answers   func(node string) bool
 	progress  *ledger.Progress
-	awaiting  map[string][]string            // see [ledger.Ledger.Awaiting]
+	awaiting  map[ledger.JobKey][]string     // see [ledger.Ledger.Awaiting]
 	members   map[string][]*ledger.Placement // by job, sorted by index
 	lost      map[*ledger.Placement]*ledger.Lost
 	standings *standing.View
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
-	v := &jobsView{ledger: l, gate: l.Gate(), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
+	v := &jobsView{ledger: l, gate: l.GateAt(time.Now()), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
 		lost: map[*ledger.Placement]*ledger.Lost{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: standing.NewView(l, nil, time.Now())}
 	lost := l.LostPlacements()
 	for i := range lost {
@@ -175,7 +175,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if job.Blocked != nil && !strings.Contains(job.Note, job.Blocked.String()) {
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
 	}
-	job.AwaitedBy = slices.DeleteFunc(slices.Clone(v.awaiting[name]), func(other string) bool { return v.members[other] == nil })
+	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
 	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.State == protocol.JobDone && m.OutOfMemory }); at >= 0 {
 		job.Note = cmp.Or(job.Note, members[at].Name+": "+starvedProcess)
 	}
@@ -263,7 +263,7 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 	case ledger.BarParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}
-	if awaited := v.progress.Awaited(p); len(awaited) > 0 {
+	if awaited := v.gate.Awaited(p); len(awaited) > 0 {
 		return "runs after " + strings.Join(awaited, ", ")
 	}
 	return ""

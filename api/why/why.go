@@ -198,7 +198,7 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	switch {
 	case end != nil && end.Cause == ledger.CauseEngine:
 		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted. "
-	case end != nil && end.Cause == ledger.CauseTimeLimit:
+	case end != nil && end.Cause == ledger.CauseTimeLimit && p.Job != nil:
 		return fmt.Sprintf(`It was stopped at its time limit of %s: "ddocker jobs retry %s" gives it that time again. `, protocol.FormatDuration(end.Limit), p.Job.Name)
 	case end != nil && end.Starved:
 		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory. "

@@ -76,7 +76,7 @@ func TestAfterAnyWaitsUntilAllMembersHaveEndedInAnyWay(t *testing.T) {
 	playJobs(t, reportWaits+firstDone+`reserve m mail on=n2 job=mail afterany=report wait; confirm m cm; call m on=n2 ! must wait; rest b cb on=n1 exit=1; call m on=n2`)
 	playJobs(t, sweepRuns+firstDone+`rest b cb on=n1 exit=1; reserve r report on=n2 job=report afterany=a wait; r is called`)
 	playJobs(t, gangRuns+`reserve r report on=n2 job=report afterany=g wait; confirm r cr; expect a; halt a stopped;
-		rest a ca on=n1 exit=143; rest b cb on=n2 exit=143;`+barred+`; wait 31; call r on=n2`)
+		rest a ca on=n1 exit=143; wait 600; rest b cb on=n2 exit=137;`+barred+`; wait 31; call r on=n2`)
 }
 
 func TestAJobThatHasRunWaitsForNoOther(t *testing.T) {
@@ -184,5 +184,21 @@ func TestAJobThatIsBackWithoutItsPlaceWaitsForItsHoldersReport(t *testing.T) {
 		if l.Progress(start().Add(2*settleTime), nil).StateOf(l.Placement("a")) == protocol.JobWaits {
 			t.Errorf("after %q it never ends", steps)
 		}
+	}
+}
+
+func TestAJobIsNotKeptForTheDependentOfAnotherUsersFormerJob(t *testing.T) {
+	l := playJobs(t, reportWaits+`release a; release b; reserve c a on=n1 job=a owner=eve wait; confirm c cc; begin c on=n1; rest c cc on=n1 exit=1`)
+	if slices.Contains(l.Unfinished(), l.Placement("c")) {
+		t.Error("no prune takes eve's job")
+	}
+}
+
+func TestTheStateOfALostMemberDoesNotDependOnItself(t *testing.T) {
+	s := playFailover(t, `reserve p run on=n1 cpu=1000 job=run wait failover; confirm p c; begin p on=n1; sight p; backup p 60; entrust p to=n2; deposit p;
+		reserve r report on=n3 job=report afterany=run wait; confirm r cr; reserve x x on=n2 cpu=1000;
+		reserve w large on=n2 cpu=4000 wait; confirm w cw; arrange w host=n2 until=60; remove n1`)
+	if l := s.ledger; l.Gate().Bar(l.Placement("r")) != BarAfter {
+		t.Error("a job starts although the one before it may still fail over")
 	}
 }

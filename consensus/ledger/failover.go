@@ -126,6 +126,7 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 
 // EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
 // hardly ever find a gap, such as room for those in line, who get it within moments, and names for the container's own volumes.
+// It must not ask [KeptHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 	is, _ := l.planFailover(p, now, true)
 	is.Volumes = nil
@@ -280,7 +281,7 @@ func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time, isEstimate 
 	old, asks := &plan.Before.Placement, plan.newPlacement()
 	asks.Node = old.Node
 	r := asks.next(n.Node)
-	if l.isKept(n.Node, asks, &r, now) {
+	if !isEstimate && l.isKept(n.Node, asks, &r, now) {
 		return "host " + n.Name + " is reserved for a queued container"
 	}
 	var before *ahead

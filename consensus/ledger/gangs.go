@@ -179,12 +179,21 @@ func MissingRank(members []*Placement) int {
 	return -1
 }
 
-// noteMember keeps the index of gangs, after a placement was added, changed or released.
+// noteMember keeps the indexes of jobs and gangs, after a placement was added, changed or released.
 func (l *Ledger) noteMember(p *Placement) {
-	if l.jobsChanged = l.jobsChanged || p.Job != nil; p.Gang() == nil {
+	if p.Job == nil {
 		return
 	}
 	name := p.Job.Name
+	l.jobsChanged = true
+	if l.placements[p.ID] == nil {
+		l.members.set(p.ID)
+	} else if l.members.keys[p.ID] == nil { // a member never changes its job
+		l.members.set(p.ID, name)
+	}
+	if p.Gang() == nil {
+		return
+	}
 	if l.gangs[name] == nil {
 		l.gangs[name] = map[string]bool{}
 	}
@@ -218,13 +227,6 @@ func (g *Gang) terms() Gang {
 		return Gang{}
 	}
 	return Gang{Size: g.Size, Network: g.Network, MPI: g.MPI, RDMA: g.RDMA, EndsWithRank0: g.EndsWithRank0}
-}
-
-// ofRank0 reports whether the command has a member of a gang with EndsWithRank0.
-func (c *Command) ofRank0() bool {
-	ends := func(j *Job) bool { return j != nil && j.Gang.terms().EndsWithRank0 }
-	return c.Reserve != nil && ends(c.Reserve.Job) ||
-		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return ends(lost.Placement.Job) })
 }
 
 // fitsGang reports whether a returning member still belongs to the job that has its name.
@@ -396,7 +398,12 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 	if l.setOutcome(job, outcome); slices.ContainsFunc(members, func(p *Placement) bool { return !p.Rests() }) {
 		return
 	}
-	l.changeGang(job, func(p *Placement, g *Gang) { p.Turn, g.Phase = nil, "" })
+	l.changeGang(job, func(p *Placement, g *Gang) {
+		p.Turn, g.Phase = nil, ""
+		if !p.Job.Settles.IsZero() { // the start of ExpectStart can only come now, however long the stop has taken
+			l.setSettling(p, settleTime)
+		}
+	})
 	first := members[0]
 	retried := slices.MaxFunc(members, func(a, b *Placement) int { return a.Job.Retried - b.Job.Retried }).Job.Retried
 	switch {

@@ -15,6 +15,9 @@ import (
 func consistentGangs(t fataler, l *Ledger) {
 	t.Helper()
 	for job, members := range l.Jobs() {
+		if !slices.Equal(members, l.Members(job)) {
+			t.Fatalf("the index of jobs has %v for %s", l.members.ids[job], job)
+		}
 		members = slices.DeleteFunc(members, func(p *Placement) bool { return p.Gang() == nil })
 		if !slices.Equal(members, l.gangMembers(job)) {
 			t.Fatalf("the index of gangs has %v for %s", l.gangs[job], job)

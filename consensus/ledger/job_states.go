@@ -20,14 +20,14 @@ type Progress struct {
 	now      time.Time
 	isSilent func(node string) bool // may be nil
 
-	rosters  map[[2]string]*roster // by job and owner
-	waits    map[string]wait       // the latest, by job: members mostly wait for the same
-	visiting map[string]bool       // the jobs that are being judged
+	rosters  map[JobKey]*roster
+	waits    map[string]wait // the latest, by job: members mostly wait for the same
+	visiting map[string]bool // the jobs that are being judged
 }
 
 // Progress returns a Progress for the present state. IsSilent reports whether a node's machine is silent, and may be nil.
 func (l *Ledger) Progress(now time.Time, isSilent func(node string) bool) *Progress {
-	return &Progress{l, now, isSilent, map[[2]string]*roster{}, map[string]wait{}, map[string]bool{}}
+	return &Progress{l, now, isSilent, map[JobKey]*roster{}, map[string]wait{}, map[string]bool{}}
 }
 
 // StateOf returns the state of a job's member, which may be lost. Only a user changes a state that has ended, or the
@@ -139,13 +139,12 @@ func (l *Ledger) noteRun(p *Placement) {
 
 // ExpectStart says that a start of a gang follows its stop, so that the gang has not ended meanwhile. Any node may propose it.
 type ExpectStart struct {
-	Placement string        `json:"placement"`
-	Within    time.Duration `json:"within"`
+	Placement string `json:"placement"`
 }
 
 func (l *Ledger) expectStart(c *ExpectStart) Result {
 	if p := l.placements[c.Placement]; p.Gang() != nil {
-		l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) { l.setSettling(p, c.Within) })
+		l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) { l.setSettling(p, settleTime) })
 	}
 	return Result{}
 }

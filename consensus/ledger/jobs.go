@@ -67,12 +67,6 @@ type Peak struct {
 // hasFigures reports whether an end, which may be nil, says more about memory than its cause does.
 func (e *End) hasFigures() bool { return e != nil && (e.Starved || e.Peak != Peak{}) }
 
-// ofFigures reports whether the command has such an end.
-func (c *Command) ofFigures() bool {
-	return c.Rest != nil && c.Rest.End.hasFigures() ||
-		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.End.hasFigures() })
-}
-
 // Cause is why a run has failed, beyond its exit code.
 type Cause string
 
@@ -127,12 +121,8 @@ func (l *Ledger) Jobs() map[string][]*Placement {
 }
 
 // Members returns the members of one job, sorted by index.
-func (l *Ledger) Members(job string) (members []*Placement) {
-	for _, p := range l.placements {
-		if p.Job != nil && p.Job.Name == job {
-			members = append(members, p)
-		}
-	}
+func (l *Ledger) Members(job string) []*Placement {
+	members := l.listUnder(&l.members, job)
 	slices.SortFunc(members, byIndex)
 	return members
 }
@@ -347,13 +337,15 @@ func (g *Gate) Bar(p *Placement) Bar {
 
 // isHeldBack reports whether a member that has dependencies must wait for them.
 func (g *Gate) isHeldBack(p *Placement) bool {
-	if slices.ContainsFunc(p.Job.After, func(d Dependency) bool { return !d.Any }) {
-		return true
-	}
+	return slices.ContainsFunc(p.Job.After, func(d Dependency) bool { return !d.Any }) || len(g.Awaited(p)) > 0
+}
+
+// Awaited is [Progress.Awaited] by the log alone, which does not know of silent machines.
+func (g *Gate) Awaited(p *Placement) []string {
 	if g.progress == nil {
 		g.progress = g.ledger.Progress(g.now, nil)
 	}
-	return len(g.progress.Awaited(p)) > 0
+	return g.progress.Awaited(p)
 }
 
 // pass counts a placement as if it had its place.

@@ -66,6 +66,7 @@ type Ledger struct {
 	apart     index // for a Crowd: placements with anti-affinities by their owner, and other replicas by their service
 	replacing index // for a Crowd: placements by their predecessor
 
+	members index                      // placements by their job
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 

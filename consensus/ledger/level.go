@@ -153,12 +153,38 @@ func (c *Command) ofGangs() bool {
 // TellsFirewall reports whether a node is known to answer questions about its firewall.
 func (l *Ledger) TellsFirewall(n *Node) bool { return max(l.level, n.Speaks) >= level12 }
 
+// ofLevel22 reports whether the command has something that only level 22 can store. Whatever else concerns a time limit
+// needs a job that has one.
+func (c *Command) ofLevel22() bool {
+	switch {
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Job.ofLevel22() || lost.Placement.End.hasFigures() })
+	case c.Reserve != nil:
+		return c.Reserve.Job.ofLevel22()
+	case c.Rest != nil:
+		return c.Rest.End.hasFigures()
+	case c.Arrange != nil:
+		return c.Arrange.Soft
+	}
+	return c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil
+}
+
+// ofLevel22 is the same for a job, which may be nil.
+func (j *Job) ofLevel22() bool {
+	if j == nil {
+		return false
+	}
+	ofDependencies := len(j.Needs) > 0 || !j.Blocked.IsZero() || slices.ContainsFunc(j.After, func(d Dependency) bool { return d.Any })
+	ofRuns := j.Ran || j.Starts > 0 || j.Code != nil || !j.Settles.IsZero()
+	return ofDependencies || ofRuns || j.TimeLimit > 0 || j.Gang.terms().EndsWithRank0
+}
+
 // since returns the lowest version that supports the command.
 func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofRepairs(), c.ofAttempts(), c.ofTimeLimits(), c.ofFigures(), c.ofRank0(), c.Arrange != nil && c.Arrange.Soft:
+	case c.ofLevel22():
 		return level22
 	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():
 		return level21

@@ -266,7 +266,7 @@ type ahead struct {
 // aheadOf returns the nodes on which containers in line before the given one fit now. An empty
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
-	rooms, gate, kept, seen := map[string]*ahead{}, l.Gate(), l.KeptHosts(), 0
+	rooms, gate, kept, seen := map[string]*ahead{}, l.GateAt(now), l.KeptHosts(), 0
 	for _, w := range l.Line(now) {
 		if w.ID == placement || seen == maxAhead {
 			break

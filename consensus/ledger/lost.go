@@ -251,7 +251,8 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	for _, o := range l.VolumesAway(&p) { // a displaced container keeps no files of these, and uses them like any other
 		l.changeDisplaced(p.Container, func(d *Displaced) { d.dropVolume(o.Name) })
 	}
-	if l.setSettling(&p, 0); p.LacksEnd() && p.Gang() == nil || p.Waits() && p.Job != nil && len(p.Job.After) > 0 {
+	awaitsReport, awaitsJobs := p.LacksEnd() && p.Gang() == nil, p.Waits() && p.Job != nil && len(p.Job.After) > 0
+	if l.setSettling(&p, 0); awaitsReport || awaitsJobs {
 		l.setSettling(&p, settleTime)
 	}
 	p.Endpoints = l.keptEndpoints(&p)

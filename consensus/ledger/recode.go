@@ -82,16 +82,3 @@ func NewestCode(members []*Placement) (image string) {
 	}
 	return image
 }
-
-// ofAttempts reports whether the command has a member's new code, or the count of its starts.
-func (c *Command) ofAttempts() bool {
-	if c.Inherit == nil {
-		return c.Recode != nil
-	}
-	for i := range c.Inherit.Containers {
-		if job := c.Inherit.Containers[i].Placement.Job; job != nil && (job.Code != nil || job.Starts > 0) {
-			return true
-		}
-	}
-	return false
-}

@@ -292,7 +292,7 @@ func (a args) command(verb string) Command {
 	case "unblock":
 		c.Unblock = &Unblock{Placement: a.word(0), All: a.has("all")}
 	case "expect":
-		c.ExpectStart = &ExpectStart{Placement: a.word(0), Within: settleTime}
+		c.ExpectStart = &ExpectStart{Placement: a.word(0)}
 	case "first":
 		c.First = &First{Placement: a.word(0), All: a.has("all")}
 	case "configure":

@@ -1,9 +1,6 @@
 package ledger
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // The holder of a member measures its time, and stops it at the limit. A preemption or a move does not give it more time. A
 // retry has the whole limit again.
@@ -28,11 +25,3 @@ func (p *Placement) spend(end *End) {
 
 // beginAnew gives the copy of a job all its retries and all its time, because a user starts it.
 func (job *Job) beginAnew() { job.Retried, job.Spent = 0, 0 }
-
-// ofTimeLimits reports whether the command brings a time limit into the ledger. All else about limits needs a job that has one.
-func (c *Command) ofTimeLimits() bool {
-	if c.Inherit != nil {
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.TimeLimit() > 0 })
-	}
-	return c.Reserve != nil && c.Reserve.Job != nil && c.Reserve.Job.TimeLimit > 0
-}

@@ -32,7 +32,7 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	for _, p := range l.placements {
 		isNeeded := (p.IsStopping() || p.WasPreempted()) && !p.Stopped
 		if p.Job != nil {
-			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[p.Job.Name]) > 0
+			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[JobKey{p.Job.Name, p.Owner}]) > 0
 		}
 		if p.HasTurn() || p.IsMigrating() || isNeeded {
 			unfinished = append(unfinished, p)

@@ -37,7 +37,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	if slices.Contains(nodes, "") {
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
-	gate, soft := l.Gate(), hosts.planSoft(l, line, nodes, now)
+	gate, soft := l.GateAt(now), hosts.planSoft(l, line, nodes, now)
 	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range line {
 		// The ledger must not keep room for a container that cannot be called there.

@@ -25,7 +25,7 @@ type Activities map[string]map[string]protocol.Activity
 
 // NeedsActivities reports whether [PlanPreemption] has any use for them.
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
-	shares, gate := l.Shares(), l.Gate()
+	shares, gate := l.Shares(), l.GateAt(now)
 	return shares != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
 		return (shares.Covers(w) || shares.Of(w.Owner).Idle > 0 && shares.CoversAfter(w, shares.Holders(w.Owner))) && gate.Bar(w) == ledger.BarNone
 	})
@@ -52,7 +52,7 @@ type planner struct {
 // PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
-	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.Gate(), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
+	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.GateAt(now), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
 		if v.IsStopping() && now.Sub(v.Preemption.At) > p.shares.LongestGrace(v)+killWithin {
