@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -46,25 +47,25 @@ func (a *app) retry(ctx context.Context, cluster *connection, job *protocol.Job,
 	if job.Stopped > 0 && !o.stopped && job.FailedFirst == "" {
 		defer fmt.Fprintf(a.Stderr, "Add --stopped to also retry the %s that someone stopped.\n", count(job.Stopped, "member"))
 	}
-	var late error // of queued members that have started meanwhile
+	var missed error // of members that are lost, or have started meanwhile
 	if o.code.sends() && len(names)+job.Waits > 0 {
 		sent, err := a.resendCode(ctx, cluster, job, o.code)
 		if err != nil {
 			return err
 		}
-		late = a.giveCode(ctx, cluster, job, job.ListMembers(protocol.JobWaits), sent)
-		if err := a.giveCode(ctx, cluster, job, names, sent); err != nil {
-			return errors.Join(late, err)
+		var given []string
+		if given, missed = cluster.giveCode(ctx, append(job.ListMembers(protocol.JobWaits), names...), sent); len(given) == 0 {
+			return missed
 		}
-		if late == nil {
-			a.tellNewCode(job, len(names)+job.Waits)
-		}
+		a.warnOfHidden(ctx, cluster, listStarted(job, given), sent)
+		a.tellNewCode(job, len(given))
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(given, name) })
 	}
-	again, err := cluster.retryJob(ctx, job, o.stopped)
+	again, err := cluster.retryMembers(ctx, job, names)
 	switch {
 	case again > 0 && err == nil:
 		fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", count(again, "member"), job.Name)
-	case again > 0, job.HasGivenUp():
+	case again > 0, missed != nil, job.HasGivenUp():
 	case !o.code.sends():
 		fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
 	case job.Waits == 0:
@@ -73,7 +74,7 @@ func (a *app) retry(ctx context.Context, cluster *connection, job *protocol.Job,
 	if job.HasGivenUp() {
 		a.warn(oneLine(job.Note))
 	}
-	return errors.Join(late, err)
+	return errors.Join(missed, err)
 }
 
 // listRetried returns the members that a retry queues again. Stopped includes those that a user has stopped.
@@ -84,9 +85,8 @@ func listRetried(job *protocol.Job, stopped bool) []string {
 	return job.ListMembers(protocol.JobFailed)
 }
 
-// retryJob queues the members of [listRetried] one by one, so that they run in their order. It returns how many they are.
-func (c *connection) retryJob(ctx context.Context, job *protocol.Job, stopped bool) (again int, err error) {
-	names := listRetried(job, stopped)
+// retryMembers queues members of a job one by one, so that they run in their order. It returns how many they are.
+func (c *connection) retryMembers(ctx context.Context, job *protocol.Job, names []string) (again int, err error) {
 	if again = len(names); job.Nodes > 0 && again > 0 { // one takes the others along
 		names, again = names[:1], job.Nodes
 	}

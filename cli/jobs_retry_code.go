@@ -77,34 +77,16 @@ func (c *connection) isSameImage(ctx context.Context, a, b string) bool {
 	return a == b || c.get(ctx, "/images/"+a+"/json", nil, &first) == nil && c.get(ctx, "/images/"+b+"/json", nil, &second) == nil && first == second
 }
 
-// giveCode gives members the code for their next starts, and warns of those whose own files hide a part of it.
-func (a *app) giveCode(ctx context.Context, cluster *connection, job *protocol.Job, names []string, sent sentCode) error {
-	err := changeMembers(names, func(name string) error {
-		_, err := cluster.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathQueueCode, name), url.Values{"image": {sent.image}}, nil)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, changesTime)
-	defer cancel()
-	var mu sync.Mutex
-	hiding := map[string][]string{} // members, by the file that they hide
-	err = changeMembers(listStarted(job, names), func(name string) error {
-		var changes []container.FilesystemChange
-		err := cluster.get(ctx, "/containers/"+name+"/changes", nil, &changes)
-		mu.Lock()
-		defer mu.Unlock()
-		for _, file := range findHidden(sent.tree, changes) {
-			hiding[file] = append(hiding[file], name)
+// giveCode gives members the code for their next starts, and returns those that have got it.
+func (c *connection) giveCode(ctx context.Context, names []string, sent sentCode) (given []string, err error) {
+	err = changeMembersBy(1, names, func(name string) error { // in the order in which the queue starts them
+		if _, err := c.read(ctx, http.MethodPost, protocol.FillPath(protocol.PathQueueCode, name), url.Values{"image": {sent.image}}, nil); err != nil {
+			return errors.New(describe(err)) // also for a member that is lost with its host
 		}
-		return err
+		given = append(given, name)
+		return nil
 	})
-	if err != nil {
-		a.warn("a file that a member has written hides a sent file of the same name, and not all members could be checked for that: " + describe(err))
-	}
-	a.warnOfHidden(hiding)
-	return nil
+	return given, err
 }
 
 // listStarted returns those of the members that may have written files.
@@ -136,8 +118,25 @@ func findHidden(tree *code.Tree, changes []container.FilesystemChange) (hidden [
 	return hidden
 }
 
-// warnOfHidden names the first files that members hide.
-func (a *app) warnOfHidden(hiding map[string][]string) {
+// warnOfHidden names the first of the sent files that members hide with their own.
+func (a *app) warnOfHidden(ctx context.Context, cluster *connection, names []string, sent sentCode) {
+	ctx, cancel := context.WithTimeout(ctx, changesTime)
+	defer cancel()
+	var mu sync.Mutex
+	hiding := map[string][]string{} // members, by the file that they hide
+	err := changeMembers(names, func(name string) error {
+		var changes []container.FilesystemChange
+		err := cluster.get(ctx, "/containers/"+name+"/changes", nil, &changes)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, file := range findHidden(sent.tree, changes) {
+			hiding[file] = append(hiding[file], name)
+		}
+		return err
+	})
+	if err != nil {
+		a.warn("a file that a member has written hides a sent file of the same name, and not all members could be checked for that: " + describe(err))
+	}
 	const most = 5
 	files := slices.Sorted(maps.Keys(hiding))
 	for _, file := range files[:min(most, len(files))] {

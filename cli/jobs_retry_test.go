@@ -33,3 +33,22 @@ func TestARetryWithCodeGivesItToTheFailedAndQueuedMembersFirst(t *testing.T) {
 		t.Errorf("it did %q: %+v", got, r)
 	}
 }
+
+func TestAMemberThatCannotGetNewCodeKeepsNoOtherFromItsRetry(t *testing.T) {
+	t.Chdir(writeCode(t, map[string]int64{"train.py": 1}))
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/lr", http.StatusOK, `{"Name":"lr","Code":"code.ddocker/ann:old","Failed":2,"Members":[
+		{"Name":"lr-1","State":"failed"},{"Name":"lr-2","State":"failed"}]}`)
+	g.answers("GET /containers/lr-2/changes", http.StatusOK, `[]`)
+	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
+	g.answers("POST /ddocker/queue/lr-1/code", http.StatusNotFound, `{"message":"it is lost"}`)
+	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
+
+	r := g.runs(t, "", "jobs", "retry", "--code=./", "lr")
+	for _, said := range []string{"goes to 1 member", "Queued 1 member", "lr-1: it is lost"} {
+		r.wants(t, 1, "", said)
+	}
+	if got := g.changes(); !slices.Contains(got, "POST /ddocker/queue/lr-2/join") || slices.Contains(got, "POST /ddocker/queue/lr-1/join") {
+		t.Errorf("it did %q", got)
+	}
+}

@@ -188,7 +188,7 @@ func (c *connection) changeJobByForm(ctx context.Context, name string, f web.Job
 	case f.Command == "stop":
 		err = c.stopJob(ctx, &job, nil)
 	case f.Command == "retry":
-		_, err = c.retryJob(ctx, &job, f.Stopped)
+		_, err = c.retryMembers(ctx, &job, listRetried(&job, f.Stopped))
 	case f.Command != "rm":
 		err = fmt.Errorf("%q is not a command for jobs", f.Command)
 	case !f.Force && !job.HasEnded():
