@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/image"
-
-	"ddocker/protocol"
 )
 
 // Image is an image of the engine.
@@ -114,18 +112,6 @@ func (e *Engine) ImageConfig(ctx context.Context, ref string) (ImageConfig, erro
 		return ImageConfig{}, nil
 	}
 	return ImageConfig{in.Config.Env, in.Config.Labels}, nil
-}
-
-// ImageEnv returns the environment that containers get from an image. See IsNotFound.
-func (e *Engine) ImageEnv(ctx context.Context, ref string) ([]string, error) {
-	config, err := e.ImageConfig(ctx, ref)
-	return config.Env, err
-}
-
-// ImageSecrets returns the image's label protocol.LabelSecrets. See IsNotFound.
-func (e *Engine) ImageSecrets(ctx context.Context, ref string) (string, error) {
-	config, err := e.ImageConfig(ctx, ref)
-	return config.Labels[protocol.LabelSecrets], err
 }
 
 // TagImage gives the image with this reference or ID another name. If another image has that name,

@@ -27,11 +27,11 @@ func (n *Creator) GpuMeans(p *ledger.Placement, image string, body []byte, regis
 		return GPUAccess{way, hide, n.NumbersOf(p.Grant.GPUs)}
 	}
 	var said struct{ Env []string }
-	from, err := n.Cfg.Engine.ImageEnv(n.Life, image)
+	from, err := n.Cfg.Engine.ImageConfig(n.Life, image)
 	if err == nil {
 		err = json.Unmarshal(body, &said)
 	}
-	return GPUAccess{Way: way, Hide: err != nil || engine.NamesCards(slices.Concat(from, said.Env))}
+	return GPUAccess{Way: way, Hide: err != nil || engine.NamesCards(slices.Concat(from.Env, said.Env))}
 }
 
 // KeepsGPUsOnUpdate reports whether the container keeps its cards when the engine updates it. It does if

@@ -34,12 +34,11 @@ func (n *Images) prepareCommit(query url.Values, body []byte, filesOnly bool) (*
 	if err != nil {
 		return nil, commitPlan{}, fmt.Errorf("commit on %s: %w", n.Cfg.Name, err)
 	}
-	listed, err := n.Cfg.Engine.ImageSecrets(n.Life, made.Image)
+	from, err := n.Cfg.Engine.ImageConfig(n.Life, made.Image) // without the image, variables become empty
 	if err != nil && !engine.IsNotFound(err) {
 		return nil, commitPlan{}, fmt.Errorf("commit on %s: %w", n.Cfg.Name, err)
 	}
-	from, _ := n.Cfg.Engine.ImageEnv(n.Life, made.Image) // without the image, variables become empty
-	plan, err := planCommit(made, from, listed, body, query["changes"], filesOnly)
+	plan, err := planCommit(made, from.Env, from.Labels[protocol.LabelSecrets], body, query["changes"], filesOnly)
 	if err != nil && ledger.RefusalIn(err) == nil {
 		err = &ledger.Refusal{Code: ledger.Invalid, Message: "read the request to commit: " + err.Error()}
 	}

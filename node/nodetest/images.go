@@ -146,9 +146,9 @@ func (h *Host) Fill() {
 // Says returns the variables of an image on this host that name cards.
 func (h *Host) Says(image string) (names []string) {
 	h.W.Helper()
-	env, err := h.Docker.ImageEnv(h.W.Context(), image)
+	config, err := h.Docker.ImageConfig(h.W.Context(), image)
 	if err != nil {
 		h.W.Fatal(err)
 	}
-	return slices.DeleteFunc(env, func(v string) bool { return !strings.HasPrefix(v, "NVIDIA_VISIBLE") })
+	return slices.DeleteFunc(config.Env, func(v string) bool { return !strings.HasPrefix(v, "NVIDIA_VISIBLE") })
 }

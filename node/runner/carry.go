@@ -120,7 +120,7 @@ func (old *unusedContainer) lacksImage() bool {
 	if old.p.ImageID == "" || json.Unmarshal(old.ready.Body, &body) != nil {
 		return false
 	}
-	_, err := old.n.Cfg.Engine.ImageEnv(old.n.Life, body.Image)
+	_, err := old.n.Cfg.Engine.ImageConfig(old.n.Life, body.Image)
 	return err != nil
 }
 
