@@ -44,6 +44,13 @@ func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) 
 	return e.stopAll(ctx, id, grace, untilSaved, SignalledNone, func(Signalled) {})
 }
 
+// AbandonStop is for a container that runs on although an earlier life of the agent has begun one of these stops.
+func (e *Engine) AbandonStop(id string) {
+	if e.local {
+		inside.ResumeLaunchers(id)
+	}
+}
+
 // patience says how much of the grace a first process gets that does not handle the stop signal.
 type patience int
 

@@ -136,6 +136,7 @@ func (n *Runners) callOffStop(p *ledger.Placement, has *engine.Details) error {
 	if !n.hasLasted(p, n.graceOf(p, has)+yieldEvery) {
 		return nil
 	}
+	n.Cfg.Engine.AbandonStop(p.Container)
 	_, err := n.Record(ledger.Command{Reprieve: &ledger.Reprieve{Placement: p.ID, Node: n.Cfg.ID}})
 	return err
 }

@@ -26,7 +26,7 @@ type Unreached struct {
 }
 
 // FindUnreached returns them for the container with this ID and first process, or nil if its processes are hidden. There
-// may be none. The caller closes them.
+// may be none. The caller closes them. Launchers without workers go on, in case an earlier life of the agent has paused them.
 func FindUnreached(id string, first int, signal unix.Signal) *Unreached {
 	all := listProcesses(id)
 	if !slices.ContainsFunc(all, func(p *process) bool { return p.pid == first }) {
@@ -46,7 +46,25 @@ func FindUnreached(id string, first int, signal unix.Signal) *Unreached {
 			}
 		}
 	}
+	if !u.HasLaunchers() {
+		resumeLaunchers(id, all)
+	}
 	return u
+}
+
+// ResumeLaunchers lets the launchers of a container go on, which [Unreached.Wait] leaves paused if the agent is killed.
+func ResumeLaunchers(id string) { resumeLaunchers(id, listProcesses(id)) }
+
+func resumeLaunchers(id string, all []*process) {
+	for _, p := range all {
+		if p.launcher() != pollingLauncher {
+			continue
+		}
+		if opened, err := Open(Config{ID: id, PID: p.pid}); err == nil {
+			sendAll([]*Container{opened}, unix.SIGCONT)
+			opened.Close()
+		}
+	}
 }
 
 // HasLaunchers reports whether a launcher such as torchrun or mpirun must be left alone until it has ended.
