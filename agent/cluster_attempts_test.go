@@ -211,3 +211,43 @@ func TestAllMembersOfAGangGetNewCodeAndTheNextAttempt(t *testing.T) {
 		w.wantAttempt("llm-1", 2, "b")
 	})
 }
+
+func TestTheMembersOfAGangAgreeOnTheAttemptAfterOneHasNotStarted(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		image := h.sendCode("", busybox, "a")
+		w.hosts[1].twin.Break(enginetest.Start, "no such program")
+		for rank := range 2 {
+			want := rankOf("llm", rank, 2)
+			want.image = image
+			w.must(h.create(w.soon(), want))
+		}
+		time.Sleep(3 * time.Minute)
+		w.hosts[1].twin.Break(enginetest.Start, "")
+		time.Sleep(3 * time.Minute)
+		h.mustPost("/ddocker/queue/llm-0/join")
+		w.wantAttempt("llm-0", 2, "a")
+		w.wantAttempt("llm-1", 2, "a")
+	})
+}
+
+func TestARestartWithoutALeaderLeavesAMemberRunning(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		w.runTraining("")
+		holder := w.holderOf("train")
+		holder.mustPost("/containers/train/restart")
+		w.wantAttempt("train", 2, "a")
+		w.split(holder)
+		holder.mustPost("/containers/train/restart")
+		w.wantAttempt("train", 2, "a")
+		holder.kill()
+		holder.start()
+		if err := holder.post("/containers/train/restart", nil); err == nil {
+			t.Error("it was restarted although its GPU may have been given away")
+		}
+		w.net.Heal()
+		w.whole()
+		w.wantAttempt("train", 2, "a")
+		w.wantCheckpoint("train")
+	})
+}

@@ -47,7 +47,7 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 		if err := l.Cfg.Node.FetchVolumes(ctx, container, needed); err != nil {
 			return err
 		}
-		if err := l.admitUse(ctx, container, false); err != nil { // a volume may have got another owner meanwhile
+		if err := l.admitCopy(r, container); err != nil { // a volume may have got another owner meanwhile, or the container a successor
 			return err
 		}
 	}

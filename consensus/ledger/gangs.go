@@ -369,7 +369,11 @@ func (l *Ledger) settleCalled(job string, members []*Placement) {
 	outcome := sharedOutcome(members)
 	if outcome == nil && MissingRank(members) < 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return !p.Called() }) {
 		if !slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().Phase != PhaseReady }) {
-			l.changeGang(job, func(_ *Placement, g *Gang) { g.Phase, g.Bound = PhaseLaunched, true })
+			l.changeGang(job, func(p *Placement, g *Gang) {
+				if g.Phase, g.Bound = PhaseLaunched, true; l.KeepsJobRepairs() {
+					p.Job.Starts++
+				}
+			})
 		}
 		return
 	}

@@ -37,7 +37,7 @@ type Job struct {
 	// Body is that of its create. With it another host can make the container while its own is down. It is
 	// empty once the container has run, and if it may have a secret.
 	Body string `json:"body,omitempty"`
-	// Starts counts its starts from the queue, from level 22 on. The container of a backup may know of fewer.
+	// Starts counts its starts from the queue, or the launched rounds of its gang, from level 22 on. Its container may know of fewer.
 	Starts int `json:"starts,omitempty"`
 	// Code is set once it has got new code: see [Recode].
 	Code *NewCode `json:"code,omitempty"`

@@ -576,7 +576,7 @@ func (l *Ledger) begin(c *Begin) Result {
 	p := *old
 	p.Turn, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
 	p.changeJob(func(job *Job) {
-		if job.Body = ""; l.KeepsJobRepairs() {
+		if job.Body = ""; l.KeepsJobRepairs() && job.Gang == nil {
 			job.Starts++
 		}
 	})

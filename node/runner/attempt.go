@@ -17,14 +17,25 @@ func lacksCode(p *ledger.Placement, label string) bool {
 	return p.Code() != nil && p.Code().ImageID != label
 }
 
-// renew recreates the container of a member for its next attempt, if it has been started before or has other code. The caller
-// is about to start it. If only the number of the attempt would be wrong, a failure leaves it to start as it is.
+// hasEarlierAttempt reports whether a member that is about to start needs a container with the next number.
+func hasEarlierAttempt(p *ledger.Placement, has *engine.Details) bool {
+	if gang := p.Gang(); gang != nil { // all count the rounds, also those that have ended before their own start
+		return gang.Phase == ledger.PhaseCalled && (has.Started != "" || p.Job.Starts > 0)
+	}
+	return has.Started != "" && !p.IsMigrating() // a new container would abort the move
+}
+
+// renew recreates the container of a member that is about to start, for its next attempt or its new code. If only the number
+// of the attempt would be wrong, a failure leaves it to start as it is.
 func (n *Runners) renew(r *runner, p *ledger.Placement, has *engine.Details) (id string, err error) {
 	needsCode := lacksCode(p, has.Code)
-	if !needsCode && (has.Started == "" || p.IsMigrating()) { // a new container would abort the move
+	if !needsCode && !hasEarlierAttempt(p, has) {
 		return p.Container, nil
 	}
-	if id, err = n.remake(r, p); err == nil {
+	if err = n.ReadLedger(); err == nil { // without a leader, neither container could start after the recreation
+		id, err = n.remake(r, p)
+	}
+	if err == nil {
 		return id, nil
 	}
 	if now, unknown := n.Cfg.Engine.Details(n.Life, p.Container); unknown != nil || now.Name != p.Name { // the ledger may take the new one

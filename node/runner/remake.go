@@ -57,10 +57,11 @@ func (b *besideContainer) prepare() ([]byte, error) {
 	}
 	n.Log.Info("recreating a container with the resources that it was given", "container", p.Name)
 	body, err := b.makeBody(old)
-	if err != nil && p.Job != nil {
+	if err != nil && p.Job == nil {
+		err = fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
+	}
+	if err != nil {
 		return nil, err
-	} else if err != nil {
-		return nil, fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
 	}
 	if old.Name != host.AsideName(p, old.ID) {
 		if err := n.Cfg.Engine.Rename(n.Life, old.ID, host.AsideName(p, old.ID)); err != nil {
@@ -85,20 +86,14 @@ func (b *besideContainer) giveFiles(id string) error {
 }
 
 func (b *besideContainer) confirm(id string) error {
-	n := b.n
 	b.proposed = true
-	confirm := &ledger.Confirm{Placement: b.p.ID, Node: n.Cfg.ID, Container: id, ImageID: b.imageID}
-	_, index, err := n.Cfg.Log.Propose(n.Life, ledger.Command{Confirm: confirm})
-	if err == nil {
-		err = n.Cfg.Log.Wait(n.Life, index)
-	}
+	_, err := b.n.Record(ledger.Command{Confirm: &ledger.Confirm{Placement: b.p.ID, Node: b.n.Cfg.ID, Container: id, ImageID: b.imageID}})
 	return err
 }
 
 func (b *besideContainer) stay(id string, failure error) error {
 	n := b.n
 	if b.proposed && ledger.RefusalIn(failure) == nil {
-		n.Current.Store(false)
 		n.Kick() // the ledger may still take the new container: see Settle
 		return failure
 	}
@@ -118,7 +113,7 @@ func (b *besideContainer) leave(string) error {
 	return nil
 }
 
-// dropUnfinished removes the new container of an earlier attempt.
+// dropUnfinished removes the new container of an interrupted recreation.
 func (n *Runners) dropUnfinished(p *ledger.Placement) error {
 	list, err := n.Cfg.Engine.Containers(n.Life)
 	if err != nil {

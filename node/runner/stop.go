@@ -81,11 +81,18 @@ func (n *Runners) interruptRestart(container string, run *uint64, send func(id s
 
 // StopForRestart calls send like [Runners.StopContainer], but records nothing: a start follows.
 func (n *Runners) StopForRestart(ctx context.Context, container string, send func(id string)) error {
+	p := n.PlacementOf(container)
+	isMember := p != nil && p.Job != nil
+	if isMember && p.Occupies() {
+		if err := n.CatchUp(); err != nil { // the start would be refused, so it runs on
+			return err
+		}
+	}
 	r, id, err := n.take(ctx, container)
 	if err == nil {
 		n.stopBeside(r, id, func(id string) bool {
 			send(id)
-			if p := n.PlacementOf(id); p != nil && p.Job != nil { // its end is no failure, so it must not rest before the start
+			if isMember { // its end is no failure, so it must not rest before the start
 				n.remember(r, func(m *Memory) { m.Readied = time.Now() })
 			}
 			return false
