@@ -222,9 +222,8 @@ func TestTheMembersOfAGangAgreeOnTheAttemptAfterOneHasNotStarted(t *testing.T) {
 			want.image = image
 			w.must(h.create(w.soon(), want))
 		}
-		time.Sleep(3 * time.Minute)
+		time.Sleep(30 * time.Second)
 		w.hosts[1].twin.Break(enginetest.Start, "")
-		time.Sleep(3 * time.Minute)
 		h.mustPost("/ddocker/queue/llm-0/join")
 		w.wantAttempt("llm-0", 2, "a")
 		w.wantAttempt("llm-1", 2, "a")
@@ -249,5 +248,26 @@ func TestARestartWithoutALeaderLeavesAMemberRunning(t *testing.T) {
 		w.whole()
 		w.wantAttempt("train", 2, "a")
 		w.wantCheckpoint("train")
+	})
+}
+
+func TestAMemberWhoseLayerIsOutOfReachIsCommittedAndKeepsItsCode(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		_, old := w.runTraining(protocol.LabelJobRetries + "=1")
+		image := h.inspectOwn("train").Image
+		h.disks.HideLayers()
+		w.exit("train", 1)
+		if w.wantAttempt("train", 2, "a"); h.inspectOwn("train").Image == image {
+			t.Error("its files are not in an image")
+		}
+		w.exit("train", 1)
+		h.wantJob(time.Minute, "train", "failed: exit code 1")
+		w.must(nil, h.giveCode("train", h.sendCode("", old, "b")))
+		h.mustPost("/ddocker/queue/train/join")
+		time.Sleep(15 * time.Second)
+		w.wantSaid(h.get(protocol.PathJobs+"/train"), "cannot separate its files from the old code", `"State":"failed"`)
+		h.mustPost("/ddocker/queue/train/join")
+		w.wantAttempt("train", 3, "a")
 	})
 }

@@ -18,9 +18,9 @@ import (
 
 // Disks is the [files.Disks] of a Twin. It makes no directory before one is asked for, and syncs nothing.
 type Disks struct {
-	twin *enginetest.Twin
-	dir  string
-	full atomic.Bool
+	twin         *enginetest.Twin
+	dir          string
+	full, hidden atomic.Bool
 }
 
 // NewDisks returns disks that keep everything below dir.
@@ -28,6 +28,9 @@ func NewDisks(twin *enginetest.Twin, dir string) *Disks { return &Disks{twin: tw
 
 // SetFull sets whether the disks have no room left. Otherwise they have a terabyte.
 func (d *Disks) SetFull(full bool) { d.full.Store(full) }
+
+// HideLayers puts the files of containers out of reach, as some storage drivers do.
+func (d *Disks) HideLayers() { d.hidden.Store(true) }
 
 // Storage implements [files.Disks].
 func (d *Disks) Storage(ctx context.Context) (engine.Storage, error) {
@@ -40,6 +43,9 @@ func (d *Disks) Storage(ctx context.Context) (engine.Storage, error) {
 
 // Directories implements [files.Disks]. Tests call it, too, to write and read the files of a container.
 func (d *Disks) Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error) {
+	if d.hidden.Load() {
+		return engine.Directories{}, &engine.OutOfReachError{Why: "its storage driver is zfs"}
+	}
 	if err := ctx.Err(); err != nil {
 		return engine.Directories{}, err
 	}
