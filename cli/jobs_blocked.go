@@ -26,7 +26,7 @@ func newJobsUnblock(a *app) *cobra.Command {
 	c.Example = "  ddocker jobs unblock report"
 
 	o, unblock := &jobsOptions{}, c.RunE
-	o.flags(c, "")
+	o.flags(c, "Only display names")
 	o.truncFlag(c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true }) // for the job of this name
 	c.Args = named(0, -1, -1)

@@ -12,6 +12,8 @@ import (
 var (
 	// otherRange matches a range as Slurm, a shell or Python writes it.
 	otherRange = regexp.MustCompile(`^(?:(\d{1,6})[-–:](\d{1,6})(?:[:%]\d+)?|\{(\d+)\.\.(\d+)\})$`)
+	// otherSteps matches a range as hydra writes it, or with a step as Slurm does.
+	otherSteps = regexp.MustCompile(`^(range\(\d+\)|\d+\.\.\d+[:%]\d+)$`)
 	// otherList matches numbers with something else than commas between them.
 	otherList = regexp.MustCompile(`^-?\d[\d.e-]*([ ;]+-?\d[\d.e-]*)+$`)
 	// splitNumber matches a list in which a comma is more likely a part of a number, as in 0,001 and 1,000.
@@ -34,6 +36,8 @@ func DoubtEach(argument string) (warnings []string) {
 		switch m := otherRange.FindStringSubmatch(item); {
 		case m != nil:
 			return append(warnings, fmt.Sprintf("%s. For a range, write %s=%s..%s", single, name, m[1]+m[3], m[2]+m[4]))
+		case otherSteps.MatchString(item):
+			return append(warnings, single+". Ranges look like 0..4 and 1..9..2")
 		case otherList.MatchString(item):
 			return append(warnings, single+". Separate values by commas")
 		case strings.Contains(item, "*") && strings.ContainsAny(item, "./"):

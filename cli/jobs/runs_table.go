@@ -174,7 +174,7 @@ func (t table) checkCells() (warnings []string, err error) {
 				doubt = says + ", and is passed on with its comma. If you mean a number, write it as in 1234.5"
 			case t.separator == ';' && pointedNumber.MatchString(cell):
 				doubt = says + ", and its point is passed on as a decimal point"
-			case 2*numbers > len(runs) && !plainNumber.MatchString(cell):
+			case cell == "" && numbers > 0, 2*numbers > len(runs) && !plainNumber.MatchString(cell):
 				doubt = says + ", although other rows have numbers there"
 			}
 		}

@@ -56,6 +56,7 @@ func TestDoubtfulRunsAreReadWithAWarning(t *testing.T) {
 		"model,n\na,1\n#b,2\n":                "no comments",
 		`{"lr": [1, 2], "n": [3, 4]}`:         "a single run",
 		`{"lr": {"0": 1, "1": 2}}`:            "a single run",
+		"lr,wd\n1,\n2,1e-5\n":                 `line 2: wd is ""`,
 		"model;steps\na;1.000\n":              "decimal point",
 		"Runs of today\nepochs,n\n1,2\n3,4\n": "above line 2",
 	} {

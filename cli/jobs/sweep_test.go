@@ -89,7 +89,7 @@ func TestAnEmptySwitchLeavesNoArgument(t *testing.T) {
 func TestWhatLooksLikeAMistakeGetsAWarning(t *testing.T) {
 	for _, c := range []struct{ each, command, want string }{
 		{"n=0-4", "{n}", "write n=0..4"}, {"n=1,5-9%2", "{n}", "write n=5..9"}, {"n={1..3}", "{n}", "write n=1..3"},
-		{"n=1 2 3", "{n}", "by commas"}, {"n=0,001", "{n}", "0,001 is two values"}, {"n=cfg/*.yaml", "{n}", "not expanded"},
+		{"n=range(5)", "{n}", "Ranges look like"}, {"n=1..9:2", "{n}", "Ranges look like"}, {"n=1 2 3", "{n}", "by commas"}, {"n=0,001", "{n}", "0,001 is two values"}, {"n=cfg/*.yaml", "{n}", "not expanded"},
 		{"n=1,2,1", "{n}", "members 1 and 3"}, {"n=--lr 1", "{n}", "as one argument"},
 		{"n=1", "{n} {seed}", "{seed} has no values"}, {"n=1", "${n}", "only as $DDOCKER_VALUE_N"},
 		{"a.b=1;a_b=2", "{a.b} {a_b}", "the same variable"},
