@@ -92,11 +92,13 @@ func (a *app) tellBlockedNow(ctx context.Context, cluster *connection, matters f
 	}
 }
 
-// tellBlockedBy tells of the jobs that a stop or a removal of this one has blocked.
-func (a *app) tellBlockedBy(ctx context.Context, cluster *connection, changed *protocol.Job) {
+// tellBlockedBy tells of the jobs that a stop or a removal of this one has blocked, unless their names are in told. It adds them.
+func (a *app) tellBlockedBy(ctx context.Context, cluster *connection, changed *protocol.Job, told map[string]bool) {
 	if len(changed.AwaitedBy) > 0 {
 		a.tellBlockedNow(ctx, cluster, func(j *protocol.Job) bool {
-			return j.Blocked.Job == changed.Name || slices.Contains(changed.AwaitedBy, j.Name)
+			isNews := !told[j.Name] && (j.Blocked.Job == changed.Name || slices.Contains(changed.AwaitedBy, j.Name))
+			told[j.Name] = told[j.Name] || isNews
+			return isNews
 		})
 	}
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +37,9 @@ func TestCommandsNameTheWaysOutOfABlock(t *testing.T) {
 	g.runs(t, "", "jobs", "wait", "fit").wants(t, 1, "", append(ways, "fit: 1 blocked")...)
 	g.runs(t, "", "jobs", "retry", "fit").wants(t, 1, "", ways...)
 	g.runs(t, "", "jobs", "rm", "prep").wants(t, 0, "prep\n", ways...)
+	if r := g.runs(t, "", "jobs", "stop", "prep", "prep"); strings.Count(r.stderr, ways[0]) != 1 {
+		t.Errorf("two stops say %q", r.stderr)
+	}
 	g.runs(t, "", "jobs", "fit", "--format", "{{.Blocked.Fate}} {{.Note}}").wants(t, 0, "failed "+note)
 	g.runs(t, "", "queue", "--format", "{{.Blocked.Cause}} {{.Why}}").wants(t, 0, "prep "+note)
 	for _, line := range [][]string{{"jobs"}, {"jobs", "fit"}, {"queue"}} {

@@ -101,13 +101,13 @@ func (c *connection) stopJob(ctx context.Context, job *protocol.Job, grace *int)
 
 func newJobsStop(a *app) *cobra.Command {
 	var c *cobra.Command
-	seconds := 0
+	seconds, told := 0, map[string]bool{}
 	c = newJobsChange(a, "stop [OPTIONS]", "Stop the running and queued members", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		var grace *int
 		if c.Flags().Changed("timeout") {
 			grace = &seconds
 		}
-		defer a.tellBlockedBy(ctx, cluster, job)
+		defer a.tellBlockedBy(ctx, cluster, job, told)
 		return cluster.stopJob(ctx, job, grace)
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its --stop-timeout, or your grace period)")
@@ -115,7 +115,7 @@ func newJobsStop(a *app) *cobra.Command {
 }
 
 func newJobsRm(a *app) *cobra.Command {
-	o := &rmOptions{}
+	o, told := &rmOptions{}, map[string]bool{}
 	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *connection, job *protocol.Job) error {
 		if cluster.isPart(ctx, job) {
 			return fmt.Errorf(`%s is a member of job %s: remove it with "ddocker rm %[1]s", or the whole job with "ddocker jobs rm %[2]s"`, job.Members[0].Name, job.Name)
@@ -123,7 +123,7 @@ func newJobsRm(a *app) *cobra.Command {
 		if !o.force && !job.HasEnded() {
 			return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
 		}
-		defer a.tellBlockedBy(ctx, cluster, job)
+		defer a.tellBlockedBy(ctx, cluster, job, told)
 		return cluster.removeJob(ctx, job, o)
 	})
 	c.Flags().BoolVarP(&o.force, "force", "f", false, "Also remove queued and running members")

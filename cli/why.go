@@ -296,5 +296,8 @@ func describeObstacles(h *protocol.HostReason, vocabulary turns.Words, now time.
 		}
 		words = append(words, strings.Join(append([]string{word}, notes...), ", "))
 	}
+	if h.MoreInWay > 0 {
+		words = append(words, fmt.Sprintf("and %d more", h.MoreInWay))
+	}
 	return dash(strings.Join(words, "; "))
 }

@@ -39,6 +39,8 @@ type HostReason struct {
 	// Reason is set if the host cannot take it for another reason than what it lacks.
 	Reason string `json:",omitempty"`
 	InWay  []InWay
+	// MoreInWay is the number of such containers that InWay leaves out.
+	MoreInWay int `json:",omitempty"`
 	// Room is when there should be room; Never says that there never will be.
 	Room  *time.Time `json:",omitempty"`
 	Never bool       `json:",omitempty"`

@@ -97,6 +97,13 @@ func (a *Cluster) keysOf(ctx context.Context, command *ledger.Chown, from, ref s
 	switch command.Kind {
 	case ledger.KindContainer:
 		key, err := a.containerKey(ctx, ref)
+		if members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(ref) }); wire.IsUnknown(err) && len(members) > 0 {
+			var keys []string
+			for _, p := range members {
+				keys = append(keys, p.ID)
+			}
+			return keys, nil
+		}
 		return []string{key}, err
 	case ledger.KindImage:
 		return a.imageKeys(ref)

@@ -289,3 +289,21 @@ func TestASharedVolumeIsMarkedThoughTheCallerLacksAVariable(t *testing.T) {
 		n1.Want(http.StatusOK, `"Shared":true`, wire.Get, "/ddocker/users/carol/things", "")
 	})
 }
+
+func TestChownTakesAWholeJobAndWarnsOfASplit(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		w.RunAs("bob", "bobs", apitest.Busybox)
+		w.As("alice", ledger.Admin)
+		for _, index := range []string{"1", "2"} {
+			h.Create("sw-"+index, `{"Image":"busybox","Labels":{"ddocker.job":"sw","ddocker.job.index":"`+index+`"}}`)
+		}
+		const give = "/ddocker/chown?to=bob&kind=container&names="
+		h.Want(http.StatusOK, "ddocker chown bob container sw", wire.Post, give+"sw-1", "")
+		h.Want(http.StatusOK, `"Warnings":[]`, wire.Post, give+"sw", "")
+		if owner := w.Placement("sw-2").Owner; owner != "bob" {
+			t.Errorf("sw-2 belongs to %s", owner)
+		}
+	})
+}

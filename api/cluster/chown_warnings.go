@@ -20,7 +20,7 @@ import (
 // that keeps a container from starting is not refused, but reported.
 
 // splitWarnings names the containers that have another owner than a network or volume of theirs, because one of
-// the two is among the things.
+// the two is among the things, and the jobs that have several owners.
 func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
 	shared := a.sharedWish()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -36,6 +36,9 @@ func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
 					check(p, o)
 				}
 			} else if p := l.Placement(b.Key); p != nil && b.Kind == ledger.KindContainer {
+				if p.Job != nil && slices.ContainsFunc(l.Members(p.Job.Name), func(m *ledger.Placement) bool { return m.Owner != p.Owner }) {
+					warnings = append(warnings, fmt.Sprintf(`job %s now has members of several users: "ddocker chown %s container %[1]s" gives the whole job`, p.Job.Name, p.Owner))
+				}
 				for _, name := range p.Volumes {
 					check(p, l.Object(ledger.Volume, name))
 				}

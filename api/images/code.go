@@ -51,7 +51,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 			"the code directory is too large: the limit is %s, and it has %s: list the files that jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
 	}
 	base, err := a.FindPublished(c.Context(), ref)
-	if err == nil {
+	if err == nil && !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(user, base.ID) }) {
 		err = a.checkRuns(c, ref)
 	}
 	if err != nil {

@@ -192,3 +192,20 @@ func TestCodeHasItsCommitInALabel(t *testing.T) {
 		}
 	})
 }
+
+func TestTheNewOwnerOfAJobCanGiveItNewCode(t *testing.T) {
+	withBase(t, func(w *apitest.World) {
+		w.Newest()
+		w.SetVisibility("own")
+		h := w.Hosts[0]
+		bobs := addCode(w, h, "base:1", "files")
+		h.Create("fit", fmt.Sprintf(`{"Image":%q,"Labels":{%q:"fit"}}`, bobs, protocol.LabelJob))
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusNotFound, "No such image", wire.Get, codePath(bobs, "fix"), "")
+		w.Propose(ledger.Command{Chown: &ledger.Chown{To: "carol", Kind: ledger.KindContainer, Keys: []string{w.Placement("fit").ID}}})
+		w.Settle()
+		if i := w.LedgerImage(addCode(w, h, bobs, "fix")); i.Owner != "carol" {
+			t.Errorf("the new code is %+v", i)
+		}
+	})
+}

@@ -2,7 +2,6 @@ package local
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -27,6 +26,8 @@ const (
 	logsAtOnce = 8
 	// lastEntries is how many entries at the end of a log are searched for text.
 	lastEntries = "100"
+	// streamsRace is how much later than a line of stderr an engine may log an earlier line of stdout.
+	streamsRace = 10 * time.Millisecond
 	// maxLastLine is in characters.
 	maxLastLine = 200
 )
@@ -70,8 +71,17 @@ func (l *Local) readLastLine(ctx context.Context, container string) string {
 		return ""
 	}
 	defer answer.Body.Close()
-	last := ""
-	take := func() writerFunc {
+	if answer.StatusCode != http.StatusOK {
+		return ""
+	}
+	return findLastLine(answer.Body)
+}
+
+// findLastLine is readLastLine for a log with times.
+func findLastLine(log io.Reader) string {
+	var last string
+	var lastError time.Time // of stderr's last text
+	take := func(isStderr bool) writerFunc {
 		var whole growingLine
 		var begun, line []byte // the entries of one line have the same time
 		return func(entry []byte) error {
@@ -80,11 +90,18 @@ func (l *Local) readLastLine(ctx context.Context, container string) string {
 				begun, line = bytes.Clone(stamp), nil
 			}
 			line = append(line[max(0, len(line)-2*entrySize):], whole.settle(text)...)
-			last = cmp.Or(protocol.PlainLine(string(line)), last)
+			at, _ := time.Parse(time.RFC3339Nano, string(bytes.TrimSpace(stamp)))
+			switch plain := protocol.PlainLine(string(line)); {
+			case plain == "":
+			case isStderr:
+				last, lastError = plain, at
+			case lastError.IsZero() || at.Sub(lastError) >= streamsRace:
+				last = plain
+			}
 			return nil
 		}
 	}
-	if answer.StatusCode != http.StatusOK || copyOutput(answer.Body, splitEntries, take(), take()) != nil {
+	if copyOutput(log, splitEntries, take(false), take(true)) != nil {
 		return ""
 	}
 	if characters := []rune(last); len(characters) > maxLastLine {

@@ -68,7 +68,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	case p.IsDoneJob(), p.Waits() && p.Turn.Roam != nil:
 	case !way.exists:
 		way.says += " " + capitalize(err.Error()) + "."
-	case way.isStuck:
+	case way.isStuck, !a.Hosts.Answers(p.Node):
 	case resumes:
 		way.says += fmt.Sprintf(" Unless host %s takes it first, it moves with its files to another host with free resources%s.", a.Hosts.Name(p.Node), describeDelay(at))
 	case ledger.RefusalIn(err) == nil:

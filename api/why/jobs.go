@@ -167,6 +167,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if lacking := ledger.ListGivenUp(v.members[name]); len(lacking) > 0 {
 		job.Failed += len(lacking)
 		givenUp := fmt.Sprintf("%s was given up: the same submit with --name %s adds it again", protocol.MemberName(name, lacking[0]), name)
+		if copies := v.ledger.LastCopiesNamed(protocol.MemberName(name, lacking[0])); len(copies) > 0 && copies[0].Placement.Owner == job.User {
+			givenUp += ` without its files; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(&copies[0].Placement) + `"`
+		}
 		job.Note = strings.TrimPrefix(job.Note+"; "+givenUp, "; ")
 	}
 	if len(members) > 0 {
@@ -179,10 +182,18 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.State == protocol.JobDone && m.OutOfMemory }); at >= 0 {
 		job.Note = cmp.Or(job.Note, members[at].Name+": "+starvedProcess)
 	}
+	if at := slices.IndexFunc(v.members[name], v.lacksHost); at >= 0 {
+		job.Note = cmp.Or(job.Note, members[at].Name+": "+members[at].Why)
+	}
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
 	return job, members
+}
+
+// lacksHost reports whether a member runs on a host that does not answer, or can start only when that host is back.
+func (v *jobsView) lacksHost(p *ledger.Placement) bool {
+	return v.lost[p] == nil && !v.answers(p.Node) && (p.Waits() && p.NeedsItsHost() || v.progress.StateOf(p) == protocol.JobRuns)
 }
 
 // rankStop returns how urgent a stop is, which may be nil.
@@ -229,7 +240,9 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case m.State == protocol.JobStopped && v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil:
 		m.Why = `it mounts an old volume: see "ddocker why ` + p.Name + `"`
 	case m.State == protocol.JobWaits:
-		if m.Why = v.explainBar(p); m.Why == "" && p.Waits() {
+		if m.Why = v.explainBar(p); m.Why == "" && v.lacksHost(p) {
+			m.Why = "host " + m.Host + " does not answer"
+		} else if m.Why == "" && p.Waits() {
 			m.Why = describeLeave(v.ledger, p, v.answers)
 		}
 	case m.State == protocol.JobRuns && !v.answers(p.Node):
@@ -263,8 +276,30 @@ func (v *jobsView) explainBar(p *ledger.Placement) string {
 	case ledger.BarParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}
-	if awaited := v.gate.Awaited(p); len(awaited) > 0 {
-		return "runs after " + strings.Join(awaited, ", ")
+	var names []string
+	awaited := v.gate.Awaited(p)
+	for _, d := range p.Job.After {
+		if name := v.nameDependency(d); slices.Contains(awaited, d.Job) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
-	return ""
+	if len(names) == 0 {
+		return ""
+	}
+	return "runs after " + strings.Join(names, ", ")
+}
+
+// nameDependency returns the name of a job, or that of its member if the job's name would promise a wait for others.
+func (v *jobsView) nameDependency(d ledger.Dependency) string {
+	name := d.Job
+	isLeftOut := func(p *ledger.Placement) bool {
+		return p.Gang() == nil && p.Job.Index != d.Indexes[0] && !p.Succeeded()
+	}
+	if len(d.Indexes) == 1 && slices.ContainsFunc(v.members[d.Job], isLeftOut) {
+		name = protocol.MemberName(d.Job, d.Indexes[0])
+	}
+	if d.Any {
+		name += " (even if it fails)"
+	}
+	return name
 }

@@ -101,3 +101,38 @@ func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
 		}
 	})
 }
+
+func TestAJobSaysWhichMemberItRunsAfterAndHow(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Newest()
+		h := w.Hosts[0]
+		h.Create("sw-1", member("sw", `,"ddocker.job.index":"1"`, ""))
+		h.Create("sw-2", member("sw", `,"ddocker.job.index":"2"`, ""))
+		h.Create("all", member("all", `,"ddocker.job.after":"sw"`, ""))
+		h.Create("one", member("one", `,"`+protocol.LabelJobAfterAny+`":"sw-2"`, ""))
+		if all, one := readJob(w, "all").Note, readJob(w, "one").Note; all != "runs after sw" || one != "runs after sw-2 (even if it fails)" {
+			t.Errorf("the notes are %q and %q", all, one)
+		}
+	})
+}
+
+func TestARetriedJobOnADeadHostSaysSoAndNamesTheWayOut(t *testing.T) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.Newest()
+		w.Led.Store(true)
+		h := w.Hosts[0]
+		h.Create("fit", member("fit", `,"ddocker.node":"n2"`, ""))
+		time.Sleep(time.Minute)
+		w.Hosts[1].Twin.Exit(w.Placement("fit").Container, 1)
+		time.Sleep(time.Minute)
+		h.Want(http.StatusOK, "ddocker jobs retry fit", wire.Get, "/ddocker/why/fit", "")
+		w.Hosts[1].FailAndSettle()
+		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/queue/fit/join", "")
+		if says := h.Want(http.StatusOK, "ddocker rm -f fit", wire.Get, "/ddocker/why/fit", "").Body; strings.Contains(says, "--move") {
+			t.Errorf("why says %s", says)
+		}
+		if job := readJob(w, "fit"); job.Waits != 1 || job.Note != "fit: host n2 does not answer" {
+			t.Errorf("the job is %+v", job)
+		}
+	})
+}

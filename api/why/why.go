@@ -146,6 +146,9 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, t) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
+	if needsItsHost := p.Waits() && p.IsMade() && p.NeedsItsHost(); needsItsHost && a.IsMachineSilent(p.Node) {
+		x.Says += " It cannot start" + a.explainSilence(t, &fleet.Absence{Host: a.Hosts.Name(p.Node)})
+	}
 	explainUnsuited(&x, &r.Request)
 	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 	a.explainFailover(c, &x, t)
@@ -199,7 +202,7 @@ func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string 
 	case end != nil && end.Cause == ledger.CauseEngine:
 		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted. "
 	case end != nil && end.Cause == ledger.CauseTimeLimit && p.Job != nil:
-		return fmt.Sprintf(`It was stopped at its time limit of %s: "ddocker jobs retry %s" gives it that time again. `, protocol.FormatDuration(end.Limit), p.Job.Name)
+		return fmt.Sprintf("It was stopped at its time limit of %s, and its next run gets that time again. ", protocol.FormatDuration(end.Limit))
 	case end != nil && end.Starved:
 		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory. "
 	case end == nil || end.Code == 0 || end.Cause == ledger.CauseGang:
@@ -271,8 +274,15 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 		if p.Job != nil && p.End != nil {
 			where += fmt.Sprintf(`. "ddocker debug %s" opens a shell in a copy of it`, p.Name)
 		}
-		if p.Job != nil && p.Gang() == nil {
-			return fmt.Sprintf(`%s. To run it again, use "ddocker jobs retry --stopped %s".`, where, p.Name)
+		if p.Job != nil {
+			what := p.Name
+			if p.Gang() != nil {
+				what = p.Job.Name
+			}
+			if l.Progress(now, nil).StateOf(p) != protocol.JobFailed {
+				what = "--stopped " + what
+			}
+			return fmt.Sprintf(`%s. To run it again, use "ddocker jobs retry %s".`, where, what)
 		}
 		return fmt.Sprintf("%s. Start it with \"ddocker start --wait %s\".", where, p.Name)
 	}
@@ -474,7 +484,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Reason = "it " + noPort.Predicate()
 		default:
 			one.Free, one.Lacks, one.OnlyRoom = h.FreeFor(&r.Request), missing(h, &r.Request), true
-			if one.InWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {
+			if one.InWay, one.MoreInWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {
 				for _, before := range ahead[h.ID] {
 					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
 				}
@@ -530,8 +540,8 @@ func missing(h *sched.Host, r *sched.Request) string {
 	return cmp.Or(strings.Join(words, ", "), "-")
 }
 
-// obstacles returns the containers on a host that hold most of what the request lacks there.
-func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) []protocol.InWay {
+// obstacles returns the containers on a host that hold most of what the request lacks there, and the number of the others.
+func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) (_ []protocol.InWay, more int) {
 	kinds := map[sched.Kind]bool{}
 	for _, lack := range sched.Lacks(h, r) {
 		kinds[lack.Kind] = true
@@ -584,7 +594,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 	for _, one := range list[:min(len(list), shownInWay)] {
 		out = append(out, one.InWay)
 	}
-	return out
+	return out, len(list) - len(out)
 }
 
 // mostAdvised is the largest number of GPUs that change tries.

@@ -152,3 +152,14 @@ func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestWhyCountsTheContainersThatItDoesNotName(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Raise()
+		h := w.Hosts[0]
+		for _, name := range []string{"aa", "bb", "cc", "dd"} {
+			h.Create(name, `{"Image":"busybox","HostConfig":{"NanoCpus":500000000}}`)
+		}
+		h.Want(http.StatusOK, `"MoreInWay":1`, wire.Post, "/ddocker/why", `{"Image":"busybox","HostConfig":{"NanoCpus":2500000000}}`)
+	})
+}

@@ -229,6 +229,12 @@ func (l *Ledger) displace(p *Placement) {
 		aside.Displaced = true
 		l.replace(&aside)
 	}
+	if twin := l.findJobTwin(p); twin != nil { // it leaves the job
+		aside := *twin
+		aside.Job = nil
+		l.members.set(aside.ID)
+		l.replace(&aside)
+	}
 }
 
 // addDisplaced records a container as the newest. One that was given up may have a record already.

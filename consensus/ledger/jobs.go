@@ -175,6 +175,19 @@ func (l *Ledger) withLost(job, owner string, members []*Placement) []*Placement 
 	return members
 }
 
+// findJobTwin returns the member that has taken the index of one that is back, or nil. A job has each index only once.
+func (l *Ledger) findJobTwin(p *Placement) *Placement {
+	if p.Job == nil || p.Gang() != nil || !l.KeepsJobRepairs() {
+		return nil
+	}
+	for _, m := range l.Members(p.Job.Name) {
+		if m.ID != p.ID && m.Owner == p.Owner && m.Job.Index == p.Job.Index && m.Gang() == nil {
+			return m
+		}
+	}
+	return nil
+}
+
 // endJob decides what follows when a member has ended: it stands in line again, or those that wait for it
 // remember its success, which so outlives its removal. P is about to replace the member's placement.
 func (l *Ledger) endJob(p *Placement) {

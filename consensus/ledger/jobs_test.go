@@ -142,3 +142,16 @@ func TestALateEndOfAnEarlierRunChangesNothing(t *testing.T) {
 		t.Errorf("it is %s", l.Placement("a").State())
 	}
 }
+
+func TestAMemberThatIsBackIsNotInItsJobTwice(t *testing.T) {
+	const again = "; reserve c a-2 on=n2 job=a/index=2 wait; confirm c cc; begin c on=n2;"
+	for steps, want := range map[string]string{
+		"backup b 60; entrust b to=n2; deposit b; displace b" + again + "rest c cc on=n2 exit=143; rename c aside; revive b; advanceto b done new=d": "b",
+		"rest b cb on=n1 exit=1; miss n1 root=b b" + again + "adopt n1 b:cb:a-2-on-gpu1":                                                             "c",
+	} {
+		l := playJobs(t, sweepRuns+steps)
+		if members := l.Members("a"); len(members) != 2 || members[1].ID != want || (l.Placement("b").Job == nil) == (l.Placement("c").Job == nil) {
+			t.Errorf("after %q the members are %+v", steps, members)
+		}
+	}
+}

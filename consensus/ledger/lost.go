@@ -222,6 +222,8 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 		if !l.fitsGang(&p) {
 			p.Job, p.Turn = nil, nil
 		}
+	} else if l.findJobTwin(&p) != nil {
+		p.Job, p.Turn = nil, nil
 	}
 	place := *was.Place()
 	p.Grant, p.Last, p.Preemption = place, nil, was.Preemption.endRun()

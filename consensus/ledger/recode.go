@@ -82,3 +82,14 @@ func NewestCode(members []*Placement) (image string) {
 	}
 	return image
 }
+
+// HasMemberWithCode reports whether a user's job has the code image with this ID. After a chown, the image is another user's.
+func (l *Ledger) HasMemberWithCode(owner, imageID string) bool {
+	for _, p := range l.placements {
+		isMadeOfIt := p.Job != nil && p.ImageID == imageID && IsCodeName(p.Image)
+		if p.Owner == owner && (isMadeOfIt || p.Code() != nil && p.Code().ImageID == imageID) {
+			return true
+		}
+	}
+	return false
+}
