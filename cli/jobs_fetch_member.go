@@ -139,6 +139,9 @@ func newRecord(m *fetchedMember, env []string) jobs.Record {
 		Name: m.Name, Job: m.job.Name, Index: m.Index, Values: parseSweptValues(m.Values), State: m.State, ExitCode: m.ExitCode,
 		Note: m.Why, Host: m.Host, StartedTime: m.Started, EndedTime: m.Ended,
 	}
+	if m.job.Nodes > 0 {
+		r.Index-- // the rank, as in its name
+	}
 	for _, variable := range env {
 		switch name, value, _ := strings.Cut(variable, "="); name {
 		case protocol.VariableAttempt:

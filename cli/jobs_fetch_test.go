@@ -121,3 +121,9 @@ func TestFetchWritesTheValuesAndTheLogOfAFailedMember(t *testing.T) {
 		t.Errorf("the log is %q, %v", log, err)
 	}
 }
+
+func TestTheRecordOfARankHasTheNumberInItsName(t *testing.T) {
+	if r := newRecord(&fetchedMember{Member: protocol.Member{Name: "ddp-1", Index: 2}, job: &protocol.Job{Nodes: 2}}, nil); r.Index != 1 {
+		t.Errorf("the record is %+v", r)
+	}
+}

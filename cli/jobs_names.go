@@ -33,10 +33,12 @@ func (c *connection) onContainerOrJob(ctx context.Context, name string, onContai
 		if job, err := c.job(ctx, name); err == nil {
 			var found struct{ Name string }
 			err := c.get(ctx, "/containers/"+name+"/json", nil, &found)
-			if refusal, refused := errors.AsType[*apiError](err); err != nil && (!refused || refusal.status >= http.StatusInternalServerError) {
+			refusal, refused := errors.AsType[*apiError](err)
+			isUnsure := err != nil && (!refused || refusal.status >= http.StatusInternalServerError)
+			switch isSingle := len(job.Members) == 1 && job.Members[0].Name == name; {
+			case isUnsure && !isSingle:
 				return err // a container with that name may exist
-			}
-			if found.Name != "/"+name { // no ID begins like that, or one, or several
+			case !isUnsure && found.Name != "/"+name: // no ID begins like that, or one, or several
 				return onJob(&job)
 			}
 		}

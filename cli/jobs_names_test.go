@@ -90,3 +90,13 @@ func TestTheNamesOfSweepsAndMembersLeadSomewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobWhoseNameLooksLikeAnIDIsExplainedWithoutItsHost(t *testing.T) {
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/add", http.StatusOK, `{"Name":"add","Waits":1,"Members":[{"Name":"add","State":"waits"}]}`)
+	g.answers("GET /containers/add/json", http.StatusServiceUnavailable, `{"message":"host h3 does not answer"}`)
+	g.answers("GET /ddocker/why/add", http.StatusOK, asJSON(protocol.Explanation{Name: "add", Says: "It runs after dd."}))
+	if r := g.runs(t, "", "why", "add"); !strings.Contains(r.stdout, "It runs after dd.") {
+		t.Errorf("got %+v", r)
+	}
+}

@@ -57,7 +57,7 @@ func (a *app) retry(ctx context.Context, cluster *connection, job *protocol.Job,
 		if given, missed = cluster.giveCode(ctx, append(job.ListMembers(protocol.JobWaits), names...), sent); len(given) == 0 {
 			return missed
 		}
-		a.warnOfHidden(ctx, cluster, listStarted(job, given), sent)
+		a.uncoverCode(ctx, cluster, listStarted(job, given), sent)
 		a.tellNewCode(job, len(given))
 		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(given, name) })
 	}

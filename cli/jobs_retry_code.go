@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/code"
 	"ddocker/protocol"
@@ -118,8 +118,33 @@ func findHidden(tree *code.Tree, changes []container.FilesystemChange) (hidden [
 	return hidden
 }
 
-// warnOfHidden names the first of the sent files that members hide with their own.
-func (a *app) warnOfHidden(ctx context.Context, cluster *connection, names []string, sent sentCode) {
+// replaceUnwritten copies the sent files over those that a member hides only because it has changed their mode or owner.
+// It returns the files that stay hidden.
+func (c *connection) replaceUnwritten(ctx context.Context, member string, tree *code.Tree, hidden []string) ([]string, error) {
+	var written, unwritten []string
+	for _, file := range hidden {
+		if stat, err := c.docker.ContainerStatPath(ctx, member, path.Join(code.Dir, file)); err == nil && stat.Mode.IsRegular() && code.HasSentTime(file, stat.Mtime) {
+			unwritten = append(unwritten, file)
+		} else {
+			written = append(written, file)
+		}
+	}
+	if len(unwritten) == 0 {
+		return written, ctx.Err()
+	}
+	archive, err := tree.PackFiles(ctx, unwritten)
+	if err != nil {
+		return hidden, err
+	}
+	defer archive.Close()
+	if err := c.docker.CopyToContainer(ctx, member, "/", archive.SectionReader, container.CopyToContainerOptions{}); err != nil {
+		return hidden, err
+	}
+	return written, ctx.Err()
+}
+
+// uncoverCode replaces the files that members have not written, and names the first of those that they have.
+func (a *app) uncoverCode(ctx context.Context, cluster *connection, names []string, sent sentCode) {
 	ctx, cancel := context.WithTimeout(ctx, changesTime)
 	defer cancel()
 	var mu sync.Mutex
@@ -127,9 +152,13 @@ func (a *app) warnOfHidden(ctx context.Context, cluster *connection, names []str
 	err := changeMembers(names, func(name string) error {
 		var changes []container.FilesystemChange
 		err := cluster.get(ctx, "/containers/"+name+"/changes", nil, &changes)
+		if err != nil {
+			return err
+		}
+		hidden, err := cluster.replaceUnwritten(ctx, name, sent.tree, findHidden(sent.tree, changes))
 		mu.Lock()
 		defer mu.Unlock()
-		for _, file := range findHidden(sent.tree, changes) {
+		for _, file := range hidden {
 			hiding[file] = append(hiding[file], name)
 		}
 		return err
@@ -141,10 +170,11 @@ func (a *app) warnOfHidden(ctx context.Context, cluster *connection, names []str
 	files := slices.Sorted(maps.Keys(hiding))
 	for _, file := range files[:min(most, len(files))] {
 		who := slices.Min(hiding[file])
+		command := fmt.Sprintf("ddocker cp %q %q", filepath.Join(sent.tree.Root, file), who+":"+path.Join(code.Dir, file))
 		if others := len(hiding[file]) - 1; others > 0 {
 			who += " and " + count(others, "more member")
 		}
-		a.warn(fmt.Sprintf(`the new %q does not reach %s, where it was written or deleted: "ddocker cp" replaces a member's own file`, file, who))
+		a.warn(fmt.Sprintf("the new %q does not reach %s, where it was written or deleted. To replace a member's own file, stop the member, run this, and retry it: %s", file, who, command))
 	}
 	if len(files) > most {
 		a.warn("the same goes for " + count(len(files)-most, "more file"))

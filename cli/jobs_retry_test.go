@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"archive/tar"
+	"bytes"
+	"encoding/base64"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,5 +53,30 @@ func TestAMemberThatCannotGetNewCodeKeepsNoOtherFromItsRetry(t *testing.T) {
 	}
 	if got := g.changes(); !slices.Contains(got, "POST /ddocker/queue/lr-2/join") || slices.Contains(got, "POST /ddocker/queue/lr-1/join") {
 		t.Errorf("it did %q", got)
+	}
+}
+
+func TestNewCodeReplacesAFileThatAMemberHasOnlyMadeExecutable(t *testing.T) {
+	t.Chdir(writeCode(t, map[string]int64{"run.sh": 1, "notes": 1, "other": 1}))
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/cx", http.StatusOK, `{"Name":"cx","Code":"code.ddocker/ann:old","Failed":1,"Members":[{"Name":"cx","State":"failed"}]}`)
+	g.answers("GET /containers/cx/changes", http.StatusOK, `[{"Path":"/workspace/run.sh"},{"Path":"/workspace/notes"}]`)
+	g.HandleFunc("HEAD /containers/cx/archive", func(w http.ResponseWriter, r *http.Request) {
+		year := map[string]string{"/workspace/run.sh": "2000", "/workspace/notes": "2026"}[r.FormValue("path")]
+		w.Header().Set("X-Docker-Container-Path-Stat", base64.StdEncoding.EncodeToString([]byte(`{"mtime":"`+year+`-01-01T00:00:00Z"}`)))
+	})
+	g.answers("PUT /containers/cx/archive", http.StatusOK, "")
+	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
+	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
+
+	r := g.runs(t, "", "jobs", "retry", "--code=./", "cx")
+	r.wants(t, 0, "cx\n", `"notes" does not reach cx`, `notes" "cx:/workspace/notes"`)
+	var copied []string
+	archive := tar.NewReader(bytes.NewReader(g.bodies["PUT /containers/cx/archive"]))
+	for h, err := archive.Next(); err == nil; h, err = archive.Next() {
+		copied = append(copied, h.Name)
+	}
+	if !slices.Equal(copied, []string{"workspace/run.sh"}) || strings.Contains(r.stderr, "run.sh") {
+		t.Errorf("it copied %q: %+v", copied, r)
 	}
 }

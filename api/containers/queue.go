@@ -49,6 +49,9 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 // giveCode gives a member that does not run another directory for its next starts.
 func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
 	t, ok := a.Lookup(w, c, c.Ref)
+	if ok && t.Placement != nil && !t.Placement.Rests() { // if its host is down, the ledger's advice to stop it would not help
+		t, ok = a.Reach(w, c, t)
+	}
 	if !ok {
 		return
 	}

@@ -117,6 +117,7 @@ func TestAJobEndsWhenItsMemberOnASilentMachineIsStopped(t *testing.T) {
 			h.Want(http.StatusNoContent, "", wire.Post, "/containers/"+name+"/stop", "")
 		}
 		wantEnded(w)
+		h.Want(http.StatusServiceUnavailable, "host n2, which does not answer", wire.Post, protocol.FillPath(protocol.PathQueueCode, far)+"?image=new", "")
 		for _, name := range []string{far, near} {
 			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
 		}

@@ -29,6 +29,7 @@ type Tree struct {
 
 	dirs   []string // all directories below Root, sorted
 	system platform.System
+	isPart bool // it adds to [Dir], and does not replace it
 }
 
 // File is a regular file or a symbolic link.
