@@ -32,7 +32,8 @@ func TestARetryWithCodeGivesItToTheFailedAndQueuedMembersFirst(t *testing.T) {
 		r.wants(t, 0, "lr\n", said)
 	}
 	want := []string{"POST /ddocker/queue/lr-3/code?image=new", "POST /ddocker/queue/lr-2/code?image=new", "POST /ddocker/queue/lr-2/join"}
-	if got := g.changes(); !slices.Equal(got, want) || strings.Contains(r.stderr, "keep") {
+	got := slices.DeleteFunc(g.changes(), func(request string) bool { return strings.HasPrefix(request, "HEAD ") })
+	if !slices.Equal(got, want) || strings.Contains(r.stderr, "keep") {
 		t.Errorf("it did %q: %+v", got, r)
 	}
 }

@@ -300,6 +300,8 @@ func TestChownTakesAWholeJobAndWarnsOfASplit(t *testing.T) {
 			h.Create("sw-"+index, `{"Image":"busybox","Labels":{"ddocker.job":"sw","ddocker.job.index":"`+index+`"}}`)
 		}
 		const give = "/ddocker/chown?to=bob&kind=container&names="
+		h.Create("next", `{"Image":"busybox","Labels":{"ddocker.job":"next","ddocker.job.after":"sw"}}`)
+		h.Want(http.StatusOK, "job next cannot wait for another user's job", wire.Post, give+"next", "")
 		h.Want(http.StatusOK, "ddocker chown bob container sw", wire.Post, give+"sw-1", "")
 		h.Want(http.StatusOK, `"Warnings":[]`, wire.Post, give+"sw", "")
 		if owner := w.Placement("sw-2").Owner; owner != "bob" {

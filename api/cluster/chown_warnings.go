@@ -36,9 +36,7 @@ func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
 					check(p, o)
 				}
 			} else if p := l.Placement(b.Key); p != nil && b.Kind == ledger.KindContainer {
-				if p.Job != nil && slices.ContainsFunc(l.Members(p.Job.Name), func(m *ledger.Placement) bool { return m.Owner != p.Owner }) {
-					warnings = append(warnings, fmt.Sprintf(`job %s now has members of several users: "ddocker chown %s container %[1]s" gives the whole job`, p.Job.Name, p.Owner))
-				}
+				warnings = append(warnings, listJobSplits(l, p)...)
 				for _, name := range p.Volumes {
 					check(p, l.Object(ledger.Volume, name))
 				}
@@ -50,6 +48,23 @@ func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
 	})
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
+}
+
+// listJobSplits returns warnings if a container's job, or a job that it runs after, has a member of another user.
+func listJobSplits(l *ledger.Ledger, p *ledger.Placement) (warnings []string) {
+	if p.Job == nil {
+		return nil
+	}
+	check := func(job, problem string) {
+		if slices.ContainsFunc(l.Members(job), func(m *ledger.Placement) bool { return m.Owner != p.Owner }) {
+			warnings = append(warnings, fmt.Sprintf(`job %s %s: "ddocker chown %s container %s" gives all of job %[4]s`, p.Job.Name, problem, p.Owner, job))
+		}
+	}
+	check(p.Job.Name, "now has members of several users")
+	for _, d := range p.Job.After {
+		check(d.Job, "cannot wait for another user's job")
+	}
+	return warnings
 }
 
 // containerWarnings names the containers among the things that have secrets, or mount a path which their new owner
