@@ -31,11 +31,14 @@ func (o *mortal) queueFailovers(names ...string) map[string]string {
 	return ids
 }
 
-// wantSame checks that a container runs on the doomed machine, and that no other has its name.
+// wantSame checks that a container, or a job's next attempt beside it, runs on the doomed machine, and that no other has its name.
 func (o *mortal) wantSame(name, id string) {
 	o.t.Helper()
-	if o.wantGap(0, name, ledger.GapNone); o.runsOn(name) != o.doomed.name || o.entry.placement(name).Container != id {
-		o.t.Errorf("%s runs on %q, and is %+v", name, o.runsOn(name), o.entry.placement(name))
+	o.wantGap(0, name, ledger.GapNone)
+	p := o.entry.placement(name)
+	isNextAttempt := p.Job != nil && len(p.Was) > 0 && p.Was[len(p.Was)-1] == ledger.Instance{Node: p.Node, ID: id}
+	if o.runsOn(name) != o.doomed.name || p.Container != id && !isNextAttempt {
+		o.t.Errorf("%s runs on %q, and is %+v", name, o.runsOn(name), p)
 	}
 	for _, h := range o.others() {
 		if _, err := h.engine().ContainerInspect(o.soon(), name); err == nil {

@@ -1,9 +1,6 @@
 package why
 
 import (
-	"slices"
-	"strings"
-
 	"ddocker/consensus/ledger"
 	"ddocker/settings"
 )
@@ -22,19 +19,13 @@ func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	return ""
 }
 
-// explainKept returns a sentence about the hosts that are reserved for an entry of the line, or "".
+// explainKept returns a sentence about the host that is reserved for an entry of the line, or "". The hosts of a gang are
+// named with its needs.
 func explainKept(l *ledger.Ledger, w *ledger.Placement) string {
-	var names []string
-	for _, node := range w.Turn.Kept() {
-		names = append(names, nameOf(l, node))
-	}
-	switch slices.Sort(names); len(names) {
-	case 0:
+	if w.Turn.Host == "" || w.Gang() != nil {
 		return ""
-	case 1:
-		return " Host " + names[0] + " is reserved for it" + describeBound(l, w) + "."
 	}
-	return " Hosts " + strings.Join(names, ", ") + " are reserved for it" + describeBound(l, w) + "."
+	return " Host " + nameOf(l, w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "."
 }
 
 // describeYielding says why p must stay off a host that is reserved for w while other containers may start there, or
