@@ -56,7 +56,7 @@ func containerRoutes() map[string]reach {
 		"POST /containers/{}/attach": nothing, "GET /containers/{}/attach/ws": nothing, "DELETE /containers/{}": nothing,
 		"POST /exec/{}/start": nothing, "POST /exec/{}/resize": nothing, "GET /exec/{}/json": nothing, "POST " + protocol.PathSignals: nothing,
 		"POST " + protocol.PathQueueAwait: nothing, "POST " + protocol.PathQueueJoin: nothing, "POST " + protocol.PathQueueFirst: nothing,
-		"POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
+		"GET " + protocol.PathQueueCode: nothing, "POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
 		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
 		"GET " + protocol.PathRevive: nothing, "POST " + protocol.PathRevive: nothing,

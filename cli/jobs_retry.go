@@ -57,9 +57,11 @@ func (a *app) retry(ctx context.Context, cluster *connection, job *protocol.Job,
 		if given, missed = cluster.giveCode(ctx, append(job.ListMembers(protocol.JobWaits), names...), sent); len(given) == 0 {
 			return missed
 		}
-		a.uncoverCode(ctx, cluster, listStarted(job, given), sent)
 		a.tellNewCode(job, len(given))
 		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(given, name) })
+		if a.tellHidden(ctx, cluster, listStarted(job, given), sent.tree) {
+			return errors.Join(missed, refuseHidden(job, len(names) > 0, o.stopped))
+		}
 	}
 	again, err := cluster.retryMembers(ctx, job, names)
 	switch {

@@ -4,24 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"sync"
-	"time"
-
-	"github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/code"
 	"ddocker/protocol"
 )
-
-// changesTime bounds the search for files that hide new code. Some engines compare a container's whole image for it.
-const changesTime = 30 * time.Second
 
 // sentCode is a directory that the cluster has as an image.
 type sentCode struct {
@@ -97,88 +88,6 @@ func listStarted(job *protocol.Job, names []string) (started []string) {
 		}
 	}
 	return started
-}
-
-// findHidden returns the files of a tree that a container has written or deleted.
-func findHidden(tree *code.Tree, changes []container.FilesystemChange) (hidden []string) {
-	kinds := map[string]container.ChangeType{}
-	for _, change := range changes {
-		kinds[change.Path] = change.Kind
-	}
-	for _, file := range tree.Files {
-		at := path.Join(code.Dir, file.Path)
-		_, isHidden := kinds[at]
-		for ; !isHidden && at != code.Dir; at = path.Dir(at) {
-			isHidden = kinds[at] == container.ChangeDelete
-		}
-		if isHidden {
-			hidden = append(hidden, file.Path)
-		}
-	}
-	return hidden
-}
-
-// replaceUnwritten copies the sent files over those that a member hides only because it has changed their mode or owner.
-// It returns the files that stay hidden.
-func (c *connection) replaceUnwritten(ctx context.Context, member string, tree *code.Tree, hidden []string) ([]string, error) {
-	var written, unwritten []string
-	for _, file := range hidden {
-		if stat, err := c.docker.ContainerStatPath(ctx, member, path.Join(code.Dir, file)); err == nil && stat.Mode.IsRegular() && code.HasSentTime(file, stat.Mtime) {
-			unwritten = append(unwritten, file)
-		} else {
-			written = append(written, file)
-		}
-	}
-	if len(unwritten) == 0 {
-		return written, ctx.Err()
-	}
-	archive, err := tree.PackFiles(ctx, unwritten)
-	if err != nil {
-		return hidden, err
-	}
-	defer archive.Close()
-	if err := c.docker.CopyToContainer(ctx, member, "/", archive.SectionReader, container.CopyToContainerOptions{}); err != nil {
-		return hidden, err
-	}
-	return written, ctx.Err()
-}
-
-// uncoverCode replaces the files that members have not written, and names the first of those that they have.
-func (a *app) uncoverCode(ctx context.Context, cluster *connection, names []string, sent sentCode) {
-	ctx, cancel := context.WithTimeout(ctx, changesTime)
-	defer cancel()
-	var mu sync.Mutex
-	hiding := map[string][]string{} // members, by the file that they hide
-	err := changeMembers(names, func(name string) error {
-		var changes []container.FilesystemChange
-		err := cluster.get(ctx, "/containers/"+name+"/changes", nil, &changes)
-		if err != nil {
-			return err
-		}
-		hidden, err := cluster.replaceUnwritten(ctx, name, sent.tree, findHidden(sent.tree, changes))
-		mu.Lock()
-		defer mu.Unlock()
-		for _, file := range hidden {
-			hiding[file] = append(hiding[file], name)
-		}
-		return err
-	})
-	if err != nil {
-		a.warn("a file that a member has written hides a sent file of the same name, and not all members could be checked for that: " + describe(err))
-	}
-	const most = 5
-	files := slices.Sorted(maps.Keys(hiding))
-	for _, file := range files[:min(most, len(files))] {
-		who := slices.Min(hiding[file])
-		command := fmt.Sprintf("ddocker cp %q %q", filepath.Join(sent.tree.Root, file), who+":"+path.Join(code.Dir, file))
-		if others := len(hiding[file]) - 1; others > 0 {
-			who += " and " + count(others, "more member")
-		}
-		a.warn(fmt.Sprintf("the new %q does not reach %s, where it was written or deleted. To replace a member's own file, stop the member, run this, and retry it: %s", file, who, command))
-	}
-	if len(files) > most {
-		a.warn("the same goes for " + count(len(files)-most, "more file"))
-	}
 }
 
 // tellNewCode says how many members have got the new code, and which have not.

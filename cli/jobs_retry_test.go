@@ -1,10 +1,11 @@
 package cli
 
 import (
-	"archive/tar"
-	"bytes"
-	"encoding/base64"
+	"crypto/sha256"
+	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ func TestARetryWithCodeGivesItToTheFailedAndQueuedMembersFirst(t *testing.T) {
 		{"Name":"lr-1","State":"done"},{"Name":"lr-2","State":"failed"},{"Name":"lr-3","State":"waits"}]}`)
 	g.answers("GET /ddocker/jobs/bare", http.StatusOK, `{"Name":"bare","Failed":1,"Members":[{"Name":"bare","State":"failed"}]}`)
 	g.answers("GET /containers/lr-1/json", http.StatusOK, `{"Config":{"Labels":{"`+protocol.LabelJobDir+`":"project"}}}`)
-	g.answers("GET /containers/lr-2/changes", http.StatusOK, `[{"Path":"/workspace/train.py"},{"Path":"/workspace/lib","Kind":2},{"Path":"/workspace/out"},{"Path":"/workspace/out/x","Kind":1}]`)
+	g.answers("GET /containers/lr-2/changes", http.StatusOK, `[{"Path":"/workspace/out"},{"Path":"/workspace/out/x","Kind":1}]`)
 	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
 	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
 
@@ -28,12 +29,11 @@ func TestARetryWithCodeGivesItToTheFailedAndQueuedMembersFirst(t *testing.T) {
 	g.runs(t, "", "jobs", "retry", "--code=", "lr").wants(t, 125, "", "--code= is empty")
 	g.runs(t, "", "jobs", "retry", "--code", "bare").wants(t, 1, "", "submitted without a directory")
 	r := g.runs(t, "", "jobs", "retry", "--code=./", "lr")
-	for _, said := range []string{`"train.py" does not reach lr-2`, `"lib/a.py" does not reach lr-2`, "goes to 2 members", "0 running and 1 done", "Queued 1 member"} {
+	for _, said := range []string{"goes to 2 members", "0 running and 1 done", "Queued 1 member"} {
 		r.wants(t, 0, "lr\n", said)
 	}
 	want := []string{"POST /ddocker/queue/lr-3/code?image=new", "POST /ddocker/queue/lr-2/code?image=new", "POST /ddocker/queue/lr-2/join"}
-	got := slices.DeleteFunc(g.changes(), func(request string) bool { return strings.HasPrefix(request, "HEAD ") })
-	if !slices.Equal(got, want) || strings.Contains(r.stderr, "keep") {
+	if got := g.changes(); !slices.Equal(got, want) || strings.Contains(r.stderr, "keep") {
 		t.Errorf("it did %q: %+v", got, r)
 	}
 }
@@ -57,27 +57,26 @@ func TestAMemberThatCannotGetNewCodeKeepsNoOtherFromItsRetry(t *testing.T) {
 	}
 }
 
-func TestNewCodeReplacesAFileThatAMemberHasOnlyMadeExecutable(t *testing.T) {
-	t.Chdir(writeCode(t, map[string]int64{"run.sh": 1, "notes": 1, "other": 1}))
+func TestAMemberThatHidesNewCodeIsNotQueued(t *testing.T) {
+	t.Chdir(writeCode(t, map[string]int64{"train.py": 1, "run.sh": 1, "lib/a.py": 1, "lib/b.py": 1, "log": 1, "copied": 1}))
+	sum := func(name string) string {
+		text, _ := os.ReadFile(name)
+		return fmt.Sprintf("%x", sha256.Sum256(text))
+	}
 	g := newAgent(t)
-	g.answers("GET /ddocker/jobs/cx", http.StatusOK, `{"Name":"cx","Code":"code.ddocker/ann:old","Failed":1,"Members":[{"Name":"cx","State":"failed"}]}`)
-	g.answers("GET /containers/cx/changes", http.StatusOK, `[{"Path":"/workspace/run.sh"},{"Path":"/workspace/notes"}]`)
-	g.HandleFunc("HEAD /containers/cx/archive", func(w http.ResponseWriter, r *http.Request) {
-		year := map[string]string{"/workspace/run.sh": "2000", "/workspace/notes": "2026"}[r.FormValue("path")]
-		w.Header().Set("X-Docker-Container-Path-Stat", base64.StdEncoding.EncodeToString([]byte(`{"mtime":"`+year+`-01-01T00:00:00Z"}`)))
-	})
-	g.answers("PUT /containers/cx/archive", http.StatusOK, "")
+	g.answers("GET /ddocker/jobs/cx", http.StatusOK, `{"Name":"cx","Code":"code.ddocker/ann:old","Stopped":1,"Members":[{"Name":"cx","State":"stopped"}]}`)
+	g.answers("GET /containers/cx/changes", http.StatusOK, `[{"Path":"/workspace/train.py"},{"Path":"/workspace/run.sh"},{"Path":"/workspace/lib","Kind":2},
+		{"Path":"/workspace/log"},{"Path":"/workspace/copied"}]`)
+	g.answers("GET /ddocker/queue/cx/code", http.StatusOK, asJSON(map[string]protocol.SentFile{
+		"/workspace/train.py": {Sent: "old", Own: "edited"}, "/workspace/run.sh": {Sent: "old", Own: "old"}, "/workspace/lib/a.py": {Sent: "old"},
+		"/workspace/log": {Sent: sum("log"), Own: "grown"}, "/workspace/copied": {Sent: "old", Own: sum("copied")},
+	}))
 	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
 	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
 
-	r := g.runs(t, "", "jobs", "retry", "--code=./", "cx")
-	r.wants(t, 0, "cx\n", `"notes" does not reach cx`, `notes" "cx:/workspace/notes"`)
-	var copied []string
-	archive := tar.NewReader(bytes.NewReader(g.bodies["PUT /containers/cx/archive"]))
-	for h, err := archive.Next(); err == nil; h, err = archive.Next() {
-		copied = append(copied, h.Name)
-	}
-	if !slices.Equal(copied, []string{"workspace/run.sh"}) || strings.Contains(r.stderr, "run.sh") {
-		t.Errorf("it copied %q: %+v", copied, r)
+	r := g.runs(t, "", "jobs", "retry", "--stopped", "--code", "cx")
+	r.wants(t, 1, "", string(filepath.Separator)+"train.py", " cx:/workspace/\n", string(filepath.Separator)+"lib", `"ddocker jobs retry --stopped cx"`)
+	if got := g.changes(); slices.Contains(got, "POST /ddocker/queue/cx/join") || strings.Count(r.stderr, "ddocker cp ") != 2 {
+		t.Errorf("it did %q: %+v", got, r)
 	}
 }

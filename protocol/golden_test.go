@@ -39,6 +39,7 @@ var all = []any{
 	protocol.Card{},
 	protocol.Checks{},
 	protocol.CodeImage{},
+	protocol.SentFile{},
 	protocol.Complaint{},
 	protocol.ContainerExtra{},
 	protocol.Size{},

@@ -18,6 +18,9 @@ type PruneExtra struct {
 // CodePrefix begins the names of the images that have a user's directory.
 const CodePrefix = "code.ddocker/"
 
+// CodeDir is where such an image has the directory.
+const CodeDir = "/workspace"
+
 // LabelCodeCommit is on such an image. It has the ID of the directory's git commit, followed by [SuffixDirty] if the directory
 // had changes. It is empty outside git.
 const LabelCodeCommit = "ddocker.code.commit"
@@ -45,4 +48,11 @@ type HostMessage struct {
 type Progress struct {
 	Current int64 `json:"current,omitempty"`
 	Total   int64 `json:"total,omitempty"`
+}
+
+// SentFile compares a file of a member's [CodeImage] with the member's own copy. Each field is the SHA-256 of the content, or of
+// a link's target, in hex. Own is empty without a copy, and may be so for a large one that differs.
+type SentFile struct {
+	Sent string
+	Own  string `json:",omitempty"`
 }

@@ -45,7 +45,7 @@ const (
 	PathQueueJoin  = "/ddocker/queue/{}/join"
 	PathQueueFirst = "/ddocker/queue/{}/first"
 	PathUnblock    = "/ddocker/queue/{}/unblock"    // a POST for one member of a job, or with the query "all" for all its members
-	PathQueueCode  = "/ddocker/queue/{}/code"       // a POST gives a member that does not run the [CodeImage] of the query "image"
+	PathQueueCode  = "/ddocker/queue/{}/code"       // [SentFile] by path; a POST gives a member that does not run the [CodeImage] of the query "image"
 	PathKeep       = "/ddocker/keep/{}"             // a POST, with the query "for" such as 8h, answers with a [Standing]
 	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
 	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has

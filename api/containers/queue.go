@@ -25,9 +25,19 @@ func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
+// lookupToRetry is Lookup, but refuses a member that was stopped on a host that does not answer. Such a member counts as stopped and
+// yet keeps its place, so an advice to stop or restart it would not help.
+func (a *Containers) lookupToRetry(w http.ResponseWriter, c *fleet.Call) (ledger.Target, bool) {
+	t, ok := a.Lookup(w, c, c.Ref)
+	if p := t.Placement; ok && p != nil && p.Job != nil && p.Stopped && !p.Rests() {
+		return a.Reach(w, c, t)
+	}
+	return t, ok
+}
+
 // joinLine puts a container that does not run in line, and answers at once.
 func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
+	t, ok := a.lookupToRetry(w, c)
 	if !ok {
 		return
 	}
@@ -48,10 +58,7 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 
 // giveCode gives a member that does not run another directory for its next starts.
 func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if ok && t.Placement != nil && !t.Placement.Rests() { // if its host is down, the ledger's advice to stop it would not help
-		t, ok = a.Reach(w, c, t)
-	}
+	t, ok := a.lookupToRetry(w, c)
 	if !ok {
 		return
 	}
@@ -67,6 +74,25 @@ func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// compareCode answers with the files of a member's submitted directory, as they were sent and as the member has them.
+func (a *Containers) compareCode(w http.ResponseWriter, c *fleet.Call) {
+	t, ok := a.Locate(w, c, c.Ref)
+	switch {
+	case !ok:
+	case t.Placement == nil || !ledger.IsCodeName(t.Placement.Image):
+		wire.Reply(w, http.StatusOK, struct{}{})
+	case t.Node != a.Cfg.Self && !c.HandedOver:
+		a.HandOver(w, c, t.Node)
+	default:
+		sent, err := a.Cfg.Images.CompareCode(c.Context(), t.Placement)
+		if err != nil {
+			wire.FailWith(w, err)
+			return
+		}
+		wire.Reply(w, http.StatusOK, sent)
+	}
 }
 
 // putFirst puts a container before the others of its owner. If an administrator asks for it, it comes

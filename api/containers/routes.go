@@ -33,6 +33,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinLine},
 		{Method: wire.Post, Path: protocol.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
 		{Method: wire.Post, Path: protocol.PathUnblock, May: fleet.OwnContainer, Verb: a.unblock},
+		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},

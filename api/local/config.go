@@ -13,6 +13,7 @@ import (
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
 	"ddocker/machine/usage"
+	"ddocker/protocol"
 	"ddocker/trust/audit"
 )
 
@@ -105,6 +106,8 @@ type Images interface {
 	Bring(ctx context.Context, id, name string, report func(image.Progress)) error
 	// Extend makes an image without a name: see [image.Mover.Extend].
 	Extend(ctx context.Context, e image.Extension) (id string, err error)
+	// CompareCode compares the files of a member on this host with the directory that was sent.
+	CompareCode(ctx context.Context, p *ledger.Placement) (map[string]protocol.SentFile, error)
 	// NameImage gives an image of this engine a name of the cluster. The image's ID may be the
 	// engine's or the cluster's. Without a claim, the name is taken away from the owner's image
 	// that had it.

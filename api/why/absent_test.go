@@ -118,6 +118,7 @@ func TestAJobEndsWhenItsMemberOnASilentMachineIsStopped(t *testing.T) {
 		}
 		wantEnded(w)
 		h.Want(http.StatusServiceUnavailable, "host n2, which does not answer", wire.Post, protocol.FillPath(protocol.PathQueueCode, far)+"?image=new", "")
+		h.Want(http.StatusServiceUnavailable, "host n2, which does not answer", wire.Post, protocol.FillPath(protocol.PathQueueJoin, far), "")
 		for _, name := range []string{far, near} {
 			h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+name, "")
 		}

@@ -69,20 +69,6 @@ func (t *Tree) Pack(ctx context.Context) (*Layer, error) {
 	return p.Layer, nil
 }
 
-// PackFiles returns an archive with some of the files, for a copy to the root of a container. The caller must close it.
-func (t *Tree) PackFiles(ctx context.Context, names []string) (*Layer, error) {
-	part := *t
-	part.Files = slices.DeleteFunc(slices.Clone(t.Files), func(f File) bool { return !slices.Contains(names, f.Path) })
-	part.isPart = true
-	return part.Pack(ctx)
-}
-
-// HasSentTime reports whether a file has a time that [Tree.Pack] gives it. Any write changes that, but chmod and chown do not.
-func HasSentTime(name string, modified time.Time) bool {
-	age := time.Unix(fixedTime, 0).Sub(modified)
-	return age == 0 || age == time.Hour || path.Ext(name) == ".py" && age > 0 && age < 1<<29*time.Second
-}
-
 func explainTemporary(err error) error {
 	return fmt.Errorf("keep a copy of the files to send: %w: set TMPDIR, or TMP on Windows, to a directory with free space", err)
 }
@@ -127,11 +113,7 @@ func (p *packer) pack(ctx context.Context, t *Tree) error {
 }
 
 func (p *packer) writeEntries(ctx context.Context, t *Tree) error {
-	dirs := slices.Concat([]string{""}, t.dirs)
-	if t.isPart {
-		dirs = nil
-	}
-	for _, dir := range dirs {
+	for _, dir := range slices.Concat([]string{""}, t.dirs) {
 		if err := p.writeEntry(newHeader(tar.TypeDir, dir, 0o777), nil); err != nil {
 			return err
 		}

@@ -9,10 +9,11 @@ import (
 	"strings"
 
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 // Dir is where a container has the files.
-const Dir = "/workspace"
+const Dir = protocol.CodeDir
 
 // Tree is what is sent of a directory.
 type Tree struct {
@@ -29,7 +30,6 @@ type Tree struct {
 
 	dirs   []string // all directories below Root, sorted
 	system platform.System
-	isPart bool // it adds to [Dir], and does not replace it
 }
 
 // File is a regular file or a symbolic link.

@@ -7,6 +7,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 // Files copies what containers have of their own to stages on this host, and from there into new containers: see
@@ -39,6 +40,9 @@ type Files interface {
 	// PassLayer and PassLog give a new container the writable layer and the log of another one of this host.
 	PassLayer(ctx context.Context, from, to string) error
 	PassLog(ctx context.Context, from, to string) error
+	// CompareCode compares a container's files with the directory that was sent. RenewCode replaces those that are still the same.
+	CompareCode(ctx context.Context, container string, sent files.OpenCode) (map[string]protocol.SentFile, error)
+	RenewCode(ctx context.Context, container string, sent, next files.OpenCode) error
 	// EmptyVolume removes the files of a volume that no container has.
 	EmptyVolume(ctx context.Context, name string) error
 	// IsVolumeUnused reports whether a plain volume exists that no container has. SwapVolumes exchanges the files of two such.

@@ -3,11 +3,14 @@ package images
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 // CodeLife is how long the image of a submitted directory stays after its last container.
@@ -17,6 +20,25 @@ const CodeLife = 7 * 24 * time.Hour
 func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err error) {
 	n.Cfg.Images.Used(e.Base)
 	return n.Cfg.Images.Extend(ctx, e)
+}
+
+// OpenCode returns what reads the submitted directory in an image of this engine, by the cluster's ID.
+func (n *Images) OpenCode(ctx context.Context, id string) files.OpenCode {
+	return func() (io.ReadCloser, error) {
+		im, err := n.Cfg.Library.Image(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if len(im.Layers) == 0 {
+			return nil, image.ErrNotFound
+		}
+		return n.Cfg.Library.Open(ctx, id, im.Layers[len(im.Layers)-1].Chain, 0)
+	}
+}
+
+// CompareCode compares the files of a member on this host with the directory that its container was made with.
+func (n *Images) CompareCode(ctx context.Context, p *ledger.Placement) (map[string]protocol.SentFile, error) {
+	return n.Cfg.Files.CompareCode(ctx, p.Container, n.OpenCode(ctx, p.ImageID))
 }
 
 // IdleCode has, by name, since when this agent has seen no container of the image of a submitted directory.

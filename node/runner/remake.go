@@ -74,15 +74,19 @@ func (b *besideContainer) prepare() ([]byte, error) {
 
 // giveFiles passes the layer and the log on. The log is no reason to refuse a start.
 func (b *besideContainer) giveFiles(id string) error {
-	if n := b.n; n.Cfg.Files != nil {
+	n := b.n
+	if n.Cfg.Files != nil {
 		if err := n.Cfg.Files.PassLog(n.Life, b.p.Container, id); err != nil {
 			n.Log.Info("the log of a recreated container starts empty", "container", b.p.Name, "err", err)
 		}
 	}
-	if b.passesLayer {
-		return b.n.Cfg.Files.PassLayer(b.n.Life, b.p.Container, id)
+	if !b.passesLayer {
+		return nil
 	}
-	return nil
+	if err := n.Cfg.Files.PassLayer(n.Life, b.p.Container, id); err != nil || b.imageID == "" {
+		return err
+	}
+	return n.Cfg.Files.RenewCode(n.Life, id, n.Images.OpenCode(n.Life, b.p.ImageID), n.Images.OpenCode(n.Life, b.imageID))
 }
 
 func (b *besideContainer) confirm(id string) error {
