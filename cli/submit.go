@@ -22,6 +22,9 @@ import (
 // jobName is Docker's rule for the names of containers, with the cluster's limit for jobs.
 var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
+// leastMemory is the smallest memory limit that engines take, in bytes.
+const leastMemory = 6 << 20
+
 type submitOptions struct {
 	createOptions
 	after, afterAny   []string
@@ -125,6 +128,8 @@ func (o *submitOptions) check() error {
 		return errors.New("a job cannot have --restart: use --retries N to restart it after a failure")
 	case h.ContainerIDFile != "":
 		return errors.New("a job cannot have --cidfile: submit prints the job's name on standard output")
+	case h.Memory > 0 && h.Memory < leastMemory:
+		return fmt.Errorf("--memory is %d bytes, and Docker needs at least 6 MB: add a unit, as in -m 32g", h.Memory)
 	case h.AutoRemove:
 		return errors.New(`a job cannot have --rm, because its containers hold the results: remove them later with "ddocker jobs rm"`)
 	}

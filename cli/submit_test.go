@@ -196,7 +196,7 @@ func TestSubmitRefusesBeforeItSendsAnything(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--each n=0..500": "at most 500 members", "--after none": `there is no job "none"`, "--name a/b": "invalid --name", "--name retry": "is a command",
 		"--retries 101": "at most 100", "--retries -1": "invalid argument", "--rm": "cannot have --rm", "--restart always": "--retries N", "--cidfile id": "cannot have --cidfile",
-		"--code nowhere": "find the directory",
+		"--code nowhere": "find the directory", "--dry-run -m 32": "add a unit",
 	} {
 		g.submits(t, flags+" img true").wants(t, 125, "", want)
 	}
