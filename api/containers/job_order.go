@@ -90,13 +90,18 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 }
 
 // awaitPrevious delays a member until the member before it has a placement. Submit creates several at once, and they are to
-// start in their order.
+// start in their order. Once an earlier member is queued, the queue sorts the later ones, which is much quicker.
 func (a *Containers) awaitPrevious(ctx context.Context, o *Order) {
-	if o.previous != "" {
-		ctx, cancel := context.WithTimeout(ctx, previousPatience)
-		defer cancel()
-		a.AwaitName(ctx, o.previous) // after an error the order does not matter
+	if o.previous == "" {
+		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, previousPatience)
+	defer cancel()
+	job := o.Reserve.Job
+	isQueuedBefore := func(p *ledger.Placement) bool { return p.Waits() && p.Job.Index < job.Index }
+	a.AwaitLedger(ctx, func(l *ledger.Ledger) bool { // after an error the order does not matter
+		return l.NameTaken(o.previous) != nil || slices.ContainsFunc(l.Members(job.Name), isQueuedBefore)
+	})
 }
 
 // CheckKeeps returns an error unless the ledger keeps something.

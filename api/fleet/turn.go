@@ -186,11 +186,9 @@ func (a *Fleet) AwaitVolume(ctx context.Context, name string, look func(*ledger.
 	})
 }
 
-// AwaitName waits until a container or a reservation has the name.
-func (a *Fleet) AwaitName(ctx context.Context, name string) error {
-	return a.watch(ctx, "", func(*ledger.Placement) (bool, error) {
-		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }), nil
-	})
+// AwaitLedger waits until done is true.
+func (a *Fleet) AwaitLedger(ctx context.Context, done func(*ledger.Ledger) bool) error {
+	return a.watch(ctx, "", func(*ledger.Placement) (bool, error) { return ledger.See(a.Cfg.Log, done), nil })
 }
 
 // AwaitMates waits until done is true for all members of a placement's gang.
