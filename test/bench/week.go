@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -111,7 +112,7 @@ func (b *bench) largeJobs(ctx context.Context) error {
 	}
 	compare := func(what, unit string, figure func(*week.Result) float64) {
 		now, then := all[0].sample(unit, figure), all[1].sample(unit, figure)
-		b.limited(what, now.median(), "%.0f "+unit, 0, fmt.Sprintf("%s; at level %d: %s", now, before, then))
+		b.limited(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), 0, fmt.Sprintf("%s; at level %d: %s", now, before, then))
 	}
 	wait := func(q float64, has func(week.Wait) bool) func(*week.Result) float64 {
 		return func(r *week.Result) float64 {
