@@ -29,8 +29,9 @@ func (p *process) forwards() bool {
 }
 
 // isInBackground reports whether a script has started the program with &. The shell makes such a program ignore these signals.
+// Bash and ash ignore SIGQUIT in any case.
 func (p *process) isInBackground() bool {
-	return has(p.ignored, unix.SIGINT) || has(p.ignored, unix.SIGQUIT)
+	return has(p.ignored, unix.SIGINT) || has(p.ignored, unix.SIGQUIT) && !p.isShell()
 }
 
 func has(set uint64, s unix.Signal) bool { return set>>(s-1)&1 == 1 }
