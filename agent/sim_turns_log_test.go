@@ -298,6 +298,9 @@ func (r *rivalry) countsForShare(t *tenant, victims []*tenant) bool {
 // countAdded returns how many GPUs a waiter wants, less those of its owner's containers that go for it.
 func (r *rivalry) countAdded(w *tenant, victims []*tenant) int {
 	added := w.gpus * len(w.gang)
+	if r.placeOf(w).Placement == nil { // it is not created yet, or removed
+		return added
+	}
 	for _, t := range r.tenants {
 		if p := r.placeOf(t); t.owner == w.owner && r.countsForShare(t, victims) && p.Preemption != nil && p.Preemption.For == r.placeOf(w).ID {
 			added -= t.gpus
