@@ -41,7 +41,7 @@ var separateLaunchers = []struct {
 	},
 	{
 		regexp.MustCompile(`\b(torchrun|torch\.distributed\.(run|launch)) [^;&|\n]*(--standalone|--nnodes[= ]1\s)`), nil,
-		"torchrun is told to run alone on each host: remove --standalone and --nnodes",
+		"torchrun would run a separate training on each host: remove --standalone and --nnodes",
 	},
 	{
 		regexp.MustCompile(`\bmpi(run|exec) `), regexp.MustCompile(`-host|-machinefile| -H `),

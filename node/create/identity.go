@@ -21,7 +21,7 @@ import (
 // labelVariables lists the variables that the cluster has set or unset. An image that is committed from a member inherits it.
 const labelVariables = "ddocker.job.variables"
 
-// identity is what one run of a member is told.
+// identity has the facts that a run of a member finds in its variables.
 type identity struct {
 	p       *ledger.Placement
 	attempt int
