@@ -355,13 +355,13 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return fmt.Sprintf("%v before its notice is over", v.due-v.from)
 	case v.reason == ledger.ReasonSpare && !t.spare:
 		return "although it is not spare"
-	case v.reason == ledger.ReasonShare && !r.isBeyondShare(t, victims):
+	case v.reason == ledger.ReasonQuota && !r.isBeyondShare(t, victims):
 		return "although it is within its owner's share"
 	case v.reason == ledger.ReasonTime && (rules.Time == 0 || v.stamp-p.since < rules.Time):
 		return "although it is within its time"
 	case v.reason == ledger.ReasonAsleep && !r.hasSlept(t, rules.Idle, v.due, v.from):
 		return "although it has not slept since its notice was over"
-	case (v.reason == ledger.ReasonShare || v.reason == ledger.ReasonTime) && t.owner == w.owner:
+	case (v.reason == ledger.ReasonQuota || v.reason == ledger.ReasonTime) && t.owner == w.owner:
 		return "which has the same owner"
 	case r.isInTurns(w, v):
 		return "which has just made way itself: they push each other out in turns"

@@ -168,7 +168,7 @@ func outsider(c *engine.Container, cards []sched.Card) ledger.Outsider {
 		g.GPUs = MatchGPUs(c.GPUs, cards)
 		g.Of = sched.ParentGPUs(cards, g.GPUs)
 	}
-	if g.Shares() {
+	if g.IsUnpinned() {
 		g.MilliCPU = c.NanoCPUs / 1e6
 	}
 	for _, p := range c.Ports {

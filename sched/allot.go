@@ -27,7 +27,7 @@ func Allocate(h *Host, r *Request, first uint16, next func(proto string, from in
 		return nil, lack, false
 	}
 	g.Ports = ports
-	if g.Cores, g.GPUs = allotDevices(h, r); g.Shares() {
+	if g.Cores, g.GPUs = allotDevices(h, r); g.IsUnpinned() {
 		g.MilliCPU = r.MilliCPU
 	}
 	g.Of = ParentGPUs(h.Cards, g.GPUs)

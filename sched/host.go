@@ -101,8 +101,8 @@ type Grant struct {
 	Ports []Binding `json:",omitempty"`
 }
 
-// Shares reports whether the container runs on the cores that are not pinned.
-func (g *Grant) Shares() bool { return g.Cores.Count() == 0 }
+// IsUnpinned reports whether the container runs on the cores that are not pinned.
+func (g *Grant) IsUnpinned() bool { return g.Cores.Count() == 0 }
 
 // Held is the sum of the grants on a host. The zero value holds nothing.
 type Held struct {
@@ -125,7 +125,7 @@ func (h *Held) Add(g *Grant) {
 	h.MilliCPU = sum(h.MilliCPU, g.MilliCPU)
 	h.Memory = sum(h.Memory, g.Memory)
 	h.Containers++
-	if g.Shares() {
+	if g.IsUnpinned() {
 		h.Sharers++
 	}
 	for _, uuid := range g.GPUs {
@@ -147,7 +147,7 @@ func sum(a, b int64) int64 { return a + min(max(0, b), math.MaxInt64-a) }
 // not kept off pinned cores, so no core must be left for it to share.
 func (h *Held) AddOutside(g *Grant) {
 	h.Add(g)
-	if g.Shares() {
+	if g.IsUnpinned() {
 		h.Sharers--
 	}
 }

@@ -72,7 +72,7 @@ func (m *machine) check(t *rapid.T) {
 		}
 		quota += g.MilliCPU
 		memory += g.Memory
-		if g.Shares() {
+		if g.IsUnpinned() {
 			sharers++
 		}
 	}

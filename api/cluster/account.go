@@ -36,10 +36,10 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 				}
 			}
 		}
-		if shares := l.Shares(); shares != nil {
-			may := shares.Of(me.User)
+		if quotas := l.Quotas(); quotas != nil {
+			may := quotas.Of(me.User)
 			me.Limits = &protocol.UserLimits{
-				GPUs: unlessUnlimited(may.GPUs), GPUsUsed: shares.Held(me.User),
+				GPUs: unlessUnlimited(may.GPUs), GPUsUsed: quotas.Held(me.User),
 				HardGPUs: unlessUnlimited(may.HardGPUs), HardGPUsUsed: l.CountExemptGPUs(me.User),
 				Time: may.Time, Idle: may.Idle,
 			}

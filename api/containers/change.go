@@ -63,7 +63,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 		now, started, err = a.prepareStart(c, t)
 	}
 	if err == nil && t.Placement != nil {
-		a.warnOfShare(w.Header(), t.Placement)
+		a.warnOfQuota(w.Header(), t.Placement)
 		a.warnOfAliases(w.Header(), t)
 	}
 	if err != nil && t.Placement.State() == ledger.StateHolding && a.hasVolumesAway(t.Placement) && c.Context().Err() == nil {

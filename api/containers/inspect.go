@@ -104,7 +104,7 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 	if p == nil {
 		return nil
 	}
-	if p.Place().Shares() {
+	if p.Place().IsUnpinned() {
 		edits = append(edits, hideSharedCores)
 	}
 	if len(p.Place().GPUs) > 0 {

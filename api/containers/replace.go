@@ -70,7 +70,7 @@ func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner str
 func (a *Containers) former(ctx context.Context, w *wish.Wish, c *ledger.Reserve) (placement string) {
 	var old []*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if p := l.Placement(w.Labels[engine.LabelPlacement]); p != nil && p.Owner == c.Owner && p.Container != "" && (len(p.Grant.GPUs) > 0 || !p.Grant.Shares()) {
+		if p := l.Placement(w.Labels[engine.LabelPlacement]); p != nil && p.Owner == c.Owner && p.Container != "" && (len(p.Grant.GPUs) > 0 || !p.Grant.IsUnpinned()) {
 			old = append(old, p)
 		}
 		old = append(old, l.InTheWay(c)...)

@@ -93,8 +93,8 @@ func AsWaiter(r *ledger.Reserve) *ledger.Placement {
 func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err error) error {
 	w := AsWaiter(r)
 	if !LacksRoom(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		shares := l.Shares()
-		return shares != nil && shares.Covers(w) && l.Gate().CheckHardLimit(w) == nil
+		quotas := l.Quotas()
+		return quotas != nil && quotas.Covers(w) && l.Gate().CheckHardLimit(w) == nil
 	}) {
 		return err
 	}
@@ -108,12 +108,12 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	return ledger.RefusalIn(err).Between("", "; if it were queued, other containers would be preempted for it")
 }
 
-// warnOfShare returns what the owner should know about a container that has just got its place, or joined the line, and
+// warnOfQuota returns what the owner should know about a container that has just got its place, or joined the line, and
 // also sets it as a header. It is empty if there is nothing to say.
-func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning string) {
+func (a *Containers) warnOfQuota(h http.Header, p *ledger.Placement) (warning string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if l.Settings().Limits != nil && l.Placement(p.ID) != nil {
-			warning = describeShare(l, l.Placement(p.ID))
+			warning = describeQuota(l, l.Placement(p.ID))
 		}
 	})
 	if warning != "" {
@@ -122,12 +122,12 @@ func (a *Containers) warnOfShare(h http.Header, p *ledger.Placement) (warning st
 	return warning
 }
 
-func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
-	shares := l.Shares()
-	has, share := shares.HeldBeside(p), shares.Of(p.Owner).GPUs
-	overQuota := share != settings.Unlimited && shares.Held(p.Owner) > share
+func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
+	quotas := l.Quotas()
+	has, quota := quotas.HeldBeside(p), quotas.Of(p.Owner).GPUs
+	overQuota := quota != settings.Unlimited && quotas.Held(p.Owner) > quota
 	keepsGPUs := l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0
-	beyond := shares.IsBeyond(p) || (keepsGPUs && overQuota)
+	beyond := quotas.IsBeyond(p) || (keepsGPUs && overQuota)
 	switch {
 	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
 		return l.Gate().CheckHardLimit(p).Message
@@ -135,17 +135,17 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
 		return "this container will not be preempted despite --spare: it is part of a compose project"
-	case p.Spare, p.Waits() && (shares.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
+	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
 	}
-	head := fmt.Sprintf("%s's GPU quota is used up (%d of %d allocated)", p.Owner, has, share)
+	head := fmt.Sprintf("%s's GPU quota is used up (%d of %d allocated)", p.Owner, has, quota)
 	switch {
-	case share == 0:
+	case quota == 0:
 		head = p.Owner + "'s GPU quota is 0"
-	case has > share:
-		head = fmt.Sprintf("%s is over the GPU quota (%d allocated, quota %d)", p.Owner, has, share)
-	case has < share:
-		head = fmt.Sprintf("this request takes %s over the GPU quota of %d", p.Owner, share)
+	case has > quota:
+		head = fmt.Sprintf("%s is over the GPU quota (%d allocated, quota %d)", p.Owner, has, quota)
+	case has < quota:
+		head = fmt.Sprintf("this request takes %s over the GPU quota of %d", p.Owner, quota)
 	}
 	subject := "this container"
 	if p.Job != nil && p.Job.Index > 0 && p.Gang() == nil {
@@ -162,7 +162,7 @@ func describeShare(l *ledger.Ledger, p *ledger.Placement) string {
 	return head + ": " + subject + " can be preempted when someone is queued for its GPUs"
 }
 
-// warnOfCreated is warnOfShare for a create, whose reservation is at this index of the log.
+// warnOfCreated is warnOfQuota for a create, whose reservation is at this index of the log.
 func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p *ledger.Placement, index uint64) []string {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
 		return nil
@@ -170,7 +170,7 @@ func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p
 	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)
 	defer cancel()
 	a.Cfg.Log.Wait(ctx, index) // the container is made: it does without the warning
-	if warning := a.warnOfShare(answer.Headers, p); warning != "" {
+	if warning := a.warnOfQuota(answer.Headers, p); warning != "" {
 		return []string{warning}
 	}
 	return nil

@@ -129,7 +129,7 @@ func withActual(g sched.Grant, actual *sched.Grant) sched.Grant {
 	if len(g.GPUs) > 0 && len(actual.GPUs) == len(g.GPUs) {
 		g.GPUs, g.Of = actual.GPUs, actual.Of
 	}
-	if !g.Shares() && len(actual.Cores.List()) == len(g.Cores.List()) {
+	if !g.IsUnpinned() && len(actual.Cores.List()) == len(g.Cores.List()) {
 		g.Cores = actual.Cores
 	}
 	return g

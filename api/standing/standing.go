@@ -35,14 +35,14 @@ func (r Running) Add(activities map[string]protocol.Activity, at time.Time) {
 // View is the standings at one moment. It is valid as long as its ledger does not change.
 type View struct {
 	ledger  *ledger.Ledger
-	shares  *ledger.Shares
+	quotas  *ledger.Quotas
 	running Running
 	now     time.Time
 }
 
 // NewView returns a View. If running is nil, its standings have only what the ledger knows: Kept and Stop.
 func NewView(l *ledger.Ledger, running Running, now time.Time) *View {
-	return &View{l, l.Shares(), running, now}
+	return &View{l, l.Quotas(), running, now}
 }
 
 // All returns the standings that are not nil, by the IDs of their placements.
@@ -61,16 +61,16 @@ func (v *View) All() map[string]*protocol.Standing {
 // Of returns the standing of a placement, or nil if there is nothing to say.
 func (v *View) Of(p *ledger.Placement) *protocol.Standing {
 	eviction := v.evictionOf(p)
-	if (v.shares == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
+	if (v.quotas == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
 		return nil
 	}
 	s := &protocol.Standing{Stop: v.stopOf(p), Eviction: eviction}
-	if p.Kept != nil && v.shares != nil {
+	if p.Kept != nil && v.quotas != nil {
 		if s.Kept = p.Kept.Count; p.Kept.Until.After(v.now) {
 			s.KeptUntil = p.Kept.Until
 		}
 	}
-	if v.shares != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
+	if v.quotas != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
 		v.addClocks(s, p)
 	}
 	if s.Stop == nil && eviction == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.AsleepSince.IsZero() && s.OverAt.IsZero() {
@@ -105,17 +105,17 @@ func (v *View) addClocks(s *protocol.Standing, p *ledger.Placement) {
 	if !works {
 		asleep = v.now.Sub(since)
 	}
-	if idle := v.shares.Of(p.Owner).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
+	if idle := v.quotas.Of(p.Owner).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
 		s.AsleepSince = since.Truncate(time.Second)
 	}
 	if s.Exempt != "" {
 		return
 	}
-	reasons := v.shares.Reasons(p, asleep, v.now)
+	reasons := v.quotas.Reasons(p, asleep, v.now)
 	for _, m := range together {
-		reasons = slices.DeleteFunc(reasons, func(r ledger.Reason) bool { return !v.shares.Applies(r, m, asleep, v.now) })
-		if s.OverAt = later(s.OverAt, v.shares.OverAt(m)); !s.AsleepSince.IsZero() {
-			s.SleepsAt = later(s.SleepsAt, v.shares.SleepsAt(m, asleep, v.now).UTC().Truncate(time.Second))
+		reasons = slices.DeleteFunc(reasons, func(r ledger.Reason) bool { return !v.quotas.Applies(r, m, asleep, v.now) })
+		if s.OverAt = later(s.OverAt, v.quotas.OverAt(m)); !s.AsleepSince.IsZero() {
+			s.SleepsAt = later(s.SleepsAt, v.quotas.SleepsAt(m, asleep, v.now).UTC().Truncate(time.Second))
 		}
 	}
 	for _, r := range reasons {
@@ -157,7 +157,7 @@ func (v *View) Prospect(w *ledger.Placement) *protocol.Prospect {
 			is.Ends, is.Latest = v.findEnds(w)
 		}
 	}
-	if !v.shares.Covers(w) {
+	if !v.quotas.Covers(w) {
 		is.Spare, is.Beyond = w.Spare, !w.Spare
 	}
 	if is.MadeWay = v.stopOf(w); is.MadeWay == nil && len(is.Leaving) == 0 && !is.Spare && !is.Beyond {
@@ -173,7 +173,7 @@ func (v *View) findEnds(w *ledger.Placement) (ends, latest time.Time) {
 		if p.IsStopping() {
 			signalled = p.Preemption.At
 		}
-		ends, latest = later(ends, signalled.Add(p.Preemption.Grace)), later(latest, signalled.Add(v.shares.LongestGrace(p)))
+		ends, latest = later(ends, signalled.Add(p.Preemption.Grace)), later(latest, signalled.Add(v.quotas.LongestGrace(p)))
 	}
 	if ends.After(v.now) {
 		return ends, latest

@@ -9,11 +9,11 @@ import (
 // It returns "" if that is all.
 func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	switch kept := l.KeptHosts(); {
-	case w.Turn.Soft && (kept.HasShare(w.Owner) || kept.HasShare(settings.Everybody)):
+	case w.Turn.Soft && (kept.HasQuota(w.Owner) || kept.HasQuota(settings.Everybody)):
 		return " against users who ask for more than their quota"
 	case w.Turn.Soft:
 		return " against users whose jobs ask for more GPUs"
-	case l.KeepsJobRepairs() && w.Turn.First == 0 && !l.Shares().Covers(w):
+	case l.KeepsJobRepairs() && w.Turn.First == 0 && !l.Quotas().Covers(w):
 		return " only against spare and over-quota containers"
 	}
 	return ""
@@ -36,7 +36,7 @@ func describeYielding(l *ledger.Ledger, w, p *ledger.Placement) string {
 		return ""
 	case p.Spare:
 		return "; this container is spare"
-	case l.KeptHosts().HasShare(p.Owner):
+	case l.KeptHosts().HasQuota(p.Owner):
 		return "; this container's owner holds and asks for more GPUs than the quota"
 	}
 	return "; this job's owner holds and asks for more GPUs"

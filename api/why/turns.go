@@ -44,7 +44,7 @@ func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledg
 					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)
 				}
 			}
-		} else if shares := l.Shares(); shares != nil && shares.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
+		} else if quotas := l.Quotas(); quotas != nil && quotas.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
 			hasWay := view.HasWay(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
 			x.Says += explainWay(l, w, hasWay && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
 		}
@@ -64,7 +64,7 @@ func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
 
 const tooFewToPreempt = "too few containers are idle, past their time limit, spare or over quota"
 
-// explainWay returns a sentence about a container within its owner's share for which none is making way.
+// explainWay returns a sentence about a container within its owner's quota for which none is making way.
 func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	switch {
 	case hasWay && w.ID == "":
@@ -75,7 +75,7 @@ func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
 	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), tooFewToPreempt) + "."
 }
 
-// findHindrance returns why fewer containers make way for this one than for others within their shares, or "".
+// findHindrance returns why fewer containers make way for this one than for others within their quotas, or "".
 func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
 	if w.Waits() && w.HasFailedAfterStop(now) {
 		return "it failed to start after an earlier preemption, so nothing is preempted for it for an hour"
@@ -94,7 +94,7 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 	return ""
 }
 
-// noteUnaided adds to a row of the line why none makes way for an entry within its owner's share that lacks room.
+// noteUnaided adds to a row of the line why none makes way for an entry within its owner's quota that lacks room.
 func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
 	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
 		return

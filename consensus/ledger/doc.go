@@ -22,7 +22,7 @@
 //	the machine        ledger, command, level, level16, rights, memory, snapshot, restore, refusal, sentence
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
 //	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
-//	quotas             shares, hard_limit, preempt, earmarks
+//	quotas             quotas, hard_limit, preempt, earmarks
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
 //	volumes that move  transfers, follow
 //	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded,

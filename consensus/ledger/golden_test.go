@@ -142,7 +142,7 @@ func placementWords(l *Ledger, p *Placement) string {
 		words += " from " + p.ImageID + ","
 	}
 	words += fmt.Sprintf(" %d bytes", g.Memory)
-	if g.Shares() {
+	if g.IsUnpinned() {
 		words += fmt.Sprintf(", shares cores up to %d thousandths", g.MilliCPU)
 	} else {
 		words += ", cores " + g.Cores.String()

@@ -15,9 +15,9 @@ import (
 // users' GPUs once, and only if a request meets a kept host.
 type KeptHosts struct {
 	ledger *Ledger
-	shares *Shares
+	quotas *Quotas
 	held   map[string]int64 // GPUs by owner, spare ones included; nil until count has run
-	queued map[string]int   // GPUs that would count for an owner's share if all queued containers had room
+	queued map[string]int   // GPUs that would count for an owner's quota if all queued containers had room
 }
 
 // KeptHosts returns the KeptHosts of the present state.
@@ -28,8 +28,8 @@ func (k *KeptHosts) count() {
 		return
 	}
 	l, gate := k.ledger, k.ledger.Gate()
-	k.shares, k.queued = l.Shares(), map[string]int{}
-	k.held, _ = l.shares()
+	k.quotas, k.queued = l.Quotas(), map[string]int{}
+	k.held, _ = l.sumHeld()
 	for _, w := range l.listIndexed(l.waiting) {
 		if !w.Spare && !w.IsEarmarked() && gate.Bar(w) == BarNone {
 			gate.pass(w)
@@ -73,7 +73,7 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 		return w.ID != p.ID
 	}
 	k.count()
-	if !k.shares.Covers(w) && w.Turn.First == 0 && k.shares.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
+	if !k.quotas.Covers(w) && w.Turn.First == 0 && k.quotas.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
 		return false
 	}
 	if !w.Turn.Soft || k.Yields(p, w, node) {
@@ -86,8 +86,8 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 
 // Yields reports whether p must stay off the node if that is kept softly for the entry w: see [Turn.Soft].
 //
-// The owner's queued containers count, too. A sweep's owner drops within her share whenever a member ends, and the next
-// member would take that place for ever. Between users without a share, the measure is what w's owner would hold, and
+// The owner's queued containers count, too. A sweep's owner drops within her quota whenever a member ends, and the next
+// member would take that place for ever. Between users without a quota, the measure is what w's owner would hold, and
 // only jobs yield.
 func (k *KeptHosts) Yields(p, w *Placement, node string) bool {
 	k.count()
@@ -103,12 +103,12 @@ func (k *KeptHosts) Yields(p, w *Placement, node string) bool {
 	if !k.ledger.waiting[p.ID] {
 		coming += wanted
 	}
-	if k.HasShare(p.Owner) {
-		asked := k.shares.countHeld(p.Owner, gone) + k.shares.earmarked[p.Owner] + coming
-		return asked > k.shares.Of(p.Owner).GPUs || !k.shares.CoversGPUs(p, wanted, gone)
+	if k.HasQuota(p.Owner) {
+		asked := k.quotas.countHeld(p.Owner, gone) + k.quotas.earmarked[p.Owner] + coming
+		return asked > k.quotas.Of(p.Owner).GPUs || !k.quotas.CoversGPUs(p, wanted, gone)
 	}
 	asksForMore := k.Held(p.Owner)+coming > k.Held(w.Owner)+k.ledger.countWanted(w)
-	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasShare(w.Owner)
+	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasQuota(w.Owner)
 }
 
 // isPutBefore reports whether an administrator or the owner of both wants one queued container to start before another.
@@ -147,8 +147,8 @@ func (k *KeptHosts) listReplaced(p *Placement) (gone []*Placement) {
 	return gone
 }
 
-// HasShare reports whether the settings limit the GPUs that a user can count on.
-func (k *KeptHosts) HasShare(user string) bool {
+// HasQuota reports whether the settings limit the GPUs that a user can count on.
+func (k *KeptHosts) HasQuota(user string) bool {
 	return k.ledger.settings.Limits.Of(user).GPUs != settings.Unlimited
 }
 

@@ -38,7 +38,7 @@ type Turn struct {
 	Until time.Time `json:"until,omitzero"`
 	// More are the other nodes that are kept for a gang.
 	More []string `json:"more,omitempty"`
-	// Soft says that these nodes are kept only against users who want more than their share: see [KeptHosts.Yields].
+	// Soft says that these nodes are kept only against users who want more than their quota: see [KeptHosts.Yields].
 	Soft bool `json:"soft,omitempty"`
 	// Earmarked are the nodes on which room is being made for it, by rank: see Preempt. Freed is the leader's time
 	// when a container was last stopped for it, or ended.
@@ -174,10 +174,10 @@ func (l *Ledger) noteTurn(p *Placement) {
 // rank is what decides about a place in line. Lower ones come first.
 type rank struct {
 	first uint64    // as in Turn; higher ones come first
-	extra bool      // it is not covered by its owner's share: these come last
+	extra bool      // it is not covered by its owner's quota: these come last
 	long  bool      // it has waited for longWait: these come first, by their time alone
 	plain bool      // it wants no GPU
-	share int64     // GPUs that the owner's other containers hold; for a plain one thousandths of cores
+	held  int64     // GPUs that the owner's other containers hold; for a plain one thousandths of cores
 	since time.Time // as Turn.Rank
 	id    string
 }
@@ -190,20 +190,20 @@ func (a *rank) compare(b *rank) int {
 		return 0
 	}
 	return cmp.Or(cmp.Compare(b.first, a.first), yes(a.extra)-yes(b.extra), yes(b.long)-yes(a.long), yes(a.plain)-yes(b.plain),
-		cmp.Compare(a.share, b.share), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
+		cmp.Compare(a.held, b.held), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 }
 
 // Line returns the containers in line, the next one first: those of the owner whose containers hold
-// the fewest GPUs, and among equals the one that has waited longest. With limits, what is beyond a share comes last.
+// the fewest GPUs, and among equals the one that has waited longest. With limits, what is beyond a quota comes last.
 func (l *Ledger) Line(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil
 	}
-	gpus, cores := l.shares()
-	shares := l.Shares()
+	gpus, cores := l.sumHeld()
+	quotas := l.Quotas()
 	ranks := make([]rank, 0, len(l.waiting))
 	for id := range l.waiting {
-		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, shares, now))
+		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, quotas, now))
 	}
 	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
 	line := make([]*Placement, len(ranks))
@@ -213,13 +213,13 @@ func (l *Ledger) Line(now time.Time) []*Placement {
 	return line
 }
 
-func rankOf(p *Placement, gpus, cores map[string]int64, shares *Shares, now time.Time) rank {
-	r := rank{first: p.Turn.First, extra: !shares.Covers(p), since: p.Turn.Rank, id: p.ID}
+func rankOf(p *Placement, gpus, cores map[string]int64, quotas *Quotas, now time.Time) rank {
+	r := rank{first: p.Turn.First, extra: !quotas.Covers(p), since: p.Turn.Rank, id: p.ID}
 	if r.long = now.Sub(p.Turn.Since) >= longWait; !r.long {
 		r.plain = !p.Request.AllGPUs && len(p.Request.GPUs) == 0
-		r.share = gpus[p.Owner]
+		r.held = gpus[p.Owner]
 		if r.plain {
-			r.share = cores[p.Owner]
+			r.held = cores[p.Owner]
 		}
 	}
 	return r
@@ -227,20 +227,20 @@ func rankOf(p *Placement, gpus, cores map[string]int64, shares *Shares, now time
 
 // WouldStand returns where a new container would stand in line, from 1.
 func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
-	gpus, cores := l.shares()
-	shares := l.Shares()
-	asks := rankOf(&Placement{Owner: c.Owner, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, shares, now)
+	gpus, cores := l.sumHeld()
+	quotas := l.Quotas()
+	asks := rankOf(&Placement{Owner: c.Owner, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, quotas, now)
 	at := 1
 	for id := range l.waiting {
-		if r := rankOf(l.placements[id], gpus, cores, shares, now); r.compare(&asks) < 0 {
+		if r := rankOf(l.placements[id], gpus, cores, quotas, now); r.compare(&asks) < 0 {
 			at++
 		}
 	}
 	return at
 }
 
-// shares returns how many GPUs, and thousandths of cores, the containers of each owner hold.
-func (l *Ledger) shares() (gpus, cores map[string]int64) {
+// sumHeld returns how many GPUs, and thousandths of cores, the containers of each owner hold.
+func (l *Ledger) sumHeld() (gpus, cores map[string]int64) {
 	gpus, cores = map[string]int64{}, map[string]int64{}
 	for _, p := range l.placements {
 		if p.Rests() {

@@ -189,14 +189,14 @@ func (l *Ledger) changeTurn(id string, change func(*Turn)) {
 //
 // An entry that is in line because it has made way does not get its place back in the same manner: two jobs that
 // run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has made way because
-// of a share: that was within its own when it was promised the place.
+// of a quota: that was within its own when it was promised the place.
 func MayPreempt(w, p *Placement, r Reason) bool {
 	var own Reason
 	if w.WasPreempted() {
 		own = w.Preemption.Reason
 	}
 	switch r {
-	case ReasonShare:
+	case ReasonQuota:
 		return p.Owner != w.Owner && (own == "" || w.Preemption.Name != p.NameInLine()) && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
 	case ReasonAsleep:
 		return own != ReasonAsleep
@@ -226,15 +226,15 @@ func (p *Placement) NameInLine() string {
 }
 
 // isDue reports whether a container is still as its holder has seen it, and may be preempted for an entry of the line.
-func (l *Ledger) isDue(shares *Shares, w *Placement, v Victim) bool {
+func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 	p := l.placements[v.Placement]
 	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
-		MayPreempt(w, p, v.Reason) && shares.Applies(v.Reason, p, v.Asleep, l.at)
+		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
 // mayGetRoom reports whether the victims may make way for an entry of the line.
-func (l *Ledger) mayGetRoom(shares *Shares, w *Placement, victims []*Placement) bool {
-	return shares != nil && w.standsInLine() && shares.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
+func (l *Ledger) mayGetRoom(quotas *Quotas, w *Placement, victims []*Placement) bool {
+	return quotas != nil && w.standsInLine() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
 }
 
 // areWhole reports whether the placements have all members of their gangs.
@@ -250,25 +250,25 @@ func (l *Ledger) refuseOutdated(entry string) Result {
 }
 
 func (l *Ledger) preempt(c *Preempt) Result {
-	w, shares := l.placements[c.For], l.Shares()
+	w, quotas := l.placements[c.For], l.Quotas()
 	if len(c.Nodes)+len(c.Victims) > 0 && !w.standsInLine() {
 		return l.refuseOutdated(c.For)
 	}
 	var victims []*Placement
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
-		if !l.isDue(shares, w, v) || l.WaiterOf(p) != nil && p.Preemption.For != w.ID {
+		if !l.isDue(quotas, w, v) || l.WaiterOf(p) != nil && p.Preemption.For != w.ID {
 			return l.refuseOutdated(c.For)
 		}
 		victims = append(victims, p)
 	}
-	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetRoom(shares, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
+	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetRoom(quotas, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
 		return l.refuseOutdated(c.For)
 	}
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
-		limit := shares.Of(p.Owner)
+		limit := quotas.Of(p.Owner)
 		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
@@ -300,7 +300,7 @@ func NewestNotice(noticed []*Placement) (at time.Time) {
 }
 
 func (l *Ledger) yield(c *Yield) Result {
-	w, shares := l.placements[c.For], l.Shares()
+	w, quotas := l.placements[c.For], l.Quotas()
 	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.Turn.Earmarked, c.Node) {
 		return l.refuseOutdated(c.For)
 	}
@@ -312,12 +312,12 @@ func (l *Ledger) yield(c *Yield) Result {
 		return Result{}
 	}
 	noticed := l.NoticedFor(w.ID)
-	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(shares, w, noticed) || !l.HasJustRoom(w) {
+	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(quotas, w, noticed) || !l.HasJustRoom(w) {
 		return l.refuseOutdated(c.For)
 	}
 	all := true
 	for _, p := range noticed {
-		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: shares.Of(p.Owner).Idle}
+		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: quotas.Of(p.Owner).Idle}
 		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
 			return l.refuseOutdated(c.For)
 		} else if p.Node == c.Node {
@@ -325,7 +325,7 @@ func (l *Ledger) yield(c *Yield) Result {
 		} else if l.at.Sub(p.Preemption.Agreed).Abs() > agreedFor {
 			all = false
 		}
-		if !l.isDue(shares, w, seen) {
+		if !l.isDue(quotas, w, seen) {
 			return l.refuseOutdated(c.For)
 		}
 	}

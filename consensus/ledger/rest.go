@@ -84,7 +84,7 @@ func (l *Ledger) MayRest(p *Placement) bool {
 // Occupies reports whether the placement holds something that another container may need.
 func (p *Placement) Occupies() bool {
 	g := &p.Grant
-	return !g.Shares() || g.MilliCPU > 0 || g.Memory > 0 || len(g.GPUs) > 0 ||
+	return !g.IsUnpinned() || g.MilliCPU > 0 || g.Memory > 0 || len(g.GPUs) > 0 ||
 		slices.ContainsFunc(p.Request.Ports, func(w sched.PortWish) bool { return w.Host != 0 && w.End == 0 })
 }
 

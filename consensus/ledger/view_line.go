@@ -104,14 +104,14 @@ func (p *Placement) EndsAt() time.Time {
 
 // WhyBefore says why one container stands in line before another one, in words that follow its name.
 func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
-	gpus, cores := l.shares()
-	shares := l.Shares()
+	gpus, cores := l.sumHeld()
+	quotas := l.Quotas()
 	long := func(p *Placement) bool { return now.Sub(p.Turn.Since) >= longWait }
 	plain := func(p *Placement) bool { return !p.Request.AllGPUs && len(p.Request.GPUs) == 0 }
 	switch {
 	case first.Turn.First > second.Turn.First:
 		return "was put first by an administrator"
-	case shares.Covers(first) != shares.Covers(second):
+	case quotas.Covers(first) != quotas.Covers(second):
 		return "is within its owner's GPU quota"
 	case long(first):
 		return "has waited for more than a day"

@@ -100,7 +100,7 @@ func writeImage(body []byte, image string) ([]byte, error) {
 }
 
 func writeCPU(host host.Object, g *sched.Grant, shared sched.CPUSet) {
-	if !g.Shares() {
+	if !g.IsUnpinned() {
 		for _, quota := range []string{"NanoCpus", "CpuQuota", "CpuPeriod"} {
 			host.Remove(quota)
 		}

@@ -26,7 +26,7 @@ func (n *Creator) MovePinned(ctx context.Context) error {
 		}
 		shared, all = h.Shared(), h.Cores
 		for _, p := range l.Placed(n.Cfg.ID) {
-			if p.Place().Shares() {
+			if p.Place().IsUnpinned() {
 				sharers[p.ID] = p
 			}
 		}
@@ -73,7 +73,7 @@ func (n *Creator) MissingLimits() engine.MissingLimits {
 
 // Unenforced returns why the engine would not enforce the grant, or "" if it would.
 func (n *Creator) Unenforced(g *sched.Grant) string {
-	if lacks := n.MissingLimits(); !lacks.Enforces(!g.Shares(), g.Shares() && g.MilliCPU > 0, g.Memory > 0) {
+	if lacks := n.MissingLimits(); !lacks.Enforces(!g.IsUnpinned(), g.IsUnpinned() && g.MilliCPU > 0, g.Memory > 0) {
 		return lacks.String()
 	}
 	return ""

@@ -84,7 +84,7 @@ type ReadyCreate struct {
 
 // FollowPins moves a new container if cores were pinned or freed during its create, by a call that could not move it yet.
 func (n *Creator) FollowPins(c *ReadyCreate) {
-	if _, now, _ := n.Granted(c.p.ID); c.p.Grant.Shares() && !now.Equal(c.shared) {
+	if _, now, _ := n.Granted(c.p.ID); c.p.Grant.IsUnpinned() && !now.Equal(c.shared) {
 		if err := n.MovePinned(n.Life); err != nil {
 			n.Log.Warn("container still runs on cores that are pinned to others", "container", c.p.Name, "err", err)
 			n.Kick()
@@ -197,7 +197,7 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 		n.Cards.Report(n.Life)
 		return err
 	}
-	if p.Grant.Shares() {
+	if p.Grant.IsUnpinned() {
 		return nil
 	}
 	if err := n.MovePinned(n.Life); err != nil {

@@ -25,9 +25,9 @@ type Activities map[string]map[string]protocol.Activity
 
 // NeedsActivities reports whether [PlanPreemption] has any use for them.
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
-	shares, gate := l.Shares(), l.GateAt(now)
-	return shares != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
-		return (shares.Covers(w) || shares.Of(w.Owner).Idle > 0 && shares.CoversAfter(w, shares.Holders(w.Owner))) && gate.Bar(w) == ledger.BarNone
+	quotas, gate := l.Quotas(), l.GateAt(now)
+	return quotas != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
+		return (quotas.Covers(w) || quotas.Of(w.Owner).Idle > 0 && quotas.CoversAfter(w, quotas.Holders(w.Owner))) && gate.Bar(w) == ledger.BarNone
 	})
 }
 
@@ -37,7 +37,7 @@ type planner struct {
 	l      *ledger.Ledger
 	now    time.Time
 	seen   Activities
-	shares *ledger.Shares
+	quotas *ledger.Quotas
 	gate   *ledger.Gate
 	// calling has the nodes to which an entry of the line is about to be called.
 	calling map[string]bool
@@ -52,10 +52,10 @@ type planner struct {
 // PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
-	p := &planner{Facts: hosts, l: l, now: now, seen: seen, shares: l.Shares(), gate: l.GateAt(now), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
+	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
-		if v.IsStopping() && now.Sub(v.Preemption.At) > p.shares.LongestGrace(v)+killWithin {
+		if v.IsStopping() && now.Sub(v.Preemption.At) > p.quotas.LongestGrace(v)+killWithin {
 			p.stuck[v.Node] = true
 		}
 	}
@@ -124,7 +124,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	bare.Request.Ports = nil
 	for _, h := range p.l.Hosts() {
 		if p.l.WidestVacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
-			return v.IsNoticed() || len(p.shares.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
+			return v.IsNoticed() || len(p.quotas.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
 		}) {
 			nodes[h.ID] = true
 		}
@@ -135,15 +135,15 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 
 // mayGetRoom reports whether others should make way for an entry of the line.
 func (p *planner) mayGetRoom(w *ledger.Placement) bool {
-	return p.shares != nil && (p.shares.Covers(w) || p.shares.CoversAfter(w, p.findSleepers(w.Owner))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
+	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.Owner))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
 
-// findSleepers returns the containers that count for a user's share and have slept long enough to make way.
+// findSleepers returns the containers that count for a user's quota and have slept long enough to make way.
 func (p *planner) findSleepers(user string) []*ledger.Placement {
 	if _, known := p.sleepers[user]; !known {
-		p.sleepers[user] = slices.DeleteFunc(slices.Clone(p.shares.Holders(user)), func(v *ledger.Placement) bool {
-			return !p.shares.Applies(ledger.ReasonAsleep, v, p.seen[v.Node][v.Container].Asleep, p.now)
+		p.sleepers[user] = slices.DeleteFunc(slices.Clone(p.quotas.Holders(user)), func(v *ledger.Placement) bool {
+			return !p.quotas.Applies(ledger.ReasonAsleep, v, p.seen[v.Node][v.Container].Asleep, p.now)
 		})
 	}
 	return p.sleepers[user]
@@ -170,7 +170,7 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return true
 	}
 	noticed := p.l.NoticedFor(w.ID)
-	return p.mayGetRoom(w) && p.shares.Covers(w) && p.l.HasJustRoom(w) &&
+	return p.mayGetRoom(w) && p.quotas.Covers(w) && p.l.HasJustRoom(w) &&
 		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
 		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) })
 }
@@ -183,14 +183,14 @@ func (p *planner) isOpen(node string) bool {
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
 // itself before it stops anything.
 func (p *planner) isStillDue(w, v *ledger.Placement) bool {
-	asleep, reason := p.shares.Of(v.Owner).Idle, v.Preemption.Reason
+	asleep, reason := p.quotas.Of(v.Owner).Idle, v.Preemption.Reason
 	if running, answered := p.seen[v.Node]; answered {
 		activity, runs := running[v.Container]
 		if asleep = activity.Asleep; !runs {
 			return false
 		}
 	}
-	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.shares.Applies(reason, v, asleep, p.now)
+	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.quotas.Applies(reason, v, asleep, p.now)
 }
 
 func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }

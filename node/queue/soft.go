@@ -17,23 +17,23 @@ type softPlan struct {
 	Facts
 	l      *ledger.Ledger
 	now    time.Time
-	shares *ledger.Shares
+	quotas *ledger.Quotas
 	kept   *ledger.KeptHosts
 	nodes  map[string][]string          // by entry, sorted
 	takers map[string]*ledger.Placement // entries by node
 }
 
-// planSoft keeps hosts for the first entry within its owner's share that is large and can be helped. Entries that have
+// planSoft keeps hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
 // hosts already keep them wherever they stand: a sweep comes first again when it has drained. Rooms is as Ledger.Next
 // returns it.
 func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []string, now time.Time) *softPlan {
-	s := &softPlan{Facts: f, l: l, now: now, shares: l.Shares(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
+	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
 	if !l.KeepsJobRepairs() {
 		return s
 	}
 	gate, tries := l.GateAt(now), 0
 	mayKeep := func(p *ledger.Placement) bool {
-		hasClaim := !p.Spare && s.shares.Covers(p) && (s.shares != nil || p.Request.AllGPUs || len(p.Request.GPUs) > 0)
+		hasClaim := !p.Spare && s.quotas.Covers(p) && (s.quotas != nil || p.Request.AllGPUs || len(p.Request.GPUs) > 0)
 		return hasClaim && gate.Bar(p) == ledger.BarNone && !f.isStuck(l, p)
 	}
 	for _, p := range line {
@@ -100,7 +100,7 @@ func (s *softPlan) judgeStay(p, w *ledger.Placement) stay {
 		return stayUnknown
 	}
 	preempts := func(r ledger.Reason) bool { return ledger.MayPreempt(w, p, r) }
-	if !s.l.NeverMakesWay(p) && slices.ContainsFunc(s.shares.Reasons(p, 0, s.now), preempts) {
+	if !s.l.NeverMakesWay(p) && slices.ContainsFunc(s.quotas.Reasons(p, 0, s.now), preempts) {
 		return stayPreemptible
 	}
 	end, isOld := p.EndsAt(), s.now.Sub(p.HeldSince()) >= keepWithin
@@ -161,7 +161,7 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	}
 	d.singles = max(0, int(d.awaited)-members)
 	bearable := stayUnknown
-	if s.shares == nil { // without limits, nothing makes a forgotten container leave
+	if s.quotas == nil { // without limits, nothing makes a forgotten container leave
 		bearable = stayEnds
 	}
 	for ; d.longest <= bearable; d.longest++ {

@@ -16,7 +16,7 @@ const (
 	rankNoticed rank = iota // its notice runs already
 	rankAsleep
 	rankSpare
-	rankShare
+	rankQuota
 	rankTime
 )
 
@@ -94,7 +94,7 @@ func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate)
 		}
 	}
 	victims = p.l.Trim(w, nodes, victims)
-	if !p.shares.CoversAfter(w, victims) || !p.l.FitsAfter(w, nodes, victims) || len(victims) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
+	if !p.quotas.CoversAfter(w, victims) || !p.l.FitsAfter(w, nodes, victims) || len(victims) == 0 && !slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) }) {
 		return nil
 	}
 	preempt := &ledger.Preempt{For: w.ID, Nodes: nodes}
@@ -125,7 +125,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 
 // mayTakeAll reports whether others make way for an entry of the line that asks for all GPUs, and would get this many.
 func (p *planner) mayTakeAll(w *ledger.Placement, gpus int) bool {
-	return p.shares.CoversGPUs(w, gpus, p.findSleepers(w.Owner)) && p.gate.CheckHardLimitFor(w, gpus) == nil
+	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.Owner)) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
 
 // hasFailedOn reports whether a node could not make one of the containers a while ago.
@@ -142,7 +142,7 @@ func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, b
 func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	vacancy := p.l.Vacancy(node, w)
 	var candidates []*candidate
-	covered := p.shares.CoversAfter(w, nil) // otherwise only its owner's sleepers go for it
+	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's sleepers go for it
 	for _, v := range p.l.Placed(node) {
 		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findSleepers(w.Owner), v)) {
 			if c := p.findCandidate(w, v); c != nil {
@@ -186,7 +186,7 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 	}
 	applies := func(r ledger.Reason) bool {
 		for i, m := range together {
-			if !ledger.MayPreempt(w, m, r) || !p.shares.Applies(r, m, victims[i].Asleep, p.now) {
+			if !ledger.MayPreempt(w, m, r) || !p.quotas.Applies(r, m, victims[i].Asleep, p.now) {
 				return false
 			}
 		}
@@ -197,8 +197,8 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 	switch {
 	case applies(ledger.ReasonSpare):
 		reason, c.rank = ledger.ReasonSpare, rankSpare
-	case applies(ledger.ReasonShare):
-		reason, c.rank = ledger.ReasonShare, rankShare
+	case applies(ledger.ReasonQuota):
+		reason, c.rank = ledger.ReasonQuota, rankQuota
 	case v.IsNoticed() && applies(v.Preemption.Reason):
 		reason, c.rank = v.Preemption.Reason, rankNoticed
 	case applies(ledger.ReasonAsleep):

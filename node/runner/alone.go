@@ -47,7 +47,7 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 			return err
 		}
 	}
-	if !grant.Shares() {
+	if !grant.IsUnpinned() {
 		if err := n.Creator.SetCores(p.Container, grant.Cores.List()); err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (n *Runners) isUsed(g *sched.Grant, but string) bool {
 
 // collides reports whether a container has cards or cores of the grant for itself. P is its placement, if known.
 func collides(c *engine.Container, p *ledger.Placement, g *sched.Grant) bool {
-	return overlap(c.GPUs, g.GPUs) || (p == nil || !p.Place().Shares()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
+	return overlap(c.GPUs, g.GPUs) || (p == nil || !p.Place().IsUnpinned()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
 }
 
 // takeAlone notes what a container gets without the ledger. It returns false if another one has got some of
@@ -127,7 +127,7 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 // checkUnused refuses a start if another container of the cluster runs on one of the placement's cards or cores,
 // or is about to.
 func (n *Runners) checkUnused(p *ledger.Placement) error {
-	if len(p.Grant.GPUs) == 0 && p.Grant.Shares() {
+	if len(p.Grant.GPUs) == 0 && p.Grant.IsUnpinned() {
 		return nil
 	}
 	others := map[string]*ledger.Placement{}

@@ -195,7 +195,7 @@ func (n *Runners) fitsGrant(p *ledger.Placement) bool {
 	if err != nil {
 		return false
 	}
-	if g := &p.Grant; g.Shares() {
+	if g := &p.Grant; g.IsUnpinned() {
 		return c.Memory == g.Memory && (g.MilliCPU == 0) == (c.NanoCPUs == 0) && c.NanoCPUs <= g.MilliCPU*1e6
 	}
 	return c.Memory == p.Grant.Memory && sched.CPUs(c.Cores...).Minus(p.Grant.Cores).Count() == 0
@@ -218,7 +218,7 @@ func pinnedCores(old, held *ledger.Placement, want ledger.Limit) sched.CPUSet {
 // sharedWith returns the cores for a container that gives up its own. It returns none for a
 // container that has none of its own, because that one stays where it is.
 func (n *Runners) sharedWith(p *ledger.Placement) (shared sched.CPUSet) {
-	if p.Grant.Shares() {
+	if p.Grant.IsUnpinned() {
 		return shared
 	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

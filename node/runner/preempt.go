@@ -123,9 +123,9 @@ func (n *Runners) stopPreempted(r *runner, p *ledger.Placement, has *engine.Deta
 func (n *Runners) isStillDue(p *ledger.Placement) (due bool) {
 	running, err := n.Cfg.Activities(n.Life, n.Cfg.ID)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		shares, reason := l.Shares(), p.Preemption.Reason
-		due = err == nil && shares != nil && l.WaiterOf(p) != nil &&
-			(reason == ledger.ReasonShare || shares.Applies(reason, p, running[p.Container].Asleep, later(time.Now(), p.Preemption.At)))
+		quotas, reason := l.Quotas(), p.Preemption.Reason
+		due = err == nil && quotas != nil && l.WaiterOf(p) != nil &&
+			(reason == ledger.ReasonQuota || quotas.Applies(reason, p, running[p.Container].Asleep, later(time.Now(), p.Preemption.At)))
 	})
 	return due
 }

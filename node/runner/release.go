@@ -52,7 +52,7 @@ func (n *Runners) releaseContainer(ctx context.Context, container string, releas
 		n.Kick()
 		return fmt.Errorf("release what %s held: %w", p.Name, err)
 	}
-	if !p.Grant.Shares() {
+	if !p.Grant.IsUnpinned() {
 		n.Kick() // other containers may use its cores again
 	}
 	return nil

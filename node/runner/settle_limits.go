@@ -81,7 +81,7 @@ func actualLimits(p *ledger.Placement, c *engine.Container) (has ledger.Limit, m
 		return has, fits && (less || on.Count() < g.Cores.Count())
 	}
 	fewer := 0 < has.MilliCPU && has.MilliCPU < g.MilliCPU
-	return has, g.Shares() && fits && (fewer || less && has.MilliCPU == g.MilliCPU)
+	return has, g.IsUnpinned() && fits && (fewer || less && has.MilliCPU == g.MilliCPU)
 }
 
 // holdsBoth reports whether the placement holds something else than it asks for: its old limits
@@ -91,5 +91,5 @@ func holdsBoth(p *ledger.Placement) bool {
 	if pinned > 0 {
 		return g.Memory != p.Request.Memory || g.Cores.Count() != pinned || g.MilliCPU != 0
 	}
-	return g.Memory != p.Request.Memory || !g.Shares() || g.MilliCPU != p.Request.MilliCPU
+	return g.Memory != p.Request.Memory || !g.IsUnpinned() || g.MilliCPU != p.Request.MilliCPU
 }

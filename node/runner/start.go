@@ -184,7 +184,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // equip makes sure that a container that is about to start has the cores and cards of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
-	if p.Grant.Shares() && len(p.Grant.GPUs) == 0 && !p.HasTurn() && p.Job == nil {
+	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && !p.HasTurn() && p.Job == nil {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -198,7 +198,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	if err := n.checkUnused(p); err != nil && !has.Running {
 		return "", err
 	}
-	if !p.Grant.Shares() && !p.Woke.IsZero() { // others may have used its cores while it rested
+	if !p.Grant.IsUnpinned() && !p.Woke.IsZero() { // others may have used its cores while it rested
 		if err := n.Creator.MovePinned(n.Life); err != nil {
 			return "", fmt.Errorf("free cores %s of %s: %w", p.Grant.Cores, n.Cfg.Name, err)
 		}

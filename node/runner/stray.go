@@ -166,7 +166,7 @@ func (n *Runners) readyStray(container string) (*ledger.Placement, error) {
 	if has.Alias != "" {
 		err = n.Creator.PointAlias(has.Alias, c.Place.GPUs)
 	}
-	if err == nil && c.Place.Shares() && shared.Count() > 0 {
+	if err == nil && c.Place.IsUnpinned() && shared.Count() > 0 {
 		err = n.Creator.SetCores(container, shared.List())
 	}
 	return nil, err

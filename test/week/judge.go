@@ -132,7 +132,7 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	told := t.noticed > 0 && l.now-t.noticed >= notice
 	if !map[ledger.Reason]bool{
 		ledger.ReasonSpare:  t.spare,
-		ledger.ReasonShare:  l.countGPUs(t.owner, running) > l.Share,
+		ledger.ReasonQuota:  l.countGPUs(t.owner, running) > l.Share,
 		ledger.ReasonAsleep: told && l.now-notice >= l.sleepsAt(t),
 		ledger.ReasonTime:   told && l.now-notice >= l.overAt(t),
 	}[reason] {
@@ -140,7 +140,7 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	}
 	w.pushed[t]++
 	w.roomMade = true
-	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.roomMade && reason == ledger.ReasonShare {
+	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.roomMade && reason == ledger.ReasonQuota {
 		l.failf("%s got its place from others, and %s pushes it out in turn", t.name, w.name)
 	}
 }

@@ -15,7 +15,7 @@ func TestTurnsAreFair(t *testing.T) {
 		if r.Overdue > Promise {
 			t.Errorf("seed %d: a container within its share waits for %s while cards sleep", seed, r.Overdue)
 		}
-		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonShare] == 0 || r.Overdue == 0 {
+		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonQuota] == 0 || r.Overdue == 0 {
 			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for a sleeper is %s", seed, r.Stops, r.Overdue)
 		}
 	}

@@ -15,7 +15,7 @@ type Reason string
 // The reasons. The last two come with a notice.
 const (
 	ReasonSpare  Reason = "spare"  // its owner has said so
-	ReasonShare  Reason = "share"  // it runs on more GPUs than its owner can count on
+	ReasonQuota  Reason = "share"  // it runs on more GPUs than its owner can count on
 	ReasonAsleep Reason = "asleep" // it has done no work for as long as the limit idle says
 	ReasonTime   Reason = "time"   // it is over its time
 )
@@ -36,7 +36,7 @@ func (l *Ledger) IsComposed(p *Placement) bool {
 }
 
 // NeverMakesWay reports whether the container is a part of a compose project, or would be removed at its end. Those
-// fill their owner's share first, also if they are spare.
+// fill their owner's quota first, also if they are spare.
 func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
 // HeldSince returns the leader's time when the placement got its present place, and its volumes.
@@ -49,9 +49,9 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// Shares applies limits to the containers. It is valid as long as its ledger does not change. All its methods
+// Quotas applies limits to the containers. It is valid as long as its ledger does not change. All its methods
 // may be called on nil, which stands for a cluster without limits.
-type Shares struct {
+type Quotas struct {
 	ledger *Ledger
 	limits settings.Limits
 	// All of these leave out spare containers that can make way, and those that are being stopped.
@@ -61,12 +61,12 @@ type Shares struct {
 	beyond    map[string]bool         // by placement; nil until it is needed
 }
 
-// Shares returns the Shares of the present state, or nil if the settings have no limits.
-func (l *Ledger) Shares() *Shares {
+// Quotas returns the Quotas of the present state, or nil if the settings have no limits.
+func (l *Ledger) Quotas() *Quotas {
 	if l.settings.Limits == nil {
 		return nil
 	}
-	s := &Shares{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
+	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
 	for _, p := range l.placements {
 		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverMakesWay(p)) && !p.IsStopping() {
 			s.holders[p.Owner] = append(s.holders[p.Owner], p)
@@ -81,8 +81,8 @@ func (l *Ledger) Shares() *Shares {
 	return s
 }
 
-// countHeld returns how many GPUs count for an owner's share if some containers are gone.
-func (s *Shares) countHeld(owner string, gone []*Placement) int {
+// countHeld returns how many GPUs count for an owner's quota if some containers are gone.
+func (s *Quotas) countHeld(owner string, gone []*Placement) int {
 	if held, known := s.held[owner]; known && !slices.ContainsFunc(gone, func(p *Placement) bool { return p.Owner == owner }) {
 		return held
 	}
@@ -96,7 +96,7 @@ func (s *Shares) countHeld(owner string, gone []*Placement) int {
 }
 
 // countAdded returns how many more GPUs an owner has when an earmarked entry runs: its own sleepers may go for it.
-func (s *Shares) countAdded(w *Placement) int {
+func (s *Quotas) countAdded(w *Placement) int {
 	return max(0, s.ledger.countWanted(w)+s.countHeld(w.Owner, s.ledger.NoticedFor(w.ID))-s.held[w.Owner])
 }
 
@@ -128,7 +128,7 @@ func (l *Ledger) countWanted(w *Placement) int {
 }
 
 // Of returns the limit of a user.
-func (s *Shares) Of(user string) settings.Allowance {
+func (s *Quotas) Of(user string) settings.Allowance {
 	if s == nil {
 		return settings.Limits{}.Of(user)
 	}
@@ -136,85 +136,85 @@ func (s *Shares) Of(user string) settings.Allowance {
 }
 
 // LongestGrace returns how long a container that must make way has after SIGTERM at most, whatever its stop timeout is.
-func (s *Shares) LongestGrace(p *Placement) time.Duration {
+func (s *Quotas) LongestGrace(p *Placement) time.Duration {
 	return max(p.Preemption.Grace, s.Of(p.Owner).MaxGrace)
 }
 
-// Held returns how many GPUs count for a user's share.
-func (s *Shares) Held(user string) int {
+// Held returns how many GPUs count for a user's quota.
+func (s *Quotas) Held(user string) int {
 	if s == nil {
 		return 0
 	}
 	return s.held[user]
 }
 
-// HeldBeside is [Shares.Held] for the owner of a placement, without it and its gang.
-func (s *Shares) HeldBeside(p *Placement) int {
+// HeldBeside is [Quotas.Held] for the owner of a placement, without it and its gang.
+func (s *Quotas) HeldBeside(p *Placement) int {
 	if s == nil {
 		return 0
 	}
 	return s.countHeld(p.Owner, s.ledger.Together(p))
 }
 
-// Holders returns the containers that count for a user's share, in no order. The caller must not change the list.
-func (s *Shares) Holders(user string) []*Placement {
+// Holders returns the containers that count for a user's quota, in no order. The caller must not change the list.
+func (s *Quotas) Holders(user string) []*Placement {
 	if s == nil {
 		return nil
 	}
 	return s.holders[user]
 }
 
-// Covers reports whether an entry of the line would be within its owner's share, when those have gone that have a
+// Covers reports whether an entry of the line would be within its owner's quota, when those have gone that have a
 // notice for it. Only for such an entry do others make way. Without limits all are.
-func (s *Shares) Covers(w *Placement) bool {
+func (s *Quotas) Covers(w *Placement) bool {
 	if s != nil && w.IsEarmarked() {
 		return s.CoversAfter(w, s.ledger.NoticedFor(w.ID))
 	}
 	return s.CoversAfter(w, nil)
 }
 
-// CoversAfter is [Shares.Covers] if these containers go for the entry instead.
-func (s *Shares) CoversAfter(w *Placement, gone []*Placement) bool {
+// CoversAfter is [Quotas.Covers] if these containers go for the entry instead.
+func (s *Quotas) CoversAfter(w *Placement, gone []*Placement) bool {
 	return s == nil || s.CoversGPUs(w, s.ledger.countWanted(w), gone)
 }
 
-// CoversGPUs is [Shares.CoversAfter] if the entry gets this many GPUs.
-func (s *Shares) CoversGPUs(w *Placement, wanted int, gone []*Placement) bool {
+// CoversGPUs is [Quotas.CoversAfter] if the entry gets this many GPUs.
+func (s *Quotas) CoversGPUs(w *Placement, wanted int, gone []*Placement) bool {
 	if s == nil {
 		return true
 	}
-	taken, share := s.countHeld(w.Owner, gone)+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
+	taken, quota := s.countHeld(w.Owner, gone)+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
 	if w.IsEarmarked() {
 		taken -= s.countAdded(w)
 	}
-	return !w.Spare && (wanted == 0 || share == settings.Unlimited || taken+wanted <= share)
+	return !w.Spare && (wanted == 0 || quota == settings.Unlimited || taken+wanted <= quota)
 }
 
-// IsBeyond reports whether a container runs on more than its owner's share. Those that never make way fill that
+// IsBeyond reports whether a container runs on more than its owner's quota. Those that never make way fill that
 // first, and then the oldest.
-func (s *Shares) IsBeyond(p *Placement) bool {
+func (s *Quotas) IsBeyond(p *Placement) bool {
 	if s == nil {
 		return false
 	}
 	if s.beyond == nil {
 		s.beyond = map[string]bool{}
 		for owner, holders := range s.holders {
-			if share := s.Of(owner).GPUs; share != settings.Unlimited && s.held[owner] > share {
-				s.markBeyond(holders, share)
+			if quota := s.Of(owner).GPUs; quota != settings.Unlimited && s.held[owner] > quota {
+				s.markBeyond(holders, quota)
 			}
 		}
 	}
 	return s.beyond[p.ID]
 }
 
-func (s *Shares) markBeyond(holders []*Placement, share int) {
+func (s *Quotas) markBeyond(holders []*Placement, quota int) {
 	yes := map[bool]int{true: 1}
 	slices.SortFunc(holders, func(a, b *Placement) int {
 		return cmp.Or(yes[s.ledger.NeverMakesWay(b)]-yes[s.ledger.NeverMakesWay(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
 	gpus := map[string]bool{}
 	for _, p := range holders {
-		if s.ledger.addGPUs(gpus, p.Node, &p.Grant); len(gpus) > share {
+		if s.ledger.addGPUs(gpus, p.Node, &p.Grant); len(gpus) > quota {
 			for _, m := range s.ledger.Together(p) {
 				s.beyond[m.ID] = true
 			}
@@ -223,7 +223,7 @@ func (s *Shares) markBeyond(holders []*Placement, share int) {
 }
 
 // OverAt returns from when a container is over its time, or zero for never.
-func (s *Shares) OverAt(p *Placement) time.Time {
+func (s *Quotas) OverAt(p *Placement) time.Time {
 	if s == nil {
 		return time.Time{}
 	}
@@ -242,7 +242,7 @@ func (s *Shares) OverAt(p *Placement) time.Time {
 
 // SleepsAt returns from when a container counts as a sleeper if it does no more work, or zero for never. It has
 // done none for the time asleep.
-func (s *Shares) SleepsAt(p *Placement, asleep time.Duration, now time.Time) time.Time {
+func (s *Quotas) SleepsAt(p *Placement, asleep time.Duration, now time.Time) time.Time {
 	idle := s.Of(p.Owner).Idle
 	if idle == 0 {
 		return time.Time{}
@@ -255,7 +255,7 @@ func (s *Shares) SleepsAt(p *Placement, asleep time.Duration, now time.Time) tim
 }
 
 // Applies reports whether a container may be preempted for the reason. It has done no work for the time asleep.
-func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
+func (s *Quotas) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
 	if s == nil || p.State() != StateHolding || !p.IsMade() || s.ledger.IsComposed(p) || p.IsMigrating() {
 		return false
 	}
@@ -263,7 +263,7 @@ func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.
 	switch r {
 	case ReasonSpare:
 		return p.Spare
-	case ReasonShare:
+	case ReasonQuota:
 		return s.IsBeyond(p)
 	case ReasonAsleep:
 		from = s.SleepsAt(p, asleep, now)
@@ -274,8 +274,8 @@ func (s *Shares) Applies(r Reason, p *Placement, asleep time.Duration, now time.
 }
 
 // Reasons returns all for which a container may be preempted, the one that counts first.
-func (s *Shares) Reasons(p *Placement, asleep time.Duration, now time.Time) []Reason {
-	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonShare, ReasonAsleep, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, asleep, now) })
+func (s *Quotas) Reasons(p *Placement, asleep time.Duration, now time.Time) []Reason {
+	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonQuota, ReasonAsleep, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, asleep, now) })
 }
 
 // Together returns the placements that make way together with this one: the members of its gang that have their
