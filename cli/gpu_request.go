@@ -72,7 +72,7 @@ func (r *gpuRequest) set(key, value, field string) (err error) {
 		return fmt.Errorf("gpu request key '%s' has no value", key)
 	}
 	switch key {
-	case "model", "mig":
+	case "model", "mig", "share":
 		r.options[key] = value
 	case "mem":
 		if n, err := units.RAMInBytes(value); err != nil || n <= 0 {
@@ -97,7 +97,7 @@ func (r *gpuRequest) set(key, value, field string) (err error) {
 			r.options[name] = value
 		}
 	default:
-		return fmt.Errorf("unexpected key '%s' in '%s': the keys are model, mem, mig, device, count, driver, capabilities and options", key, field)
+		return fmt.Errorf("unexpected key '%s' in '%s': the keys are model, mem, share, mig, device, count, driver, capabilities and options", key, field)
 	}
 	return err
 }

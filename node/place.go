@@ -176,7 +176,11 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 			if crowd.Matters() {
 				return pickApart(hosts, load, &asks.Request, crowd)
 			}
-			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
+			best, misfit := sched.Pick(hosts, load, &c.Request, countCandidates(c))
+			if len(best) > 0 && c.Request.Share() > 0 { // the ledger packs shares, and knows no preferences
+				best = keepPreferred(best, &c.Request)
+			}
+			return best, misfit
 		}
 		usable, lacks := n.usable(l, &asks, i)
 		usable = slices.DeleteFunc(usable, func(h *sched.Host) bool {
@@ -189,7 +193,8 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
 		var refused *sched.Misfit
-		if sparing := l.Sparing(fetching); sparing != nil {
+		joinsShares := func(h *sched.Host) bool { return h.Slack(&c.Request) != sched.NoSlack }
+		if sparing := l.Sparing(fetching); sparing != nil && !slices.ContainsFunc(fetching, joinsShares) {
 			best, _ = pick(sparing)
 		}
 		if len(best) == 0 {
@@ -221,10 +226,15 @@ func pickApart(hosts []*sched.Host, load func(string) sched.Load, r *sched.Reque
 	if len(best) == 0 {
 		return nil, misfit
 	}
-	least := r.CountUnmet(slices.MinFunc(best, func(a, b *sched.Host) int { return r.CountUnmet(a) - r.CountUnmet(b) }))
-	best = slices.DeleteFunc(best, func(h *sched.Host) bool { return r.CountUnmet(h) > least })
+	best = keepPreferred(best, r)
 	slices.SortStableFunc(best, func(a, b *sched.Host) int { return crowd.Compare(a.ID, b.ID) })
 	return best[:min(len(best), maxApart)], nil
+}
+
+// keepPreferred returns those of some hosts that miss the fewest of the request's preferences.
+func keepPreferred(hosts []*sched.Host, r *sched.Request) []*sched.Host {
+	least := r.CountUnmet(slices.MinFunc(hosts, func(a, b *sched.Host) int { return r.CountUnmet(a) - r.CountUnmet(b) }))
+	return slices.DeleteFunc(hosts, func(h *sched.Host) bool { return r.CountUnmet(h) > least })
 }
 
 // awayPenalty is what a host without the container's networks and volumes is behind the host that

@@ -1,12 +1,14 @@
 package sched
 
+import "slices"
+
 // lastPort is the highest port that the cluster chooses.
 const lastPort = 65535
 
 // Allocate computes the grant for a request on a host:
 //
 //   - whole physical cores, in one NUMA node if possible
-//   - the cards that are closest to each other and to those cores
+//   - the cards that are closest to each other and to those cores; for a share, the fullest shared GPU
 //   - the ports that the request names; for ports that the cluster chooses, the lowest free
 //     ones from first up
 //
@@ -31,6 +33,10 @@ func Allocate(h *Host, r *Request, first uint16, next func(proto string, from in
 		g.MilliCPU = r.MilliCPU
 	}
 	g.Of = ParentGPUs(h.Cards, g.GPUs)
+	if r.Share() > 0 {
+		card := slices.IndexFunc(h.Cards, func(c Card) bool { return c.UUID == g.GPUs[0] })
+		g.Share = Share{Bytes: r.Share(), Total: h.Cards[card].Memory}
+	}
 	return g, Lack{}, true
 }
 
@@ -49,6 +55,10 @@ func allotDevices(h *Host, r *Request) (cores CPUSet, gpus []string) {
 		for i := range h.Cards {
 			cards = append(cards, i)
 		}
+	case r.Share() > 0:
+		card := h.closing(h.unsuitedCards(r)).findSpot(&r.GPUs[0], false).card
+		isNear := func(way pin) bool { return way.cores.Intersects(h.Cards[card].Near) }
+		cores, cards = ways[max(0, slices.IndexFunc(ways, isNear))].cores, []int{card}
 	case len(r.GPUs) > 0:
 		choice := newChoice(h.closing(h.unsuitedCards(r)), r.GPUs)
 		for i, way := range ways {

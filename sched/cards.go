@@ -11,7 +11,7 @@ import (
 const shownReasons = 2
 
 // free reports whether the card can be granted: it is neither closed nor held.
-func (h *Host) free(c *Card) bool { return c.Closed.IsZero() && !h.Held.gpus[c.UUID] }
+func (h *Host) free(c *Card) bool { return c.Closed.IsZero() && !h.Held.HasGPU(c.UUID) }
 
 // ParentGPUs returns the UUIDs of the GPUs that MIG devices are cut from. uuids selects the devices
 // among cards.
@@ -43,6 +43,8 @@ func fitCards(h *Host, r *Request) (Lack, bool) {
 		return fitAllGPUs(h)
 	case need == 0:
 		return Lack{}, true
+	case r.Share() > 0:
+		return fitShare(h, &r.GPUs[0])
 	case need > maxWishes: // Check refuses such requests
 		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.Cards), maxWishes)), What: "GPU", Of: OfGPUs}, false
 	case !slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w != r.GPUs[0] }):
@@ -247,7 +249,8 @@ func (h *Host) closedReasons(wouldDo func(card int) bool) (why, nameless string)
 	var closures []Closure
 	for i := range h.Cards {
 		c := &h.Cards[i]
-		if c.Closed.IsZero() || h.Held.gpus[c.UUID] || !wouldDo(i) {
+		isHeldWhole := h.Held.HasGPU(c.UUID) && h.Held.Shared(c.UUID) == 0
+		if c.Closed.IsZero() || isHeldWhole || !wouldDo(i) {
 			continue
 		}
 		if n++; !slices.Contains(closures, c.Closed) {

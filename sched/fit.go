@@ -9,7 +9,7 @@ type Lack struct {
 	Need, Free int64
 	// What names the model, the card, the port, the rule, or the reason why the host is closed.
 	What string
-	// Of is what the host has too little of, where Kind leaves that open: for TooSmall and NoPort.
+	// Of is what the host has too little of, where Kind leaves that open: for TooSmall, NoGPU and NoPort.
 	Of Resource
 	// Why says how many suitable cards are closed, and why; empty: none. WhyNameless says it without
 	// who has them.
@@ -25,6 +25,7 @@ const (
 	OfMemory
 	OfGPUs
 	OfPortRange // the ports from which the cluster chooses
+	OfGPUMemory // the memory of one GPU, for a share
 )
 
 // Kind is the reason why a request does not fit a host, worst first. The first five kinds do not

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"maps"
 	"math"
 )
@@ -48,6 +49,10 @@ type Card struct {
 	Far []int `json:",omitempty"`
 	// Traits decide which images the card can run; zero: unknown.
 	Traits Traits `json:",omitzero"`
+	// Sharing says whether the card takes shares.
+	Sharing Sharing `json:",omitempty"`
+	// Reserved is the smallest share that the card takes while it is reserved for a queued container, in bytes.
+	Reserved int64 `json:"-"`
 	// Closed says why the card takes no new containers. It is a temporary state, so it is not part of
 	// the JSON.
 	Closed Closure `json:"-"`
@@ -95,6 +100,8 @@ type Grant struct {
 	Memory int64 `json:",omitempty"`
 	// GPUs are UUIDs.
 	GPUs []string `json:",omitempty"`
+	// Share is set if the container has only a part of its one GPU.
+	Share Share `json:",omitzero"`
 	// Of are the UUIDs of the GPUs that the MIG devices among GPUs are cut from. They stay known
 	// here when the driver does not list the devices any more.
 	Of    []string  `json:",omitempty"`
@@ -115,7 +122,7 @@ type Held struct {
 	Memory     int64
 	// Whole means that a port is always held at all addresses of the host.
 	Whole   bool
-	gpus    map[string]bool
+	gpus    map[string]int64 // the bytes that are held of each card, or wholeGPU
 	sockets sockets
 }
 
@@ -130,9 +137,9 @@ func (h *Held) Add(g *Grant) {
 	}
 	for _, uuid := range g.GPUs {
 		if h.gpus == nil {
-			h.gpus = map[string]bool{}
+			h.gpus = map[string]int64{}
 		}
-		h.gpus[uuid] = true
+		h.gpus[uuid] = sum(h.gpus[uuid], cmp.Or(g.Share.Bytes, wholeGPU))
 	}
 	for _, b := range g.Ports {
 		h.AddSocket(b.Socket())
@@ -159,8 +166,8 @@ func (h *Held) Clone() Held {
 	return c
 }
 
-// HasGPU reports whether the card is held.
-func (h *Held) HasGPU(uuid string) bool { return h.gpus[uuid] }
+// HasGPU reports whether the card is held, whole or by shares.
+func (h *Held) HasGPU(uuid string) bool { return h.gpus[uuid] > 0 }
 
 // Shared returns the cores that are not pinned. Containers without cores of their own run there.
 func (h *Host) Shared() CPUSet { return h.Cores.Minus(h.Held.Cores) }

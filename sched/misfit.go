@@ -146,6 +146,9 @@ func (l Lack) Predicate() string {
 	case Closed:
 		return "is " + l.What
 	case TooSmall:
+		if l.Of == OfGPUMemory {
+			return "has only " + Bytes(l.Free) + " for shares on its largest " + l.What
+		}
 		if l.Free == 0 && l.What != "" {
 			return "has no " + l.What
 		}
@@ -161,6 +164,9 @@ func (l Lack) Predicate() string {
 		return "has " + Bytes(l.Free) + " free"
 	case NoGPU:
 		words := "has " + gpus(l.Free, l.What) + " free"
+		if l.Of == OfGPUMemory {
+			words = "has at most " + Bytes(l.Free) + " free on one " + l.What
+		}
 		if l.Why != "" {
 			words += " (" + l.Why + ")"
 		}

@@ -129,7 +129,9 @@ func parent(model string) string {
 }
 
 // takes reports whether the card satisfies the wish.
-func (w *GPUWish) takes(c *Card) bool { return w.matchesCard(c) && w.matchesModel(c) }
+func (w *GPUWish) takes(c *Card) bool {
+	return w.matchesCard(c) && (w.Share == 0 || w.Share <= c.Shareable()) && w.matchesModel(c)
+}
 
 // matchesCard reports whether the card has the UUID, the index and the memory that the wish asks
 // for.

@@ -12,6 +12,7 @@ type Load struct {
 // host lacks. These criteria count, in this order:
 //
 //   - hosts that meet more of the rules that the request prefers
+//   - for a share, hosts on which it joins a fuller shared GPU
 //   - hosts with fewer free cards: idle GPUs stay free for requests that need them, and
 //     large free groups of cards for requests that need many
 //   - emptier hosts, so that containers spread; a second of waiting for the image counts
@@ -27,7 +28,10 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
-		c := ranked{host: h, spare: h.FreeGPUs("")}
+		c := ranked{host: h, slack: h.Slack(r)}
+		if c.slack == NoSlack {
+			c.spare = h.FreeGPUs("")
+		}
 		for i := range r.Prefer {
 			if !r.Prefer[i].meets(h) {
 				c.unmet++
@@ -64,9 +68,10 @@ func (r *Request) CountUnmet(h *Host) (n int) {
 
 type ranked struct {
 	host  *Host
-	unmet int // preferred rules that the host does not meet
-	spare int // free cards, which the request would block or split up
-	full  int // percent
+	unmet int   // preferred rules that the host does not meet
+	slack int64 // see Host.Slack
+	spare int   // free cards, which the request would block or split up
+	full  int   // percent
 }
 
 // insert keeps best sorted and at most n long.
@@ -87,6 +92,9 @@ func insert(best []ranked, c ranked, n int) []ranked {
 func (c *ranked) before(d *ranked) bool {
 	if c.unmet != d.unmet {
 		return c.unmet < d.unmet
+	}
+	if c.slack != d.slack {
+		return c.slack < d.slack
 	}
 	if c.spare != d.spare {
 		return c.spare < d.spare

@@ -85,6 +85,8 @@ type GPUWish struct {
 	Memory int64 `json:",omitempty"`
 	// Profile asks for a MIG device of this profile, such as "3g.40gb".
 	Profile string `json:",omitempty"`
+	// Share asks for only this many bytes of the card's memory, beside other containers.
+	Share int64 `json:",omitempty"`
 }
 
 // PortWish asks for one port on the host.
@@ -111,7 +113,7 @@ func (r *Request) Check() error {
 		return fmt.Errorf("a container cannot have %d GPUs: the limit is %d", len(r.GPUs), maxWishes)
 	}
 	for i := range r.GPUs {
-		if err := r.GPUs[i].check(); err != nil {
+		if err := errors.Join(r.GPUs[i].check(), r.checkShare(&r.GPUs[i])); err != nil {
 			return err
 		}
 	}
@@ -208,6 +210,9 @@ func (r *Request) String() string {
 func (r *Request) gpuWords() []string {
 	if r.AllGPUs {
 		return []string{"all GPUs"}
+	}
+	if share := r.Share(); share > 0 {
+		return []string{"a " + Bytes(share) + " share of one " + r.GPUs[0].words()}
 	}
 	var words []string
 	left := slices.Clone(r.GPUs)

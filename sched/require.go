@@ -170,7 +170,7 @@ func fitGPUs(h *Host, r *Request) (Lack, bool) {
 	}
 	empty := Host{Cards: slices.Clone(h.Cards)}
 	for i := range empty.Cards {
-		empty.Cards[i].Closed = Closure{}
+		empty.Cards[i].Closed, empty.Cards[i].Reserved = Closure{}, 0
 	}
 	if _, later := fitCards(empty.closing(unsuited), r); later {
 		return lack, false

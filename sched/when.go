@@ -71,7 +71,9 @@ func (h *Host) FreeFor(r *Request) string {
 	}
 	var told []string
 	for _, w := range r.GPUs {
-		if words := w.words(); !slices.Contains(told, words) {
+		if w.Share > 0 {
+			parts = append(parts, Bytes(h.findLargestShare(&w))+" on one "+w.words())
+		} else if words := w.words(); !slices.Contains(told, words) {
 			told = append(told, words)
 			parts = append(parts, gpus(int64(h.freeFor(&w)), words))
 		}
@@ -92,9 +94,21 @@ func (h *Host) freeFor(w *GPUWish) (n int) {
 	return n
 }
 
+// findLargestShare returns the most memory that is free on a card which satisfies a wish for a share.
+func (h *Host) findLargestShare(w *GPUWish) (free int64) {
+	for i := range h.Cards {
+		if c := &h.Cards[i]; c.isOpenFor(w) {
+			free = max(free, h.FreeForShares(c))
+		}
+	}
+	return free
+}
+
 // Missing describes how much more the host would need, such as "8 cores".
 func (l Lack) Missing() string {
 	switch {
+	case l.Of == OfGPUMemory:
+		return Bytes(l.Need-l.Free) + " on one " + l.What
 	case l.Kind == NoCores && l.What != "":
 		return "cores " + l.What
 	case l.Kind == NoCores:

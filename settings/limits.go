@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,27 +42,27 @@ type Limits map[string]Limit
 
 // Limit is one line of [Limits]. What is nil or 0 is left to the line for [Everybody].
 type Limit struct {
-	GPUs   *int          `json:",omitempty"`
+	GPUs   *float64      `json:",omitempty"`
 	Time   time.Duration `json:",omitempty"`
 	Idle   time.Duration `json:",omitempty"`
 	Notice time.Duration `json:",omitempty"`
 	Grace  time.Duration `json:",omitempty"`
 
-	HardGPUs *int          `json:",omitempty"`
+	HardGPUs *float64      `json:",omitempty"`
 	MaxGrace time.Duration `json:",omitempty"`
 }
 
 // Allowance is the limit that holds for one user.
 type Allowance struct {
-	// GPUs is the user's share, or [Unlimited].
-	GPUs int
+	// GPUs is the user's quota, or [Unlimited].
+	GPUs float64
 	// Time is how long a container may run, and Idle how long it may sleep, before it can be asked to make way.
 	// 0 is for ever.
 	Time, Idle time.Duration
 	// Notice is the time from that request to SIGTERM, and Grace from then to SIGKILL.
 	Notice, Grace time.Duration
 	// HardGPUs is how many GPUs the user's containers may hold that are never preempted, or [Unlimited].
-	HardGPUs int
+	HardGPUs float64
 	// MaxGrace is the longest grace that a container gets by its own stop timeout. It is at least Grace.
 	MaxGrace time.Duration
 }
@@ -70,10 +72,10 @@ func (l Limits) Of(user string) Allowance {
 	own, all := l[user], l[Everybody]
 	grace := cmp.Or(own.Grace, all.Grace, DefaultGrace)
 	return Allowance{
-		GPUs: *cmp.Or(own.GPUs, all.GPUs, new(Unlimited)),
+		GPUs: *cmp.Or(own.GPUs, all.GPUs, new(float64(Unlimited))),
 		Time: max(0, cmp.Or(own.Time, all.Time)), Idle: max(0, cmp.Or(own.Idle, all.Idle)),
 		Notice: cmp.Or(own.Notice, all.Notice, DefaultNotice), Grace: grace,
-		HardGPUs: *cmp.Or(own.HardGPUs, all.HardGPUs, new(Unlimited)),
+		HardGPUs: *cmp.Or(own.HardGPUs, all.HardGPUs, new(float64(Unlimited))),
 		MaxGrace: max(grace, cmp.Or(own.MaxGrace, all.MaxGrace, DefaultMaxGrace)),
 	}
 }
@@ -90,6 +92,17 @@ func (a Allowance) CapStopTimeout(seconds int) time.Duration {
 func (s *Settings) SetsHardLimits() bool {
 	for _, l := range s.Limits {
 		if l.HardGPUs != nil || l.MaxGrace != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// SetsShares reports whether the settings have values that only hosts with version 23 of the log can read.
+func (s *Settings) SetsShares() bool {
+	hasFraction := func(n *float64) bool { return n != nil && *n != math.Trunc(*n) }
+	for _, l := range s.Limits {
+		if hasFraction(l.GPUs) || hasFraction(l.HardGPUs) {
 			return true
 		}
 	}
@@ -138,11 +151,17 @@ func (c cursor) saysNone() bool {
 	return ok && (lit.Kind() == 'n' || lit.Kind() == '"' && slices.Contains([]string{"none", "unlimited"}, fieldName(lit.String())))
 }
 
-func (c cursor) gpusOrNone() *int {
+// gpusOrNone reads a number of GPUs, which may have a fraction for shares.
+func (c cursor) gpusOrNone() *float64 {
 	if c.saysNone() {
-		return new(Unlimited)
+		return new(float64(Unlimited))
 	}
-	return new(int(c.whole(0, maxGPUs)))
+	digits, ok := c.number()
+	n, err := strconv.ParseFloat(digits, 64)
+	if ok && (err != nil || n > maxGPUs) {
+		c.fail("must be from 0 to %d", maxGPUs)
+	}
+	return new(math.Round(n*1000) / 1000)
 }
 
 func (c cursor) durationOrNone() time.Duration {
@@ -176,11 +195,11 @@ func formatLimits(limits Limits) (rows []string) {
 	for _, user := range slices.Sorted(maps.Keys(limits)) {
 		l := limits[user]
 		var parts []string
-		for i, n := range []*int{l.GPUs, l.HardGPUs} {
+		for i, n := range []*float64{l.GPUs, l.HardGPUs} {
 			if name := []string{"gpus", "hard_gpus"}[i]; n != nil && *n == Unlimited {
 				parts = append(parts, fmt.Sprintf(`"%s": "none"`, name))
 			} else if n != nil {
-				parts = append(parts, fmt.Sprintf(`"%s": %d`, name, *n))
+				parts = append(parts, fmt.Sprintf(`"%s": %s`, name, strconv.FormatFloat(*n, 'f', -1, 64)))
 			}
 		}
 		for i, d := range []time.Duration{l.Time, l.Idle, l.Notice, l.Grace, l.MaxGrace} {

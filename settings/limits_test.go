@@ -49,7 +49,7 @@ func TestMistakesInLimitsAreNamed(t *testing.T) {
 		`{"*": 2}`:                   "/limits/*: must be an object",
 		`{"*": {"gpu": 2}}`:          "did you mean gpus?",
 		`{"*": {"gpus": -1}}`:        "/limits/*/gpus: must not be negative",
-		`{"*": {"gpus": 1.5}}`:       "must be a whole number",
+		`{"*": {"gpus": 1e9}}`:       "must be from 0 to 1048576",
 		`{"*": {"idle": 120}}`:       `/limits/*/idle: must be a time from 1s to 366d with its unit, such as "30m", "2h" or "3d", or "none"`,
 		`{"*": {"idle": "0"}}`:       "must be a time from 1s",
 		`{"*": {"time": "-1h"}}`:     "must be a time from 1s",

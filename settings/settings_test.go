@@ -40,7 +40,7 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		ImageDisk:     85,
 		OptionsForRun: new(true),
 		Stopped:       settings.StoppedRests,
-		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2), HardGPUs: new(2), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
+		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2.0), HardGPUs: new(2.0), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
 	}
 	if !reflect.DeepEqual(f.Settings, want) {
 		t.Errorf("settings are\n%+v, want\n%+v", f.Settings, want)

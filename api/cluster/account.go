@@ -39,8 +39,8 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 		if quotas := l.Quotas(); quotas != nil {
 			may := quotas.Of(me.User)
 			me.Limits = &protocol.UserLimits{
-				GPUs: unlessUnlimited(may.GPUs), GPUsUsed: quotas.Held(me.User),
-				HardGPUs: unlessUnlimited(may.HardGPUs), HardGPUsUsed: l.CountExemptGPUs(me.User),
+				GPUs: unlessUnlimited(may.GPUs), GPUsUsed: quotas.Held(me.User).RoundUp(),
+				HardGPUs: unlessUnlimited(may.HardGPUs), HardGPUsUsed: l.CountExemptGPUs(me.User).RoundUp(),
 				Time: may.Time, Idle: may.Idle,
 			}
 		}
@@ -48,9 +48,9 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 	wire.Reply(w, http.StatusOK, me)
 }
 
-func unlessUnlimited(n int) *int {
+func unlessUnlimited(n float64) *int {
 	if n == settings.Unlimited {
 		return nil
 	}
-	return &n
+	return new(ledger.CountLimit(n).RoundUp())
 }

@@ -16,7 +16,7 @@ func TestAnAccountHasTheCallersOwnResourcesAndLimits(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Want(http.StatusOK, `{"User":"alice","Role":"admin","Held":{}}`, wire.Get, protocol.PathAccount, "")
-		w.SetLimits(settings.Limit{GPUs: new(3), HardGPUs: new(2), Idle: time.Second})
+		w.SetLimits(settings.Limit{GPUs: new(3.0), HardGPUs: new(2.0), Idle: time.Second})
 		w.SetVisibility("own")
 		w.RunAs("bob", "first", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true,"NanoCpus":500000000,"Memory":104857600`))
 		w.RunAs("bob", "second", apitest.BodyWithGPUs(1, `,"ddocker.spare":""`, ""))

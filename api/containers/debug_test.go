@@ -15,7 +15,7 @@ import (
 
 func TestACopyHasTheSizeOfAMemberAndLeavesNoImage(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(8)})
+		w.SetLimits(settings.Limit{GPUs: new(8.0)})
 		w.Led.Store(true)
 		w.As("carol", ledger.Member)
 		holder, asked := w.Hosts[0], w.Hosts[1]

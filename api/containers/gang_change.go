@@ -47,7 +47,7 @@ const endSlack = 30 * time.Second
 // on hosts that answer have ended.
 func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
 	var grace *int
-	patience := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits.Of(p.Owner).Grace
+	patience := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits.Of(p.CountsFor()).Grace
 	if seconds, err := strconv.ParseInt(c.URL.Query().Get("t"), 10, 32); err == nil {
 		grace, patience = new(int(seconds)), time.Duration(max(seconds, 0))*time.Second
 	}

@@ -18,7 +18,7 @@ import (
 func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		const rm, why = `,"AutoRemove":true`, "hard limit, which is 1 for bob; such containers already hold 1"
-		w.SetLimits(settings.Limit{HardGPUs: new(1)})
+		w.SetLimits(settings.Limit{HardGPUs: new(1.0)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "first", apitest.BodyWithGPUs(1, "", rm))
 		h.Want(http.StatusServiceUnavailable, why, wire.Post, "/containers/create", apitest.BodyWithGPUs(1, `,"com.docker.compose.project":"x"`, ""))
@@ -35,7 +35,7 @@ func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 
 func TestAStopTimeoutHoldsOthersUpOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(1), Grace: time.Minute, MaxGrace: 5 * time.Minute})
+		w.SetLimits(settings.Limit{GPUs: new(1.0), Grace: time.Minute, MaxGrace: 5 * time.Minute})
 		h := w.Hosts[0]
 		h.Twin.HandleTerm(func(enginetest.Term) {})
 		w.RunAs("bob", "slow", strings.Replace(apitest.BodyWithGPUs(2, "", ""), "{", `{"StopTimeout":-1,`, 1))
@@ -59,7 +59,7 @@ func TestAStopTimeoutHoldsOthersUpOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 
 func TestASlowRestartDoesNotDelayAPreemption(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(1), Grace: time.Minute, MaxGrace: time.Minute})
+		w.SetLimits(settings.Limit{GPUs: new(1.0), Grace: time.Minute, MaxGrace: time.Minute})
 		h := w.Hosts[0]
 		h.Twin.HandleTerm(func(enginetest.Term) {})
 		w.RunAs("bob", "slow", apitest.BodyWithGPUs(2, "", ""))

@@ -15,7 +15,7 @@ func TestAPreemptionGivesAJobNoMoreTime(t *testing.T) {
 	// The second limit is reached during the grace.
 	for limit, want := range map[string]ledger.State{"1h": ledger.StateWaiting, "15m": ledger.StateResting} {
 		apitest.InWorld(t, 2, func(w *apitest.World) {
-			w.SetLimits(settings.Limit{GPUs: new(1), Notice: time.Second, Grace: 10 * time.Minute})
+			w.SetLimits(settings.Limit{GPUs: new(1.0), Notice: time.Second, Grace: 10 * time.Minute})
 			h := w.Hosts[0]
 			h.Twin.HandleTerm(func(enginetest.Term) {})
 			h.Create("fit", apitest.BodyWithGPUs(2, `,"ddocker.job":"fit","ddocker.job.time-limit":"`+limit+`"`, ""))

@@ -12,7 +12,6 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/settings"
 )
 
 // What lists, creates and starts say about making way.
@@ -124,8 +123,8 @@ func (a *Containers) warnOfQuota(h http.Header, p *ledger.Placement) (warning st
 
 func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	quotas := l.Quotas()
-	has, quota := quotas.HeldBeside(p), quotas.Of(p.Owner).GPUs
-	overQuota := quota != settings.Unlimited && quotas.Held(p.Owner) > quota
+	has, quota := quotas.HeldBeside(p), quotas.GPUs(p.CountsFor())
+	overQuota := quotas.Held(p.CountsFor()) > quota
 	keepsGPUs := l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0
 	beyond := quotas.IsBeyond(p) || (keepsGPUs && overQuota)
 	switch {
@@ -138,14 +137,14 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
 		return ""
 	}
-	head := fmt.Sprintf("%s's GPU quota is used up (%d of %d allocated)", p.Owner, has, quota)
+	head := fmt.Sprintf("%s's GPU quota is used up (%s of %s allocated)", p.CountsFor(), has, quota)
 	switch {
 	case quota == 0:
-		head = p.Owner + "'s GPU quota is 0"
+		head = p.CountsFor() + "'s GPU quota is 0"
 	case has > quota:
-		head = fmt.Sprintf("%s is over the GPU quota (%d allocated, quota %d)", p.Owner, has, quota)
+		head = fmt.Sprintf("%s is over the GPU quota (%s allocated, quota %s)", p.CountsFor(), has, quota)
 	case has < quota:
-		head = fmt.Sprintf("this request takes %s over the GPU quota of %d", p.Owner, quota)
+		head = fmt.Sprintf("this request takes %s over the GPU quota of %s", p.CountsFor(), quota)
 	}
 	subject := "this container"
 	if p.Job != nil && p.Job.Index > 0 && p.Gang() == nil {

@@ -130,7 +130,7 @@ func TestASpareContainerReturnsAlsoAfterAStopAndAStartInItsPlace(t *testing.T) {
 
 func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(1)})
+		w.SetLimits(settings.Limit{GPUs: new(1.0)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "nb", oneCard)
 		h.Want(http.StatusCreated, "counts against the quota first", wire.Post, "/containers/create?name=brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
@@ -203,7 +203,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 	for kind, labels := range map[string]string{"sweep": "", "gang": `,"ddocker.job.nodes":"1"`} {
 		t.Run(kind, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
-				w.SetLimits(settings.Limit{GPUs: new(1)})
+				w.SetLimits(settings.Limit{GPUs: new(1.0)})
 				h := w.Hosts[0]
 				h.Create("lr-1", apitest.BodyWithGPUs(2, `,"ddocker.job":"lr","ddocker.job.index":"1","ddocker.job.retries":"1"`+labels, `,"NetworkMode":"host"`))
 				if w.Settle(); kind == "gang" {
@@ -238,7 +238,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 
 func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(1)})
+		w.SetLimits(settings.Limit{GPUs: new(1.0)})
 		h := w.Hosts[0]
 		w.As("bob", ledger.Member)
 		warnings := func(name, body string) string {

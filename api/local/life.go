@@ -199,7 +199,7 @@ func (l *Local) mayOutlastGrace(restart *http.Request, container string) bool {
 	var grace time.Duration
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
 		if p := lg.PlacementOf(container); p != nil && lg.Settings().Limits != nil {
-			grace = lg.Settings().Limits.Of(p.Owner).Grace
+			grace = lg.Settings().Limits.Of(p.CountsFor()).Grace
 		}
 	})
 	if grace == 0 {

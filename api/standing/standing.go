@@ -105,7 +105,7 @@ func (v *View) addClocks(s *protocol.Standing, p *ledger.Placement) {
 	if !works {
 		asleep = v.now.Sub(since)
 	}
-	if idle := v.quotas.Of(p.Owner).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
+	if idle := v.quotas.Of(p.CountsFor()).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
 		s.AsleepSince = since.Truncate(time.Second)
 	}
 	if s.Exempt != "" {

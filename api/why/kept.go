@@ -9,7 +9,7 @@ import (
 // It returns "" if that is all.
 func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	switch kept := l.KeptHosts(); {
-	case w.Turn.Soft && (kept.HasQuota(w.Owner) || kept.HasQuota(settings.Everybody)):
+	case w.Turn.Soft && (kept.HasQuota(w.CountsFor()) || kept.HasQuota(settings.Everybody)):
 		return " against users who ask for more than their quota"
 	case w.Turn.Soft:
 		return " against users whose jobs ask for more GPUs"
@@ -36,7 +36,7 @@ func describeYielding(l *ledger.Ledger, w, p *ledger.Placement) string {
 		return ""
 	case p.Spare:
 		return "; this container is spare"
-	case l.KeptHosts().HasQuota(p.Owner):
+	case l.KeptHosts().HasQuota(p.CountsFor()):
 		return "; this container's owner holds and asks for more GPUs than the quota"
 	}
 	return "; this job's owner holds and asks for more GPUs"

@@ -19,7 +19,7 @@ func queuedBody(gpus int) string {
 
 func TestWhyAndTheQueueSayWhichUsersAReservedHostExcludes(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(2)})
+		w.SetLimits(settings.Limit{GPUs: new(2.0)})
 		h := w.Hosts[0]
 		w.RunAs("carol", "runs", apitest.BodyWithGPUs(1, "", ""))
 		h.Create("more", queuedBody(2))
@@ -43,7 +43,7 @@ func TestWhyAndTheQueueSayWhichUsersAReservedHostExcludes(t *testing.T) {
 
 func TestWhyPromisesAHostThatIsReservedForARequestOverQuota(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{GPUs: new(2)})
+		w.SetLimits(settings.Limit{GPUs: new(2.0)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "runs", apitest.BodyWithGPUs(1, "", ""))
 		h.Create("big", queuedBody(2))

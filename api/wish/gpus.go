@@ -18,6 +18,7 @@ const (
 	optionModel   = "model" // compared by sched.SameModel
 	optionMemory  = "mem"   // the minimum of memory, in the format of docker's -m
 	optionProfile = "mig"   // the profile of a MIG device
+	optionShare   = "share" // the size of a share, in the format of docker's -m
 )
 
 // maxGPUs bounds the number of cards that one request may ask for.
@@ -101,9 +102,13 @@ func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
 			if kind.Memory, err = units.RAMInBytes(value); err != nil || kind.Memory <= 0 {
 				return kind, fmt.Errorf("option %s=%s of a device request is not a size such as 20g", key, value)
 			}
+		case optionShare:
+			if kind.Share, err = units.RAMInBytes(value); err != nil || kind.Share <= 0 {
+				return kind, fmt.Errorf("option %s=%s of a device request is not a size such as 8g", key, value)
+			}
 		default:
-			return kind, fmt.Errorf("unknown option %q of a device request: use %s, %s (minimum memory) or %s (MIG profile)",
-				key, optionModel, optionMemory, optionProfile)
+			return kind, fmt.Errorf("unknown option %q of a device request: use %s, %s (minimum memory), %s (a part of a GPU's memory) or %s (MIG profile)",
+				key, optionModel, optionMemory, optionShare, optionProfile)
 		}
 	}
 	return kind, nil

@@ -111,7 +111,7 @@ func TestWishThatCannotBePlacedIsRefused(t *testing.T) {
 		host(`"DeviceRequests":[{"Count":2000000000,"Capabilities":[["gpu"]]}]`):                    "more than any host has",
 		host(`"DeviceRequests":[{"Count":1,"DeviceIDs":["0"],"Capabilities":[["gpu"]]}]`):           "cannot set both Count and DeviceIDs on device request",
 		host(`"DeviceRequests":[{"Count":-1,"DeviceIDs":["0"],"Capabilities":[["gpu"]]}]`):          "cannot set both Count and DeviceIDs on device request",
-		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"modle":"A100"}}]`):  `unknown option "modle" of a device request: use model, mem (minimum memory) or mig (MIG profile)`,
+		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"modle":"A100"}}]`):  `unknown option "modle" of a device request: use model, mem (minimum memory), share (a part of a GPU's memory) or mig (MIG profile)`,
 		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"mem":"lots"}}]`):    "option mem=lots of a device request is not a size",
 		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"mem":"-1"}}]`):      "is not a size",
 		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"model":""}}]`):      `option "model" of a device request has no value`,

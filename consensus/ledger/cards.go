@@ -88,13 +88,14 @@ func (l *Ledger) closeCards(n *Node) {
 	copied := false
 	h := holdersOn(n)
 	for i := range cards {
-		why := l.closedReason(n, h, i)
-		if !why.IsZero() && !copied {
+		why, reserved := l.closedReason(n, h, i), l.findLeastShare(cards[i].UUID)
+		if why.IsZero() && reserved == 0 {
+			continue
+		}
+		if !copied {
 			cards, copied = slices.Clone(cards), true
 		}
-		if !why.IsZero() {
-			cards[i].Closed = why
-		}
+		cards[i].Closed, cards[i].Reserved = why, reserved
 	}
 	n.host.Cards = cards
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 22
+const Version = 23
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {
@@ -248,6 +248,8 @@ type Reserve struct {
 	ImageID string `json:"imageID,omitempty"`
 	Type    string `json:"type,omitempty"` // name of the instance type, if it was made from one
 	Owner   string `json:"owner,omitempty"`
+	// Account is as in Placement.
+	Account string `json:"account,omitempty"`
 	// Request is what the container needs. Candidates are the IDs of the nodes to try, best first.
 	Request    sched.Request `json:"request"`
 	Candidates []string      `json:"candidates"`

@@ -23,6 +23,7 @@
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
 //	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             quotas, hard_limit, preempt, earmarks
+//	shares of GPUs     shares
 //	moves              move, migration, migration_stages, remnants, aside, evacuation
 //	volumes that move  transfers, follow
 //	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded,

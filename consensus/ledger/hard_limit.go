@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 // Preemption cannot bring a user back within the quota if the containers are exempt from it. So the GPUs of a user's
@@ -17,49 +16,54 @@ func (l *Ledger) KeepsHardLimits() bool { return l.level >= level16 }
 
 // Draft returns the placement that a reservation would make, as far as limits, the queue and its [Crowd] look at it.
 func (c *Reserve) Draft() *Placement {
-	return &Placement{Name: c.Name, Owner: c.Owner, Request: c.Request, Spare: c.Spare, Time: c.Time, Job: c.Job,
+	return &Placement{Name: c.Name, Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Time: c.Time, Job: c.Job,
 		AutoRemove: c.AutoRemove, Project: c.Project, Labels: c.Labels, Replaces: c.Replaces, Avoids: c.Avoids, Failover: c.Failover}
 }
 
 // hasHardLimit reports whether the GPUs of a placement count for a hard limit.
 func (l *Ledger) hasHardLimit(p *Placement) bool {
-	return l.settings.Limits != nil && l.NeverMakesWay(p) && l.settings.Limits.Of(p.Owner).HardGPUs != settings.Unlimited
+	return l.settings.Limits != nil && l.NeverMakesWay(p) && l.findHardLimit(p) != NoLimit
+}
+
+func (l *Ledger) findHardLimit(p *Placement) sched.GPUCount {
+	return CountLimit(l.settings.Limits.Of(p.CountsFor()).HardGPUs)
 }
 
 // exemptGPUs is what counts for a user's hard limit.
 type exemptGPUs struct {
-	// held is a set, so a container and the one that replaces it count once for the GPUs that they share.
-	held map[string]bool
+	held gpuSet
 	// promised is the number of GPUs that queued containers are about to get.
-	promised int
+	promised sched.GPUCount
 }
 
 // findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
 func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
-	has := &exemptGPUs{held: map[string]bool{}}
+	has := &exemptGPUs{held: gpuSet{}}
 	for _, p := range l.placements {
-		if p.Owner != owner || p.ID == but || !l.NeverMakesWay(p) {
+		if p.CountsFor() != owner || p.ID == but || !l.NeverMakesWay(p) {
 			continue
 		}
 		if p.IsEarmarked() {
 			has.promised += l.countWanted(p)
 		}
-		maps.Copy(has.held, l.findHeldGPUs(p))
+		has.held.merge(l.findHeldGPUs(p))
 	}
 	return has
 }
 
 // CountExemptGPUs returns how many GPUs count for an owner's hard limit.
-func (l *Ledger) CountExemptGPUs(owner string) int { return len(l.findExemptGPUs(owner, "").held) }
+func (l *Ledger) CountExemptGPUs(owner string) sched.GPUCount {
+	return l.findExemptGPUs(owner, "").held.sum()
+}
 
 // findHeldGPUs returns the GPUs of a placement. A migration holds two places and ends with one, so the larger counts.
-func (l *Ledger) findHeldGPUs(p *Placement) map[string]bool {
-	own, other := map[string]bool{}, map[string]bool{}
-	l.addGPUs(own, p.Node, &p.Grant)
+func (l *Ledger) findHeldGPUs(p *Placement) gpuSet {
+	own, other := gpuSet{}, gpuSet{}
+	l.addGPUs(own, p, p.Node, &p.Grant)
 	if m := p.Migration; m != nil && m.Other.Holds && l.nodes[m.Other.Node] != nil {
-		l.addGPUs(other, m.Other.Node, &m.Other.Place)
+		l.addGPUs(other, p, m.Other.Node, &m.Other.Place)
 	}
-	if len(other) > len(own) {
+	if other.sum() > own.sum() {
 		return other
 	}
 	return own
@@ -73,23 +77,23 @@ func (l *Ledger) CheckHardLimit(p *Placement, node string, g *sched.Grant) *Refu
 
 // checkHardLimitOfAll is CheckHardLimit for placements that get their grants together.
 func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []sched.Grant) *Refusal {
-	added := map[string]int{} // by owner: what earlier placements of the group have gained
+	added := map[string]sched.GPUCount{} // by owner: what earlier placements of the group have gained
 	for i, p := range group {
 		if len(grants[i].GPUs) == 0 || !l.hasHardLimit(p) {
 			continue
 		}
-		others, wanted := l.findExemptGPUs(p.Owner, p.ID), map[string]bool{}
-		l.addGPUs(wanted, node, &grants[i])
+		others, wanted := l.findExemptGPUs(p.CountsFor(), p.ID), gpuSet{}
+		l.addGPUs(wanted, p, node, &grants[i])
 		before, after := maps.Clone(others.held), maps.Clone(others.held)
 		if now := l.placements[p.ID]; now != nil {
-			maps.Copy(before, l.findHeldGPUs(now))
+			before.merge(l.findHeldGPUs(now))
 		}
-		maps.Copy(after, wanted)
-		beside := others.promised + added[p.Owner]
-		if len(after) > len(before) && len(after)+beside > l.settings.Limits.Of(p.Owner).HardGPUs {
-			return l.refuseOverLimit(p, len(wanted), len(others.held)+beside)
+		after.merge(wanted)
+		beside := others.promised + added[p.CountsFor()]
+		if after.sum() > before.sum() && after.sum()+beside > l.findHardLimit(p) {
+			return l.refuseOverLimit(p, wanted.sum(), others.held.sum()+beside)
 		}
-		added[p.Owner] += max(0, len(after)-len(before))
+		added[p.CountsFor()] += max(0, after.sum()-before.sum())
 	}
 	return nil
 }
@@ -99,11 +103,11 @@ func (l *Ledger) checkCouldWait(p *Placement, node string, g *sched.Grant) *Refu
 	if !l.hasHardLimit(p) {
 		return nil
 	}
-	wanted := map[string]bool{}
-	if l.addGPUs(wanted, node, g); len(wanted) <= l.settings.Limits.Of(p.Owner).HardGPUs {
+	wanted := gpuSet{}
+	if l.addGPUs(wanted, p, node, g); wanted.sum() <= l.findHardLimit(p) {
 		return nil
 	}
-	return l.refuseOverLimit(p, len(wanted), 0)
+	return l.refuseOverLimit(p, wanted.sum(), 0)
 }
 
 // allocateOver is [sched.Allocate] for a reservation that takes the GPUs of the placement that it replaces first.
@@ -121,15 +125,19 @@ func (l *Ledger) allocateOver(host *sched.Host, c *Reserve, old *Placement) (*sc
 }
 
 // refuseOverLimit returns the refusal of a placement that wants some GPUs while its owner's other exempt containers hold some.
-func (l *Ledger) refuseOverLimit(p *Placement, wanted, held int) *Refusal {
-	limit := l.settings.Limits.Of(p.Owner).HardGPUs
+func (l *Ledger) refuseOverLimit(p *Placement, wanted, held sched.GPUCount) *Refusal {
+	limit := l.findHardLimit(p)
 	r := &Refusal{Code: Full, OverLimit: true, Prospect: Later}
-	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %d for %s", limit, p.Owner)
+	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %s for %s", limit, p.CountsFor())
+	filter := "ddocker.owner=" + p.Owner
+	if p.Account != "" {
+		filter = "ddocker.account=" + p.Account
+	}
 	if wanted > limit {
 		r.Prospect = Unfit
 		r.Message = fmt.Sprintf(l.say(overLimitWords), head, wanted)
 	} else {
-		r.Message = fmt.Sprintf(l.say(atLimitWords), head, held, wanted, p.Owner)
+		r.Message = fmt.Sprintf(l.say(atLimitWords), head, held, wanted, filter)
 	}
 	return r
 }
@@ -143,17 +151,17 @@ func (g *Gate) CheckHardLimit(p *Placement) *Refusal {
 }
 
 // CheckHardLimitFor is [Gate.CheckHardLimit] if the placement gets this many GPUs.
-func (g *Gate) CheckHardLimitFor(p *Placement, wanted int) *Refusal {
+func (g *Gate) CheckHardLimitFor(p *Placement, wanted sched.GPUCount) *Refusal {
 	l := g.ledger
 	if wanted == 0 || !l.hasHardLimit(p) {
 		return nil
 	}
-	has := g.exemptOf(p.Owner)
-	held := len(has.held) + has.promised
+	has := g.exemptOf(p.CountsFor())
+	held := has.held.sum() + has.promised
 	if p.IsEarmarked() {
 		held -= l.countWanted(p)
 	}
-	if held+wanted <= l.settings.Limits.Of(p.Owner).HardGPUs {
+	if held+wanted <= l.findHardLimit(p) {
 		return nil
 	}
 	return l.refuseOverLimit(p, wanted, held)

@@ -25,7 +25,7 @@ func limited(t *testing.T) *Ledger {
 }
 
 func setHardLimit(t *testing.T, l *Ledger, gpus int) {
-	must(t, l, Command{Configure: &settings.Settings{StartPort: 25000, Stopped: settings.StoppedRests, Limits: settings.Limits{settings.Everybody: {HardGPUs: &gpus}}}})
+	must(t, l, Command{Configure: &settings.Settings{StartPort: 25000, Stopped: settings.StoppedRests, Limits: settings.Limits{settings.Everybody: {HardGPUs: new(float64(gpus))}}}})
 }
 
 // composed returns the reservation of a service of alice's. Without a number it asks for all GPUs.
@@ -111,7 +111,7 @@ func TestARecreateCountsOnceAlsoBeyondALoweredHardLimit(t *testing.T) {
 }
 
 func TestHardLimitsAndJobsWithComposesLabelNeedLevel16(t *testing.T) {
-	for _, limit := range []settings.Limit{{HardGPUs: new(0)}, {MaxGrace: 1}} {
+	for _, limit := range []settings.Limit{{HardGPUs: new(0.0)}, {MaxGrace: 1}} {
 		if c := (Command{Configure: &settings.Settings{Limits: settings.Limits{"bob": limit}}}); c.Since() != level16 {
 			t.Errorf("%+v has version %d", limit, c.Since())
 		}

@@ -42,7 +42,8 @@ func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby
 	if p.Migration, p.Migrated = nil, nil; p.HasTurn() {
 		turn := *p.Turn
-		turn.Roam, turn.Follows, turn.Soft, p.Turn = nil, false, false, &turn
+		turn.Roam, turn.Follows, turn.Soft, turn.GPUs = nil, false, false, nil
+		p.Turn = &turn
 	}
 }
 

@@ -367,7 +367,7 @@ func (g *Gate) pass(p *Placement) {
 		g.counts()[p.Job.Name]++
 	}
 	if g.ledger.hasHardLimit(p) && !p.IsEarmarked() {
-		g.exemptOf(p.Owner).promised += g.ledger.countWanted(p)
+		g.exemptOf(p.CountsFor()).promised += g.ledger.countWanted(p)
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 type KeptHosts struct {
 	ledger *Ledger
 	quotas *Quotas
-	held   map[string]int64 // GPUs by owner, spare ones included; nil until count has run
-	queued map[string]int   // GPUs that would count for an owner's quota if all queued containers had room
+	held   map[string]sched.GPUCount // GPUs by account, spare ones included; nil until count has run
+	queued map[string]sched.GPUCount // GPUs that would count for an owner's quota if all queued containers had room
 }
 
 // KeptHosts returns the KeptHosts of the present state.
@@ -28,12 +28,12 @@ func (k *KeptHosts) count() {
 		return
 	}
 	l, gate := k.ledger, k.ledger.Gate()
-	k.quotas, k.queued = l.Quotas(), map[string]int{}
+	k.quotas, k.queued = l.Quotas(), map[string]sched.GPUCount{}
 	k.held, _ = l.sumHeld()
 	for _, w := range l.listIndexed(l.waiting) {
 		if !w.Spare && !w.IsEarmarked() && gate.Bar(w) == BarNone {
 			gate.pass(w)
-			k.queued[w.Owner] += l.countWanted(w)
+			k.queued[w.CountsFor()] += l.countWanted(w)
 		}
 	}
 }
@@ -64,7 +64,11 @@ func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
 		return true // it has no room in any case
 	}
 	with.Held.Add(g)
-	return slices.Equal(sched.Lacks(n.host, &wants), sched.Lacks(&with, &wants))
+	lacks := sched.Lacks(n.host, &wants)
+	if !g.Share.IsZero() && slices.ContainsFunc(lacks, func(lack sched.Lack) bool { return lack.Kind == sched.NoGPU }) {
+		return false // a shared GPU would never become free
+	}
+	return slices.Equal(lacks, sched.Lacks(&with, &wants))
 }
 
 // Binds reports whether p must respect that the node is kept for the entry w. P may be a draft, or may move or resize.
@@ -92,23 +96,23 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 func (k *KeptHosts) Yields(p, w *Placement, node string) bool {
 	k.count()
 	wanted, gone := k.countOn(p, node), k.listReplaced(p)
-	hasThem := func(old *Placement) bool { return old.Node == node && len(old.Grant.GPUs) >= wanted }
+	hasThem := func(old *Placement) bool { return old.Node == node && old.Grant.CountGPUs() >= wanted }
 	switch {
 	case isPutBefore(p, w), slices.ContainsFunc(gone, hasThem):
 		return false
 	case p.Spare || wanted == 0:
 		return p.Spare
 	}
-	coming := k.queued[p.Owner]
+	coming := k.queued[p.CountsFor()]
 	if !k.ledger.waiting[p.ID] {
 		coming += wanted
 	}
-	if k.HasQuota(p.Owner) {
-		asked := k.quotas.countHeld(p.Owner, gone) + k.quotas.earmarked[p.Owner] + coming
-		return asked > k.quotas.Of(p.Owner).GPUs || !k.quotas.CoversGPUs(p, wanted, gone)
+	if k.HasQuota(p.CountsFor()) {
+		asked := k.quotas.countHeld(p.CountsFor(), gone) + k.quotas.earmarked[p.CountsFor()] + coming
+		return asked > k.quotas.GPUs(p.CountsFor()) || !k.quotas.CoversGPUs(p, wanted, gone)
 	}
-	asksForMore := k.Held(p.Owner)+coming > k.Held(w.Owner)+k.ledger.countWanted(w)
-	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasQuota(w.Owner)
+	asksForMore := k.Held(p.CountsFor())+coming > k.Held(w.CountsFor())+k.ledger.countWanted(w)
+	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasQuota(w.CountsFor())
 }
 
 // isPutBefore reports whether an administrator or the owner of both wants one queued container to start before another.
@@ -119,22 +123,15 @@ func isPutBefore(p, w *Placement) bool {
 	if p.Turn.First != w.Turn.First {
 		return p.Turn.First > w.Turn.First
 	}
-	return p.Owner == w.Owner && p.Turn.Rank.Before(w.Turn.Rank)
+	return p.CountsFor() == w.CountsFor() && p.Turn.Rank.Before(w.Turn.Rank)
 }
 
 // countOn returns how many GPUs a container, with its gang, would get on hosts like the node.
-func (k *KeptHosts) countOn(p *Placement, node string) int {
+func (k *KeptHosts) countOn(p *Placement, node string) sched.GPUCount {
 	if !p.Request.AllGPUs && p.Waits() {
 		return k.ledger.countWanted(p)
 	}
-	each := len(p.Request.GPUs)
-	if p.Request.AllGPUs {
-		each = len(k.ledger.nodes[node].host.Cards)
-	}
-	if g := p.Gang(); g != nil {
-		return each * g.Size
-	}
-	return each
+	return p.forAllMembers(p.Request.CountOn(k.ledger.nodes[node].host))
 }
 
 // listReplaced returns the placements whose GPUs are given back when p gets its place: its own if it moves.
@@ -153,7 +150,7 @@ func (k *KeptHosts) HasQuota(user string) bool {
 }
 
 // Held returns how many GPUs a user's containers hold, as the order of the line counts them.
-func (k *KeptHosts) Held(user string) int {
+func (k *KeptHosts) Held(user string) sched.GPUCount {
 	k.count()
-	return int(k.held[user])
+	return k.held[user]
 }

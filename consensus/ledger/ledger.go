@@ -60,6 +60,7 @@ type Ledger struct {
 	displaced  []Displaced       // oldest first; replaced, never modified
 
 	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
+	reserved            index // entries of the line, by the UUIDs of the GPUs that are reserved for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 
 	copiedTo  index // placements by the nodes that have their copies
@@ -126,6 +127,8 @@ type Placement struct {
 	Request   sched.Request `json:"request"`
 	Grant     sched.Grant   `json:"grant"`
 	Created   time.Time     `json:"created"` // the leader's time when it was reserved
+	// Account is for whom an administrator's container counts in place of its owner: see [Placement.CountsFor].
+	Account string `json:"account,omitempty"`
 	// Networks and Volumes are the names of the networks and volumes that it uses.
 	Networks []string `json:"networks,omitempty"`
 	Volumes  []string `json:"volumes,omitempty"`

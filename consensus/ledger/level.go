@@ -83,6 +83,12 @@ const level21 = 21
 // which a host is reserved at once against containers that are over their quota.
 const level22 = 22
 
+// level23 is the first level at which containers have shares of GPUs and count for accounts, and at which quotas have fractions.
+const level23 = 23
+
+// KeepsShares reports whether the ledger is at level 23.
+func (l *Ledger) KeepsShares() bool { return l.level >= level23 }
+
 // KeepsJobRepairs reports whether the ledger is at level 22.
 func (l *Ledger) KeepsJobRepairs() bool { return l.level >= level22 }
 
@@ -184,6 +190,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofLevel23():
+		return level23
 	case c.ofLevel22():
 		return level22
 	case c.ofTransfers(), c.ofVolumeBackups(), c.ofPauses(), c.Configure != nil && c.Configure.SetsVolumes():

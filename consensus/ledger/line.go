@@ -40,6 +40,8 @@ type Turn struct {
 	More []string `json:"more,omitempty"`
 	// Soft says that these nodes are kept only against users who want more than their quota: see [KeptHosts.Yields].
 	Soft bool `json:"soft,omitempty"`
+	// GPUs are the UUIDs of the GPUs that are reserved for it against shares.
+	GPUs []string `json:"gpus,omitempty"`
 	// Earmarked are the nodes on which room is being made for it, by rank: see Preempt. Freed is the leader's time
 	// when a container was last stopped for it, or ended.
 	Earmarked []string  `json:"earmarked,omitempty"`
@@ -120,6 +122,7 @@ type Arrange struct {
 	Until     time.Time `json:"until,omitzero"`
 	More      []string  `json:"more,omitempty"`
 	Soft      bool      `json:"soft,omitempty"`
+	GPUs      []string  `json:"gpus,omitempty"`
 }
 
 // First puts a container before the others of its owner, or with All before everybody's.
@@ -163,6 +166,7 @@ func (l *Ledger) noteTurn(p *Placement) {
 	}
 	l.copiedTo.set(p.ID, keepers...)
 	l.notePreemption(p.ID)
+	l.noteReserved(p.ID)
 	l.noteSettled(p.ID)
 	if l.noteMember(p); p.standsInLine() {
 		l.waiting[p.ID] = true
@@ -177,7 +181,7 @@ type rank struct {
 	extra bool      // it is not covered by its owner's quota: these come last
 	long  bool      // it has waited for longWait: these come first, by their time alone
 	plain bool      // it wants no GPU
-	held  int64     // GPUs that the owner's other containers hold; for a plain one thousandths of cores
+	held  int64     // thousandths of GPUs that the account's other containers hold; for a plain one, of cores
 	since time.Time // as Turn.Rank
 	id    string
 }
@@ -213,13 +217,13 @@ func (l *Ledger) Line(now time.Time) []*Placement {
 	return line
 }
 
-func rankOf(p *Placement, gpus, cores map[string]int64, quotas *Quotas, now time.Time) rank {
+func rankOf(p *Placement, gpus map[string]sched.GPUCount, cores map[string]int64, quotas *Quotas, now time.Time) rank {
 	r := rank{first: p.Turn.First, extra: !quotas.Covers(p), since: p.Turn.Rank, id: p.ID}
 	if r.long = now.Sub(p.Turn.Since) >= longWait; !r.long {
-		r.plain = !p.Request.AllGPUs && len(p.Request.GPUs) == 0
-		r.held = gpus[p.Owner]
+		r.plain = !p.WantsGPUs()
+		r.held = int64(gpus[p.CountsFor()])
 		if r.plain {
-			r.held = cores[p.Owner]
+			r.held = cores[p.CountsFor()]
 		}
 	}
 	return r
@@ -229,7 +233,7 @@ func rankOf(p *Placement, gpus, cores map[string]int64, quotas *Quotas, now time
 func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
 	gpus, cores := l.sumHeld()
 	quotas := l.Quotas()
-	asks := rankOf(&Placement{Owner: c.Owner, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, quotas, now)
+	asks := rankOf(&Placement{Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, quotas, now)
 	at := 1
 	for id := range l.waiting {
 		if r := rankOf(l.placements[id], gpus, cores, quotas, now); r.compare(&asks) < 0 {
@@ -239,19 +243,19 @@ func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
 	return at
 }
 
-// sumHeld returns how many GPUs, and thousandths of cores, the containers of each owner hold.
-func (l *Ledger) sumHeld() (gpus, cores map[string]int64) {
-	gpus, cores = map[string]int64{}, map[string]int64{}
+// sumHeld returns how many GPUs, and thousandths of cores, the containers of each account hold.
+func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int64) {
+	gpus, cores = map[string]sched.GPUCount{}, map[string]int64{}
 	for _, p := range l.placements {
 		if p.Rests() {
 			continue
 		}
-		g := &p.Grant
-		gpus[p.Owner] += int64(len(g.GPUs))
+		g, account := &p.Grant, p.CountsFor()
+		gpus[account] += g.CountGPUs()
 		if len(g.Of) > 0 { // MIG devices of one GPU count as one
-			gpus[p.Owner] -= int64(len(g.GPUs) - len(g.Of))
+			gpus[account] -= sched.WholeGPUs(len(g.GPUs) - len(g.Of))
 		}
-		cores[p.Owner] += int64(g.Cores.Count())*sched.Core + g.MilliCPU
+		cores[account] += int64(g.Cores.Count())*sched.Core + g.MilliCPU
 	}
 	return gpus, cores
 }
@@ -299,7 +303,7 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, 
 			}
 		}
 	}
-	for _, h := range crowd.sift(l.mayReach(w, l.hosts)) {
+	for _, h := range crowd.sift(packFirst(w, l.mayReach(w, l.hosts), rooms)) {
 		if _, ok := taken[h.ID]; ok || w.failed(h.ID, now) {
 			continue
 		}
@@ -491,7 +495,7 @@ func emptied(n *Node) *sched.Host {
 	h.Held = sched.Held{}
 	h.Cards = slices.Clone(h.Cards)
 	for i := range h.Cards {
-		h.Cards[i].Closed = sched.Closure{}
+		h.Cards[i].Closed, h.Cards[i].Reserved = sched.Closure{}, 0
 	}
 	return &h
 }
@@ -540,7 +544,7 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 	turn := *p.Turn
 	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
-	turn.Soft = false
+	turn.Soft, turn.GPUs = false, nil
 	now := *p
 	l.beginRun(&now)
 	if now.Turn, now.Woke = &turn, l.at.UTC(); l.KeepsTurns() {
@@ -591,6 +595,7 @@ func (l *Ledger) arrange(c *Arrange) Result {
 	}
 	p, turn := *old, *old.Turn
 	turn.Away, turn.Host, turn.More, turn.Until, turn.Soft = c.Away, c.Host, c.More, c.Until, c.Soft
+	turn.GPUs = c.GPUs
 	p.Turn = &turn
 	return l.replace(&p)
 }
@@ -609,7 +614,7 @@ func (l *Ledger) putFirst(c *First) Result {
 	}
 	own := []*Placement{chosen}
 	for id := range l.waiting {
-		if p := l.placements[id]; p.Owner == chosen.Owner && p != chosen {
+		if p := l.placements[id]; p.Owner == chosen.Owner && p.Account == chosen.Account && p != chosen {
 			own = append(own, p)
 		}
 	}

@@ -293,12 +293,18 @@ func (l *Ledger) clashes(n *Node, g *sched.Grant) bool {
 		p.addTo(&held)
 	}
 	l.addOtherSides(&held, n.Node, "")
-	sharesCard := func(o *sched.Grant) bool {
+	if !g.Share.IsZero() && !held.Admits(g.GPUs[0], g.Share) {
+		return true
+	}
+	hasCard := func(node string, o *sched.Grant) bool {
+		if node == n.Node && !g.Share.IsZero() && !o.Share.IsZero() {
+			return false
+		}
 		return shared(g.GPUs, o.GPUs) || shared(g.GPUs, o.Of) || shared(g.Of, o.GPUs)
 	}
 	if len(g.GPUs) > 0 {
 		for _, p := range l.placements { // a card may have gone into another machine
-			if sharesCard(&p.Grant) || p.IsMigrating() && p.Migration.Other.Holds && sharesCard(&p.Migration.Other.Place) {
+			if hasCard(p.Node, &p.Grant) || p.IsMigrating() && p.Migration.Other.Holds && hasCard(p.Migration.Other.Node, &p.Migration.Other.Place) {
 				return true
 			}
 		}

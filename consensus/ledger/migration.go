@@ -287,6 +287,9 @@ func (l *Ledger) addOtherSides(held *sched.Held, node, but string) {
 		case p.ID == but:
 		case other.Holds:
 			held.Add(&g)
+			if p.Node == node {
+				held.CountOnce(&g, &p.Grant)
+			}
 		default:
 			for _, b := range kept {
 				held.AddSocket(b.Socket())
@@ -423,7 +426,7 @@ func (p *Placement) resized(r sched.Request) *Placement {
 	}
 	last := *now.Last
 	if r.AllGPUs != p.Request.AllGPUs || !slices.Equal(r.GPUs, p.Request.GPUs) {
-		last.GPUs, last.Of = nil, nil // they may be of another kind
+		last.GPUs, last.Of, last.Share = nil, nil, sched.Share{} // they may be of another kind
 	}
 	if r.Cores.Count() > 0 {
 		last.Cores = r.Cores

@@ -103,7 +103,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		}
 		open = append(open, n)
 	}
-	slices.SortStableFunc(open, func(a, b *Node) int { return crowd.Compare(a.Node, b.Node) })
+	slices.SortStableFunc(open, func(a, b *Node) int { return l.compareFor(c, crowd, a, b) })
 	roomy := except(open, func(n **Node) bool {
 		why := l.WhyVolumesStay(c, (*n).Node)
 		if why != "" {
@@ -138,7 +138,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		return nil, refusal
 	}
 	return &Placement{
-		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner,
+		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner, Account: c.Account,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
@@ -164,7 +164,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 				}
 				if at := before[n.Node]; at != nil {
 					host = at.host
-				} else if spared := n.sparing(); sparing && spared != nil {
+				} else if spared := n.sparing(); sparing && spared != nil && host.Slack(&c.Request) == sched.NoSlack {
 					host = spared
 				}
 			}
@@ -212,8 +212,8 @@ func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sche
 }
 
 // vacated returns the node's host as it looks to the reservation: without the placement that the
-// reservation replaces there. If other placements on the node are being replaced too, the CPU and
-// memory of each pair count only once: compose creates all new containers of a service before it
+// reservation replaces there. If other placements on the node are being replaced too, the CPU, memory
+// and shares of each pair count only once: compose creates all new containers of a service before it
 // removes the first old one.
 func (l *Ledger) vacated(n *Node, c *Reserve) (h *sched.Host, replaces string) {
 	old := l.placements[c.Replaces]
@@ -226,6 +226,7 @@ func (l *Ledger) vacated(n *Node, c *Reserve) (h *sched.Host, replaces string) {
 		if other := l.placements[p.Replaces]; l.level >= level7 && other != nil && other != old && other.Node == n.Node {
 			h.Held.MilliCPU -= min(other.Grant.MilliCPU, p.Grant.MilliCPU)
 			h.Held.Memory -= min(other.Grant.Memory, p.Grant.Memory)
+			h.Held.CountOnce(&other.Grant, &p.Grant)
 		}
 	}
 	return h, old.ID
@@ -406,6 +407,7 @@ func (l *Ledger) release(c *Release) Result {
 		l.copiedTo.set(p.ID)
 		l.noteMember(p)
 		l.notePreemption(p.ID)
+		l.noteReserved(p.ID)
 		l.noteSettled(p.ID)
 		delete(l.names, p.Name)
 		delete(l.containers, p.Container)

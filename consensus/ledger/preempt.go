@@ -197,11 +197,11 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	}
 	switch r {
 	case ReasonQuota:
-		return p.Owner != w.Owner && (own == "" || w.Preemption.Name != p.NameInLine()) && (w.Request.AllGPUs || len(w.Request.GPUs) > 0)
+		return p.CountsFor() != w.CountsFor() && (own == "" || w.Preemption.Name != p.NameInLine()) && w.WantsGPUs()
 	case ReasonAsleep:
 		return own != ReasonAsleep
 	case ReasonTime:
-		return p.Owner != w.Owner && !own.NeedsNotice()
+		return p.CountsFor() != w.CountsFor() && !own.NeedsNotice()
 	}
 	return true
 }
@@ -268,7 +268,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
-		limit := quotas.Of(p.Owner)
+		limit := quotas.Of(p.CountsFor())
 		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
@@ -317,7 +317,7 @@ func (l *Ledger) yield(c *Yield) Result {
 	}
 	all := true
 	for _, p := range noticed {
-		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: quotas.Of(p.Owner).Idle}
+		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: quotas.Of(p.CountsFor()).Idle}
 		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
 			return l.refuseOutdated(c.For)
 		} else if p.Node == c.Node {

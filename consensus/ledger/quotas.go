@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -39,6 +40,24 @@ func (l *Ledger) IsComposed(p *Placement) bool {
 // fill their owner's quota first, also if they are spare.
 func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
+// CountsFor returns the account for which the container counts in quotas, in the order of the line and in usage. Without an
+// account of its own, that is its owner.
+func (p *Placement) CountsFor() string { return cmp.Or(p.Account, p.Owner) }
+
+// WantsGPUs reports whether the container asks for GPUs, or for a share of one.
+func (p *Placement) WantsGPUs() bool { return p.Request.AllGPUs || len(p.Request.GPUs) > 0 }
+
+// NoLimit is a quota or hard limit that the settings do not limit.
+const NoLimit sched.GPUCount = math.MaxInt64
+
+// CountLimit converts a quota or hard limit of the settings.
+func CountLimit(gpus float64) sched.GPUCount {
+	if gpus == settings.Unlimited {
+		return NoLimit
+	}
+	return sched.GPUCount(math.Round(gpus * float64(sched.OneGPU)))
+}
+
 // HeldSince returns the leader's time when the placement got its present place, and its volumes.
 func (p *Placement) HeldSince() time.Time { return later(later(p.Created, p.Woke), p.Fetched) }
 
@@ -55,10 +74,10 @@ type Quotas struct {
 	ledger *Ledger
 	limits settings.Limits
 	// All of these leave out spare containers that can make way, and those that are being stopped.
-	held      map[string]int          // GPUs by owner
-	holders   map[string][]*Placement // of those GPUs, by owner
-	earmarked map[string]int          // GPUs that containers in line are about to add, by owner
-	beyond    map[string]bool         // by placement; nil until it is needed
+	held      map[string]sched.GPUCount // GPUs by owner
+	holders   map[string][]*Placement   // of those GPUs, by owner
+	earmarked map[string]sched.GPUCount // GPUs that containers in line are about to add, by owner
+	beyond    map[string]bool           // by placement; nil until it is needed
 }
 
 // Quotas returns the Quotas of the present state, or nil if the settings have no limits.
@@ -66,10 +85,10 @@ func (l *Ledger) Quotas() *Quotas {
 	if l.settings.Limits == nil {
 		return nil
 	}
-	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]int{}, holders: map[string][]*Placement{}, earmarked: map[string]int{}}
+	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]sched.GPUCount{}, holders: map[string][]*Placement{}, earmarked: map[string]sched.GPUCount{}}
 	for _, p := range l.placements {
 		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverMakesWay(p)) && !p.IsStopping() {
-			s.holders[p.Owner] = append(s.holders[p.Owner], p)
+			s.holders[p.CountsFor()] = append(s.holders[p.CountsFor()], p)
 		}
 	}
 	for owner := range s.holders {
@@ -82,47 +101,79 @@ func (l *Ledger) Quotas() *Quotas {
 }
 
 // countHeld returns how many GPUs count for an owner's quota if some containers are gone.
-func (s *Quotas) countHeld(owner string, gone []*Placement) int {
-	if held, known := s.held[owner]; known && !slices.ContainsFunc(gone, func(p *Placement) bool { return p.Owner == owner }) {
+func (s *Quotas) countHeld(owner string, gone []*Placement) sched.GPUCount {
+	if held, known := s.held[owner]; known && !slices.ContainsFunc(gone, func(p *Placement) bool { return p.CountsFor() == owner }) {
 		return held
 	}
-	gpus := map[string]bool{}
+	gpus := gpuSet{}
 	for _, p := range s.holders[owner] {
 		if !slices.Contains(gone, p) {
-			s.ledger.addGPUs(gpus, p.Node, &p.Grant)
+			s.ledger.addGPUs(gpus, p, p.Node, &p.Grant)
 		}
 	}
-	return len(gpus)
+	return gpus.sum()
 }
 
 // countAdded returns how many more GPUs an owner has when an earmarked entry runs: its own sleepers may go for it.
-func (s *Quotas) countAdded(w *Placement) int {
-	return max(0, s.ledger.countWanted(w)+s.countHeld(w.Owner, s.ledger.NoticedFor(w.ID))-s.held[w.Owner])
+func (s *Quotas) countAdded(w *Placement) sched.GPUCount {
+	return max(0, s.ledger.countWanted(w)+s.countHeld(w.CountsFor(), s.ledger.NoticedFor(w.ID))-s.held[w.CountsFor()])
 }
 
-// addGPUs adds the GPUs of a grant on a node to a set. MIG devices of one GPU count as one.
-func (l *Ledger) addGPUs(set map[string]bool, node string, g *sched.Grant) {
+// gpuSet has GPUs and shares, with what each counts. So a container and the one that replaces it count once for what
+// they both hold.
+type gpuSet map[string]sched.GPUCount
+
+func (set gpuSet) sum() (n sched.GPUCount) {
+	for _, count := range set {
+		n += count
+	}
+	return n
+}
+
+func (set gpuSet) merge(other gpuSet) {
+	for key, count := range other {
+		set[key] = max(set[key], count)
+	}
+}
+
+// addGPUs adds the GPUs of a placement's grant on a node to a set. MIG devices of one GPU count as one.
+func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) {
+	if !g.Share.IsZero() {
+		first := cmp.Or(l.placements[p.Replaces], p)
+		set[first.ID] = max(set[first.ID], g.Share.Fraction())
+		return
+	}
 	cards := l.nodes[node].host.Cards
 	for _, uuid := range g.GPUs {
 		if at := slices.IndexFunc(cards, func(c sched.Card) bool { return c.UUID == uuid }); at >= 0 {
 			uuid = cmp.Or(cards[at].Of, uuid)
 		}
-		set[node+"/"+uuid] = true
+		set[node+"/"+uuid] = sched.OneGPU
 	}
 }
 
 // countWanted returns how many GPUs an entry of the line waits for. It may be one that is not reserved yet.
-func (l *Ledger) countWanted(w *Placement) int {
-	each := len(w.Request.GPUs)
-	if w.Last != nil && (w.Request.AllGPUs || len(w.Last.Of) > 0) {
-		gpus := map[string]bool{}
-		l.addGPUs(gpus, w.Node, w.Last)
-		each = len(gpus)
-	} else if w.Request.AllGPUs {
-		each = 1
+func (l *Ledger) countWanted(w *Placement) sched.GPUCount {
+	each := sched.WholeGPUs(len(w.Request.GPUs))
+	switch {
+	case w.Last != nil && (w.Request.AllGPUs || len(w.Last.Of) > 0 || !w.Last.Share.IsZero()):
+		gpus := gpuSet{}
+		l.addGPUs(gpus, w, w.Node, w.Last)
+		each = gpus.sum()
+	case w.Request.AllGPUs:
+		each = sched.OneGPU
+	case w.Request.Share() > 0: // its GPU is not known yet, so the largest counts
+		for _, h := range l.hosts {
+			each = min(each, cmp.Or(w.Request.CountOn(h), each))
+		}
 	}
-	if g := w.Gang(); g != nil {
-		return each * g.Size
+	return w.forAllMembers(each)
+}
+
+// forAllMembers returns what a placement's gang has if each member has so many GPUs.
+func (p *Placement) forAllMembers(each sched.GPUCount) sched.GPUCount {
+	if g := p.Gang(); g != nil {
+		return each * sched.GPUCount(g.Size)
 	}
 	return each
 }
@@ -135,13 +186,16 @@ func (s *Quotas) Of(user string) settings.Allowance {
 	return s.limits.Of(user)
 }
 
+// GPUs returns the quota of an account, or [NoLimit].
+func (s *Quotas) GPUs(account string) sched.GPUCount { return CountLimit(s.Of(account).GPUs) }
+
 // LongestGrace returns how long a container that must make way has after SIGTERM at most, whatever its stop timeout is.
 func (s *Quotas) LongestGrace(p *Placement) time.Duration {
-	return max(p.Preemption.Grace, s.Of(p.Owner).MaxGrace)
+	return max(p.Preemption.Grace, s.Of(p.CountsFor()).MaxGrace)
 }
 
 // Held returns how many GPUs count for a user's quota.
-func (s *Quotas) Held(user string) int {
+func (s *Quotas) Held(user string) sched.GPUCount {
 	if s == nil {
 		return 0
 	}
@@ -149,11 +203,11 @@ func (s *Quotas) Held(user string) int {
 }
 
 // HeldBeside is [Quotas.Held] for the owner of a placement, without it and its gang.
-func (s *Quotas) HeldBeside(p *Placement) int {
+func (s *Quotas) HeldBeside(p *Placement) sched.GPUCount {
 	if s == nil {
 		return 0
 	}
-	return s.countHeld(p.Owner, s.ledger.Together(p))
+	return s.countHeld(p.CountsFor(), s.ledger.Together(p))
 }
 
 // Holders returns the containers that count for a user's quota, in no order. The caller must not change the list.
@@ -179,15 +233,15 @@ func (s *Quotas) CoversAfter(w *Placement, gone []*Placement) bool {
 }
 
 // CoversGPUs is [Quotas.CoversAfter] if the entry gets this many GPUs.
-func (s *Quotas) CoversGPUs(w *Placement, wanted int, gone []*Placement) bool {
+func (s *Quotas) CoversGPUs(w *Placement, wanted sched.GPUCount, gone []*Placement) bool {
 	if s == nil {
 		return true
 	}
-	taken, quota := s.countHeld(w.Owner, gone)+s.earmarked[w.Owner], s.Of(w.Owner).GPUs
+	taken, quota := s.countHeld(w.CountsFor(), gone)+s.earmarked[w.CountsFor()], s.GPUs(w.CountsFor())
 	if w.IsEarmarked() {
 		taken -= s.countAdded(w)
 	}
-	return !w.Spare && (wanted == 0 || quota == settings.Unlimited || taken+wanted <= quota)
+	return !w.Spare && (wanted == 0 || taken+wanted <= quota)
 }
 
 // IsBeyond reports whether a container runs on more than its owner's quota. Those that never make way fill that
@@ -199,7 +253,7 @@ func (s *Quotas) IsBeyond(p *Placement) bool {
 	if s.beyond == nil {
 		s.beyond = map[string]bool{}
 		for owner, holders := range s.holders {
-			if quota := s.Of(owner).GPUs; quota != settings.Unlimited && s.held[owner] > quota {
+			if quota := s.GPUs(owner); s.held[owner] > quota {
 				s.markBeyond(holders, quota)
 			}
 		}
@@ -207,14 +261,14 @@ func (s *Quotas) IsBeyond(p *Placement) bool {
 	return s.beyond[p.ID]
 }
 
-func (s *Quotas) markBeyond(holders []*Placement, quota int) {
+func (s *Quotas) markBeyond(holders []*Placement, quota sched.GPUCount) {
 	yes := map[bool]int{true: 1}
 	slices.SortFunc(holders, func(a, b *Placement) int {
 		return cmp.Or(yes[s.ledger.NeverMakesWay(b)]-yes[s.ledger.NeverMakesWay(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
-	gpus := map[string]bool{}
+	gpus := gpuSet{}
 	for _, p := range holders {
-		if s.ledger.addGPUs(gpus, p.Node, &p.Grant); len(gpus) > quota {
+		if s.ledger.addGPUs(gpus, p, p.Node, &p.Grant); gpus.sum() > quota {
 			for _, m := range s.ledger.Together(p) {
 				s.beyond[m.ID] = true
 			}
@@ -227,7 +281,7 @@ func (s *Quotas) OverAt(p *Placement) time.Time {
 	if s == nil {
 		return time.Time{}
 	}
-	limit := s.Of(p.Owner).Time
+	limit := s.Of(p.CountsFor()).Time
 	if limit == 0 || p.Time > 0 && p.Time < limit {
 		limit = p.Time
 	}
@@ -243,7 +297,7 @@ func (s *Quotas) OverAt(p *Placement) time.Time {
 // SleepsAt returns from when a container counts as a sleeper if it does no more work, or zero for never. It has
 // done none for the time asleep.
 func (s *Quotas) SleepsAt(p *Placement, asleep time.Duration, now time.Time) time.Time {
-	idle := s.Of(p.Owner).Idle
+	idle := s.Of(p.CountsFor()).Idle
 	if idle == 0 {
 		return time.Time{}
 	}

@@ -347,6 +347,13 @@ func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, 
 func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 	runs := *p
 	runs.Request.Requires = nil
+	if p.Request.Share() > 0 { // it must not be packed onto another GPU
+		pinned := runs
+		pinned.Request = p.askForLast(runs.Request)
+		if grant, lack, ok := l.grantOn(l.nodes[p.Node], &pinned, nil); ok {
+			return grant, lack, true
+		}
+	}
 	return l.grantOn(l.nodes[p.Node], &runs, nil)
 }
 
@@ -369,15 +376,12 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 		host.Closed = n.host.Closed
 		return sched.Allocate(host, &r, l.settings.StartPort, nil)
 	}
-	same := r
+	same := p.askForLast(r)
+	if host.Slack(&same) == sched.NoSlack && host.Slack(&r) != sched.NoSlack {
+		same = r // a share joins others rather than take a free GPU
+	}
 	if p.Last.Cores.Count() > 0 && p.Last.Cores.Count() == r.Pinned() {
 		same.Cores = p.Last.Cores
-	}
-	if !r.AllGPUs && len(p.Last.GPUs) == len(r.GPUs) {
-		same.GPUs = nil
-		for _, uuid := range p.Last.GPUs {
-			same.GPUs = append(same.GPUs, sched.GPUWish{UUID: uuid})
-		}
 	}
 	if grant, lack, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok {
 		return grant, lack, true

@@ -346,7 +346,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 		l.expired = newest(append(l.expired, now.ID+"@"+now.Node))
 	}
 	p := &before.Placement
-	p.Owner, p.Given, p.Preemption = now.Owner, now.Given, nil
+	p.Owner, p.Account, p.Given, p.Preemption = now.Owner, now.Account, now.Given, nil
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
 	if m.Revival.Failover {
 		p.changeLastFailover(func(f *Failover) { f.Why = why })

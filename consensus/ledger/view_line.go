@@ -107,7 +107,7 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	gpus, cores := l.sumHeld()
 	quotas := l.Quotas()
 	long := func(p *Placement) bool { return now.Sub(p.Turn.Since) >= longWait }
-	plain := func(p *Placement) bool { return !p.Request.AllGPUs && len(p.Request.GPUs) == 0 }
+	plain := func(p *Placement) bool { return !p.WantsGPUs() }
 	switch {
 	case first.Turn.First > second.Turn.First:
 		return "was put first by an administrator"
@@ -117,13 +117,13 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 		return "has waited for more than a day"
 	case plain(first) != plain(second):
 		return "needs a GPU"
-	case !plain(first) && gpus[first.Owner] < gpus[second.Owner]:
+	case !plain(first) && gpus[first.CountsFor()] < gpus[second.CountsFor()]:
 		return "belongs to a user who holds fewer GPUs"
-	case plain(first) && cores[first.Owner] < cores[second.Owner]:
+	case plain(first) && cores[first.CountsFor()] < cores[second.CountsFor()]:
 		return "belongs to a user who holds fewer cores"
 	case first.WasPreempted() && first.Turn.Since.After(second.Turn.Since):
 		return "was preempted, and has kept its place"
-	case first.Owner == second.Owner && first.Turn.Since.After(second.Turn.Since):
+	case first.CountsFor() == second.CountsFor() && first.Turn.Since.After(second.Turn.Since):
 		return "was put first by its owner"
 	}
 	return "has waited longer"

@@ -40,12 +40,12 @@ var (
 		"cannot change the limits of container %s to %s: %s (the container's present share counts as free)",
 	}
 	overLimitWords = wording{
-		`%s; this container asks for %d: ask for fewer, or run it without --rm and compose, for example with "ddocker submit"`,
-		`%s; this one asks for %d: ask for fewer, or run it without --rm and compose, such as with "ddocker submit"`,
+		`%s; this container asks for %s: ask for fewer, or run it without --rm and compose, for example with "ddocker submit"`,
+		`%s; this one asks for %s: ask for fewer, or run it without --rm and compose, such as with "ddocker submit"`,
 	}
 	atLimitWords = wording{
-		`%s; such containers already hold %d, and this one asks for %d more: see "ddocker ps --filter label=ddocker.owner=%s"`,
-		`%s; others hold %d, and this one asks for %d more: see "ddocker ps --filter label=ddocker.owner=%s"`,
+		`%s; such containers already hold %s, and this one asks for %s more: see "ddocker ps --filter label=%s"`,
+		`%s; others hold %s, and this one asks for %s more: see "ddocker ps --filter label=%s"`,
 	}
 	sameUUIDWords = wording{"another GPU of the host has the same UUID", "another card of the host has the same UUID"}
 	twoHostsWords = wording{", but a GPU can only be in one machine", ", but a card can only be in one machine"}

@@ -377,9 +377,9 @@ func (n *Cards) ToRegister(known []sched.Card) []sched.Card {
 	if !state.Known {
 		return known
 	}
-	held, keepsTraits := map[string]bool{}, false
+	held, keepsTraits, keepsShares := map[string]bool{}, false, false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		keepsTraits = l.KeepsTraits()
+		keepsTraits, keepsShares = l.KeepsTraits(), l.KeepsShares()
 		for _, c := range known {
 			held[c.UUID] = l.Host(n.Cfg.ID).Held.HasGPU(c.UUID)
 		}
@@ -390,6 +390,11 @@ func (n *Cards) ToRegister(known []sched.Card) []sched.Card {
 	out := cards(state.Cards, t, func(c *gpu.Card) bool { return given || hasCard(known, c.UUID) })
 	if keepsTraits {
 		addTraits(out, &state)
+	}
+	for i := range out {
+		if keepsShares && out[i].Profile == "" {
+			out[i].Sharing = sched.SharingWatched
+		}
 	}
 	for _, c := range known {
 		switch since, missing := n.cards.gone[c.UUID]; {

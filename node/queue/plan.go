@@ -38,12 +38,16 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
 	gate, soft := l.GateAt(now), hosts.planSoft(l, line, nodes, now)
+	starved, gpus := soft.planGPUs(line, nodes)
 	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range line {
 		// The ledger must not keep room for a container that cannot be called there.
 		stuck := hosts.isStuck(l, p)
 		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
+		if p.ID == starved {
+			arrange.GPUs = gpus
+		}
 		switch {
 		case i != first || nodes[i] != "" || stuck || p.IsEarmarked():
 		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
@@ -69,7 +73,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 
 func isNews(a *ledger.Arrange, t *ledger.Turn) bool {
 	keepsSame := a.Host == t.Host && slices.Equal(a.More, t.More) && a.Until.Equal(t.Until) && a.Soft == t.Soft
-	return !keepsSame || a.Away != t.Away
+	return !keepsSame || a.Away != t.Away || !slices.Equal(a.GPUs, t.GPUs)
 }
 
 // isStuck reports whether an entry of the line cannot be called anywhere, because a host that it needs is silent.

@@ -27,7 +27,7 @@ type Activities map[string]map[string]protocol.Activity
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
 	quotas, gate := l.Quotas(), l.GateAt(now)
 	return quotas != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
-		return (quotas.Covers(w) || quotas.Of(w.Owner).Idle > 0 && quotas.CoversAfter(w, quotas.Holders(w.Owner))) && gate.Bar(w) == ledger.BarNone
+		return (quotas.Covers(w) || quotas.Of(w.CountsFor()).Idle > 0 && quotas.CoversAfter(w, quotas.Holders(w.CountsFor()))) && gate.Bar(w) == ledger.BarNone
 	})
 }
 
@@ -135,7 +135,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 
 // mayGetRoom reports whether others should make way for an entry of the line.
 func (p *planner) mayGetRoom(w *ledger.Placement) bool {
-	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.Owner))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
+	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
 
@@ -183,7 +183,7 @@ func (p *planner) isOpen(node string) bool {
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
 // itself before it stops anything.
 func (p *planner) isStillDue(w, v *ledger.Placement) bool {
-	asleep, reason := p.quotas.Of(v.Owner).Idle, v.Preemption.Reason
+	asleep, reason := p.quotas.Of(v.CountsFor()).Idle, v.Preemption.Reason
 	if running, answered := p.seen[v.Node]; answered {
 		activity, runs := running[v.Container]
 		if asleep = activity.Asleep; !runs {

@@ -33,8 +33,7 @@ func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []stri
 	}
 	gate, tries := l.GateAt(now), 0
 	mayKeep := func(p *ledger.Placement) bool {
-		hasClaim := !p.Spare && s.quotas.Covers(p) && (s.quotas != nil || p.Request.AllGPUs || len(p.Request.GPUs) > 0)
-		return hasClaim && gate.Bar(p) == ledger.BarNone && !f.isStuck(l, p)
+		return (s.quotas != nil || p.WantsGPUs()) && s.hasClaim(p, gate)
 	}
 	for _, p := range line {
 		// An entry keeps its hosts beside an earmark, too, because an owner may answer the notice.
@@ -61,6 +60,11 @@ func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []stri
 	return s
 }
 
+// hasClaim reports whether anything may be reserved for an entry of the line.
+func (s *softPlan) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
+	return !p.Spare && s.quotas.Covers(p) && gate.Bar(p) == ledger.BarNone && !s.isStuck(s.l, p)
+}
+
 func nameKind(p *ledger.Placement) string {
 	if p.Job != nil {
 		return p.Job.Name
@@ -71,7 +75,7 @@ func nameKind(p *ledger.Placement) string {
 // wouldOvertake reports whether a host for p would hold up an entry before it whose owner has no more GPUs.
 func (s *softPlan) wouldOvertake(p *ledger.Placement, before []*ledger.Placement) bool {
 	return slices.ContainsFunc(before, func(b *ledger.Placement) bool {
-		return s.kept.Held(b.Owner) <= s.kept.Held(p.Owner) && s.kept.Yields(b, p, b.Node)
+		return s.kept.Held(b.CountsFor()) <= s.kept.Held(p.CountsFor()) && s.kept.Yields(b, p, b.Node)
 	})
 }
 
@@ -88,7 +92,8 @@ const (
 	stayPreemptible stay = iota
 	stayEnds             // a job, or a container whose time ends within a day
 	stayUnknown
-	stayLasts // a host that is kept because of it would only idle
+	stayServes // it has published ports
+	stayLasts  // a host that is kept because of it would only idle
 )
 
 // judgeStay returns the stay of a container that is in the way of the entry w.
@@ -104,7 +109,6 @@ func (s *softPlan) judgeStay(p, w *ledger.Placement) stay {
 		return stayPreemptible
 	}
 	end, isOld := p.EndsAt(), s.now.Sub(p.HeldSince()) >= keepWithin
-	serves := s.l.IsComposed(p) || p.Failover != 0 || len(p.Grant.Ports) > 0
 	switch {
 	case isOfSweep(p): // a sweep's --time is seldom more than a bound
 		return stayEnds
@@ -114,8 +118,10 @@ func (s *softPlan) judgeStay(p, w *ledger.Placement) stay {
 		return stayLasts
 	case p.Job != nil:
 		return stayEnds
-	case serves:
+	case s.l.IsComposed(p), p.Failover != 0:
 		return stayLasts
+	case len(p.Grant.Ports) > 0:
+		return stayServes
 	}
 	return stayUnknown
 }
@@ -125,10 +131,10 @@ func isOfSweep(p *ledger.Placement) bool { return p.Job != nil && p.Job.Index > 
 // drain is what an entry would wait for on a host.
 type drain struct {
 	node    string
-	longest stay  // of the containers that must go, and at least stayEnds
-	changes int   // 1 unless the host is kept for the entry already
-	singles int   // GPUs that other containers than a sweep's members must give back; those tend to run longer
-	awaited int64 // GPUs that are neither free nor preemptible
+	longest stay           // of the containers that must go, and at least stayEnds
+	changes int            // 1 unless the host is kept for the entry already
+	singles sched.GPUCount // GPUs that other containers than a sweep's members must give back; those tend to run longer
+	awaited sched.GPUCount // GPUs that are neither free nor preemptible
 }
 
 // judgeDrain returns false if keeping the host would not help the entry w.
@@ -140,26 +146,30 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
 	lacks, lacksOthers := sched.Lacks(h, &r), false
 	for _, lack := range lacks {
-		if lack.Kind == sched.NoGPU {
-			d.awaited = lack.Need - lack.Free
-		} else {
+		switch {
+		case lack.Kind != sched.NoGPU:
 			lacksOthers = true
+		case r.Share() > 0:
+			d.awaited = r.CountOn(h)
+		default:
+			d.awaited = sched.WholeGPUs(int(lack.Need - lack.Free))
 		}
 	}
 	// One GPU goes to the first in line in any case. With room, something else is in the way.
-	isLarge := w.Gang() != nil || len(lacks) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
-	if !isLarge && (d.changes > 0 || !w.Turn.Soft && len(lacks) > 0) {
+	lacksMore := len(lacks) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
+	isDraining := d.changes == 0 && (w.Turn.Soft || len(lacks) == 0)
+	if w.Gang() == nil && !lacksMore && !isDraining {
 		return d, false
 	}
-	stays, members := map[string]stay{}, 0
+	stays, members := map[string]stay{}, sched.GPUCount(0)
 	for _, p := range s.l.Placed(h.ID) {
 		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
-			d.awaited -= int64(len(p.Grant.GPUs))
+			d.awaited -= p.Grant.CountGPUs()
 		} else if isOfSweep(p) {
-			members += len(p.Grant.GPUs)
+			members += p.Grant.CountGPUs()
 		}
 	}
-	d.singles = max(0, int(d.awaited)-members)
+	d.singles = max(0, d.awaited-members)
 	bearable := stayUnknown
 	if s.quotas == nil { // without limits, nothing makes a forgotten container leave
 		bearable = stayEnds
@@ -172,25 +182,34 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	return d, false
 }
 
+// listUsable returns the hosts to which an entry, or a member of its gang, could be called if they had room.
+func (s *softPlan) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
+	listed := map[string]bool{}
+	for _, m := range s.l.Entrants(w) {
+		for _, h := range s.l.MayTake(m) {
+			isOpen := h.Closed == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
+			if !listed[h.ID] && isOpen && s.mayCall(s.l, m, h.ID) {
+				listed[h.ID], hosts = true, append(hosts, h)
+			}
+		}
+	}
+	return hosts
+}
+
 // keep gives an entry the hosts that are likely to have room first, and reports whether there are enough. It stays with
 // its present ones unless others are surer to become free.
 func (s *softPlan) keep(w *ledger.Placement) bool {
 	var drains []drain
-	asked := map[string]bool{}
-	for _, m := range s.l.Entrants(w) {
-		for _, h := range s.l.MayTake(m) {
-			isFree := s.takers[h.ID] == nil && h.Closed == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
-			if asked[h.ID] || !isFree || !s.mayCall(s.l, m, h.ID) {
-				continue
-			}
-			asked[h.ID] = true
-			if d, helps := s.judgeDrain(w, h); helps {
-				drains = append(drains, d)
-			}
+	for _, h := range s.listUsable(w) {
+		if s.takers[h.ID] != nil {
+			continue
+		}
+		if d, helps := s.judgeDrain(w, h); helps {
+			drains = append(drains, d)
 		}
 	}
 	slices.SortStableFunc(drains, func(a, b drain) int {
-		return cmp.Or(cmp.Compare(a.longest, b.longest), a.changes-b.changes, a.singles-b.singles, cmp.Compare(a.awaited, b.awaited))
+		return cmp.Or(cmp.Compare(a.longest, b.longest), a.changes-b.changes, cmp.Compare(a.singles, b.singles), cmp.Compare(a.awaited, b.awaited))
 	})
 	ranked := make([]string, len(drains))
 	for i, d := range drains {

@@ -110,7 +110,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
 			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
-				m.Request.AllGPUs && !p.mayTakeAll(w, len(h.Cards)*len(entrants)) {
+				m.Request.AllGPUs && !p.mayTakeAll(w, sched.WholeGPUs(len(h.Cards)*len(entrants))) {
 				continue
 			}
 			asked[h.ID] = true
@@ -124,8 +124,8 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 }
 
 // mayTakeAll reports whether others make way for an entry of the line that asks for all GPUs, and would get this many.
-func (p *planner) mayTakeAll(w *ledger.Placement, gpus int) bool {
-	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.Owner)) && p.gate.CheckHardLimitFor(w, gpus) == nil
+func (p *planner) mayTakeAll(w *ledger.Placement, gpus sched.GPUCount) bool {
+	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.CountsFor())) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
 
 // hasFailedOn reports whether a node could not make one of the containers a while ago.
@@ -144,7 +144,7 @@ func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	var candidates []*candidate
 	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's sleepers go for it
 	for _, v := range p.l.Placed(node) {
-		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findSleepers(w.Owner), v)) {
+		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findSleepers(w.CountsFor()), v)) {
 			if c := p.findCandidate(w, v); c != nil {
 				candidates = append(candidates, c)
 			}

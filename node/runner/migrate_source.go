@@ -38,7 +38,7 @@ func (n *Runners) evacuationOf(p *ledger.Placement) *ledger.Evacuation {
 }
 
 func (n *Runners) stopFrozen(p *ledger.Placement, has *engine.Details) error {
-	grace := prolongGrace(n.allowanceOf(p.Owner), has)
+	grace := prolongGrace(n.allowanceOf(p.CountsFor()), has)
 	if n.Cfg.Engine.Interrupt(n.Life, p.Container, grace) == nil {
 		return nil
 	}

@@ -143,7 +143,7 @@ func (n *Runners) callOffStop(p *ledger.Placement, has *engine.Details) error {
 
 // graceOf returns how long a preempted container has from SIGTERM to SIGKILL. Its own --stop-timeout may prolong that.
 func (n *Runners) graceOf(p *ledger.Placement, has *engine.Details) time.Duration {
-	return max(p.Preemption.Grace, n.allowanceOf(p.Owner).CapStopTimeout(has.StopTimeout))
+	return max(p.Preemption.Grace, n.allowanceOf(p.CountsFor()).CapStopTimeout(has.StopTimeout))
 }
 
 func (n *Runners) allowanceOf(user string) settings.Allowance {

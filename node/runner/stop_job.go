@@ -78,7 +78,7 @@ func (n *Runners) cutShort(container string, e *Ending, grace time.Duration) {
 // its owner's grace. A member that is ending is not preempted, so with limits it must end within the owner's longest grace.
 func (n *Runners) graceOfMember(p *ledger.Placement, has *engine.Details, seconds *int) time.Duration {
 	limits := ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits
-	allowance := limits.Of(p.Owner)
+	allowance := limits.Of(p.CountsFor())
 	if limits == nil {
 		allowance.MaxGrace = math.MaxInt32 * time.Second
 	}
@@ -98,7 +98,7 @@ func (n *Runners) beginEnding(r *runner, p *ledger.Placement, has *engine.Detail
 	}
 	grace := n.graceOfMember(p, has, seconds)
 	if expired { // no stop timeout lifts the limit
-		grace = min(grace, n.allowanceOf(p.Owner).MaxGrace)
+		grace = min(grace, n.allowanceOf(p.CountsFor()).MaxGrace)
 	}
 	n.remember(r, func(m *Memory) { m.Killed = true }) // the engine reports only its own signals
 	n.note(r, func(notes *Notes) {

@@ -50,7 +50,7 @@ func newCluster(hosts, gpus, level int) *cluster {
 
 func (c *cluster) setLimits(share int) {
 	set := settings.Default()
-	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(share), Time: timeLimit, Idle: idle}}
+	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(float64(share)), Time: timeLimit, Idle: idle}}
 	c.apply(ledger.Command{Configure: &set})
 }
 

@@ -1,0 +1,114 @@
+package ledger
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"ddocker/sched"
+)
+
+// Shares come and go one by one, so a shared GPU may never become free by itself. The leader reserves GPUs for one entry
+// of the line. A reserved GPU takes no share that is smaller than what the entry asks for.
+
+// noteReserved keeps the index of reserved GPUs, after a placement was added, changed or released.
+func (l *Ledger) noteReserved(id string) {
+	var now []string
+	if p := l.placements[id]; p.standsInLine() {
+		now = p.Turn.GPUs
+	}
+	changed := slices.Concat(l.reserved.keys[id], now)
+	l.reserved.set(id, now...)
+	for _, uuid := range changed {
+		for _, node := range l.cards[uuid] {
+			l.closeCards(l.nodes[node])
+		}
+	}
+}
+
+// ReservedFor returns the entry of the line for which a GPU is reserved, or nil.
+func (l *Ledger) ReservedFor(uuid string) *Placement {
+	if ids := l.reserved.ids[uuid]; len(ids) > 0 {
+		return l.placements[ids[0]]
+	}
+	return nil
+}
+
+// findLeastShare returns the value of [sched.Card.Reserved] for a GPU.
+func (l *Ledger) findLeastShare(uuid string) int64 {
+	w := l.ReservedFor(uuid)
+	if w == nil {
+		return 0
+	}
+	return cmp.Or(w.Request.Share(), math.MaxInt64)
+}
+
+// compareFor orders the candidates of a reservation: replicas stay apart, and then a share joins the fullest shared GPU.
+// The proposer cannot know of the GPU that a simultaneous share has just begun to fill.
+func (l *Ledger) compareFor(c *Reserve, crowd *Crowd, a, b *Node) int {
+	if order := crowd.Compare(a.Node, b.Node); order != 0 || c.Request.Share() == 0 {
+		return order
+	}
+	return cmp.Compare(l.Vacated(a.Node, c).Slack(&c.Request), l.Vacated(b.Node, c).Slack(&c.Request))
+}
+
+// packFirst puts the hosts first on which an entry of the line would join a shared GPU, unless its files would have to
+// move for that.
+func packFirst(w *Placement, hosts []*sched.Host, rooms map[string]*ahead) []*sched.Host {
+	if w.Request.Share() == 0 || w.Turn.Roam != nil || w.Turn.Follows {
+		return hosts
+	}
+	slack := make(map[*sched.Host]int64, len(hosts))
+	for _, h := range hosts {
+		slack[h] = h.Slack(&w.Request)
+		if at := rooms[h.ID]; at != nil {
+			slack[h] = at.host.Slack(&w.Request)
+		}
+	}
+	slices.SortStableFunc(hosts, func(a, b *sched.Host) int { return cmp.Compare(slack[a], slack[b]) })
+	return hosts
+}
+
+// askForLast returns a request of a resting placement that names the cards which it had.
+func (p *Placement) askForLast(r sched.Request) sched.Request {
+	if r.AllGPUs || len(p.Last.GPUs) != len(r.GPUs) {
+		return r
+	}
+	share := r.Share()
+	r.GPUs = nil
+	for _, uuid := range p.Last.GPUs {
+		r.GPUs = append(r.GPUs, sched.GPUWish{UUID: uuid, Share: share})
+	}
+	return r
+}
+
+// ofLevel23 reports whether the placement asks for a share or counts for an account.
+func (p *Placement) ofLevel23() bool {
+	return p.Request.Share() > 0 || p.Account != ""
+}
+
+// ofLevel23 reports whether the command has something of shares or accounts. All else that concerns them needs a
+// placement that has one.
+func (c *Command) ofLevel23() bool {
+	switch {
+	case c.Reserve != nil:
+		return c.Reserve.Draft().ofLevel23()
+	case c.Move != nil:
+		return c.Move.Beside != nil && c.Move.Beside.Draft().ofLevel23()
+	case c.Migrate != nil:
+		return c.Migrate.Request.Share() > 0
+	case c.Wake != nil:
+		return c.Wake.Roam != nil && c.Wake.Roam.Request.Share() > 0
+	case c.Enlist != nil:
+		return c.Enlist.Request.Share() > 0
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.ofLevel23() })
+	case c.Observe != nil:
+		return slices.ContainsFunc(c.Observe.Containers, func(o Outsider) bool { return !o.Grant.Share.IsZero() })
+	case c.Arrange != nil:
+		return len(c.Arrange.GPUs) > 0
+	case c.Register != nil:
+		return slices.ContainsFunc(c.Register.Capacity.Cards, func(card sched.Card) bool { return card.Sharing != "" })
+	}
+	return c.Configure != nil && c.Configure.SetsShares()
+}

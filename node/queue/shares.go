@@ -1,0 +1,155 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// planGPUs returns the entry of the line for which GPUs are reserved against shares, and those GPUs. It is the entry that
+// has waited longest, because the order of the line changes with every container that starts or ends. Rooms is as
+// Ledger.Next returns it.
+func (s *softPlan) planGPUs(line []*ledger.Placement, rooms []string) (entry string, uuids []string) {
+	if len(line) == 0 || !s.l.KeepsShares() {
+		return "", nil
+	}
+	hasShares, jobs := s.surveyGrants()
+	gate := s.l.GateAt(s.now)
+	var waiting []*ledger.Placement
+	for i, w := range line {
+		mayReserve := len(w.Turn.GPUs) > 0 || hasShares && rooms[i] == ""
+		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.hasClaim(w, gate) {
+			waiting = append(waiting, w)
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *ledger.Placement) int {
+		return cmp.Or(cmp.Compare(b.Turn.First, a.Turn.First), a.Turn.Rank.Compare(b.Turn.Rank))
+	})
+	tried := map[string]bool{} // the members of a sweep are alike
+	for _, w := range waiting {
+		if tried[nameKind(w)] || len(tried) == maxSoftTries {
+			continue
+		}
+		tried[nameKind(w)] = true
+		if uuids := s.chooseGPUs(w); uuids != nil {
+			return w.ID, uuids
+		}
+	}
+	return "", nil
+}
+
+// surveyGrants reports whether any container has a share, and returns the jobs that hold GPUs, by account.
+func (s *softPlan) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Placement) {
+	jobs = map[string][]*ledger.Placement{}
+	for _, h := range s.l.Hosts() {
+		for _, p := range s.l.Placed(h.ID) {
+			hasShares = hasShares || !p.Grant.Share.IsZero()
+			if p.Job != nil && len(p.Grant.GPUs) > 0 {
+				jobs[p.CountsFor()] = append(jobs[p.CountsFor()], p)
+			}
+		}
+	}
+	return hasShares, jobs
+}
+
+// isServed reports whether a job of the same account and size has started while the entry was queued, and still runs.
+// Otherwise a long sweep would take one shared GPU after the other.
+func isServed(w *ledger.Placement, jobs map[string][]*ledger.Placement) bool {
+	return slices.ContainsFunc(jobs[w.CountsFor()], func(p *ledger.Placement) bool {
+		isAlike := p.Request.Share() == w.Request.Share() && len(p.Grant.GPUs) >= len(w.Request.GPUs)
+		return isAlike && p.HeldSince().After(w.Turn.Since)
+	})
+}
+
+// emptying is what an entry would wait for on some GPUs of a host.
+type emptying struct {
+	uuids   []string
+	whole   int  // GPUs that are held whole, where a reservation speeds nothing up
+	longest stay // of their containers
+	// age is that of their oldest container. What has run for long is likely to run for longer.
+	age time.Duration
+}
+
+func (e emptying) compare(other emptying) int {
+	return cmp.Or(e.whole-other.whole, cmp.Compare(e.longest, other.longest), cmp.Compare(e.age, other.age))
+}
+
+func (e emptying) join(other emptying) emptying {
+	return emptying{slices.Concat(e.uuids, other.uuids), e.whole + other.whole, max(e.longest, other.longest), max(e.age, other.age)}
+}
+
+// chooseGPUs returns the GPUs that are likely to have room for an entry first, sorted. It returns nil if no reservation helps.
+func (s *softPlan) chooseGPUs(w *ledger.Placement) []string {
+	var hosts []emptying
+	for _, h := range s.listUsable(w) {
+		if e, helps := s.judgeGPUs(w, h); helps {
+			hosts = append(hosts, e)
+		}
+	}
+	members := len(s.l.Entrants(w))
+	if len(hosts) < members {
+		return nil
+	}
+	slices.SortStableFunc(hosts, emptying.compare)
+	var all emptying
+	for _, e := range hosts[:members] {
+		all = all.join(e)
+	}
+	if all.whole == len(all.uuids) {
+		return nil
+	}
+	return slices.Sorted(slices.Values(all.uuids))
+}
+
+// judgeGPUs returns the best GPUs of a host for an entry, and false if emptying them would not let it start.
+func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool) {
+	placed := s.l.Placed(h.ID)
+	stays := map[string]stay{}
+	for _, p := range placed {
+		stays[p.ID] = s.judgeStay(p, w)
+		if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID && heir.Request.Share() > 0 {
+			return emptying{}, false // a container would be stopped for a share that may not take its place
+		}
+	}
+	var cards []emptying
+	for i := range h.Cards {
+		if c := &h.Cards[i]; c.Closed.IsZero() && w.Request.Takes(c) {
+			cards = append(cards, s.judgeGPU(w, h, c.UUID, placed, stays))
+		}
+	}
+	cards = slices.DeleteFunc(cards, func(e emptying) bool { return e.longest == stayLasts })
+	slices.SortStableFunc(cards, emptying.compare)
+	var chosen emptying
+	leaves := func(p *ledger.Placement) bool {
+		isChosen := func(uuid string) bool { return slices.Contains(chosen.uuids, uuid) }
+		return stays[p.ID] < stayLasts && (p.Grant.Share.IsZero() || isChosen(p.Grant.GPUs[0]))
+	}
+	for _, e := range cards {
+		chosen = chosen.join(e)
+		isEnough := len(chosen.uuids) >= len(w.Request.GPUs) && (!w.Request.AllGPUs || len(chosen.uuids) == len(h.Cards))
+		if isEnough && s.l.FitsWithout(w, h.ID, leaves) {
+			return chosen, true
+		}
+	}
+	return emptying{}, false
+}
+
+func (s *softPlan) judgeGPU(w *ledger.Placement, h *sched.Host, uuid string, placed []*ledger.Placement, stays map[string]stay) emptying {
+	e := emptying{uuids: []string{uuid}}
+	if h.Held.HasGPU(uuid) && h.Held.Shared(uuid) == 0 {
+		e.whole = 1
+	}
+	for _, p := range placed {
+		mayStay := w.Request.Share() > 0 && !p.Grant.Share.IsZero() && stays[p.ID] == stayLasts // a share needs only a part
+		if slices.Contains(p.Grant.GPUs, uuid) && !mayStay {
+			e.longest, e.age = max(e.longest, stays[p.ID]), max(e.age, s.now.Sub(p.HeldSince()))
+		}
+	}
+	if slices.Contains(w.Turn.GPUs, uuid) {
+		e.age /= 2 // a change gives up what has drained
+	}
+	return e
+}

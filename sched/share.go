@@ -1,0 +1,273 @@
+package sched
+
+import (
+	"errors"
+	"fmt"
+	"math"
+)
+
+// A GPU is free, held whole, or shared. A share is a part of one GPU's memory, and the containers take turns computing.
+
+const (
+	// MinShare is the smallest share, in bytes. Each process needs some hundred MiB for its CUDA context alone.
+	MinShare = 1 << 30
+	// driverReserve is the memory of a GPU that is left to the driver, in bytes.
+	driverReserve = 512 << 20
+	// wholeGPU is how many bytes of a card count as held if a container has the card to itself.
+	wholeGPU = math.MaxInt64
+)
+
+// Share is a granted part of a GPU. The zero value means that the grant's GPUs are whole.
+type Share struct {
+	// Bytes is the size of the share, and Total the memory of its GPU.
+	Bytes, Total int64
+}
+
+// IsZero reports whether there is no share.
+func (s Share) IsZero() bool { return s.Bytes == 0 }
+
+// Fraction returns as how much of a GPU the share counts.
+func (s Share) Fraction() GPUCount { return max(1, GPUCount(s.Bytes*int64(OneGPU)/max(1, s.Total))) }
+
+// Sharing says how a GPU's host keeps containers within their shares, or why the GPU takes none. It is empty until the
+// host has said that.
+type Sharing string
+
+// The values of Sharing. They are stored in the log.
+const (
+	SharingEnforced  Sharing = "enforced"  // the driver refuses memory beyond a share
+	SharingWatched   Sharing = "watched"   // the host stops a container that outgrows its share
+	SharingExclusive Sharing = "exclusive" // the GPU's compute mode admits at most one process
+	SharingUnified   Sharing = "unified"   // the GPU has no memory of its own
+)
+
+// WhyUnshared says why the card takes no shares, or returns "" if it does.
+func (c *Card) WhyUnshared() string {
+	switch {
+	case c.Profile != "":
+		return "it is a MIG device"
+	case c.Sharing == SharingEnforced, c.Sharing == SharingWatched:
+		return ""
+	case c.Sharing == SharingExclusive:
+		return "its compute mode admits only one process"
+	case c.Sharing == SharingUnified:
+		return "it has no memory of its own"
+	}
+	return "its host has not reported that it supports shares"
+}
+
+// Shareable returns how many bytes all shares of the card may have together.
+func (c *Card) Shareable() int64 {
+	if c.WhyUnshared() != "" {
+		return 0
+	}
+	return max(0, c.Memory-driverReserve)
+}
+
+// GPUCount is a number of GPUs in thousandths. Integers keep sums the same on all replicas.
+type GPUCount int64
+
+// OneGPU is a whole GPU.
+const OneGPU GPUCount = 1000
+
+// WholeGPUs returns the count of n GPUs.
+func WholeGPUs(n int) GPUCount { return GPUCount(n) * OneGPU }
+
+// Float returns the number of GPUs, such as 1.25.
+func (n GPUCount) Float() float64 { return float64(n) / float64(OneGPU) }
+
+// RoundUp returns the smallest number of whole GPUs that is not less.
+func (n GPUCount) RoundUp() int { return int((n + OneGPU - 1) / OneGPU) }
+
+// String returns the number of GPUs, such as "2" or "0.083".
+func (n GPUCount) String() string { return trimZeros(fmt.Sprintf("%d.%03d", n/OneGPU, n%OneGPU)) }
+
+// CountGPUs returns how many GPUs the grant has. A share counts as its fraction, and a MIG device as one.
+func (g *Grant) CountGPUs() GPUCount {
+	if !g.Share.IsZero() {
+		return g.Share.Fraction()
+	}
+	return WholeGPUs(len(g.GPUs))
+}
+
+// Share returns the size of the share that the request asks for, in bytes, or 0.
+func (r *Request) Share() int64 {
+	if len(r.GPUs) != 1 {
+		return 0
+	}
+	return r.GPUs[0].Share
+}
+
+func (r *Request) checkShare(w *GPUWish) error {
+	switch {
+	case w.Share == 0:
+		return nil
+	case len(r.GPUs) > 1 || r.AllGPUs:
+		return errors.New("a container can have a share of only one GPU, and no other GPU beside it: write --gpus 1,share=SIZE")
+	case w.Profile != "":
+		return errors.New("a MIG device cannot be shared: ask for either mig= or share=")
+	case w.Share < MinShare:
+		return errors.New("a share of a GPU must be at least 1g, because each process needs some hundred MiB for CUDA itself: write a size such as share=4g")
+	}
+	return nil
+}
+
+// Shared returns how many bytes of a GPU are held by shares. It is 0 if a container has the whole GPU.
+func (h *Held) Shared(uuid string) int64 {
+	if held := h.gpus[uuid]; held < wholeGPU/2 { // CountOnce may have lowered wholeGPU
+		return held
+	}
+	return 0
+}
+
+// Admits reports whether a GPU has room for a share that was granted earlier.
+func (h *Held) Admits(uuid string, s Share) bool {
+	return s.Bytes <= s.Total-driverReserve-h.gpus[uuid]
+}
+
+// CountOnce takes out what two added grants have in common, if only one of their containers can run: the smaller share of one GPU.
+func (h *Held) CountOnce(a, b *Grant) {
+	if !a.Share.IsZero() && !b.Share.IsZero() && a.GPUs[0] == b.GPUs[0] {
+		h.gpus[a.GPUs[0]] -= min(a.Share.Bytes, b.Share.Bytes)
+	}
+}
+
+// FreeForShares returns the largest share that an open card of the host could take now, reservations aside.
+func (h *Host) FreeForShares(c *Card) int64 {
+	if !c.Closed.IsZero() {
+		return 0
+	}
+	return max(0, c.Shareable()-h.Held.gpus[c.UUID])
+}
+
+// spot is a card that has room for a share.
+type spot struct {
+	card   int // -1: none
+	shared bool
+	left   int64 // bytes, with the share
+}
+
+// isTighter reports whether a share should go to s rather than to other. The fullest shared GPU comes first, which keeps
+// whole GPUs free, and large gaps for large shares.
+func (s spot) isTighter(other spot) bool {
+	switch {
+	case s.card < 0 || other.card < 0:
+		return s.card >= 0
+	case s.shared != other.shared:
+		return s.shared
+	}
+	return s.left < other.left
+}
+
+// findSpot returns the card for a share. With first, any card that has room will do.
+func (h *Host) findSpot(w *GPUWish, first bool) spot {
+	best := spot{card: -1}
+	for i := range h.Cards {
+		c := &h.Cards[i]
+		held := h.Held.gpus[c.UUID]
+		s := spot{card: i, shared: held > 0, left: c.Memory - driverReserve - w.Share - min(held, c.Memory)}
+		if s.left < 0 || !s.isTighter(best) || !c.isOpenFor(w) {
+			continue
+		}
+		if best = s; first {
+			break
+		}
+	}
+	return best
+}
+
+func (c *Card) isOpenFor(w *GPUWish) bool {
+	return c.Closed.IsZero() && w.Share >= c.Reserved && w.takes(c)
+}
+
+// NoSlack is the [Host.Slack] of a request that joins no shared GPU.
+const NoSlack = math.MaxInt64
+
+// Slack returns how many bytes stay free on the shared GPU that a share would join on this host, or NoSlack. A host with
+// less slack is the better one.
+func (h *Host) Slack(r *Request) int64 {
+	if r.Share() > 0 {
+		if s := h.findSpot(&r.GPUs[0], false); s.shared {
+			return s.left
+		}
+	}
+	return NoSlack
+}
+
+func fitShare(h *Host, w *GPUWish) (Lack, bool) {
+	if h.findSpot(w, true).card >= 0 {
+		return Lack{}, true
+	}
+	lack := Lack{Kind: NoGPU, Of: OfGPUMemory, Need: w.Share, Free: h.findLargestShare(w), What: w.words()}
+	suitable, reserved := 0, 0
+	for i := range h.Cards {
+		c := &h.Cards[i]
+		if !w.takes(c) {
+			continue
+		}
+		suitable++
+		if h.FreeForShares(c) >= w.Share {
+			reserved++
+		}
+	}
+	switch {
+	case suitable == 0:
+		return describeUnshared(h, w), false
+	case reserved > 0:
+		lack.Why = fmt.Sprint(reserved, " reserved for a queued container")
+		lack.WhyNameless = lack.Why
+	default:
+		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.Cards[i]) })
+	}
+	return lack, false
+}
+
+// describeUnshared returns the lack of a host none of whose cards could ever take the share.
+func describeUnshared(h *Host, w *GPUWish) Lack {
+	lack := Lack{Kind: TooSmall, Of: OfGPUs, Need: 1, What: w.words()}
+	largest := int64(0)
+	for i := range h.Cards {
+		c := &h.Cards[i]
+		if !w.matchesCard(c) || !SameModel(parent(c.Model), w.Model) {
+			continue
+		}
+		largest = max(largest, c.Shareable())
+		if why := c.WhyUnshared(); why != "" {
+			lack.What = w.words() + " that can be shared (" + why + ")"
+		}
+	}
+	if largest > 0 {
+		return Lack{Kind: TooSmall, Of: OfGPUMemory, Need: w.Share, Free: largest, What: w.words()}
+	}
+	return lack
+}
+
+// CountOn returns the least that a request for GPUs would count on the host, or 0 if the host has no card for its share.
+func (r *Request) CountOn(h *Host) GPUCount {
+	if r.AllGPUs {
+		return WholeGPUs(len(h.Cards))
+	}
+	if r.Share() == 0 {
+		return WholeGPUs(len(r.GPUs))
+	}
+	share := Share{Bytes: r.Share()}
+	for i := range h.Cards {
+		if c := &h.Cards[i]; c.Memory > share.Total && r.GPUs[0].takes(c) {
+			share.Total = c.Memory
+		}
+	}
+	if share.Total == 0 {
+		return 0
+	}
+	return share.Fraction()
+}
+
+// Takes reports whether the card could be one of the request's, if it were free.
+func (r *Request) Takes(c *Card) bool {
+	for i := range r.GPUs {
+		if r.GPUs[i].takes(c) {
+			return true
+		}
+	}
+	return r.AllGPUs
+}
