@@ -66,6 +66,18 @@ type Card struct {
 	Idle time.Time `json:"idle,omitzero"`
 }
 
+// MemoryOf returns how many bytes of the card the processes of a container use together. A process whose memory the
+// driver does not tell adds nothing, and makes known false.
+func (c *Card) MemoryOf(container string) (sum int64, known bool) {
+	known = true
+	for _, p := range c.Processes {
+		if p.Container == container && container != "" {
+			sum, known = sum+max(p.Memory, 0), known && p.Memory != Unread
+		}
+	}
+	return sum, known
+}
+
 // Process is a process that uses a card.
 type Process struct {
 	PID int `json:"pid"` // in the host's PID namespace
