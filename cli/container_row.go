@@ -17,6 +17,7 @@ import (
 // containerRow is one container as templates and --format json see it. The fields are docker's, in
 // docker's order, plus some of the cluster's.
 type containerRow struct {
+	Account      string `json:",omitempty"`
 	Command      string
 	Created      string
 	CreatedAt    string
@@ -70,6 +71,7 @@ func containerTable() table {
 		screen: []column{
 			{title: "NAME", cell: "{{.Names}}"},
 			{title: "USER", cell: "{{.User}}", optional: true, drop: 1},
+			{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
 			{title: "HOST", cell: "{{.Host}}"},
 			{title: "STATUS", cell: "{{.Status}}"},
 			{title: "GPU", cell: "{{.GPU}}", optional: true, cut: 7, drop: 2},
@@ -81,7 +83,7 @@ func containerTable() table {
 			{title: "NOTE", cell: "{{.Note}}", optional: true, prose: true},
 		},
 		titles: titles{
-			"Command": "COMMAND", "Created": "CREATED", "CreatedAt": "CREATED AT", "GPU": "GPU", "GPUs": "GPUS", "Host": "HOST",
+			"Account": "ACCOUNT", "Command": "COMMAND", "Created": "CREATED", "CreatedAt": "CREATED AT", "GPU": "GPU", "GPUs": "GPUS", "Host": "HOST",
 			"ID": "CONTAINER ID", "Image": "IMAGE", "Labels": "LABELS", "LocalVolumes": "LOCAL VOLUMES",
 			"Mounts": "MOUNTS", "Name": "NAME", "Names": "NAME", "Networks": "NETWORKS", "Note": "NOTE", "Owner": "OWNER", "Ports": "PORT",
 			"Running": "RUNNING", "RunningFor": "CREATED", "Size": "SIZE", "State": "STATE",
@@ -94,6 +96,7 @@ func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow
 	x := &c.Ddocker
 	created := time.Unix(c.Created, 0)
 	row := containerRow{
+		Account:      x.Account,
 		Command:      c.Command,
 		Created:      created.UTC().Format("06-01-02T15:04:05"),
 		CreatedAt:    created.String(),

@@ -31,6 +31,9 @@ func (c checkedClient) check(ctx context.Context, request client.ContainerCreate
 	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
 		err = requireFeature(ctx, c, protocol.FeatureFailover, "--failover")
 	}
+	if _, set := request.Config.Labels[protocol.LabelAccount]; err == nil && set {
+		err = requireFeature(ctx, c, protocol.FeatureAccounts, "the label "+protocol.LabelAccount)
+	}
 	return err
 }
 

@@ -24,7 +24,7 @@ type jobRow struct {
 	Name, User                         string
 	Waits, Runs, Done, Failed, Stopped int
 	Created, CreatedAt, Note           string
-	Hosts                              string `json:",omitempty"`
+	Hosts, Account                     string `json:",omitempty"`
 
 	MemberCount, Nodes     int
 	HasEnded, HasSucceeded bool
@@ -114,7 +114,7 @@ func hasOwnFlags(c *cobra.Command) (has bool) {
 
 func newJobRow(j *protocol.Job, w turns.Words) jobRow {
 	return jobRow{
-		Name: j.Name, User: dash(j.User), Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
+		Name: j.Name, User: dash(j.User), Account: j.Account, Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
 		Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339),
 		Note: joinNotes(noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())), Blocked: j.Blocked, Hosts: strings.Join(j.Hosts, ","),
 		MemberCount: j.Size(), Nodes: j.Nodes, HasEnded: j.HasEnded(), HasSucceeded: j.Done == j.Size() && j.FailedFirst == "",
@@ -131,7 +131,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(j protocol.Job) bool { return user != "" && j.User != user })
+	all = slices.DeleteFunc(all, func(j protocol.Job) bool { return !o.owner.selects(user, j.User, j.Account) })
 	rows, words := make([]jobRow, len(all)), o.words(a.Stdout)
 	severalOwners := slices.ContainsFunc(all, func(j protocol.Job) bool { return j.User != all[0].User })
 	for i, j := range all {
@@ -142,7 +142,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 			rows[i].Note = joinNotes(noteBlocked(j.Note, j.Blocked), words.DescribeJob(&j, time.Now()), "belongs to "+j.User)
 		}
 	}
-	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Waits": "WAITS", "Runs": "RUNS",
+	t := table{columns: "{{.Name}}", quiet: "{{.Name}}", titles: titles{"Name": "NAME", "User": "USER", "Account": "ACCOUNT", "Waits": "WAITS", "Runs": "RUNS",
 		"Done": "DONE", "Failed": "FAILED", "Stopped": "STOPPED", "Created": "CREATED", "CreatedAt": "CREATED AT", "Note": "NOTE", "Hosts": "HOSTS"}}
 	if severalOwners {
 		t.columns += "\t{{.User}}"
@@ -152,9 +152,11 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 		t.columns += "\t{{or .Hosts \"-\"}}"
 	}
 	t.columns += "\t{{.Note}}"
+	addAccounts(&t, rows, func(r jobRow) string { return r.Account })
 	t.screen = []column{
 		{title: "NAME", cell: "{{.Name}}"},
 		{title: "USER", cell: "{{.User}}", drop: 2},
+		{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
 		{title: "WAITS", cell: "{{.Waits}}", drop: 1},
 		{title: "RUNS", cell: "{{.Runs}}"},
 		{title: "DONE", cell: "{{.Done}}"},

@@ -120,7 +120,7 @@ func (a *app) listMembers(ctx context.Context, cluster *connection, name string,
 	if err != nil {
 		return err
 	}
-	if user != "" && job.User != user {
+	if !o.owner.selects(user, job.User, job.Account) {
 		job.Members = nil
 	} else if job.HasGivenUp() {
 		a.warn(oneLine(job.Note))

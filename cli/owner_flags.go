@@ -22,7 +22,7 @@ func (o *ownerFlags) add(c *cobra.Command, things string) {
 	c.Flags().BoolVar(&o.mine, "mine", false, "Only show your own "+things)
 	c.Flags().BoolVar(&o.mine, "me", false, "As --mine")
 	c.Flags().Lookup("me").Hidden = true // Slurm's spelling
-	c.Flags().FuncP("user", "u", "Only show the "+things+" of the user with this `name`", func(name string) error {
+	c.Flags().FuncP("user", "u", "Only show the "+things+" of the user or account with this `name`", func(name string) error {
 		o.users = append(o.users, name)
 		return nil
 	})
@@ -71,4 +71,17 @@ func (o *ownerFlags) choose(ctx context.Context, cluster *connection) (string, e
 		err = errors.New("the agent does not say who you are: write --user NAME instead of --mine")
 	}
 	return me.User, err
+}
+
+// selects reports whether a row is wanted, given the result of choose. Scripts remove what --mine lists, so that flag
+// does not select by account.
+func (o *ownerFlags) selects(chosen, owner, account string) bool {
+	return chosen == "" || chosen == owner || chosen == account && !o.mine
+}
+
+// addAccounts adds their column to a piped table, if a row has an account. It comes last, so that the others keep their places.
+func addAccounts[Row any](t *table, rows []Row, accountOf func(Row) string) {
+	if slices.ContainsFunc(rows, func(r Row) bool { return accountOf(r) != "" }) {
+		t.columns += "\t{{or .Account \"-\"}}"
+	}
 }

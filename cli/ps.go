@@ -41,7 +41,8 @@ func newPs(a *app) *cobra.Command {
 		Use:   "ps [OPTIONS]",
 		Short: "List containers",
 		Long: "List the containers of all hosts and users. Queued and stopped containers need --all.\n\n" +
-			"USER is the owner. GPU has the numbers of the container's GPUs on its host, and UTIL how\n" +
+			"USER is the owner, and ACCOUNT the name for which the container counts instead, if it has the\n" +
+			"label ddocker.account. GPU has the numbers of the container's GPUs on its host, and UTIL how\n" +
 			"busy they are. NOTE says until when a container runs, since when it is idle, when it is\n" +
 			"preempted and for whom, or why it failed.\n\n" +
 			"A container is \"unreachable\" while its host does not answer. It is \"lost\" if that host was\n" +
@@ -84,6 +85,9 @@ func (a *app) ps(ctx context.Context, o *psOptions) error {
 	if err != nil {
 		return err
 	}
+	if len(o.owner.users) > 0 {
+		query.Set(protocol.QueryAccounts, "1")
+	}
 	list, err := cluster.containers(ctx, query)
 	if err != nil {
 		return err
@@ -104,6 +108,7 @@ func (a *app) ps(ctx context.Context, o *psOptions) error {
 	if slices.ContainsFunc(rows, func(r containerRow) bool { return r.Note != "-" }) {
 		t.columns += "\t{{.Note}}"
 	}
+	addAccounts(&t, rows, func(r containerRow) string { return r.Account })
 	return write(a.Stdout, t, o.listing, rows)
 }
 

@@ -19,6 +19,7 @@ import (
 type waitingRow struct {
 	Name, ID, User, Wants, Waited, Room, Why string
 	Position                                 int
+	Account                                  string `json:",omitempty"`
 
 	FullID        string
 	QueuedTime    time.Time
@@ -68,7 +69,7 @@ func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 
 func newWaitingRow(w *protocol.Waiting, position int, words turns.Words, now time.Time) waitingRow {
 	row := waitingRow{
-		Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Wants: w.Wants, Position: position,
+		Name: w.Name, ID: shortID(w.ID), User: dash(w.User), Account: w.Account, Wants: w.Wants, Position: position,
 		Waited: units.HumanDuration(now.Sub(w.Since)), Room: roomWords(w.Room, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked,
 		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.Room,
 		Nodes: w.Nodes, sizeFields: newSizeFields(w.Size), Preempts: []string{},
@@ -98,7 +99,7 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 	var rows []waitingRow
 	now, isBrief := time.Now(), o.fitsTo(a.Stdout) > 0
 	for i, w := range line {
-		if user != "" && w.User != user {
+		if !owner.selects(user, w.User, w.Account) {
 			continue
 		}
 		row := newWaitingRow(&w, i+1, o.words(a.Stdout), now)
@@ -114,14 +115,16 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 			{title: "#", cell: "{{.Position}}"},
 			{title: "NAME", cell: "{{.Name}}"},
 			{title: "USER", cell: "{{.User}}", drop: 1},
+			{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
 			{title: "WANTS", cell: "{{.Wants}}", cut: 28, drop: 2},
 			{title: "WAITED", cell: "{{.Waited}}", drop: 4},
 			{title: "STARTS", cell: "{{.Room}}", drop: 3, optional: true},
 			{title: "WHY IT WAITS", cell: "{{.Why}}", prose: true},
 		},
-		titles: titles{"Position": "POSITION", "Name": "NAME", "ID": "CONTAINER ID", "User": "USER", "Wants": "WANTS", "Waited": "WAITED",
+		titles: titles{"Position": "POSITION", "Name": "NAME", "ID": "CONTAINER ID", "User": "USER", "Account": "ACCOUNT", "Wants": "WANTS", "Waited": "WAITED",
 			"Room": "ROOM", "Why": "WHY IT WAITS"},
 	}
+	addAccounts(&t, rows, func(r waitingRow) string { return r.Account })
 	if o.format == "" && !o.quiet && slices.ContainsFunc(rows, func(r waitingRow) bool { return r.Blocked != nil }) {
 		defer a.tellBlockedNow(ctx, cluster, needsAdvice)
 	}

@@ -24,6 +24,7 @@ func (v AwayVolume) String() string {
 // ContainerExtra is what the cluster adds to a container in a list, under "Ddocker".
 type ContainerExtra struct {
 	Node, Type, Owner string
+	Account           string `json:",omitempty"` // see [LabelAccount]
 	Ports             []string
 	GPUs              []GrantedCard `json:",omitempty"`
 	// Size is Type in numbers. Older agents leave it out.

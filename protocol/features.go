@@ -19,7 +19,8 @@ const (
 	FeatureNewCode     Feature = "new-code"     // Job.Code and PathQueueCode
 	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
 	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
+	FeatureAccounts    Feature = "accounts"     // LabelAccount
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)

@@ -69,6 +69,7 @@ const (
 // Job is a group of containers that were submitted together.
 type Job struct {
 	Name, User string
+	Account    string `json:",omitempty"` // see [LabelAccount]
 	Created    time.Time
 	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it, and not those of older agents.
 	Own *bool `json:",omitempty"`

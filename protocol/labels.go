@@ -27,3 +27,10 @@ const LabelOwner = "ddocker.owner"
 
 // LabelSubmit has a short hash of the command, flags and values with which a member was submitted.
 const LabelSubmit = "ddocker.submit"
+
+// LabelAccount, in an administrator's create, names the account for which the container counts in place of its owner.
+// Engines never get it: the cluster adds it to what it shows.
+const LabelAccount = "ddocker.account"
+
+// QueryAccounts lets the filter for [LabelOwner] in a list of containers match accounts, too.
+const QueryAccounts = "ddocker.accounts"

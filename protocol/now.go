@@ -25,6 +25,7 @@ type Now struct {
 // Waiting is a container in line. If the caller may not see it, its Name is "-" and its User "somebody".
 type Waiting struct {
 	Name, ID, User string
+	Account        string `json:",omitempty"` // see [LabelAccount]
 	Wants          string
 	Since          time.Time
 	// Size is Wants in numbers, for each member if there are Nodes. Older agents leave it out.
@@ -98,6 +99,7 @@ const NoReading = 255
 type NowContainer struct {
 	ID, Name, Image string
 	Owner           string // empty if it was made outside the cluster
+	Account         string `json:",omitempty"` // see [LabelAccount]
 	// State is Docker's, such as running or exited, or waiting (in line), or starting (its turn has come), or
 	// unknown. Status is Docker's sentence, such as "Up 2 hours".
 	State, Status string

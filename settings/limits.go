@@ -101,8 +101,8 @@ func (s *Settings) SetsHardLimits() bool {
 // SetsShares reports whether the settings have values that only hosts with version 23 of the log can read.
 func (s *Settings) SetsShares() bool {
 	hasFraction := func(n *float64) bool { return n != nil && *n != math.Trunc(*n) }
-	for _, l := range s.Limits {
-		if hasFraction(l.GPUs) || hasFraction(l.HardGPUs) {
+	for name, l := range s.Limits {
+		if hasFraction(l.GPUs) || hasFraction(l.HardGPUs) || ValidAccount(name) && !ValidUser(name) {
 			return true
 		}
 	}
@@ -123,8 +123,8 @@ func (r *reader) limits(c cursor) Limits {
 		case !isLine && user != "" && strings.ContainsAny(user[:1], "_/#$"): // a comment, as in other objects
 		case !isLine && slices.Contains([]string{"gpus", "time", "idle", "notice", "grace", fieldName("hard_gpus"), fieldName("max_grace")}, fieldName(user)):
 			r.fail(at, `limits are given by user: write "limits": {"*": {%s: …}} for everybody`, quote(user))
-		case user != Everybody && !ValidUser(user):
-			r.fail(at, `must be "*" or the name of a user: %s`, UserNameRule)
+		case user != Everybody && !ValidAccount(user):
+			r.fail(at, `must be "*" or the name of a user or an account: %s`, AccountNameRule)
 		default:
 			limits[user] = r.limit(c)
 		}

@@ -18,3 +18,14 @@ const UserNameRule = `a name begins with a letter, a digit or _, may also have s
 
 // ValidUser reports whether a user can have the name. Such a name is safe as one element of a path.
 func ValidUser(name string) bool { return len(name) <= maxUserName && userName.MatchString(name) }
+
+// accountName allows all visible characters, because other programs choose the names.
+var accountName = regexp.MustCompile(`^[!-~` + foreignLetters + `]( ?[!-~` + foreignLetters + `])*$`)
+
+// AccountNameRule says in words what [ValidAccount] accepts.
+const AccountNameRule = `a name has 1 to 255 bytes of visible characters, with at most single spaces between them`
+
+// ValidAccount reports whether containers can count for the name. The name of every user is valid.
+func ValidAccount(name string) bool {
+	return len(name) <= maxUserName && name != Everybody && accountName.MatchString(name)
+}

@@ -145,7 +145,7 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 		if p.Job != nil && p.Rests() { // there may be thousands, and the row of their job stands for them
 			continue
 		}
-		c := protocol.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
+		c := protocol.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Account: p.Account, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
 		if p.Job != nil {
 			c.Job = p.Job.Name
 		}

@@ -68,7 +68,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 		}
 		for _, p := range l.Placed(h.ID) {
 			if is := view.Of(p); is != nil && !p.Rests() && (len(is.Reasons) > 0 || is.Stop != nil && is.Stop.Stage == protocol.StopNoticed) {
-				trial.Touched = append(trial.Touched, protocol.Touched{Name: p.Name, User: p.Owner, Host: h.Name, Standing: *is})
+				trial.Touched = append(trial.Touched, protocol.Touched{Name: p.Name, User: p.CountsFor(), Host: h.Name, Standing: *is})
 			}
 		}
 	}
@@ -102,13 +102,13 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 // warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
 func (a *Cluster) warnOfSettings(s *settings.File) []string {
 	warnings := slices.Concat(s.Warnings, absentModels(s.Types, ledger.See(a.Cfg.Log, cardModels)))
-	strangers := 0
+	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
-		if user == settings.Everybody {
+		if user == settings.Everybody || accounts[user] {
 			continue
 		}
 		if err := a.checkKnown(user); wire.IsUnknown(err) || wire.IsRefused(err, ledger.Invalid) {
-			warnings = append(warnings, fmt.Sprintf(`"limits" has an entry for %q, but neither the cluster nor host %s knows a user of that name: see "ddocker user ls"`, user, a.Cfg.Name))
+			warnings = append(warnings, fmt.Sprintf(`"limits" has an entry for %q, but neither the cluster nor host %s knows a user of that name, and no container has that account: see "ddocker user ls"`, user, a.Cfg.Name))
 			if strangers++; strangers == maxStrangers {
 				break
 			}
@@ -123,4 +123,15 @@ func (a *Cluster) warnOfSettings(s *settings.File) []string {
 			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
 	}
 	return warnings
+}
+
+// findAccounts returns the accounts for which containers count.
+func findAccounts(l *ledger.Ledger) map[string]bool {
+	accounts := map[string]bool{}
+	for _, n := range l.Nodes() {
+		for _, p := range l.Placed(n.Node) {
+			accounts[p.Account] = true
+		}
+	}
+	return accounts
 }

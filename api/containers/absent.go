@@ -44,7 +44,7 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 	var rows []containerRow
 	mayServe, ip := a.MayServe(on.ID, on.Err), a.onlyAddress(on.ID)
 	add := func(p *ledger.Placement, is *wire.Facts, image string, created int64, x protocol.ContainerExtra) {
-		r := containerRow{id: is.ID, created: created, Owner: x.Owner, idle: isIdle(p), end: findEnd(p)}
+		r := containerRow{id: is.ID, created: created, Owner: x.Owner, account: x.Account, idle: isIdle(p), end: findEnd(p)}
 		last := a.lastRows.recall(is.ID, p, mayServe)
 		if last != nil { // some proxies read only lists
 			is.Labels = nil

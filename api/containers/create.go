@@ -173,6 +173,8 @@ type Order struct {
 	hasOldVolumes bool
 	// previous is the name of the member of its sweep that must be placed first, or empty.
 	previous string
+	// warnings are about the body.
+	warnings []string
 
 	following following
 	last      attempt
@@ -210,6 +212,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		return nil, wire.Invalid("cannot copy a container that was inspected while its host %q did not answer: its settings are incomplete or outdated. "+
 			"Try again when \"ddocker nodes\" shows that the host is back, or create the container from its original command or compose file", host)
 	}
+	if o.Reserve.Account, err = a.takeAccount(c, top, said.Labels); err != nil {
+		return nil, err
+	}
+	o.warnings = a.warnOfLabels(c, said.Labels)
 	if o.predecessor, err = a.inheritVolumes(c, top, said.Labels); err != nil {
 		return nil, err
 	}
@@ -360,7 +366,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

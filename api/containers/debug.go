@@ -114,7 +114,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	}
 	// The image has the original's labels, and an engine can only overwrite them. An order would take some empty ones for wishes.
 	blank := map[string]string{engine.LabelFiles: ""}
-	for label := range labels {
+	for label := range wire.WithAccount(labels, "") {
 		blank[label] = ""
 	}
 	maps.Copy(blank, own)

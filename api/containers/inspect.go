@@ -58,6 +58,7 @@ func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte)
 	if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
 		text = showBackup(text, p)
 	}
+	text = showAccount(text, t.Placement)
 	text = showFailover(text, a.DescribeFailover(c, t))
 	text = a.showAwayInInspection(c, t, text)
 	if a.isDisplaced(t.Container) {

@@ -29,6 +29,7 @@ type containerRow struct {
 	id        string
 	placement string // if it is moving, or has moved
 	Owner     string
+	account   string
 	created   int64 // in seconds since 1970
 	stamp     int64 // when it was placed, in nanoseconds: orders containers of the same second
 	// fromEngine is false for a row that the ledger alone has filled.
@@ -53,7 +54,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
 		return
 	}
-	nodes, owners := f.TakeLabel(protocol.LabelNode), f.TakeOwner()
+	nodes, owners, accounts := f.TakeLabel(protocol.LabelNode), f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
 	for i, name := range f["volume"] {
@@ -65,7 +66,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	limit, _ := strconv.Atoi(query.Get("limit")) // like engines, take anything else for no limit
-	if len(ages) > 0 || len(owners) > 0 || a.OnlyOwn(c) {
+	if len(ages) > 0 || len(owners)+len(accounts) > 0 || a.OnlyOwn(c) {
 		query.Del("limit")
 		query.Set("all", strconv.FormatBool(limit > 0 || wire.ParseBool(query.Get("all"))))
 	}
@@ -73,8 +74,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	moving := ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating)
 	query.Set("filters", f.String())
 	var rows []containerRow
-	sight := a.Sight(c)
-	sees := func(owner string) bool { return sight(owner) && owners.Matches(owner) }
+	sees := a.Sight(c)
 	q := &movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees}
 	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
@@ -100,6 +100,10 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	if len(ages) == 0 && q.all {
 		rows = append(rows, a.lostRows(nodes, f, sees)...)
 	}
+	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
+		isOfUser := owners.Matches(r.Owner) || query.Has(protocol.QueryAccounts) && owners.Matches(r.account)
+		return !isOfUser || !accounts.Matches(r.account)
+	})
 	rows = hideEmptyLeftovers(a.hideFromCompose(rows, f), f)
 	if f.NamesCompose() {
 		a.listings.note(rows)
@@ -185,7 +189,7 @@ func (a *Containers) holdings(node string) *Holdings {
 // placement returns what the cluster adds to the row of a container that it placed.
 func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 	x := protocol.ContainerExtra{
-		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Ports: wish.PortWords(&p.Grant),
+		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Account: p.Account, Ports: wish.PortWords(&p.Grant),
 		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
 		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID], Old: p.Displaced,
 	}
@@ -302,14 +306,14 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	} else {
 		x.Ports = wish.ListedPorts(ports)
 	}
-	x.Node, done.Owner = on.Name, x.Owner
+	x.Node, done.Owner, done.account = on.Name, x.Owner, x.Account
 	if p != nil && !p.Given.IsZero() || p == nil && x.Owner != "" {
 		labels = withOwnerLabel(labels, x.Owner)
 	}
 	if image != nil {
 		out.Add([]byte(`"Image":`), image)
 	}
-	out.Add([]byte(`"Labels":`), WithHostLabel(labels, on.Name))
+	out.Add([]byte(`"Labels":`), WithHostLabel(withAccountLabel(labels, x.Account), on.Name))
 	out.Add([]byte(`"Ddocker":`), wire.Raw(x))
 	out.WriteByte('}')
 	if done.Data = out.Bytes(); p != nil && len(p.Endpoints) > 0 {
@@ -347,7 +351,7 @@ func factsOf(p *ledger.Placement, id string) *wire.Facts {
 
 // bareRow returns the row of a container that no engine reports.
 func bareRow(is *wire.Facts, image string, created int64, x protocol.ContainerExtra) wire.Row {
-	labels := wire.WithOwner(is.Labels, x.Owner)
+	labels := wire.WithAccount(wire.WithOwner(is.Labels, x.Owner), x.Account)
 	labels[protocol.LabelNode] = x.Node
 	mounts := []map[string]string{} // compose recreates a container that seems to lack a named volume
 	for _, name := range is.Volumes {

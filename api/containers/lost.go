@@ -28,7 +28,7 @@ func (a *Containers) lostRows(nodes []string, f wire.Filters, visible func(owner
 		x.Backup = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return DescribeBackup(l, p) })
 		r := bareRow(factsOf(p, lost.ID()), p.Image, p.Created.Unix(), x)
 		r["State"], r["Status"] = wire.Raw(stateLost), wire.Raw(lostStatus(lost))
-		rows = append(rows, containerRow{id: lost.ID(), created: p.Created.Unix(), stamp: p.Created.UnixNano(), Owner: p.Owner, Data: wire.Raw(r)})
+		rows = append(rows, containerRow{id: lost.ID(), created: p.Created.Unix(), stamp: p.Created.UnixNano(), Owner: p.Owner, account: p.Account, Data: wire.Raw(r)})
 	}
 	return rows
 }

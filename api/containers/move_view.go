@@ -204,7 +204,7 @@ func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placeme
 		if !p.IsMigrating() && p.Migrated != nil && p.Migrated.Why != "" {
 			row["Status"] = wire.Raw("Starting after its move")
 		}
-		rows = append(rows, containerRow{id: id, placement: p.ID, created: p.Created.Unix(), Owner: p.Owner, Data: wire.Raw(row)})
+		rows = append(rows, containerRow{id: id, placement: p.ID, created: p.Created.Unix(), Owner: p.Owner, account: p.Account, Data: wire.Raw(row)})
 	}
 	return rows
 }

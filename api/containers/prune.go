@@ -37,7 +37,8 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 						continue // also its new container, which the ledger may not know yet
 					}
 					if stopped := slices.Contains([]string{"created", "exited", "dead"}, r.State); stopped && (owner == a.Who(c).Name || a.Who(c).Admin()) {
-						own = append(own, fleet.OwnThing{Host: one.Host, Ref: r.ID, Labels: wire.WithOwner(r.Labels, owner), Created: time.Unix(r.Created, 0)})
+						labels := wire.WithAccount(wire.WithOwner(r.Labels, owner), known.Placed[r.ID].AccountName())
+						own = append(own, fleet.OwnThing{Host: one.Host, Ref: r.ID, Labels: labels, Created: time.Unix(r.Created, 0)})
 					}
 				}
 			}

@@ -62,6 +62,7 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
+	a.warnOfOwner(w, c, body)
 	answer.CopyTo(w)
 }
 

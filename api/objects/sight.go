@@ -137,3 +137,10 @@ func (a *Objects) hideContainers(c *fleet.Call, r wire.Row) {
 	})
 	r["Containers"] = wire.Raw(all)
 }
+
+// warnOfOwner warns if the body of a create names another owner in the label that lists overwrite.
+func (a *Objects) warnOfOwner(w http.ResponseWriter, c *fleet.Call, body map[string]json.RawMessage) {
+	if owner := wire.Label(body["Labels"], protocol.LabelOwner); owner != "" && owner != a.Who(c).Name {
+		wire.Warn(w.Header(), `the label ddocker.owner is ignored: an administrator can change the owner with "ddocker chown"`)
+	}
+}

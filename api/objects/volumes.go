@@ -29,6 +29,7 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
+	a.warnOfOwner(w, c, body)
 	if name == "" {
 		name = NewID()
 		if body, err = markAnonymous(withField(body, "Name", name)); err != nil {

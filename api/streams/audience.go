@@ -11,6 +11,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -22,9 +23,10 @@ type audience struct {
 	api  *Streams
 	call *fleet.Call
 
-	mu      sync.Mutex          // guards what follows
-	mine    map[string]struct{} // keys "TYPE ID" or "TYPE NAME" of things that belonged to the user
-	volumes fleet.VolumeNames   // at the last event about a volume at which there were any
+	mu       sync.Mutex          // guards what follows
+	mine     map[string]struct{} // keys "TYPE ID" or "TYPE NAME" of things that belonged to the user
+	accounts map[string]string   // by container, for the events that come after its placement has gone
+	volumes  fleet.VolumeNames   // at the last event about a volume at which there were any
 }
 
 // WithUserNames returns the event with volume names as the user knows them. This also works for a volume
@@ -58,6 +60,29 @@ func (o *audience) withOwner(event []byte) (_ []byte, owner string) {
 	return wire.Set(event, "Actor/Attributes", wire.WithOwner(e.Actor.Attributes, owner)), owner
 }
 
+// withAccount is like withOwner for the account, which engines do not know.
+func (o *audience) withAccount(event []byte) (_ []byte, account string) {
+	var e Event
+	if json.Unmarshal(event, &e) != nil || e.Type != "container" {
+		return event, ""
+	}
+	p := ledger.See(o.api.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement {
+		return l.Placement(e.Actor.Attributes[engine.LabelPlacement])
+	})
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if account = o.accounts[e.Actor.ID]; p != nil && cmp.Or(p.Container, e.Actor.ID) == e.Actor.ID { // an image may have given the label
+		account = p.Account
+	}
+	if delete(o.accounts, e.Actor.ID); account != "" && e.Action != "destroy" && len(o.accounts) < maxMine {
+		o.accounts[e.Actor.ID] = account
+	}
+	if account != e.Actor.Attributes[protocol.LabelAccount] {
+		event = wire.Set(event, "Actor/Attributes", wire.WithAccount(e.Actor.Attributes, account))
+	}
+	return event, account
+}
+
 // Event is the part of an event that says what it is about.
 type Event struct {
 	Type, Action string
@@ -70,7 +95,7 @@ type Event struct {
 // NewAudience returns the audience for a call. It starts with the networks and volumes that the
 // user owns now, so that their removal is reported.
 func NewAudience(a *Streams, c *fleet.Call) *audience {
-	of := &audience{api: a, call: c, mine: map[string]struct{}{}, volumes: a.CallVolumes(c)}
+	of := &audience{api: a, call: c, mine: map[string]struct{}{}, accounts: map[string]string{}, volumes: a.CallVolumes(c)}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range slices.Concat(l.Objects(ledger.Network), l.Objects(ledger.Volume)) {
 			if o.Owner == a.Who(c).Name {

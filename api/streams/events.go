@@ -40,17 +40,17 @@ var errSlow = errors.New("the client reads events too slowly")
 
 // eventStream merges the events of all hosts for one client.
 type eventStream struct {
-	api     *Streams
-	to      *audience
-	owners  wire.OwnerFilter
-	version string
-	filters string       // as engines read them
-	wants   filters.Args // the same, for the events that no engine sends
-	compose bool         // they select by one of compose's labels
-	nodes   []string     // names or IDs of the selected hosts; empty selects all
-	since   time.Time    // zero: only new events
-	until   time.Time    // zero: no end
-	began   time.Time
+	api              *Streams
+	to               *audience
+	owners, accounts wire.OwnerFilter
+	version          string
+	filters          string       // as engines read them
+	wants            filters.Args // the same, for the events that no engine sends
+	compose          bool         // they select by one of compose's labels
+	nodes            []string     // names or IDs of the selected hosts; empty selects all
+	since            time.Time    // zero: only new events
+	until            time.Time    // zero: no end
+	began            time.Time
 
 	cut      context.CancelCauseFunc
 	arrived  chan arrival     // the feeds send, only the handler receives
@@ -132,7 +132,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	}
 	s.nodes = append(f.TakeLabel(protocol.LabelNode), f["node"]...)
 	delete(f, "node")
-	s.owners = f.TakeOwner()
+	s.owners, s.accounts = f.TakeOwner(), f.TakeAccount()
 	s.filters, s.compose = f.String(), f.NamesCompose()
 	s.wants, err = filters.FromJSON(s.filters)
 	return s, err
@@ -267,7 +267,8 @@ func (s *eventStream) present(ctx context.Context, event []byte, on string) (one
 		return one, ""
 	}
 	event, owner := s.to.withOwner(event)
-	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) {
+	event, account := s.to.withAccount(event)
+	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) || !s.accounts.Matches(account) {
 		return one, ""
 	}
 	one, key, err := decorate(s.to.WithUserNames(event), on)

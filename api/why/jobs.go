@@ -160,7 +160,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 			}
 		}
 		if job.Created.IsZero() || p.Created.Before(job.Created) {
-			job.Created, job.User, job.TimeLimit = p.Created, p.Owner, int64(p.TimeLimit()/time.Second)
+			job.Created, job.User, job.Account, job.TimeLimit = p.Created, p.Owner, p.Account, int64(p.TimeLimit()/time.Second)
 		}
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}

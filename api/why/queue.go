@@ -42,7 +42,7 @@ func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
 	for i, w := range line {
 		switch {
 		case !sees(w.User):
-			w.Name, w.ID, w.User, w.Why, w.Blocked = "-", "", hidden, w.why.others, nil
+			w.Name, w.ID, w.User, w.Account, w.Why, w.Blocked = "-", "", hidden, "", w.why.others, nil
 		case onlyOwn:
 			w.Why = w.why.owner
 		}
@@ -62,7 +62,7 @@ func (a *Explainer) Line() []Waiter {
 		view, gate, kept, line := standing.NewView(l, nil, now), l.Gate(), l.KeptHosts(), l.Line(now)
 		keepers := slices.DeleteFunc(slices.Clone(line), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
 		for _, p := range line {
-			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
+			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
 			row.Size = new(wish.CountRequested(&p.Request))
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)

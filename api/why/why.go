@@ -247,7 +247,7 @@ func (a *Explainer) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
 
 // reservationOf returns what a placement asks for, as a new container would.
 func reservationOf(p *ledger.Placement) *ledger.Reserve {
-	return &ledger.Reserve{Request: p.Request, Owner: p.Owner, Replaces: p.ID, Time: p.Time, Spare: p.Spare, Apart: p.Apart, Job: p.Job}
+	return &ledger.Reserve{Request: p.Request, Owner: p.Owner, Account: p.Account, Replaces: p.ID, Time: p.Time, Spare: p.Spare, Apart: p.Apart, Job: p.Job}
 }
 
 // standing says in a sentence where a container stands.

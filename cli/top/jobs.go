@@ -53,7 +53,7 @@ func (p *Picture) jobRow(j *protocol.Job, note string) []cell {
 	if !j.HasEnded() {
 		state += fmt.Sprintf(" %d%%", 100*ended/j.Size())
 	}
-	return []cell{jobCell(j.Name, j.Size()), word(j.User), blank, word(state), blank, blank, blank, word(joinNotes(note, p.describeProgress(j)))}
+	return []cell{jobCell(j.Name, j.Size()), word(cmp.Or(j.Account, j.User)), blank, word(state), blank, blank, blank, word(joinNotes(note, p.describeProgress(j)))}
 }
 
 // describeProgress returns a text such as "2 queued, 5 done, 1 failed (lr-4: out of memory)".

@@ -45,6 +45,7 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 			if c.Used != nil && c.Memory > 0 {
 				memory = gigabytes(*c.Used, c.Memory)
 			}
+			c.Owner = cmp.Or(findAccount(&h, c.Container), c.Owner)
 			standing := findStanding(&h, c.Container)
 			if standing != nil && standing.Kept > 0 && !c.Until.IsZero() { // its time counts anew
 				c.Until = standing.OverAt
@@ -71,7 +72,7 @@ func lineRows(p *Picture, _ []rune) (rows [][]cell) {
 			name = word(count(w.Count, "container"))
 		}
 		rows = append(rows, []cell{
-			word(fmt.Sprint(cmp.Or(w.Place, i+1))), name, word(w.User), word(w.Wants),
+			word(fmt.Sprint(cmp.Or(w.Place, i+1))), name, word(cmp.Or(w.Account, w.User)), word(w.Wants),
 			{text: units.HumanDuration(waited), rank: -waited.Seconds()}, p.room(w.Room), word(why),
 		})
 	}
@@ -96,7 +97,7 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 				c.Status = ""
 			}
 			rows = append(rows, []cell{
-				word(c.Name), word(c.Owner), word(h.Name), word(c.State), word(c.Type), word(c.Image),
+				word(c.Name), word(cmp.Or(c.Account, c.Owner)), word(h.Name), word(c.State), word(c.Type), word(c.Image),
 				word(strings.Join(c.Ports, ", ")), word(joinNotes(p.words.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status))),
 			})
 		}
@@ -182,4 +183,12 @@ func (p *Picture) room(at *time.Time) cell {
 		c.text = "now"
 	}
 	return c
+}
+
+// findAccount returns the account of the host's container with that name, or "".
+func findAccount(h *protocol.NowHost, name string) string {
+	if at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == name }); at >= 0 {
+		return h.Containers[at].Account
+	}
+	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"ddocker/sched"
 )
@@ -131,7 +132,7 @@ func (l *Ledger) refuseOverLimit(p *Placement, wanted, held sched.GPUCount) *Ref
 	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %s for %s", limit, p.CountsFor())
 	filter := "ddocker.owner=" + p.Owner
 	if p.Account != "" {
-		filter = "ddocker.account=" + p.Account
+		filter = "ddocker.account='" + strings.ReplaceAll(p.Account, "'", `'\''`) + "'" // for a shell
 	}
 	if wanted > limit {
 		r.Prospect = Unfit

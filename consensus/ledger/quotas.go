@@ -40,6 +40,14 @@ func (l *Ledger) IsComposed(p *Placement) bool {
 // fill their owner's quota first, also if they are spare.
 func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
+// AccountName returns the account of a placement, which may be nil.
+func (p *Placement) AccountName() string {
+	if p == nil {
+		return ""
+	}
+	return p.Account
+}
+
 // CountsFor returns the account for which the container counts in quotas, in the order of the line and in usage. Without an
 // account of its own, that is its owner.
 func (p *Placement) CountsFor() string { return cmp.Or(p.Account, p.Owner) }

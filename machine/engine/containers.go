@@ -170,6 +170,9 @@ func (d *Details) StartedAt() time.Time {
 // about the others, and the names of the variables that the cluster has set.
 const LabelLayout = "ddocker.job.layout"
 
+// LabelVariables is on the members of a job. It has the names of the variables that the cluster has set or unset.
+const LabelVariables = "ddocker.job.variables"
+
 // LabelCode is on a member that has got new code. It has the cluster's ID of that image.
 const LabelCode = "ddocker.job.code"
 

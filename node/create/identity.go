@@ -19,7 +19,7 @@ import (
 // The variables that tell a member of a job who it is. Every body that the holder completes gets them anew.
 
 // labelVariables lists the variables that the cluster has set or unset. An image that is committed from a member inherits it.
-const labelVariables = "ddocker.job.variables"
+const labelVariables = engine.LabelVariables
 
 // identity has the facts that a run of a member finds in its variables.
 type identity struct {

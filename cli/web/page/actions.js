@@ -93,7 +93,7 @@ export function containerRow(c, { ports = true } = {}) {
   const waits = c.State === 'waiting';
   return h('li', { key: href, 'data-name': c.Name },
     h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked ? 'blocked' : c.State), ' ',
-      !own && !c.member && person(c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
+      (!own || c.Account) && !c.member && person(c.Account || c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
       h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until))), problem(c.Why),
       c.LastLine && h('p.soft', 'Last line: ', h('samp', c.LastLine))),
     manages(c.Owner) && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),

@@ -34,7 +34,7 @@ function line(fold) {
     : w.User === User ? h('a.name', { href: '#/container/' + w.Name }, w.Name) : w.Name !== '-' && h('b', w.Name));
   const row = (w, i) => h('li', { key: w.Job ? ' ' + w.Job : w.ID || i, class: w.User === User && 'mine' },
     h('span.place', place(i)),
-    h('div.grow', title(w), ' ', person(w.User),
+    h('div.grow', title(w), ' ', person(w.Account ?? w.User),
       h('p.soft', { title: w.Why }, facts(w.Count > 1 && !w.Job && count(w.Count, 'container'), w.Wants, 'queued for ' + since(w.Since))),
       w.Prospect && h('p.note', { class: w.Prospect.Leaving ? 'good' : 'soft' }, describeProspect(w.Prospect)),
       (i === 0 || i === first) && !w.Prospect?.Leaving && w.Why !== state.jobs.get(w.Job)?.Note && h('p.soft', w.Why.split(/[:;] /)[0]),
@@ -72,8 +72,8 @@ function othersList() {
   };
   const matches = (...words) => filter.split(' ').every(word => facts(...words).toLowerCase().includes(word));
   return () => {
-    const containers = state.managed.filter(c => c.Owner !== state.now.User && !c.Job && matches(c.Name, c.Owner, c.host.Name, c.Image, nameState(c.State), note(c.Standing)));
-    const jobs = [...state.jobs.values()].filter(job => job.User !== state.now.User && matches(job.Name, job.User));
+    const containers = state.managed.filter(c => c.Owner !== state.now.User && !c.Job && matches(c.Name, c.Owner, c.Account, c.host.Name, c.Image, nameState(c.State), note(c.Standing)));
+    const jobs = [...state.jobs.values()].filter(job => job.User !== state.now.User && matches(job.Name, job.User, job.Account));
     return section('others', "Other users' containers and jobs", h('input', { type: 'search', placeholder: 'Search: user, host, idle…', 'aria-label': 'Search containers', oninput }),
       listRows(fold, containers, jobs) || empty(filter ? 'Nothing matches.' : 'Other users have no containers.'));
   };
@@ -103,9 +103,9 @@ class Racks {
   row(host) {
     const matches = (...words) => facts(host.Name, ...words).toLowerCase().includes(this.filter);
     const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, note(findStanding(c, host)), (c.State !== 'free' || available(c, host)) && c.State));
-    const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name) && matches(c.Name, c.Owner, note(c.Standing)));
+    const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name) && matches(c.Name, c.Owner, c.Account, note(c.Standing)));
     const [pressing, others] = [cardless.filter(c => isPressing(c.Standing)), cardless.filter(c => !isPressing(c.Standing))];
-    const describe = c => c.Name + (c.Owner && ` (${facts(c.Owner, note(c.Standing))})`);
+    const describe = c => c.Name + (c.Owner && ` (${facts(c.Account ?? c.Owner, note(c.Standing))})`);
     return (cards.length + cardless.length > 0 || matches()) && h('div.rack', { key: host.Name },
       h('div', h('h3', host.Name), host.State === 'alive'
         ? h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')}, ${gib(host.FreeMemory)} GiB free`) : badge(host.State)),

@@ -36,10 +36,10 @@ export function tile(card, host) {
   const title = held ? card.Container ?? 'In use' : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
   const memory = card.Memory && (kind === 'free' || card.Used === undefined ? '' : gib(card.Used) + '/') + gib(card.Memory) + ' GiB';
   const sensors = facts(card.Container, card.Model, card.Temperature && card.Temperature + ' °C', card.Power && Math.round(card.Power / 1000) + ' W');
-  return h('li.tile', { key: card.UUID, class: kind, vars: { hue: hue(card.Owner) }, title: sensors },
+  return h('li.tile', { key: card.UUID, class: kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
     h('p.title', holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, title) : h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
-    held && h('p.soft', person(card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
+    held && h('p.soft', person(holder?.Account ?? card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
       h('span', unused || describeTime(standing, card.Until))),
     note(standing) && h('p.note', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
     card.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, card.Owner) && h('div.buttons', keepButtons(card.Container)),
