@@ -30,6 +30,7 @@ type wanted struct {
 	name  string
 	cpus  float64
 	gpus  int
+	share int    // GiB of its GPU, or 0 for a whole one
 	card  string // UUID of a certain GPU, or ""
 	ports int    // number of ports that the cluster chooses
 	port  string // a certain port, or ""
@@ -66,7 +67,7 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 		c.Env = []string{want.env}
 	}
 	if want.gpus > 0 {
-		hc.DeviceRequests = []container.DeviceRequest{{Count: want.gpus, Capabilities: [][]string{{"gpu"}}}}
+		askForGPUs(c, hc, want.gpus, want.share)
 	}
 	if want.card != "" {
 		hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: []string{want.card}, Capabilities: [][]string{{"gpu"}}}}
@@ -236,11 +237,8 @@ func doubleGrants(placed []*ledger.Placement) (wrong []string) {
 		for _, core := range p.Grant.Cores.List() {
 			hold(fmt.Sprintf("core %d of %s", core, p.Node), p.Name)
 		}
-		for _, gpu := range p.Grant.GPUs {
-			hold("GPU "+gpu, p.Name)
-		}
 	}
-	return wrong
+	return append(wrong, listOverbooked(placed)...)
 }
 
 // mismatches returns the placements without a container, and the cluster's containers without a

@@ -505,7 +505,7 @@ func (w *world) cardsOf(name string) int {
 func (h *member) plug(uuids ...string) {
 	var cards []gpu.Card
 	for i, uuid := range uuids {
-		cards = append(cards, gpu.Card{UUID: uuid, Model: "TITAN Xp", Index: strconv.Itoa(i), NUMA: gpu.Unread})
+		cards = append(cards, gpu.Card{UUID: uuid, Model: "TITAN Xp", Index: strconv.Itoa(i), NUMA: gpu.Unread, Memory: gpuMemory})
 	}
 	h.machine.gpus.Set(cards...)
 	h.twin.SetGPUs(uuids...)

@@ -131,6 +131,7 @@ func (c *simClient) create() {
 	case 4, 5, 6:
 		want.gpus, want.wait = 1, true
 	}
+	want.share = c.chooseShare(want.name)
 	if want.image = c.someImage(); c.rng.IntN(3) == 0 {
 		want.network = simNetwork
 	}

@@ -284,7 +284,7 @@ func (w *ward) create(name, volume string) answer {
 	}
 	if w.GPU {
 		labels[protocol.LabelWait] = ""
-		body.HostConfig.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
+		askForGPUs(body.Config, body.HostConfig, 1, w.siege.chooseShare(w.name))
 	}
 	switch {
 	case w.Volume == volumeNamed:

@@ -163,7 +163,7 @@ func (c *submitter) submit() {
 		t := c.batch.add(job, protocol.MemberName(job.name, i+1))
 		labels.Set(protocol.LabelJobIndex, fmt.Sprint(i+1))
 		for range 2 {
-			if c.createTask(c.any(), wanted{name: t.name, gpus: gpus, labels: labels.Encode()}) {
+			if c.createTask(c.any(), wanted{name: t.name, gpus: gpus, share: c.chooseShare(t.name), labels: labels.Encode()}) {
 				c.batch.change(func() { t.made = c.history.now() })
 				break
 			}

@@ -10,25 +10,28 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// judgeLine repeats the log. It returns the containers that got a place which one before them in line needed, and
-// the gangs that held a part of their places.
+// judgeLine repeats the log. It returns the containers that got a place which one before them in line needed, the
+// gangs that held a part of their places, and the GPUs that were overbooked.
 func (s *simulation) judgeLine() (wrong []string) {
 	book, end := ledger.New(), uint64(0)
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) { end = l.Index() })
-	waited := map[string]bool{}
+	waited, seen := map[string]bool{}, map[[2]string]bool{}
 	whole := func(h *member) bool {
 		book, wrong = ledger.New(), nil
 		return h.stores.Commands(end, func(index uint64, at time.Time, data []byte) {
 			for _, p := range book.Line(at) {
 				waited[p.ID] = true
 			}
-			wrong = slices.Concat(wrong, passed(book, index, at, data), findPartial(book))
+			wrong = slices.Concat(wrong, passed(book, index, at, data), findPartial(book), judgeShares(book, seen))
 		})
 	}
 	if !slices.ContainsFunc(s.hosts, whole) {
 		return []string{"no machine has the whole log any more"}
 	}
 	s.outcome.Waited = len(waited)
+	for event := range seen {
+		s.count(event[0])
+	}
 	return wrong
 }
 

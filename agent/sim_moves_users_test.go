@@ -189,7 +189,7 @@ func (u *mover) addTraveller(k kit) *traveller {
 		body.HostConfig.NetworkMode = container.NetworkMode(networkOf(u.name))
 	}
 	if k.GPU {
-		body.HostConfig.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
+		askForGPUs(body.Config, body.HostConfig, 1, u.chooseShare(t.name))
 	}
 	switch k.Volume {
 	case volumeNamed:

@@ -38,7 +38,10 @@ func newLabAt(t *testing.T, level int) *lab {
 	for _, node := range []string{"a", "b"} {
 		has := ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
 		for i := range 4 {
-			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprint("GPU-", node, i), Model: "T4"})
+			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30})
+			if w.l.KeepsShares() {
+				has.Cards[i].Sharing = sched.SharingWatched
+			}
 		}
 		w.must(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})
 		w.must(ledger.Command{Observe: &ledger.Observe{Node: node}})
@@ -79,7 +82,9 @@ func (w *lab) must(c ledger.Command) {
 // to, and the ledger is restored from its snapshot.
 //
 //	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB] [sweep=JOB] [after=JOB]
-//	    [parallel=N] [port] [now] [refused]   now is without --wait
+//	    [parallel=N] [port] [share=GIB] [account=NAME] [now] [refused]   now is without --wait
+//	gpus NAME [UUID…]            those are reserved for it
+//	on NAME UUID                 it has that GPU
 //	kept NAME [HOST…], first NAME [all], wake NAME [refused], move NAME HOST [refused]
 //	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, drain HOST, silent HOST
 //	yield ENTRY HOST [refused]   the holder agrees at the end of the notices
@@ -158,6 +163,14 @@ func (w *lab) step(verb string, args []string) {
 		if !slices.Equal(p.Turn.Kept(), args[1:]) {
 			w.t.Fatalf("kept %s: it has %s", args, p.Turn.Kept())
 		}
+	case "gpus":
+		if !slices.Equal(p.Turn.GPUs, args[1:]) {
+			w.t.Fatalf("gpus %s: it has %s", args, p.Turn.GPUs)
+		}
+	case "on":
+		if !slices.Equal(p.Grant.GPUs, args[1:]) {
+			w.t.Fatalf("on %s: it has %s", args, p.Grant.GPUs)
+		}
 	case "want":
 		for _, one := range args {
 			if name, want, _ := strings.Cut(one, "="); w.state(name) != want {
@@ -211,6 +224,10 @@ func (w *lab) add(args []string) {
 	gpus, _ := strconv.Atoi(args[3])
 	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: !has("now"), Spare: has("spare"), AutoRemove: has("rm")}
 	r.Request.GPUs = make([]sched.GPUWish, gpus)
+	if gibs, _ := strconv.ParseInt(value("share"), 10, 64); gibs > 0 {
+		r.Request.GPUs[0].Share = gibs << 30
+	}
+	r.Account = value("account")
 	r.Request.Memory, _ = strconv.ParseInt(value("mem"), 10, 64)
 	r.Time, _ = protocol.ParseDuration(value("time"))
 	if w.removed[name] = has("rm"); args[2] != "any" {

@@ -33,7 +33,8 @@ type grant struct {
 		Host  int
 		Proto string
 	}
-	GPUs []string
+	GPUs  []string
+	Share struct{ Bytes, Total int64 }
 }
 
 // listPorts returns the ports of a grant, which may be nil.
@@ -59,6 +60,7 @@ type Placement struct {
 	Cores                     []int
 	Ports                     []string // such as "25000/tcp"
 	GPUs                      []string
+	share, memory             int64    // of its GPU, if it has only a part
 	replaces                  string   // ID of the placement that this one will replace
 	lastPorts                 []string // those that it had before it gave its place back
 }
@@ -84,6 +86,7 @@ func (j *Judge) Ledger(ctx context.Context, i int) (Ledger, error) {
 			b.Images = append(b.Images, l.Name)
 		case l.Grant != nil && l.Node != "":
 			p := Placement{ID: l.ID, Host: b.nodes[l.Node], Name: l.Name, Container: l.Container, Cores: cores(l.Grant.Cores), GPUs: l.Grant.GPUs, replaces: l.Replaces}
+			p.share, p.memory = l.Grant.Share.Bytes, l.Grant.Share.Total
 			p.Ports, p.lastPorts = l.Grant.listPorts(), l.Last.listPorts()
 			b.Placements = append(b.Placements, p)
 		}
@@ -128,6 +131,7 @@ func (j *Judge) Violations(ctx context.Context) ([]string, error) {
 // duplicates reports what the ledger has given twice.
 func (b Ledger) duplicates() []string {
 	var h holds
+	shared := map[string]int64{} // bytes, by GPU
 	for _, p := range b.Placements {
 		h.hold("the name "+p.Name, p.ID)
 		if p.replaces != "" {
@@ -140,7 +144,10 @@ func (b Ledger) duplicates() []string {
 			h.hold(fmt.Sprintf("in the ledger core %d of %s", core, p.Host), p.Name)
 		}
 		for _, gpu := range p.GPUs {
-			h.hold("in the ledger GPU "+gpu, p.Name)
+			joins := p.share > 0 && shared[gpu] > 0 && shared[gpu]+p.share <= p.memory
+			if shared[gpu] += p.share; !joins {
+				h.hold("in the ledger GPU "+gpu, p.Name)
+			}
 		}
 	}
 	return h.wrong

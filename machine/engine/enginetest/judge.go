@@ -3,6 +3,7 @@ package enginetest
 import (
 	"fmt"
 	"slices"
+	"strconv"
 )
 
 // judge records the cores, GPUs and ports that b, which is running, shares with another running
@@ -19,13 +20,34 @@ func (t *Twin) judge(b *box) {
 				t.violate("core", core, b, other)
 			}
 		}
-		for _, gpu := range b.gpus {
-			if slices.Contains(other.gpus, gpu) {
-				t.violate("GPU", gpu, b, other)
-			}
-		}
+	}
+	for _, gpu := range b.gpus {
+		t.judgeGPU(b, gpu)
 	}
 	t.judgePorts(b)
+}
+
+// LabelPercent tells the judge how much of its GPU a container may use. Without it, that is all.
+const LabelPercent = "enginetest.percent"
+
+func (b *box) percent() int {
+	if n, err := strconv.Atoi(b.config.Labels[LabelPercent]); err == nil {
+		return n
+	}
+	return 100
+}
+
+// judgeGPU records the running containers that overbook a GPU together with b.
+func (t *Twin) judgeGPU(b *box, gpu string) {
+	sum := b.percent()
+	for _, other := range t.containers {
+		if other == b || !other.running || !slices.Contains(other.gpus, gpu) {
+			continue
+		}
+		if sum += other.percent(); sum > 100 {
+			t.violate("GPU", gpu, b, other)
+		}
+	}
 }
 
 // judgePorts records ports that two containers hold. That only happens if choose is wrong.
