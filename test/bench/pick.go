@@ -10,39 +10,52 @@ import (
 // picks measures how long the choice among simulated hosts takes, and how that grows with their
 // number.
 func (b *bench) picks() {
-	few, many := pick(1_000), pick(10_000)
-	b.limited("choose among 1,000 hosts", few.median(), "%.2f ms", 1, few.String())
-	b.limited("  among 10,000 hosts", many.median(), "%.2f ms", 10, many.String())
-}
-
-// pick requests two cores, memory, a port, and a GPU that only some hosts have.
-func pick(n int) sample {
-	hosts := make([]*sched.Host, n)
-	loads := map[string]sched.Load{}
-	for i := range hosts {
-		hosts[i] = simulated(i)
-		loads[hosts[i].ID] = sched.Load{CPU: i * 7 % 100, Memory: i * 13 % 100}
-	}
-	load := func(id string) sched.Load { return loads[id] }
-	r := &sched.Request{
-		MilliCPU: 2 * sched.Core, Memory: 4 << 30,
-		GPUs: []sched.GPUWish{{Model: "TITAN Xp"}}, Ports: []sched.PortWish{{Proto: "tcp"}},
-	}
-	var s sample
+	whole, shared, large := newPicker(1_000, 0), newPicker(1_000, 2<<30), newPicker(10_000, 0)
 	const repeats = 101
 	for range repeats {
-		began := time.Now()
-		hosts, misfit := sched.Pick(hosts, load, r, 5)
-		s.add(time.Since(began))
-		if misfit != nil || len(hosts) != 5 {
-			panic(fmt.Sprintf("pick among %d hosts: %v", n, misfit))
-		}
+		whole.pick()
+		shared.pick()
 	}
-	return s
+	for range repeats {
+		large.pick()
+	}
+	b.limited("choose among 1,000 hosts", whole.took.median(), "%.2f ms", 1, whole.took.String())
+	b.limited("  among 10,000 hosts", large.took.median(), "%.2f ms", 10, large.took.String())
+	b.ratio("  a share among 1,000 hosts with shares ÷ a whole GPU among 1,000 without", shared.took, whole.took, 1.2)
+}
+
+// picker requests two cores, memory, a port, and a GPU that only some hosts have.
+type picker struct {
+	hosts   []*sched.Host
+	loads   map[string]sched.Load
+	request *sched.Request
+	took    sample
+}
+
+// newPicker returns a picker among n hosts. With a share, the request and all containers ask for that much of a GPU.
+func newPicker(n int, share int64) *picker {
+	p := &picker{loads: map[string]sched.Load{}, request: &sched.Request{
+		MilliCPU: 2 * sched.Core, Memory: 4 << 30,
+		GPUs: []sched.GPUWish{{Model: "TITAN Xp", Share: share}}, Ports: []sched.PortWish{{Proto: "tcp"}},
+	}}
+	for i := range n {
+		h := simulated(i, share)
+		p.hosts, p.loads[h.ID] = append(p.hosts, h), sched.Load{CPU: i * 7 % 100, Memory: i * 13 % 100}
+	}
+	return p
+}
+
+func (p *picker) pick() {
+	began := time.Now()
+	hosts, misfit := sched.Pick(p.hosts, func(id string) sched.Load { return p.loads[id] }, p.request, 5)
+	p.took.add(time.Since(began))
+	if misfit != nil || len(hosts) != 5 {
+		panic(fmt.Sprintf("pick among %d hosts: %v", len(p.hosts), misfit))
+	}
 }
 
 // simulated returns a host with 16 cores, some of them held. Two of three hosts have GPUs.
-func simulated(i int) *sched.Host {
+func simulated(i int, share int64) *sched.Host {
 	h := &sched.Host{
 		ID: fmt.Sprintf("%032x", i), Name: fmt.Sprintf("h%d", i), Memory: 64 << 30,
 		Buffer: sched.Buffer{Cores: 1, Memory: 1 << 30},
@@ -58,7 +71,7 @@ func simulated(i int) *sched.Host {
 	for g := range i % 3 * 2 {
 		c := sched.Card{
 			UUID: fmt.Sprintf("GPU-%08x-0000-0000-0000-%012x", i, g), Index: fmt.Sprint(g), Model: "NVIDIA TITAN Xp",
-			Memory: 12 << 30, Near: h.Topology.Nodes[g/2], Far: far[g][:i%3*2],
+			Memory: 12 << 30, Near: h.Topology.Nodes[g/2], Far: far[g][:i%3*2], Sharing: sched.SharingWatched,
 		}
 		if i%5 == 0 && g == 3 {
 			c.Closed = sched.BusyWithProcess("python (pid 312, alice)")
@@ -71,7 +84,7 @@ func simulated(i int) *sched.Host {
 			Ports: []sched.Binding{{Host: uint16(25000 + held), Container: 80, Proto: "tcp"}},
 		}
 		if held < len(h.Cards) {
-			g.GPUs = []string{h.Cards[held].UUID}
+			g.GPUs, g.Share = []string{h.Cards[held].UUID}, sched.Share{Bytes: share, Total: h.Cards[held].Memory}
 		}
 		h.Held.Add(&g)
 	}

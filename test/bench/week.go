@@ -55,7 +55,7 @@ func percent(r *week.Result, d time.Duration) float64 { return 100 * d.Hours() /
 
 // week plays the same weeks of a lab with and without limits.
 func (b *bench) week(ctx context.Context) error {
-	all, err := b.playWeeks(ctx, week.Config{Limits: true}, week.Config{})
+	all, err := b.playWeeks(ctx, week.Config{Limits: true}, week.Config{}, week.Config{Limits: true, Share: notebookShare}, week.Config{Share: notebookShare})
 	if err != nil {
 		return err
 	}
@@ -100,13 +100,48 @@ func (b *bench) week(ctx context.Context) error {
 	atAll := func(r *week.Result) float64 { return r.OverdueAtAll.Minutes() }
 	overdue = with.sample("min", atAll)
 	b.limited("  … without the three exceptions", overdue.quantile(1), "%.0f min", 0, fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
+	b.compareShares("with limits", all[2], with)
+	b.compareShares("without limits", all[3], without)
 	return b.largeJobs(ctx)
+}
+
+// notebookShare is what a notebook asks of a GPU with 48 GiB, in the weeks with shares.
+const notebookShare = 8 << 30
+
+// compareShares compares weeks in which notebooks have shares with the same weeks in which they have whole GPUs.
+func (b *bench) compareShares(setting string, shared, whole weeks) {
+	compare := func(what, unit string, figure func(*week.Result) float64) {
+		now := shared.sample(unit, figure)
+		b.limited(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), 0, fmt.Sprintf("%s; on whole GPUs: %s", now, whole.sample(unit, figure)))
+	}
+	compare("  notebooks on shares, "+setting+": GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
+	compare("  … work in notebooks", "h", func(r *week.Result) float64 { return r.InNotebooks.Hours() })
+	compare("  … jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
+	for _, group := range []struct {
+		name string
+		has  func(week.Wait) bool
+	}{
+		{"notebooks", func(w week.Wait) bool { return w.Notebook }},
+		{"trainings", func(w week.Wait) bool { return !w.Notebook && !w.Hog }},
+		{"the hog", func(w week.Wait) bool { return w.Hog }},
+	} {
+		compare("  … waits of "+group.name+": median", "min", findWait(0.5, group.has))
+		compare("  … … 95th percentile", "min", findWait(0.95, group.has))
+	}
+}
+
+// findWait returns the figure of a week that is a quantile of some waits, in minutes.
+func findWait(q float64, has func(week.Wait) bool) func(*week.Result) float64 {
+	return func(r *week.Result) float64 {
+		minutes, _ := sampleWaits(r, has)
+		return minutes.quantile(q)
+	}
 }
 
 // largeJobs compares weeks with and without hosts that are reserved at once. The quota is 4, which a 4-GPU job can be within.
 func (b *bench) largeJobs(ctx context.Context) error {
 	const before = 21 // the last level of the ledger without such reservations
-	all, err := b.playWeeks(ctx, week.Config{Limits: true, Share: 4}, week.Config{Limits: true, Share: 4, Level: before})
+	all, err := b.playWeeks(ctx, week.Config{Limits: true, Quota: 4}, week.Config{Limits: true, Quota: 4, Level: before})
 	if err != nil {
 		return err
 	}
@@ -114,16 +149,10 @@ func (b *bench) largeJobs(ctx context.Context) error {
 		now, then := all[0].sample(unit, figure), all[1].sample(unit, figure)
 		b.limited(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), 0, fmt.Sprintf("%s; at level %d: %s", now, before, then))
 	}
-	wait := func(q float64, has func(week.Wait) bool) func(*week.Result) float64 {
-		return func(r *week.Result) float64 {
-			minutes, _ := sampleWaits(r, has)
-			return minutes.quantile(q)
-		}
-	}
 	compare("  with a quota of 4: the longest that a 4-GPU job waits within it", "min", func(r *week.Result) float64 { return r.FindLongestLargeWait().Minutes() })
-	compare("  … its longest whole wait, if that begins within the quota", "min", wait(1, func(w week.Wait) bool { return w.Large && w.Within }))
-	compare("  … the longest wait of the others within it", "min", wait(1, func(w week.Wait) bool { return !w.Large && w.Within }))
-	compare("  … the median wait of the hog", "min", wait(0.5, func(w week.Wait) bool { return w.Hog }))
+	compare("  … its longest whole wait, if that begins within the quota", "min", findWait(1, func(w week.Wait) bool { return w.Large && w.Within }))
+	compare("  … the longest wait of the others within it", "min", findWait(1, func(w week.Wait) bool { return !w.Large && w.Within }))
+	compare("  … the median wait of the hog", "min", findWait(0.5, func(w week.Wait) bool { return w.Hog }))
 	compare("  … GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
 	compare("  … jobs for the deadline that end in time, of 30", "jobs", func(r *week.Result) float64 { return float64(r.InTime) })
 	return nil

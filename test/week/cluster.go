@@ -12,7 +12,7 @@ import (
 
 // The limits, where there are any.
 const (
-	usualShare = 2
+	usualQuota = 2
 	timeLimit  = 72 * time.Hour
 	idle       = 2 * time.Hour
 	notice     = settings.DefaultNotice
@@ -38,7 +38,10 @@ func newCluster(hosts, gpus, level int) *cluster {
 			has.Cores = has.Cores.Union(sched.CPUs(core))
 		}
 		for g := range gpus {
-			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: "NVIDIA A40", Memory: 48 << 30})
+			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: "NVIDIA A40", Memory: gpuMemory})
+			if c.KeepsShares() {
+				has.Cards[g].Sharing = sched.SharingWatched
+			}
 		}
 		c.apply(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})
 		c.apply(ledger.Command{Observe: &ledger.Observe{Node: node}})
@@ -48,9 +51,9 @@ func newCluster(hosts, gpus, level int) *cluster {
 	return c
 }
 
-func (c *cluster) setLimits(share int) {
+func (c *cluster) setLimits(quota int) {
 	set := settings.Default()
-	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(float64(share)), Time: timeLimit, Idle: idle}}
+	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(float64(quota)), Time: timeLimit, Idle: idle}}
 	c.apply(ledger.Command{Configure: &set})
 }
 

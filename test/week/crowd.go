@@ -30,7 +30,7 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 		c.seen[node] = map[string]protocol.Activity{}
 		for g := range crowdGPUs {
 			name := fmt.Sprint("runs-", h, "-", g)
-			c.apply(ledger.Command{Reserve: newReserve(name, fmt.Sprint("holder", h, "-", g/usualShare), 1, []string{node})})
+			c.apply(ledger.Command{Reserve: newReserve(name, fmt.Sprint("holder", h, "-", g/usualQuota), 1, []string{node})})
 			c.confirm(name)
 			c.seen[node][c.Placement(name).Container] = protocol.Activity{}
 		}
@@ -39,7 +39,7 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 		return nil, err
 	}
 	if c.now += idle; limits {
-		c.setLimits(usualShare)
+		c.setLimits(usualQuota)
 		for h, node := range c.nodes[:30*size] {
 			sleeper := c.Placement(fmt.Sprint("runs-", h, "-0"))
 			c.seen[node][sleeper.Container] = protocol.Activity{Asleep: idle}

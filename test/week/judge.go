@@ -5,27 +5,30 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/sched"
 )
 
-// Promise is how long a container within its owner's share may wait while cards sleep.
+// Promise is how long a container within its owner's quota may wait while cards sleep.
 const Promise = notice + grace
 
 // Result is what has happened in a week.
 type Result struct {
 	// These are times of cards. Lost is the part of Worked that had to be done again.
 	Capacity, Held, Worked, Lost time.Duration
-	Waits                        []Wait
-	Stops                        map[ledger.Reason]int
+	// InNotebooks is how long people have worked in notebooks.
+	InNotebooks time.Duration
+	Waits       []Wait
+	Stops       map[ledger.Reason]int
 	// InTime is how many of the jobs for the deadline have ended before it.
 	InTime int
-	// Overdue is the longest that a container within its owner's share has waited at a stretch while sleeping cards would
+	// Overdue is the longest that a container within its owner's quota has waited at a stretch while sleeping cards would
 	// have given it room. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
 	Overdue, OverdueAtAll time.Duration
 	// Faults are the rules that were broken. The week ends with the step that has the first one.
 	Faults []string
 }
 
-// FindLongestLargeWait returns the most that a job for a whole host has waited within its owner's share.
+// FindLongestLargeWait returns the most that a job for a whole host has waited within its owner's quota.
 func (r *Result) FindLongestLargeWait() (longest time.Duration) {
 	for _, w := range r.Waits {
 		if w.Large {
@@ -38,15 +41,17 @@ func (r *Result) FindLongestLargeWait() (longest time.Duration) {
 // Wait is the time from a create, a start or a stop by the cluster until the container runs.
 type Wait struct {
 	For time.Duration
-	// Within says that all that its owner held and waited for at the beginning was within the share.
+	// Within says that all that its owner held and waited for at the beginning was within the quota.
 	Within bool
 	// Served is false if its owner gave up, or the week ended.
 	Served bool
 	// Hog says that it is a member of a sweep.
 	Hog bool
+	// Notebook says that it is no job.
+	Notebook bool
 	// Large says that it needs all four GPUs of a host.
 	Large bool
-	// Entitled is the part of For in which it would have been within the share, beside all that its owner held.
+	// Entitled is the part of For in which it would have been within the quota, beside all that its owner held.
 	Entitled time.Duration
 }
 
@@ -60,21 +65,21 @@ type account struct {
 	keptBefore            []string      // see [lab.noteKept]
 }
 
-// countGPUs returns how many GPUs count for the share of a user in tasks with these states.
-func (l *lab) countGPUs(owner string, states ...state) (gpus int) {
+// countGPUs returns how many GPUs count for the quota of a user in tasks with these states.
+func (l *lab) countGPUs(owner string, states ...state) (gpus sched.GPUCount) {
 	for _, t := range l.tasks {
 		if !t.spare && t.owner == owner && slices.Contains(states, t.state) {
-			gpus += t.gpus * t.hosts
+			gpus += t.count()
 		}
 	}
 	return gpus
 }
 
 // countOwnVictims returns how many GPUs of a waiter's owner still count as running, and go for it.
-func (l *lab) countOwnVictims(w *task) (gpus int) {
+func (l *lab) countOwnVictims(w *task) (gpus sched.GPUCount) {
 	for _, p := range l.LeavingFor(w.ids[0]) {
 		if t := l.named[p.ID]; t.owner == w.owner && !t.spare && t.state == running {
-			gpus += t.gpus
+			gpus += t.count() / sched.GPUCount(t.hosts)
 		}
 	}
 	return gpus
@@ -105,7 +110,7 @@ func (l *lab) beginWait(t *task, after ledger.Reason) {
 		t.pushed = map[*task]int{}
 	}
 	t.state, t.since, t.after, t.overdue, t.overdueAtAll, t.roomMade = waiting, l.now, after, 0, 0, false
-	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= l.Share, Hog: t.sweep != "", Large: t.gpus == gpusPerHost}
+	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= sched.WholeGPUs(l.Quota), Hog: t.sweep != "", Notebook: !t.isJob(), Large: t.gpus == gpusPerHost}
 }
 
 func (l *lab) endWait(t *task, served bool) {
@@ -125,14 +130,14 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 		l.Stops = map[ledger.Reason]int{}
 	}
 	l.Stops[reason]++
-	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)-l.countOwnVictims(w)+w.gpus*w.hosts > l.Share {
-		l.failf("%s is stopped while none waits for it within a share", t.name)
+	if w == nil || w.state != waiting || w.spare || l.countGPUs(w.owner, running)-l.countOwnVictims(w)+w.count() > sched.WholeGPUs(l.Quota) {
+		l.failf("%s is stopped while none waits for it within a quota", t.name)
 		return
 	}
 	told := t.noticed > 0 && l.now-t.noticed >= notice
 	if !map[ledger.Reason]bool{
 		ledger.ReasonSpare:  t.spare,
-		ledger.ReasonQuota:  l.countGPUs(t.owner, running) > l.Share,
+		ledger.ReasonQuota:  l.countGPUs(t.owner, running) > sched.WholeGPUs(l.Quota),
 		ledger.ReasonAsleep: told && l.now-notice >= l.sleepsAt(t),
 		ledger.ReasonTime:   told && l.now-notice >= l.overAt(t),
 	}[reason] {
@@ -145,20 +150,20 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	}
 }
 
-// checkStart holds the start of t against the hosts that are kept: none that is spare or beyond its owner's share
-// starts on a host that is kept for a waiter within a share.
+// checkStart holds the start of t against the hosts that are kept: none that is spare or beyond its owner's quota
+// starts on a host that is kept for a waiter within a quota.
 func (l *lab) checkStart(t *task) {
-	if !l.Limits || t.roomMade || !t.spare && l.countGPUs(t.owner, running)+t.gpus*t.hosts <= l.Share {
+	if !l.Limits || t.roomMade || !t.spare && l.countGPUs(t.owner, running)+t.count() <= sched.WholeGPUs(l.Quota) {
 		return
 	}
 	for _, w := range l.tasks {
-		if w.state != waiting || w.owner == t.owner || w.spare || l.countGPUs(w.owner, running)+w.gpus*w.hosts > l.Share {
+		if w.state != waiting || w.owner == t.owner || w.spare || l.countGPUs(w.owner, running)+w.count() > sched.WholeGPUs(l.Quota) {
 			continue
 		}
 		if p := l.Placement(w.ids[0]); p.Waits() && slices.ContainsFunc(w.keptBefore, func(node string) bool {
 			return slices.Contains(t.nodes, node) && slices.Contains(p.Turn.Kept(), node)
 		}) {
-			l.failf("%s starts beyond its owner's share on a host that is kept for %s", t.name, w.name)
+			l.failf("%s starts beyond its owner's quota on a host that is kept for %s", t.name, w.name)
 		}
 	}
 }
@@ -177,11 +182,11 @@ func (l *lab) noteAnswer(t *task) {
 	}
 }
 
-// checkPromise adds a step for those who wait within their shares while sleeping cards would give them room. The
+// checkPromise adds a step for those who wait within their quotas while sleeping cards would give them room. The
 // promise has three exceptions:
 //   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
-//   - Room that is being made for another waiter does not count, and fills the share of that waiter's owner. Nor do the
-//     free cards of a host that is kept softly for another waiter, if the owner asks for more than the share.
+//   - Room that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
+//     free cards of a host that is kept softly for another waiter, if the owner asks for more than the quota.
 //   - A job that is in line because it slept itself does not count.
 func (l *lab) checkPromise() {
 	if !l.HasLine() {
@@ -218,7 +223,7 @@ func (l *lab) checkPromise() {
 		if t.state != waiting {
 			continue
 		}
-		within := !t.spare && held[t.owner]+t.gpus*t.hosts <= l.Share
+		within := !t.spare && held[t.owner]+t.gpus*t.hosts <= l.Quota
 		if within {
 			t.wait.Entitled += step
 		}
@@ -226,12 +231,12 @@ func (l *lab) checkPromise() {
 			t.overdueAtAll = 0
 		}
 		earmarked := l.Placement(t.ids[0]).Turn.Earmarked
-		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Share
+		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Quota
 		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasRoom(t, asleep, func(node string) int {
 			if slices.Contains(earmarked, node) {
 				return free[node] - promised[node] + t.gpus
 			}
-			if w := keptFor[node]; w != nil && w != t && asked[t.owner] > l.Share {
+			if w := keptFor[node]; w != nil && w != t && asked[t.owner] > l.Quota {
 				return -promised[node]
 			}
 			return free[node] - promised[node]

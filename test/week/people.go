@@ -5,12 +5,15 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"ddocker/sched"
 )
 
 // The lab. Times are counted from Monday, 0:00.
 const (
 	users       = 10
 	gpusPerHost = 4
+	gpuMemory   = 48 << 30
 
 	day      = 24 * time.Hour
 	deadline = 4*day + 12*time.Hour
@@ -24,7 +27,8 @@ func (s span) has(t time.Duration) bool { return s.from <= t && t < s.to }
 // wish is a notebook or a job as its owner plans it. It does not depend on what the cluster does.
 type wish struct {
 	name, owner string
-	gpus, hosts int // GPUs on each host
+	gpus, hosts int   // GPUs on each host
+	share       int64 // of its one GPU, in bytes; 0 for all of it
 	// ends is how long it takes to end after SIGTERM. After the grace it is killed.
 	ends time.Duration
 
@@ -45,6 +49,14 @@ type wish struct {
 }
 
 func (w *wish) isJob() bool { return w.work > 0 }
+
+// count returns as how many GPUs the wish counts in a quota.
+func (w *wish) count() sched.GPUCount {
+	if w.share > 0 {
+		return sched.GPUCount(w.share) * sched.OneGPU / gpuMemory
+	}
+	return sched.WholeGPUs(w.gpus * w.hosts)
+}
 
 // dice draws the wishes.
 type dice struct {

@@ -26,8 +26,10 @@ type Config struct {
 	Days   int  // how many of its seven
 	Hosts  int  // with four GPUs each
 	Sweep  int  // how many jobs each of the hog's two sweeps has
-	Share  int  // each user's GPU quota, if it is not 2
+	Quota  int  // each user's GPU quota, if it is not 2
 	Level  int  // of the ledger, for the rules of an earlier release; 0 for today's
+	// Share is how many bytes of a GPU the notebooks with one GPU ask for; 0 for all of it.
+	Share int64
 }
 
 // state is what a task does.
@@ -71,10 +73,10 @@ type lab struct {
 
 // Play plays a week. The same Config gives the same Result.
 func Play(config Config) Result {
-	config.Share, config.Level = cmp.Or(config.Share, usualShare), cmp.Or(config.Level, ledger.Version)
+	config.Quota, config.Level = cmp.Or(config.Quota, usualQuota), cmp.Or(config.Level, ledger.Version)
 	l := &lab{cluster: newCluster(config.Hosts, gpusPerHost, config.Level), Config: config, named: map[string]*task{}, looks: map[time.Duration]bool{}}
 	if config.Limits {
-		l.setLimits(config.Share)
+		l.setLimits(config.Quota)
 	}
 	coming := drawWishes(config.Seed, config.Sweep)
 	slices.SortStableFunc(coming, func(a, b *wish) int { return cmp.Compare(a.submitted, b.submitted) })
@@ -86,6 +88,9 @@ func Play(config Config) Result {
 		}
 		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
 			t := &task{wish: coming[0]}
+			if !t.isJob() && t.gpus == 1 {
+				t.share = config.Share
+			}
 			if l.tasks = append(l.tasks, t); t.isJob() {
 				l.create(t)
 			}
@@ -93,7 +98,9 @@ func Play(config Config) Result {
 		if l.accepted != before || l.looks[l.now] || l.now%lookEvery == 0 {
 			l.settle()
 		}
-		l.checkPromise()
+		if config.Share == 0 { // the promise counts whole GPUs
+			l.checkPromise()
+		}
 		l.work()
 	}
 	for _, t := range l.tasks {
@@ -179,11 +186,11 @@ func (l *lab) liveNotebook(t *task) {
 
 // create reserves and makes a task's containers. The host with the fewest free cards is tried first.
 func (l *lab) create(t *task) {
-	free := l.countFree()
-	nodes := slices.SortedStableFunc(slices.Values(l.cluster.nodes), func(a, b string) int { return free[a] - free[b] })
+	nodes := slices.SortedStableFunc(slices.Values(l.cluster.nodes), func(a, b string) int { return l.Host(a).FreeGPUs("") - l.Host(b).FreeGPUs("") })
 	l.beginWait(t, "")
 	for rank := range t.hosts {
 		r := newReserve(t.name, t.owner, t.gpus, nodes)
+		r.Request.GPUs[0].Share = t.share
 		if r.Spare = t.spare; t.hosts > 1 {
 			r.Name = fmt.Sprint(t.name, "-", rank)
 			r.Placement, r.Job = r.Name, &ledger.Job{Name: t.name, Index: rank + 1, Gang: &ledger.Gang{Size: t.hosts}}
@@ -348,18 +355,30 @@ func (l *lab) rest(t *task) {
 	t.state, t.noticed = absent, 0
 }
 
-// work lets the step pass.
+// work lets the step pass. A shared GPU counts once.
 func (l *lab) work() {
+	works := map[string]bool{} // by the GPUs that are held
 	for _, t := range l.tasks {
-		cards := step * time.Duration(t.gpus*t.hosts)
-		if t.state >= running {
-			l.Held += cards
+		if t.state < running {
+			continue
+		}
+		for _, id := range t.ids {
+			for _, uuid := range l.Placement(id).Grant.GPUs {
+				works[uuid] = works[uuid] || l.works(t)
+			}
 		}
 		if !l.works(t) {
 			continue
 		}
-		if t.worked, l.Worked = l.now+step, l.Worked+cards; t.isJob() {
+		if t.worked = l.now + step; t.isJob() {
 			t.done += step
+		} else {
+			l.InNotebooks += step
+		}
+	}
+	for _, isAtWork := range works {
+		if l.Held += step; isAtWork {
+			l.Worked += step
 		}
 	}
 }

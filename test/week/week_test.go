@@ -13,7 +13,7 @@ func TestTurnsAreFair(t *testing.T) {
 			t.Errorf("seed %d: %s", seed, fault)
 		}
 		if r.Overdue > Promise {
-			t.Errorf("seed %d: a container within its share waits for %s while cards sleep", seed, r.Overdue)
+			t.Errorf("seed %d: a container within its quota waits for %s while cards sleep", seed, r.Overdue)
 		}
 		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonQuota] == 0 || r.Overdue == 0 {
 			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for a sleeper is %s", seed, r.Stops, r.Overdue)
@@ -27,8 +27,14 @@ func TestWithoutLimitsSleepersStay(t *testing.T) {
 	}
 }
 
-func TestTurnsAreFairWhenAWholeHostIsWithinAShare(t *testing.T) {
-	if r := Play(Config{Seed: 2, Limits: true, Share: 4, Days: 2, Hosts: 3, Sweep: 30}); len(r.Faults) > 0 || r.FindLongestLargeWait() == 0 {
+func TestTurnsAreFairWhenAWholeHostIsWithinAQuota(t *testing.T) {
+	if r := Play(Config{Seed: 2, Limits: true, Quota: 4, Days: 2, Hosts: 3, Sweep: 30}); len(r.Faults) > 0 || r.FindLongestLargeWait() == 0 {
 		t.Errorf("the faults are %q, and a 4-GPU job waits for %s", r.Faults, r.FindLongestLargeWait())
+	}
+}
+
+func TestTurnsAreFairWithNotebooksOnShares(t *testing.T) {
+	if r := Play(Config{Limits: true, Share: 8 << 30, Days: 2, Hosts: 3, Sweep: 10}); len(r.Faults) > 0 || r.InNotebooks == 0 {
+		t.Errorf("the faults are %q, and people work in notebooks for %s", r.Faults, r.InNotebooks)
 	}
 }
