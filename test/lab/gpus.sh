@@ -82,5 +82,5 @@ uvm() { on_host "$1" load_uvm "$2"; }
 remove_gpus() {
   if has_runtime "$1"; then toolkit "$1" none; fi
   if has_driver "$1"; then on_host "$1" remove_driver; fi
-  rm -rf "$lab/h$1"/{gpus,lib,hook.log,cdi/*,bin/nvidia-smi}
+  rm -rf "$lab/h$1"/{gpus,gpus.limits,lib,hook.log,cdi/*,bin/nvidia-smi}
 }

@@ -55,6 +55,8 @@
 # other engines: "h2=overlay2 h3=installed" gives h2 the newest one with the storage driver
 # overlay2, and h3 the engine that is installed on this machine. With DDOCKER_ENGINES=installed,
 # all hosts have that one. DDOCKER_LAB_DISKS gives engines a small disk, in memory: "h2=200m".
+# DDOCKER_LAB_CGROUP2 names hosts that have cgroup v2 even if this machine has v1 beside it: "h1 h2".
+# There they have no controllers, so their containers can have no limits on cores or memory.
 #
 # The lab needs root, and the packages that install.sh installs. A host is held by one process,
 # "init", which has its namespaces. When it is killed, the kernel ends all processes and mounts of
@@ -94,8 +96,16 @@ await() {
 # box NAME: create namespaces and a process that holds them; its ID goes to $lab/NAME/init. The
 # box has its own /run, so that no socket or lock of an engine there affects the real one.
 box() {
+  local wrap=()
   mkdir -p "$lab/$1"
-  unshare --net --uts --mount --pid --propagation private bash -c '
+  if [[ " ${DDOCKER_LAB_CGROUP2:-} " = *" $1 "* && -d /sys/fs/cgroup/unified ]]; then
+    # A group of its own is the root of its cgroup namespace, so that its engine changes nothing above.
+    mkdir -p "/sys/fs/cgroup/unified/$tag-$1"
+    # shellcheck disable=SC2016
+    wrap=(sh -ec 'echo $$ >"$0/cgroup.procs"; exec "$@"' "/sys/fs/cgroup/unified/$tag-$1"
+      unshare --cgroup --mount --propagation private sh -ec 'umount -nl "$0"; mount -nt cgroup2 cgroup2 "$0"; exec "$@"' /sys/fs/cgroup)
+  fi
+  "${wrap[@]}" unshare --net --uts --mount --pid --propagation private bash -c '
     setsid bash -c "$1" ddocker-lab-init "$2" "$3" &
     echo $! >"$3/init"' \
     box 'mount -nt proc proc /proc; mount -nt tmpfs tmpfs /run
@@ -106,7 +116,7 @@ box() {
 }
 
 in_net() { local pid; pid=$(init "$1"); shift; nsenter --target "$pid" --net "$@"; }
-in_box() { local pid; pid=$(init "$1"); shift; nsenter --target "$pid" --net --uts --mount --pid "$@"; }
+in_box() { local pid; pid=$(init "$1"); shift; nsenter --target "$pid" --net --uts --mount --pid --cgroup "$@"; }
 
 # daemon I NAME CMD…: run CMD in the background of host I. Its ID on that host goes to NAME.pid,
 # its output to NAME.log. It is a child of that host's init, so that no process outside must reap
@@ -242,7 +252,7 @@ enter() {
 
 inside() {
   local i=$1 pid; shift; pid=$(init "h$i")
-  enter "$i" nsenter --target "$pid" --mount --pid env PATH="/run/lab/typed:$(dirname "$bin"):$PATH" FAKE_NVML="$lab/h$i/gpus" "$@"
+  enter "$i" nsenter --target "$pid" --mount --pid --cgroup env PATH="/run/lab/typed:$(dirname "$bin"):$PATH" FAKE_NVML="$lab/h$i/gpus" "$@"
 }
 
 agent() {

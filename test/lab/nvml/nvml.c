@@ -10,6 +10,8 @@
 //	gpu [uuid= mem= used= util= temp= power= numa= bus= xid= recovery=ACTION fault=ERROR] [model=NAME to the end of the line]
 //	gpu [brand=NAME arch=8.6]     as images name them: tesla, geforce, nvidia ...; without them by the model, and 6.1
 //	gpu [bursts=N samples=ERROR]  each new N is a kernel that only the driver's samples show; ERROR 3: it keeps none
+//	gpu [mode=N unified=1]        its nvmlComputeMode_t, 3 is "exclusive process"; it has no memory of its own
+//	gpu [limits=ERROR]            setting a memory limit fails; -1: it succeeds without effect
 //	mig [gpu=INDEX uuid= mem= used=] model=…     a device of the last gpu, or of that index
 //	process pid= [gpu=INDEX mig=INDEX mem= type=C|G|C+G]   uses the last gpu or mig, or that one
 //	link A B LEVEL                how near two gpus are: nvlink, or a number of nvmlGpuTopologyLevel_t
@@ -21,11 +23,15 @@
 //
 // A process computes (C, the default), draws (G) or does both. ACTION is a number of
 // nvmlDeviceGpuRecoveryAction_t: 0 none, 1 reset, 2 reboot. Without it the driver is too old to know.
+//
+// Drivers from 615 on limit the memory of control groups. Each limit that was set is a line in the file
+// FAKE_NVML.limits: UUID, group, the group's inode, soft and hard limit in MiB.
 #define NVML_NO_UNVERSIONED_FUNC_DEFS 1
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -35,6 +41,7 @@ enum { MOST_GPUS = 16, MOST_MIGS = 8, MOST_LINES = 128, WHOLE = -1 };
 
 struct card {
 	int lost, xid, recovery, numa, temp, power, util, bursts, samples;
+	int mode, unified, limits;
 	unsigned bus;
 	unsigned long long mem, used;
 	char uuid[80], model[96];
@@ -110,6 +117,9 @@ static void read_card(const char *line, int gpu, int mig) {
 	c->numa = (int)number(line, "numa", 0);
 	c->xid = (int)number(line, "xid", 0);
 	c->recovery = (int)number(line, "recovery", -1);
+	c->mode = (int)number(line, "mode", 0);
+	c->unified = (int)number(line, "unified", 0);
+	c->limits = (int)number(line, "limits", 0);
 	c->lost = (int)number(line, "fault", 0);
 	c->bus = value(line, "bus", bus, sizeof bus) ? (unsigned)strtoul(bus, NULL, 16) : 0x3b + (unsigned)gpu;
 }
@@ -140,16 +150,18 @@ static void read_line(const char *line) {
 	}
 }
 
+// file returns the name of the file. CDI hooks run without the engine's environment, so they get that of a host of the lab.
+static const char *file(void) { return getenv("FAKE_NVML") ?: "/run/lab/host/gpus"; }
+
 // look reads the file, and then hangs, exits or fails as the file says.
 static nvmlReturn_t look(void) {
-	const char *name = getenv("FAKE_NVML");
 	char line[512];
 	do {
 		if (m.hang) usleep(20000);
 		memset(&m, 0, sizeof m);
 		snprintf(m.driver, sizeof m.driver, "550.54.15");
 		m.cuda = 12040;
-		FILE *f = name ? fopen(name, "r") : NULL;
+		FILE *f = fopen(file(), "r");
 		if (!f) return NVML_ERROR_DRIVER_NOT_LOADED;
 		while (fgets(line, sizeof line, f)) read_line(line);
 		fclose(f);
@@ -260,9 +272,49 @@ nvmlReturn_t nvmlDeviceGetMemoryAffinity(nvmlDevice_t d, unsigned words, unsigne
 
 nvmlReturn_t nvmlDeviceGetMemoryInfo(nvmlDevice_t d, nvmlMemory_t *to) {
 	FIND(d);
+	if (CARD(d)->unified) return NVML_ERROR_NOT_SUPPORTED;
 	*to = (nvmlMemory_t){.total = CARD(d)->mem, .used = CARD(d)->used};
 	to->free = to->total - to->used;
 	return NVML_SUCCESS;
+}
+
+nvmlReturn_t nvmlDeviceGetComputeMode(nvmlDevice_t d, nvmlComputeMode_t *to) { FIND(d); *to = (nvmlComputeMode_t)CARD(d)->mode; return NVML_SUCCESS; }
+
+// open_limits opens the file of limits. Inode tells a control group from an earlier one of the same name.
+static nvmlReturn_t open_limits(nvmlDevice_t d, const char *group, FILE **f, unsigned long long *inode) {
+	char name[512];
+	struct stat is;
+	FIND(d);
+	WHOLE_ONLY(d);
+	if (atoi(m.driver) < 615) return NVML_ERROR_FUNCTION_NOT_FOUND;
+	snprintf(name, sizeof name, "%s.limits", file());
+	if (stat(group, &is) || !(*f = fopen(name, "a+"))) return NVML_ERROR_OPERATING_SYSTEM;
+	*inode = is.st_ino;
+	return NVML_SUCCESS;
+}
+
+nvmlReturn_t nvmlDeviceSetMemoryLimits_v1(nvmlDevice_t d, nvmlSetMemoryLimits_v1_t *l) {
+	FILE *f;
+	unsigned long long inode;
+	nvmlReturn_t r = open_limits(d, l->nameSpace, &f, &inode);
+	if (r) return r;
+	if (l->softLimit > l->hardLimit || (l->hardLimit > CARD(d)->mem && l->hardLimit != NVML_DEVICE_MEMORY_LIMIT_MAX)) r = NVML_ERROR_INVALID_ARGUMENT;
+	else if (CARD(d)->limits > 0) r = (nvmlReturn_t)CARD(d)->limits;
+	else if (!CARD(d)->limits) fprintf(f, "%s %s %llu %llu %llu\n", CARD(d)->uuid, l->nameSpace, inode, l->softLimit >> 20, l->hardLimit >> 20);
+	fclose(f);
+	return r;
+}
+
+nvmlReturn_t nvmlDeviceGetMemoryLimits_v1(nvmlDevice_t d, nvmlGetMemoryLimits_v1_t *l) {
+	FILE *f;
+	char uuid[80];
+	unsigned long long inode, of, soft, hard;
+	nvmlReturn_t r = open_limits(d, l->nameSpace, &f, &inode);
+	if (r) return r;
+	for (r = NVML_ERROR_NOT_FOUND; fscanf(f, "%79s %*s %llu %llu %llu", uuid, &of, &soft, &hard) == 4;)
+		if (of == inode && !strcmp(uuid, CARD(d)->uuid)) l->softLimit = soft << 20, l->hardLimit = hard << 20, r = NVML_SUCCESS;
+	fclose(f);
+	return r;
 }
 
 // A GPU with MIG devices does not report its utilization, and neither do the devices.
