@@ -118,6 +118,9 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 		blank[label] = ""
 	}
 	maps.Copy(blank, own)
+	if written := labels[engine.LabelShareVariables]; written != "" { // the holder replaces these
+		blank[engine.LabelShareVariables] = written
+	}
 	o.body = wire.Set(o.body, "Labels", blank)
 	return o, nil
 }

@@ -280,6 +280,7 @@ func (m *planner) complete() {
 	if json.Unmarshal(m.inspection.HostConfig["LogConfig"], &log) == nil && engine.IsLogExternal(log) {
 		m.Warnings = append(m.Warnings, fmt.Sprintf(`the log of %s is not copied, because the log driver %s keeps it: "ddocker logs %[1]s" will start empty`, m.Name, log.Type))
 	}
+	m.warnOfShare()
 	if to == m.p.Node {
 		m.Migrate.Candidates, m.Migrate.Volumes, m.Bytes = m.Migrate.Candidates[:1], nil, m.size.Layer
 		r.Host, r.HostReason, r.Only = m.p.Request.Host, m.p.Request.HostReason, m.p.Request.Only
@@ -299,6 +300,20 @@ func (m *planner) complete() {
 	if m.wish.HostConfig.NetworkMode == "host" {
 		m.Warnings = append(m.Warnings, m.Name+" uses the host network, so it will no longer answer at the address of "+m.From)
 	}
+}
+
+// warnOfShare says how the container is kept within its share after the move, if it has one then.
+func (m *planner) warnOfShare() {
+	var hosts []*sched.Host
+	m.Cfg.Log.View(func(l *ledger.Ledger) {
+		for i, id := range m.Migrate.Candidates {
+			if h := l.Host(id); h != nil && (i == 0 || m.asked.Wait) {
+				hosts = append(hosts, h)
+			}
+		}
+		r := &m.Migrate.Request
+		m.Warnings = append(m.Warnings, r.WarnOfShare(r.SharingOn(hosts), m.p.AutoRemove)...)
+	})
 }
 
 // listOmitted returns the mounts whose files the container will not find on another host.

@@ -46,9 +46,9 @@ func (e *Engine) HasAliases(ctx context.Context) bool {
 	return len(dirs) > 0
 }
 
-// SetAlias makes an alias mean these cards, and returns when every later start of a container sees that.
-func (e *Engine) SetAlias(ctx context.Context, alias string, uuids []string, driver cdi.Driver) error {
-	left, err := e.ChangeAliases(ctx, driver, func(all cdi.Aliases) { all[alias] = uuids })
+// SetAlias changes what an alias means, and returns when every later start of a container sees that.
+func (e *Engine) SetAlias(ctx context.Context, alias string, means cdi.Alias, driver cdi.Driver) error {
+	left, err := e.ChangeAliases(ctx, driver, func(all cdi.Aliases) { all[alias] = means })
 	return errors.Join(err, left[alias])
 }
 
@@ -96,27 +96,45 @@ func (e *Engine) awaitDevice(ctx context.Context, name string) error {
 	return fmt.Errorf("the Docker Engine has not read ddocker's CDI specification within %v", aliasTimeout)
 }
 
-// TryAlias finds out whether a container can start with an alias of this card, as GPUs does for the other
-// ways. It returns why not, or "" if it can or if there can be no such alias in the first place.
-func (e *Engine) TryAlias(ctx context.Context, uuid string, driver cdi.Driver) (why string, err error) {
-	left, err := e.ChangeAliases(ctx, driver, func(all cdi.Aliases) { all[TrialAlias] = []string{uuid} })
+// TryAlias finds out whether a container can start with such an alias, as GPUs does for the other ways.
+// It returns why not, or "" if it can. For an alias without a limit, it also returns "" if there can be no such alias.
+func (e *Engine) TryAlias(ctx context.Context, means cdi.Alias, driver cdi.Driver) (why string, err error) {
+	left, err := e.ChangeAliases(ctx, driver, func(all cdi.Aliases) { all[TrialAlias] = means })
 	defer e.ChangeAliases(ctx, driver, func(all cdi.Aliases) { delete(all, TrialAlias) }) // otherwise the next trial does it
 	switch {
-	case errors.Is(err, ErrNoAliases) || left[TrialAlias] != nil:
+	case means.Limit == 0 && (errors.Is(err, ErrNoAliases) || left[TrialAlias] != nil):
 		return "", nil
+	case left[TrialAlias] != nil:
+		return left[TrialAlias].Error(), nil
 	case IsUnanswered(err):
 		return "", err
 	case err != nil:
 		return err.Error(), nil
 	}
 	err = e.withTrialImage(ctx, func(ctx context.Context, from string) (err error) {
-		why, err = e.try(ctx, from, ByAlias, uuid)
+		why, err = e.try(ctx, from, ByAlias, means.GPUs...)
 		return err
 	})
 	if strings.Contains(why, noProgram) {
 		why = ""
 	}
 	return why, err
+}
+
+// ListLimitable returns those of the cards for which an alias with a limit is worth a trial. NVIDIA's hook needs cgroup v2,
+// and containers of NVIDIA's runtime get no alias.
+func (e *Engine) ListLimitable(ctx context.Context, uuids []string, driver cdi.Driver) ([]string, error) {
+	if len(uuids) == 0 {
+		return nil, nil
+	}
+	dirs, err := e.aliasDirs(ctx)
+	e.mu.Lock()
+	hasCgroup2 := e.cgroups == "2"
+	e.mu.Unlock()
+	if len(dirs) == 0 || !hasCgroup2 || e.GivesVisibleCards("") {
+		return nil, err
+	}
+	return dirs.ListLimitable(uuids, driver), err
 }
 
 // resolveAliases returns a function that gives a demand the cards that its alias means now. It reads the aliases at
@@ -134,8 +152,8 @@ func (e *Engine) resolveAliases(ctx context.Context) func(*demand) error {
 			return nil
 		}
 		all, err := read()
-		if len(all[d.alias]) > 0 {
-			d.gpus = slices.Sorted(slices.Values(all[d.alias]))
+		if len(all[d.alias].GPUs) > 0 {
+			d.gpus = slices.Sorted(slices.Values(all[d.alias].GPUs))
 		}
 		return err
 	}

@@ -65,6 +65,7 @@ func (e *Engine) Capacity(ctx context.Context) (Capacity, error) {
 	nvidia := NVIDIARuntimes(info)
 	e.mu.Lock()
 	e.nvidia, e.runtime, e.cdiDirs, e.dataDir = nvidia, info.DefaultRuntime, info.CDISpecDirs, info.DockerRootDir
+	e.cgroups = info.CgroupVersion
 	e.mu.Unlock()
 	return Capacity{
 		EngineID:      info.ID,

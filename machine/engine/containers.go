@@ -173,6 +173,9 @@ const LabelLayout = "ddocker.job.layout"
 // LabelVariables is on the members of a job. It has the names of the variables that the cluster has set or unset.
 const LabelVariables = "ddocker.job.variables"
 
+// LabelShareVariables lists the variables that the cluster has written for a share of a GPU, as the environment has them.
+const LabelShareVariables = "ddocker.share.variables"
+
 // LabelCode is on a member that has got new code. It has the cluster's ID of that image.
 const LabelCode = "ddocker.job.code"
 
@@ -228,6 +231,7 @@ type Origin struct {
 	Name      string
 	Waits     bool            // it has LabelWait
 	Secrets   string          // label LabelSecrets
+	ForShare  []string        // label LabelShareVariables
 	Config    json.RawMessage // its whole configuration, as in an inspection
 }
 
@@ -249,7 +253,8 @@ func (e *Engine) Origin(ctx context.Context, id string) (*Origin, error) {
 	}
 	labels := in.Config.Labels
 	_, waits := labels[protocol.LabelWait]
-	return &Origin{in.Config.Env, in.Image, labels[LabelPlacement], strings.TrimPrefix(in.Name, "/"), waits, labels[protocol.LabelSecrets], whole.Config}, nil
+	return &Origin{in.Config.Env, in.Image, labels[LabelPlacement], strings.TrimPrefix(in.Name, "/"), waits, labels[protocol.LabelSecrets],
+		strings.Fields(labels[LabelShareVariables]), whole.Config}, nil
 }
 
 // demand returns what the listed container was created to get, from the cache if possible.

@@ -68,6 +68,7 @@ type Engine struct {
 	nvidia       []string        // names of NVIDIA runtimes, from the last Capacity
 	runtime      string          // the default runtime, likewise
 	dataDir      string          // its data directory, likewise
+	cgroups      string          // its version of cgroups, likewise
 	cdiDirs      []string        // where it reads CDI specifications, likewise
 	trialIDs     []string        // of the latest trial containers of TryStart
 	activeTrials map[string]bool // marks of trial containers that are in use

@@ -53,6 +53,13 @@ type Card struct {
 	Power       int `json:"power"`
 	// Processes are those that use the card, sorted by PID.
 	Processes []Process `json:"processes,omitempty"`
+	// Exclusive says that its compute mode admits one process or none, and Unified that its memory is the machine's.
+	Exclusive bool `json:"exclusive,omitempty"`
+	Unified   bool `json:"unified,omitempty"`
+	// TakesLimits says that the driver can limit the memory of containers. Limits then has the limit in bytes, or 0 for
+	// none, by the ID of each container that has a process on the card and whose limit could be read.
+	TakesLimits bool             `json:"takesLimits,omitempty"`
+	Limits      map[string]int64 `json:"limits,omitempty"`
 	// Closed is the reason why new containers cannot get the card although it can be read; empty if
 	// they can.
 	Closed string `json:"closed,omitempty"`

@@ -253,10 +253,16 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 		return ret == nvml.SUCCESS
 	}
 	card.Utilization, card.Temperature, card.Power = Unread, Unread, Unread
-	if memory, ret := d.memory(v); ok(ret) {
+	memory, ret := d.memory(v)
+	if ret == nvml.ERROR_NOT_SUPPORTED && v.whole == nil { // a GB10 or a Jetson uses the machine's memory
+		if shared, err := d.procs.memory(); err == nil {
+			memory, ret, card.Unified = shared, nvml.SUCCESS, true
+		}
+	}
+	if ok(ret) {
 		card.Memory, card.Used = int64(memory.Total), int64(memory.Used)
 		last := d.facts[v.uuid]
-		last.Memory, last.Used = card.Memory, card.Used
+		last.Memory, last.Used, last.Unified = card.Memory, card.Used, card.Unified
 		d.facts[v.uuid] = last
 	}
 	heat := v.Device
@@ -276,21 +282,17 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 		card.Temperature = int(degrees)
 	}
 	card.Processes = d.processes(v, card.Utilization)
+	if v.whole == nil {
+		d.sampleSharing(v, card)
+	}
 	return lost
 }
 
 // memory returns the card's total and used memory. The newer function does not count what the
-// driver reserves for itself. A GPU without memory of its own, such as a GB10 or that of a Jetson,
-// uses the machine's memory.
+// driver reserves for itself.
 func (d *driver) memory(v device) (nvml.Memory, nvml.Return) {
 	if m, ret := ask(d, "nvmlDeviceGetMemoryInfo_v2", v.index, v.GetMemoryInfo_v2); ret == nvml.SUCCESS {
 		return nvml.Memory{Total: m.Total, Used: m.Used}, ret
 	}
-	m, ret := ask(d, "nvmlDeviceGetMemoryInfo", v.index, v.GetMemoryInfo)
-	if ret == nvml.ERROR_NOT_SUPPORTED && v.whole == nil {
-		if shared, err := d.procs.memory(); err == nil {
-			return shared, nvml.SUCCESS
-		}
-	}
-	return m, ret
+	return ask(d, "nvmlDeviceGetMemoryInfo", v.index, v.GetMemoryInfo)
 }

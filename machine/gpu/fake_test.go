@@ -86,6 +86,10 @@ func complete(v *mock.Device, n int, readings nvml.Return) {
 	}
 	v.GetMemoryAffinityFunc = func(int, nvml.AffinityScope) ([]uint, nvml.Return) { return nil, nvml.ERROR_NOT_SUPPORTED }
 	v.GetMemoryInfo_v2Func = func() (nvml.Memory_v2, nvml.Return) { return nvml.Memory_v2{}, nvml.ERROR_NOT_SUPPORTED }
+	v.GetComputeModeFunc = func() (nvml.ComputeMode, nvml.Return) { return nvml.COMPUTEMODE_DEFAULT, nvml.SUCCESS }
+	v.GetMemoryLimits_v1Func = func(string) (nvml.MemoryLimits_v1, nvml.Return) {
+		return nvml.MemoryLimits_v1{}, nvml.ERROR_NOT_SUPPORTED
+	}
 	running(v)
 }
 

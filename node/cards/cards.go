@@ -30,6 +30,7 @@ type Cards struct {
 func New(h *host.Host) *Cards {
 	return &Cards{Host: h, trying: make(host.Mutex, 1), checking: make(host.Mutex, 1), cards: cardMemory{
 		closed: map[string]*closure{}, doubts: map[string]doubt{}, gone: map[string]time.Time{}, warned: map[string]string{},
+		unlimited: map[string]bool{},
 	}}
 }
 
@@ -79,6 +80,8 @@ type cardMemory struct {
 	schedule schedule
 	spec     specification
 	plain    bool // the engine is known to have no runtime of NVIDIA's
+	// unlimited has the UUIDs of the GPUs on which the driver has not had a container's limit.
+	unlimited map[string]bool
 }
 
 // closure says why a card takes no new containers.
@@ -391,9 +394,9 @@ func (n *Cards) ToRegister(known []sched.Card) []sched.Card {
 	if keepsTraits {
 		addTraits(out, &state)
 	}
-	for i := range out {
-		if keepsShares && out[i].Profile == "" {
-			out[i].Sharing = sched.SharingWatched
+	for _, c := range state.Cards {
+		if at := slices.IndexFunc(out, func(s sched.Card) bool { return s.UUID == c.UUID }); keepsShares && at >= 0 && c.Profile == "" {
+			out[at].Sharing = n.cards.sharingOf(&c)
 		}
 	}
 	for _, c := range known {
@@ -406,7 +409,7 @@ func (n *Cards) ToRegister(known []sched.Card) []sched.Card {
 		case time.Since(since) >= LostFor && !held[c.UUID]:
 			continue
 		}
-		out = append(out, sched.Card{UUID: c.UUID, Model: c.Model, Profile: c.Profile, Of: c.Of, Memory: c.Memory, Traits: c.Traits})
+		out = append(out, sched.Card{UUID: c.UUID, Model: c.Model, Profile: c.Profile, Of: c.Of, Memory: c.Memory, Traits: c.Traits, Sharing: c.Sharing})
 	}
 	maps.DeleteFunc(n.cards.gone, func(uuid string, _ time.Time) bool { return !hasCard(known, uuid) })
 	for i := range out { // a card that the driver does not show is far from all others

@@ -25,7 +25,9 @@ const specEvery = 10 * time.Second
 type specification struct {
 	driver cdi.Driver            // the last reading that showed cards
 	faults map[string]*cdi.Fault // by UUID; nil if there is no specification
-	looked time.Time
+	// limitable are the GPUs on which a memory limit is worth a trial.
+	limitable []string
+	looked    time.Time
 }
 
 // Driver returns what the driver has last reported about its cards. It has no cards before the first reading.
@@ -61,8 +63,12 @@ func (n *Cards) CheckSpecification(ctx context.Context) {
 	}
 	defer n.checking.Release()
 	faults, err := n.Cfg.Engine.SpecificationFaults(ctx, driver)
+	limitable, unlisted := n.listLimitable(ctx, driver)
 	n.cards.mu.Lock()
 	s := &n.cards.spec
+	if unlisted == nil && !slices.Equal(limitable, s.limitable) {
+		s.limitable, n.cards.schedule.doubted, n.cards.schedule.next = limitable, true, time.Time{}
+	}
 	changed := err == nil && ((faults == nil) != (s.faults == nil) || !maps.EqualFunc(faults, s.faults, func(a, b *cdi.Fault) bool { return *a == *b }))
 	if s.looked = time.Now(); changed {
 		s.faults, n.cards.schedule.settled, n.cards.schedule.next = faults, false, time.Time{}
@@ -77,14 +83,17 @@ func (n *Cards) CheckSpecification(ctx context.Context) {
 	n.Kick() // the aliases follow
 }
 
-// watchSpecification checks the specification in the background if that is due. The first trial makes the
-// first check.
+// watchSpecification checks the specification and the limits of shares in the background if that is due. The first
+// trial makes the first check.
 func (n *Cards) watchSpecification() {
 	n.cards.mu.Lock()
 	due := len(n.cards.spec.driver.Cards) > 0 && time.Since(n.cards.spec.looked) >= specEvery
 	n.cards.mu.Unlock()
 	if due && len(n.checking) == 0 {
-		n.Go(func() { n.CheckSpecification(n.Life) })
+		n.Go(func() {
+			n.CheckSpecification(n.Life)
+			n.readLimitsBack(n.Life)
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
 	"ddocker/machine/gpu"
 	"ddocker/node/host"
 )
@@ -29,6 +30,7 @@ type trial struct {
 	refused map[string]string
 	// aliasFault says why containers cannot start with an alias of their cards.
 	aliasFault string
+	limits     limits
 	failed     int // trials in a row that found no way or failed
 }
 
@@ -158,7 +160,7 @@ func (n *Cards) runTrial() {
 	if silent != nil {
 		n.Log.Debug("GPU test waits for the Docker Engine", "err", silent)
 	} else {
-		now = n.makeTrial(before, was.settled)
+		now = n.makeTrial(before, was.settled, was.doubted)
 		if now.err != "" || !before.hasResult() {
 			n.Go(n.SweepTrials)
 		}
@@ -172,14 +174,15 @@ func (n *Cards) runTrial() {
 		s.settled, s.doubted = s.settled && was.settled, true
 	}
 	n.cards.mu.Unlock()
-	if n.logChange(before, now) {
+	if n.logChange(before, now) || !slices.Equal(before.limits.enforced, now.limits.enforced) {
 		n.Go(func() { n.Report(n.Life) })
 		n.Kick()
 	}
 }
 
-// makeTrial returns what trial containers show now. Settled says that the previous way may be tried first.
-func (n *Cards) makeTrial(before trial, settled bool) trial {
+// makeTrial returns what trial containers show now. Settled says that the previous way may be tried first, and
+// doubted is that of the schedule.
+func (n *Cards) makeTrial(before trial, settled, doubted bool) trial {
 	way, refused := before.way, map[string]string{}
 	var err error
 	works := false
@@ -198,7 +201,11 @@ func (n *Cards) makeTrial(before trial, settled bool) trial {
 	}
 	aliasFault := ""
 	if uuids := slices.DeleteFunc(n.cardsToTry(engine.ByAlias), func(uuid string) bool { return refused[uuid] != "" }); err == nil && len(uuids) > 0 {
-		aliasFault, err = n.Cfg.Engine.TryAlias(n.Life, uuids[0], n.Driver())
+		aliasFault, err = n.Cfg.Engine.TryAlias(n.Life, cdi.Alias{GPUs: uuids[:1]}, n.Driver())
+	}
+	var limited limits
+	if err == nil && aliasFault == "" {
+		limited, err = n.tryLimits(before.limits, doubted || !settled)
 	}
 	if refusal, ok := errors.AsType[*engine.GPURefusal](err); ok {
 		if refusal.Said = host.ShortenFault(refusal.Said); before.refusal != nil && host.SameFault(refusal.Said, before.refusal.Said) {
@@ -217,7 +224,7 @@ func (n *Cards) makeTrial(before trial, settled bool) trial {
 	for uuid, said := range refused {
 		refused[uuid] = keepWords(before.refused[uuid], said)
 	}
-	return trial{way: way, refused: refused, aliasFault: keepWords(before.aliasFault, aliasFault)}
+	return trial{way: way, refused: refused, aliasFault: keepWords(before.aliasFault, aliasFault), limits: limited}
 }
 
 // keepWords returns an engine's message as one line. If it says the same as the previous one, it returns that.

@@ -10,6 +10,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/cdi"
+	"ddocker/sched"
 )
 
 // Where the engine can do it, a container gets its cards by an alias, which is its placement's ID: see
@@ -39,6 +40,7 @@ func (n *Creator) makeAlias(p *ledger.Placement, body []byte) bool {
 		return false
 	case n.Cfg.Engine.GivesVisibleCards(h.Runtime):
 		return false // the runtime would add the cards a second time
+	case n.isLimitable(p): // only an alias has a limit
 	case way.ReadsCDI(): // an alias is checked against the driver, also when the engine starts the container by itself
 	case p.Turn == nil && !ledger.See(n.Cfg.Log, (*ledger.Ledger).Rests):
 		return false // it keeps its cards
@@ -49,18 +51,24 @@ func (n *Creator) makeAlias(p *ledger.Placement, body []byte) bool {
 		supply := n.Cards.SupplyOf(p.Grant.GPUs)
 		return supply.Described && supply.Untrusted == "" && n.Cfg.Engine.HasAliases(n.Life)
 	}
-	err := n.Cfg.Engine.SetAlias(n.Life, p.ID, p.Grant.GPUs, n.Cards.Driver())
+	err := n.Cfg.Engine.SetAlias(n.Life, p.ID, n.aliasOf(p.Grant.GPUs, p.Request.Share()), n.Cards.Driver())
 	if err != nil && !errors.Is(err, engine.ErrNoAliases) {
 		n.Log.Debug("container gets its GPUs without an alias", "container", p.Name, "why", err)
 	}
 	return err == nil
 }
 
-// PointAlias makes the alias of a container that is about to start mean these cards.
-func (n *Creator) PointAlias(alias string, uuids []string) (err error) {
+// aliasOf returns the alias of these cards for a share of this many bytes, which is 0 for whole cards.
+func (n *Creator) aliasOf(uuids []string, share int64) cdi.Alias {
+	limit, _ := n.Cards.LimitOf(uuids, share)
+	return cdi.Alias{GPUs: uuids, Limit: limit}
+}
+
+// PointAlias makes the alias of a container that is about to start mean the cards and the share of this grant.
+func (n *Creator) PointAlias(alias string, g *sched.Grant) (err error) {
 	if fault := n.Cards.AliasFault(); fault != "" {
 		err = errors.New(fault)
-	} else if err = n.Cfg.Engine.SetAlias(n.Life, alias, uuids, n.Cards.Driver()); err == nil {
+	} else if err = n.Cfg.Engine.SetAlias(n.Life, alias, n.aliasOf(g.GPUs, g.Share.Bytes), n.Cards.Driver()); err == nil {
 		return nil
 	}
 	return fmt.Errorf("give the container its GPUs on host %s: %w", n.Cfg.Name, err)
@@ -74,7 +82,7 @@ func (n *Creator) SettleAliases(ctx context.Context, list []engine.Container) (w
 		return false // nothing could be checked yet
 	}
 	_, err := n.Cfg.Engine.ChangeAliases(ctx, driver, func(all cdi.Aliases) {
-		n.Cfg.Log.View(func(l *ledger.Ledger) { agreeOnAliases(all, l.Placed(n.Cfg.ID), list) })
+		n.Cfg.Log.View(func(l *ledger.Ledger) { n.agreeOnAliases(all, l.Placed(n.Cfg.ID), list) })
 	})
 	if err != nil {
 		if !errors.Is(err, engine.ErrNoAliases) {
@@ -85,8 +93,9 @@ func (n *Creator) SettleAliases(ctx context.Context, list []engine.Container) (w
 	return true
 }
 
-// agreeOnAliases leaves exactly the aliases that the containers need, including those that are being made.
-func agreeOnAliases(all cdi.Aliases, placed []*ledger.Placement, list []engine.Container) {
+// agreeOnAliases leaves exactly the aliases that the containers need, including those that are being made. Their
+// limits follow the last trial, because the engine may start a container by itself.
+func (n *Creator) agreeOnAliases(all cdi.Aliases, placed []*ledger.Placement, list []engine.Container) {
 	needed := map[string]bool{engine.TrialAlias: true}
 	byID := map[string]*ledger.Placement{}
 	for _, p := range placed {
@@ -97,12 +106,19 @@ func agreeOnAliases(all cdi.Aliases, placed []*ledger.Placement, list []engine.C
 		if c.Alias == "" || p != nil && !needsAlias(p) && !c.Running {
 			continue
 		}
-		if needed[c.Alias] = true; all[c.Alias] != nil {
+		if needed[c.Alias] = true; all[c.Alias].GPUs != nil {
 			continue
 		}
-		if all[c.Alias] = c.GPUs; p != nil {
-			all[c.Alias] = p.Place().GPUs
+		if all[c.Alias] = (cdi.Alias{GPUs: c.GPUs}); p != nil {
+			all[c.Alias] = cdi.Alias{GPUs: p.Place().GPUs}
 		}
 	}
-	maps.DeleteFunc(all, func(alias string, _ []string) bool { return !needed[alias] })
+	for alias, means := range all {
+		if p := byID[alias]; p != nil {
+			if limit, known := n.Cards.LimitOf(means.GPUs, p.Request.Share()); known {
+				all[alias] = cdi.Alias{GPUs: means.GPUs, Limit: limit}
+			}
+		}
+	}
+	maps.DeleteFunc(all, func(alias string, _ cdi.Alias) bool { return !needed[alias] })
 }

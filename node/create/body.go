@@ -35,10 +35,13 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 	if err == nil && p.Gang() != nil {
 		body, err = n.layoutOf(p).Write(body)
 	}
+	if err == nil {
+		body, err = writeImage(body, image)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return writeImage(body, image)
+	return n.writeShare(body, p, gpus.Enforced)
 }
 
 // WriteGrant writes what the ledger granted into the body of a create. Shared are the cores for a
@@ -144,6 +147,8 @@ type GPUAccess struct {
 	Hide bool
 	// Numbers are the kernel's device numbers of the granted cards.
 	Numbers []string
+	// Enforced says that the driver limits the container to its share.
+	Enforced bool
 }
 
 // writeGPUs writes the granted cards by their UUIDs, and removes every other way to get cards.

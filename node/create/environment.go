@@ -21,10 +21,10 @@ import (
 func (n *Creator) GpuMeans(p *ledger.Placement, image string, body []byte, registered int) GPUAccess {
 	way, hide := n.Cards.Access(registered)
 	if len(p.Grant.GPUs) > 0 && n.makeAlias(p, body) {
-		return GPUAccess{Way: engine.ByAlias}
+		return GPUAccess{Way: engine.ByAlias, Enforced: n.isLimitable(p)}
 	}
 	if !hide || len(p.Grant.GPUs) > 0 {
-		return GPUAccess{way, hide, n.NumbersOf(p.Grant.GPUs)}
+		return GPUAccess{Way: way, Hide: hide, Numbers: n.NumbersOf(p.Grant.GPUs)}
 	}
 	var said struct{ Env []string }
 	from, err := n.Cfg.Engine.ImageConfig(n.Life, image)

@@ -174,8 +174,8 @@ func editBody(body []byte, edit func(env []string, labels map[string]string) []s
 	if labels == nil {
 		labels = map[string]string{}
 	}
-	if env = edit(env, labels); len(env) > 0 {
-		top.Set("Env", env)
+	if edited := edit(env, labels); len(edited)+len(env) > 0 {
+		top.Set("Env", edited)
 	}
 	top.Set("Labels", labels)
 	return json.Marshal(top)

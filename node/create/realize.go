@@ -66,6 +66,7 @@ func (n *Creator) realize(id string, index uint64, version string, body []byte, 
 	status, reply, err = n.create(c.p, version, c.Body, c.listed, platform...)
 	if status == host.StatusCreated {
 		n.FollowPins(c)
+		reply = n.warnOfShare(reply, c, body)
 	}
 	if status == host.StatusCreated && c.unreached != nil {
 		reply = addWarning(reply, c.unreached.Error())
@@ -79,6 +80,7 @@ type ReadyCreate struct {
 	Body      []byte       // with the grant
 	shared    sched.CPUSet // as from granted, when the body was written
 	listed    bool         // it relies on the engine's last list of images
+	enforced  bool         // as in GPUAccess
 	unreached error        // of a container that runs although its networks do not reach their other hosts
 }
 
@@ -134,14 +136,15 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 	}
 	as := *p // a container that waits is made with what it may get
 	as.Grant = *p.Place()
-	full, err := n.CompleteBody(body, &as, shared, n.GpuMeans(&as, cmp.Or(image, p.Image), body, cards), image)
+	gpus := n.GpuMeans(&as, cmp.Or(image, p.Image), body, cards)
+	full, err := n.CompleteBody(body, &as, shared, gpus, image)
 	if engine.IsUnanswered(err) {
 		return nil, n.ReleaseBusy(id, "%s is %s: %v", n.Cfg.Name, host.EngineSilent, err)
 	} else if err != nil {
 		n.Release(id)
 		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
 	}
-	return &ReadyCreate{p, full, shared, listed, unreached}, nil
+	return &ReadyCreate{p, full, shared, listed, gpus.Enforced, unreached}, nil
 }
 
 // await returns when this replica has the reservation. Given reports whether this node is about to

@@ -53,7 +53,8 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew boo
 	if refusal != "" {
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
 	}
-	return anew, nil
+	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleCards(has.Runtime)
+	return anew || mayGetAlias && n.isLimitable(p), nil
 }
 
 // LacksSupply reports whether the host, and not the container, may be why its start has failed.

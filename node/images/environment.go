@@ -11,6 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
 	"ddocker/node/host"
 	"ddocker/protocol"
 )
@@ -112,10 +113,10 @@ type commitPlan struct {
 	marks string
 }
 
-// planCommit takes out of a commit what belongs to the container alone: its secrets, and the cards that
-// it was granted. With filesOnly, that goes for all of its own variables. From is the environment of the
+// planCommit takes out of a commit what belongs to the container alone: its secrets, the cards that it was
+// granted, and the variables of its share. With filesOnly, that goes for all of its own variables. From is the environment of the
 // container's image, and listed is its protocol.LabelSecrets. An engine cannot take a variable out of an image,
-// so a variable gets the value that it has in from, or an empty one.
+// so a variable gets the value that it has in from, an empty one, or none.
 func planCommit(made *engine.Origin, from []string, listed string, body []byte, changes []string, filesOnly bool) (commitPlan, error) {
 	var config host.Object
 	if len(body) > 0 {
@@ -146,10 +147,14 @@ func planCommit(made *engine.Origin, from []string, listed string, body []byte, 
 	for i, variable := range env {
 		name := nameOf(variable)
 		before := cmp.Or(inherited[name], name+"=")
+		forShare := slices.Contains(made.ForShare, variable)
+		if forShare || cdi.IsLimitVariable(name) { // an empty value is an error, and engines drop a variable without one
+			before = cmp.Or(inherited[name], name)
+		}
 		switch {
 		case marked.cover(variable):
 			env[i] = name + "="
-		case made.Placement != "" && namesGrant(variable) && slices.Contains(made.Env, variable):
+		case forShare, made.Placement != "" && namesGrant(variable) && slices.Contains(made.Env, variable):
 			env[i] = before
 		case filesOnly && variable != before:
 			env[i], plan.private = before, true
@@ -159,6 +164,16 @@ func planCommit(made *engine.Origin, from []string, listed string, body []byte, 
 	if slices.ContainsFunc(changes, marked.occurIn) {
 		return commitPlan{}, &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf(
 			"a --change contains the value of a variable in the label %s of container %s, which goes into no image: leave that change out", protocol.LabelSecrets, made.Name)}
+	}
+	if len(made.ForShare) > 0 { // a container of the image may have the same variables from its user
+		var labels map[string]string
+		if err := config.Get("Labels", &labels); err != nil {
+			return commitPlan{}, err
+		}
+		all := map[string]string{}
+		maps.Copy(all, labels)
+		all[engine.LabelShareVariables], changed = "", true
+		config.Set("Labels", all)
 	}
 	if changed {
 		config.Set("Env", env)

@@ -43,7 +43,7 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 		return err
 	}
 	if has.Alias != "" {
-		if err := n.Creator.PointAlias(has.Alias, grant.GPUs); err != nil {
+		if err := n.Creator.PointAlias(has.Alias, grant); err != nil {
 			return err
 		}
 	}

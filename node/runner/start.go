@@ -217,7 +217,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	}
 	fits := !anew && hasCards(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !anew && (fits || !has.Running) {
-		err := n.Creator.PointAlias(has.Alias, p.Grant.GPUs)
+		err := n.Creator.PointAlias(has.Alias, &p.Grant)
 		if way, _ := n.Cards.Access(0); err != nil && (engine.IsUnanswered(err) || way == engine.NoWay) {
 			return "", err // a new container would not get its cards either
 		}

@@ -164,7 +164,7 @@ func (n *Runners) readyStray(container string) (*ledger.Placement, error) {
 		return nil, n.refuseUnplaced(c.Name)
 	}
 	if has.Alias != "" {
-		err = n.Creator.PointAlias(has.Alias, c.Place.GPUs)
+		err = n.Creator.PointAlias(has.Alias, &c.Place)
 	}
 	if err == nil && c.Place.IsUnpinned() && shared.Count() > 0 {
 		err = n.Creator.SetCores(container, shared.List())

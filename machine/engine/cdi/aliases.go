@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	registry "tags.cncf.io/container-device-interface/pkg/cdi"
@@ -31,8 +33,19 @@ const (
 // cardFile matches the device file of an NVIDIA card.
 var cardFile = regexp.MustCompile(`^/dev/nvidia[0-9]+$`)
 
-// Aliases has the UUIDs of cards by their alias.
-type Aliases map[string][]string
+// Alias is what an alias means.
+type Alias struct {
+	GPUs  []string // UUIDs
+	Limit int64    // of the container's memory on each of them, in MiB; 0 for none
+}
+
+// String returns the form in which the file notes the alias.
+func (a Alias) String() string {
+	return strings.TrimSuffix(fmt.Sprint(strings.Join(a.GPUs, ","), ";", a.Limit), ";0")
+}
+
+// Aliases are by name.
+type Aliases map[string]Alias
 
 // Dirs are the directories in which an engine looks for specifications. There is at least one. Later
 // ones take precedence, and the aliases are in the last one.
@@ -41,8 +54,10 @@ type Dirs []string
 // Read returns the aliases. There are none if the file is missing, as after a reboot, or damaged.
 func (d Dirs) Read() Aliases {
 	all := Aliases{}
-	for alias, uuids := range d.written().Annotations {
-		all[alias] = strings.Split(uuids, ",")
+	for alias, noted := range d.written().Annotations {
+		uuids, limit, _ := strings.Cut(noted, ";")
+		mib, _ := strconv.ParseInt(limit, 10, 64) // most have none
+		all[alias] = Alias{strings.Split(uuids, ","), mib}
 	}
 	return all
 }
@@ -67,9 +82,9 @@ func (d Dirs) Write(all Aliases, driver Driver) (proof string, left map[string]e
 	cache := toolkit.cache
 	spec, left := compose(toolkit, all, driver)
 	old := d.written()
-	for alias, cards := range all {
-		if uuids := strings.Join(cards, ","); left[alias] == nil || old.Annotations[alias] == uuids {
-			spec.Annotations[alias] = uuids
+	for alias, means := range all {
+		if had, _, _ := strings.Cut(old.Annotations[alias], ";"); left[alias] == nil || had == strings.Join(means.GPUs, ",") {
+			spec.Annotations[alias] = means.String()
 		}
 	}
 	if len(spec.Annotations) == 0 {
@@ -105,10 +120,10 @@ func compose(toolkit *specifications, all Aliases, driver Driver) (spec *specs.S
 	return spec, left
 }
 
-// editsOf returns what gives a container these cards, apart from what all cards have in common.
-func editsOf(toolkit *specifications, uuids []string, driver Driver) (edits specs.ContainerEdits, err error) {
+// editsOf returns what gives a container the cards of an alias, apart from what all cards have in common.
+func editsOf(toolkit *specifications, a Alias, driver Driver) (edits specs.ContainerEdits, err error) {
 	sum := registry.ContainerEdits{ContainerEdits: &edits}
-	for _, uuid := range uuids {
+	for _, uuid := range a.GPUs {
 		if fault := toolkit.faultOf(uuid, driver); fault != nil {
 			return edits, fault
 		}
@@ -118,7 +133,10 @@ func editsOf(toolkit *specifications, uuids []string, driver Driver) (edits spec
 		}
 		sum.Append(&registry.ContainerEdits{ContainerEdits: &device.ContainerEdits})
 	}
-	edits.Env = append(edits.Env, visible+strings.Join(uuids, ","))
+	edits.Env = append(edits.Env, visible+strings.Join(a.GPUs, ","))
+	if a.Limit > 0 {
+		edits.Env = append(edits.Env, limitVariables(a.Limit)...)
+	}
 	return edits, nil
 }
 

@@ -77,7 +77,7 @@ func gives(dirs cdi.Dirs, name string) (files []string) {
 }
 
 func TestAnAliasGivesItsCardsAndTheDriver(t *testing.T) {
-	dirs, all := machine(t), cdi.Aliases{"1two": {"GPU-a", "GPU-b"}, "mig": {"MIG-c"}}
+	dirs, all := machine(t), cdi.Aliases{"1two": {GPUs: []string{"GPU-a", "GPU-b"}}, "mig": {GPUs: []string{"MIG-c"}}}
 	write(t, dirs, all)
 	for alias, want := range map[string][]string{
 		"1two": {"/dev/nvidia0", "/dev/nvidia1", "/lib/libcuda.so.550"},
@@ -98,11 +98,11 @@ func TestAnAliasGivesItsCardsAndTheDriver(t *testing.T) {
 
 func TestTheProofChangesWithTheFile(t *testing.T) {
 	dirs := machine(t)
-	first := write(t, dirs, cdi.Aliases{"p": {"GPU-a"}})
-	if again := write(t, dirs, cdi.Aliases{"p": {"GPU-a"}}); again != first || gives(dirs, first) == nil {
+	first := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}})
+	if again := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}}); again != first || gives(dirs, first) == nil {
 		t.Errorf("the proof was %s, and is %s without a change", first, again)
 	}
-	second := write(t, dirs, cdi.Aliases{"p": {"GPU-b"}})
+	second := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-b"}}})
 	if second == first || gives(dirs, first) != nil {
 		t.Error("the proof is the same with another card")
 	}
@@ -112,22 +112,22 @@ func TestTheProofChangesWithTheFile(t *testing.T) {
 		t.Errorf("after an upgrade of the driver, the alias gives %q", got)
 	}
 	put(t, dirs[1], "ddocker.json", "{")
-	if fourth := write(t, dirs, cdi.Aliases{"p": {"GPU-b"}}); fourth == third || gives(dirs, fourth) == nil {
+	if fourth := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-b"}}}); fourth == third || gives(dirs, fourth) == nil {
 		t.Error("a damaged file was not written anew")
 	}
 }
 
 func TestAnOutdatedSpecificationGivesNoWrongCard(t *testing.T) {
 	dirs := machine(t)
-	all := cdi.Aliases{"right": {"GPU-a"}, "moved": {"GPU-b"}, "new": {"GPU-d"}}
+	all := cdi.Aliases{"right": {GPUs: []string{"GPU-a"}}, "moved": {GPUs: []string{"GPU-b"}}, "new": {GPUs: []string{"GPU-d"}}}
 	_, left, err := dirs.Write(all, cdi.Driver{Cards: map[string]string{"GPU-a": "/dev/nvidia0", "GPU-d": "/dev/nvidia1", "GPU-b": "/dev/nvidia2"}})
-	if got := dirs.Read(); err != nil || left["moved"] == nil || left["new"] == nil || len(got) != 1 || got["right"] == nil {
+	if got := dirs.Read(); err != nil || left["moved"] == nil || left["new"] == nil || len(got) != 1 || got["right"].GPUs == nil {
 		t.Errorf("written: %v, left out: %v, error: %v", got, left, err)
 	}
 }
 
 func TestTheCardsOfAnAliasStayKnownWithoutNVIDIAsSpecification(t *testing.T) {
-	dirs, all := machine(t), cdi.Aliases{"p": {"GPU-a"}}
+	dirs, all := machine(t), cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}}
 	write(t, dirs, all)
 	put(t, dirs[0], "nvidia.yaml", "")
 	_, left, err := dirs.Write(all, driver())

@@ -31,7 +31,7 @@ func TestAFaultOfTheSpecificationGivesNoAliasAndNamesTheFileThatCounts(t *testin
 		d.Version = "550.1"
 		put(t, dirs[1], "nvidia.yaml", strings.ReplaceAll(toolkit, c.old, c.now))
 		faults, file := dirs.Faults(d), dirs[1]+"/nvidia.yaml"
-		_, left, err := dirs.Write(cdi.Aliases{"GPU-a": {"GPU-a"}, "GPU-b": {"GPU-b"}, "MIG-c": {"MIG-c"}}, d)
+		_, left, err := dirs.Write(cdi.Aliases{"GPU-a": {GPUs: []string{"GPU-a"}}, "GPU-b": {GPUs: []string{"GPU-b"}}, "MIG-c": {GPUs: []string{"MIG-c"}}}, d)
 		want := strings.Fields(c.cards)
 		if err != nil || !slices.Equal(slices.Sorted(maps.Keys(faults)), want) || !slices.Equal(slices.Sorted(maps.Keys(left)), want) {
 			t.Errorf("with %q the faults are %v, left out are %v, error: %v", c.now, faults, left, err)
@@ -75,7 +75,7 @@ func TestOnlyTheSpecificationThatCountsIsJudged(t *testing.T) {
 
 func TestAnAliasHasNoDeviceNumbersAndNoCardThatCannotBeChecked(t *testing.T) {
 	dirs := machine(t)
-	write(t, dirs, cdi.Aliases{"p": {"GPU-a"}})
+	write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}})
 	if text, err := os.ReadFile(filepath.Join(dirs[1], "ddocker.json")); err != nil || strings.Contains(string(text), "major") {
 		t.Errorf("%s, %v", text, err)
 	}

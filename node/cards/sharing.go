@@ -1,0 +1,122 @@
+package cards
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine/cdi"
+	"ddocker/machine/gpu"
+	"ddocker/sched"
+)
+
+// NVIDIA's hook fails a start wherever it cannot set a limit. So shares are enforced only on GPUs on which a trial
+// container with a limit has started, and until the driver shows a container without its limit.
+
+// limits is what trials have shown of memory limits.
+type limits struct {
+	tried, enforced []string  // UUIDs
+	since           time.Time // when enforced has last changed
+}
+
+// LimitOf returns the limit in MiB that an alias of these cards gets for a share of this many bytes, or 0 for none.
+// Known is false until the first trial has ended.
+func (n *Cards) LimitOf(uuids []string, share int64) (mib int64, known bool) {
+	n.cards.mu.Lock()
+	defer n.cards.mu.Unlock()
+	t := &n.cards.trial
+	if len(uuids) == 1 && slices.Contains(t.limits.enforced, uuids[0]) {
+		mib = share >> 20
+	}
+	return mib, t.hasResult()
+}
+
+// sharingOf returns the [sched.Card.Sharing] of a whole GPU. The caller must hold mu.
+func (c *cardMemory) sharingOf(card *gpu.Card) sched.Sharing {
+	switch {
+	case card.Unified:
+		return sched.SharingUnified
+	case card.Exclusive:
+		return sched.SharingExclusive
+	case slices.Contains(c.trial.limits.enforced, card.UUID):
+		return sched.SharingEnforced
+	}
+	return sched.SharingWatched
+}
+
+// listLimitable returns the GPUs for which driver, engine and toolkit have all that a limit needs.
+func (n *Cards) listLimitable(ctx context.Context, driver cdi.Driver) ([]string, error) {
+	var uuids []string
+	state := n.Cfg.Machine.GPUs()
+	n.cards.mu.Lock()
+	before := n.cards.spec.limitable
+	for _, c := range state.Cards {
+		if c.TakesLimits && !c.Unified && !n.cards.unlimited[c.UUID] {
+			uuids = append(uuids, c.UUID)
+		}
+	}
+	n.cards.mu.Unlock()
+	if !state.Known {
+		return before, nil
+	}
+	return n.Cfg.Engine.ListLimitable(ctx, uuids, driver)
+}
+
+// tryLimits returns on which GPUs a container starts with a limit. Unless there is a doubt, GPUs are tried only once.
+func (n *Cards) tryLimits(before limits, doubted bool) (limits, error) {
+	n.cards.mu.Lock()
+	now := limits{tried: n.cards.spec.limitable, since: before.since}
+	n.cards.mu.Unlock()
+	if !doubted && slices.Equal(now.tried, before.tried) {
+		return before, nil
+	}
+	for groups := [][]string{now.tried}; len(groups) > 0 && len(now.tried) > 0; groups = groups[1:] {
+		uuids := groups[0]
+		why, err := n.Cfg.Engine.TryAlias(n.Life, cdi.Alias{GPUs: uuids, Limit: sched.MinShare >> 20}, n.Driver())
+		switch {
+		case err != nil:
+			return before, err
+		case why == "":
+			now.enforced = append(now.enforced, uuids...)
+		case len(uuids) > 1: // usually one trial does for all
+			groups = slices.AppendSeq(groups, slices.Chunk(uuids, 1))
+		case slices.Contains(before.enforced, uuids[0]) || !slices.Contains(before.tried, uuids[0]):
+			n.Log.Warn("shares of a GPU are only watched: a container with a memory limit does not start", "gpu", uuids[0], "why", why)
+		}
+	}
+	if !slices.Equal(now.enforced, before.enforced) {
+		now.since = time.Now()
+	}
+	return now, nil
+}
+
+// readLimitsBack compares the limits in the driver with the shares of the containers that were started with one. The
+// hook of an older toolkit succeeds without doing anything. A GPU that differs is watched until the agent restarts.
+func (n *Cards) readLimitsBack(ctx context.Context) {
+	n.cards.mu.Lock()
+	since := n.cards.trial.limits.since
+	n.cards.mu.Unlock()
+	for _, c := range n.Cfg.Machine.GPUs().Cards {
+		for container, has := range c.Limits {
+			p := n.PlacementOf(container)
+			if p == nil || !slices.Contains(p.Grant.GPUs, c.UUID) {
+				continue
+			}
+			if want, _ := n.LimitOf(p.Grant.GPUs, p.Request.Share()); want == 0 || want == has>>20 || !n.wasStartedWithLimit(ctx, p, since) {
+				continue
+			}
+			n.Log.Warn("shares of a GPU are only watched: the driver does not have a container's memory limit", "gpu", c.UUID, "container", p.Name)
+			n.cards.mu.Lock()
+			n.cards.unlimited[c.UUID] = true
+			n.cards.mu.Unlock()
+		}
+	}
+}
+
+// wasStartedWithLimit reports whether a container has started by its alias since that has had a limit, and so long ago
+// that the last reading is of this run.
+func (n *Cards) wasStartedWithLimit(ctx context.Context, p *ledger.Placement, since time.Time) bool {
+	has, err := n.Cfg.Engine.Details(ctx, p.Container)
+	return err == nil && has.Alias != "" && has.StartedAt().After(since) && time.Since(has.StartedAt()) > DoubtFor
+}

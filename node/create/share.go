@@ -1,0 +1,90 @@
+package create
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/cdi"
+	"ddocker/sched"
+)
+
+// The limit of a share is in the container's alias, where no commit finds it. The body only keeps other values away from
+// NVIDIA's hook.
+
+// growVariables keep TensorFlow and JAX from taking most of a GPU at their start.
+var growVariables = []string{"TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIENT_PREALLOCATE=false"}
+
+// isLimitable reports whether a container of this placement has its share enforced if it gets an alias.
+func (n *Creator) isLimitable(p *ledger.Placement) bool {
+	limit, _ := n.Cards.LimitOf(p.Grant.GPUs, p.Request.Share())
+	return limit > 0
+}
+
+// writeShare is writeShareVariables for a body that names its image as this engine knows it.
+func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([]byte, error) {
+	if p.Request.Share() == 0 && !bytes.Contains(body, []byte(engine.LabelShareVariables)) {
+		return body, nil
+	}
+	var said struct{ Image string }
+	if err := json.Unmarshal(body, &said); err != nil {
+		return nil, err
+	}
+	image, err := n.Cfg.Engine.ImageConfig(n.Life, said.Image)
+	if err != nil && !engine.IsNotFound(err) { // otherwise the create says so
+		return nil, err
+	}
+	return writeShareVariables(body, image.Env, p.Request.Share() > 0, enforced)
+}
+
+// writeShareVariables replaces the variables that the cluster has written for an earlier share by those that the container
+// needs now. Inherited are those of its image.
+func writeShareVariables(body []byte, inherited []string, hasShare, enforced bool) ([]byte, error) {
+	return editBody(body, func(env []string, labels map[string]string) []string {
+		earlier := strings.Fields(labels[engine.LabelShareVariables])
+		env = slices.DeleteFunc(env, func(variable string) bool { return slices.Contains(earlier, variable) })
+		if delete(labels, engine.LabelShareVariables); !hasShare {
+			return env
+		}
+		var written []string
+		for _, name := range []string{cdi.VariableLimit, cdi.VariableRequest} {
+			if env = dropVariables(env, name); setsVariable(inherited, name) {
+				written = append(written, name) // without a value, an engine unsets the image's variable
+			}
+		}
+		for _, variable := range growVariables {
+			if name := nameOf(variable); !enforced && !setsVariable(slices.Concat(env, inherited), name) {
+				env, written = dropVariables(env, name), append(written, variable)
+			}
+		}
+		if len(written) > 0 {
+			labels[engine.LabelShareVariables] = strings.Join(written, " ")
+		}
+		return append(env, written...)
+	})
+}
+
+func setsVariable(env []string, name string) bool {
+	return slices.ContainsFunc(env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
+}
+
+// warnOfShare adds to the engine's reply to a create how the container is kept within its share, if it has one.
+func (n *Creator) warnOfShare(reply []byte, c *ReadyCreate, asked []byte) []byte {
+	var said struct{ HostConfig struct{ Runtime string } }
+	p, way := c.p, sched.SharingWatched
+	standsForOthers := p.Job != nil && p.Job.Index > 0 // users see the warnings of only one member of a sweep
+	switch {
+	case p.Request.Share() == 0, json.Unmarshal(asked, &said) != nil, engine.ByNVIDIA(said.HostConfig.Runtime):
+	case p.Waits() || standsForOthers:
+		way = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) sched.Sharing { return p.Request.SharingOn(l.Hosts()) })
+	case c.enforced:
+		way = sched.SharingEnforced
+	}
+	for _, warning := range p.Request.WarnOfShare(way, p.AutoRemove) {
+		reply = addWarning(reply, warning)
+	}
+	return reply
+}
