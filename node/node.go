@@ -68,6 +68,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.watch(ctx) })
 	running.Go(func() { n.reportLoad(ctx) })
 	running.Go(func() { n.Cards.Run(ctx) })
+	running.Go(func() { n.Runners.WatchShares(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
 	running.Go(func() { n.followLedger(ctx) })

@@ -31,6 +31,8 @@ const (
 	NoticeFailed      NoticeEvent = "failed"
 	NoticeBlocked     NoticeEvent = "blocked"       // a job cannot start without a user's help
 	NoticeMemory      NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
+	NoticeAboveShare  NoticeEvent = "above-share"   // it uses more GPU memory than its share
+	NoticeOutgrown    NoticeEvent = "outgrew-share" // it was stopped for that
 	NoticeBackup      NoticeEvent = "backup-fails"
 	NoticeBoth        NoticeEvent = "old-and-copy" // a container is back whose copy was started
 	NoticeDrain       NoticeEvent = "drain"        // it runs on a drained host, and will be moved

@@ -201,8 +201,8 @@ func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 			x.Why = fleet.Nameless(p.Why)
 		}
 	}
-	if p.End != nil && p.End.Cause != "" && p.End.Cause != ledger.CausePreempted {
-		x.Failure = DescribeEnd(p.End)
+	if p.End != nil && p.End.Cause != "" && p.End.Cause != ledger.CausePreempted || p.PresentExcess().IsStop() {
+		x.Failure = DescribeFailure(p)
 	}
 	if end := p.EndsAt(); !end.IsZero() && !p.Rests() {
 		x.Until = &end
@@ -373,9 +373,16 @@ func (h *Holdings) ownerOf(container string) string {
 	return h.given[container]
 }
 
-// DescribeEnd says in a few words why a run has failed.
-func DescribeEnd(end *ledger.End) string {
+// DescribeFailure says in a few words why the last run has failed. The placement must have an End, or a stop for an excess.
+func DescribeFailure(p *ledger.Placement) string {
+	if e := p.PresentExcess(); e.IsStop() {
+		words, typed := e.Remedy(p)
+		return fmt.Sprintf(`outgrew its GPU share: used %s; %s "%s"`, e.Describe(), words, typed)
+	}
+	end := p.End
 	switch end.Cause {
+	case ledger.CauseShare:
+		return "outgrew its GPU share"
 	case ledger.CauseMemory:
 		return protocol.FailureMemory
 	case ledger.CauseGPU:

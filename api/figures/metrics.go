@@ -102,16 +102,39 @@ func (s *scrape) failovers(l *ledger.Ledger, node string, view standby.View) {
 	}
 }
 
-// card adds one card. What the driver does not report is left out, not given as 0.
-func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
+// adderFor returns add for the metrics of a card or a share, with the names that the caller may see.
+func (s *scrape) adderFor(c *usage.Card) func(name, help string, value float64) {
 	user, container := c.User, c.Container
-	if user != "" && !s.sees(user) {
+	if !s.sees(c.Owner) {
+		container = ""
+	}
+	if isNamed := user != "" && user != usage.Shared; isNamed && !s.sees(user) {
 		user, container = usage.Others, ""
 	}
-	add := func(name, help string, value float64) {
+	return func(name, help string, value float64) {
 		s.add("gpu_"+name, help, value, "gpu", c.Index, "uuid", c.UUID, "model", c.Model, "container", container, "user", user)
 	}
-	add("held", "Whether a container holds the GPU.", truth(user != ""))
+}
+
+// share adds one share. Those whose names are hidden add up to one series, so they have only the sizes.
+func (s *scrape) share(c *usage.Card, meter *usage.Meter) {
+	add := s.adderFor(c)
+	add("share_bytes", "Size of a container's share of the GPU.", float64(c.Share.Bytes))
+	if used, known := c.Used(); known {
+		add("share_used_bytes", "Memory of the GPU that a container with a share uses.", float64(used))
+	}
+	if _, known := c.Utilization(); known && s.sees(c.Owner) {
+		add("share_asleep_seconds", "For how long a container with a share has been idle.", meter.Asleep(c).Seconds())
+	}
+}
+
+// card adds one card. What the driver does not report is left out, not given as 0.
+func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
+	for i := range c.Shares {
+		s.share(&c.Shares[i], meter)
+	}
+	add := s.adderFor(c)
+	add("held", "Whether a container holds the GPU.", truth(c.User != ""))
 	add("free", "Whether a new container could get the GPU.", truth(c.Free))
 	r := c.Reading
 	if r == nil {

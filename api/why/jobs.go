@@ -258,7 +258,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 	case p.Why != "":
 		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)
 	default:
-		m.Why = containers.DescribeEnd(p.End)
+		m.Why = containers.DescribeFailure(p)
 	}
 	return m
 }

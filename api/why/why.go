@@ -181,8 +181,15 @@ func judgeHardLimit(over *ledger.Refusal) protocol.Verdict {
 	return protocol.VerdictNever
 }
 
-// explainEnd returns a sentence that says why the container's last run has failed, or "".
+// explainEnd returns a sentence that says why the container's last run has failed or its present one may, or "".
 func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string {
+	if e := p.PresentExcess(); e != nil {
+		words, typed := e.Remedy(p)
+		if e.Stopped {
+			return fmt.Sprintf(`It was stopped, because it used %s beside another container: %s "%s". `, e.Describe(), words, typed)
+		}
+		return fmt.Sprintf(`It uses %s, and will be stopped if another container runs on that GPU: %s "%s". `, e.Describe(), words, typed)
+	}
 	end := p.End
 	if p.IsStopping() || p.WasPreempted() { // its exit code means nothing
 		return ""

@@ -83,12 +83,18 @@ func (s cardClaims) remove(uuid, node string) {
 
 // closeCards updates the cards of the node's host: those that must not be granted are closed, with
 // the reason. The registered cards are copied, because snapshots may use them.
-func (l *Ledger) closeCards(n *Node) {
+func (l *Ledger) closeCards(n *Node) { n.host.Cards = l.cardsWithout(n, "") }
+
+// cardsWithout returns the cards of the node's host as if the placement but were within its share.
+func (l *Ledger) cardsWithout(n *Node, but string) []sched.Card {
 	cards := n.Capacity.Cards
 	copied := false
 	h := holdersOn(n)
 	for i := range cards {
 		why, reserved := l.closedReason(n, h, i), l.findLeastShare(cards[i].UUID)
+		if p := n.findAboveShare(cards[i].UUID, but); p != nil && why.IsZero() {
+			why = blocked("", p.Name, " uses more than its share")
+		}
 		if why.IsZero() && reserved == 0 {
 			continue
 		}
@@ -97,7 +103,7 @@ func (l *Ledger) closeCards(n *Node) {
 		}
 		cards[i].Closed, cards[i].Reserved = why, reserved
 	}
-	n.host.Cards = cards
+	return cards
 }
 
 // closedReason returns the reason why the i-th card of the node must not be granted, which is zero if it

@@ -30,6 +30,7 @@ type Command struct {
 	Rest      *Rest              `json:"rest,omitempty"`
 	Wake      *Wake              `json:"wake,omitempty"`
 	Stop      *Stop              `json:"stop,omitempty"`
+	Outgrow   *Outgrow           `json:"outgrow,omitempty"`
 	Policy    *Policy            `json:"policy,omitempty"`
 	Call      *Call              `json:"call,omitempty"`
 	Begin     *Begin             `json:"begin,omitempty"`
@@ -131,7 +132,7 @@ func (c *Command) Overrides() bool {
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
-		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil ||
+		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

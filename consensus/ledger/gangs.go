@@ -308,7 +308,7 @@ func endMember(p *Placement) {
 	if o, end := gang.Outcome, *p.End; o != nil && o.Kind == OutcomeExpired {
 		end.Cause = CauseTimeLimit
 		p.End = &end
-	} else if o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && end.Cause != CauseMemory && end.Cause != CauseGPU && end.Cause != CausePreempted {
+	} else if o != nil && (o.Rank != p.Rank() || o.Kind == OutcomeStopped) && (end.Code != 0 || end.Cause != "") && !slices.Contains([]Cause{CauseMemory, CauseGPU, CausePreempted, CauseShare}, end.Cause) {
 		end.Cause = CauseGang
 		p.End = &end
 	}
@@ -422,7 +422,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 		at := max(0, slices.IndexFunc(members, (*Placement).WasPreempted)) // rank 0 may have finished before
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Preemption = members[at].Preemption })
 		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: first.Created})
-	case retried < first.Job.Retries:
+	case retried < first.Job.Retries && !slices.ContainsFunc(members, (*Placement).HasOutgrown):
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried, p.Job.Spent = retried+1, 0 })
 		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
 	}

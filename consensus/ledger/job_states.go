@@ -101,7 +101,7 @@ func (p *Placement) awaitsNextRound() bool {
 	if o == nil || p.Gang().Phase == "" || p.Stopped {
 		return false
 	}
-	isRetried := o.Kind == OutcomeSilent || o.Kind == OutcomeFailed
+	isRetried := o.Kind == OutcomeSilent || o.Kind == OutcomeFailed && !p.HasOutgrown()
 	return o.Kind == OutcomePreempted || isRetried && p.Job.Retried < p.Job.Retries
 }
 

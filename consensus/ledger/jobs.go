@@ -80,6 +80,8 @@ const (
 	CausePreempted Cause = "preempted"
 	// CauseTimeLimit says that it was stopped at its job's TimeLimit. The code may be 0.
 	CauseTimeLimit Cause = "time-limit"
+	// CauseShare says that it was stopped for more GPU memory than its share: see [Excess]. The code may be 0.
+	CauseShare Cause = "share"
 )
 
 // KeepsJobs reports whether all nodes read Job, End and ClientStart.
@@ -195,7 +197,7 @@ func (l *Ledger) endJob(p *Placement) {
 		endMember(p)
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
-	} else if p.WasPreempted() || p.HasTimedOut() {
+	} else if p.WasPreempted() || p.HasTimedOut() || p.HasOutgrown() {
 		return // it uses no retry
 	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
 		job.Retried, job.Spent = job.Retried+1, 0

@@ -54,6 +54,7 @@ type Ledger struct {
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
 	transfers  map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
+	outgrown   []Excess          // oldest first; replaced, never modified
 	remnants   []Remnant         // oldest first; replaced, never modified
 	backedUp   map[string]bool   // IDs of the placements that have a Backup or a bare copy
 	urged      uint64            // see Urged; not part of the replicated state
@@ -192,6 +193,8 @@ type Placement struct {
 	Job *Job `json:"job,omitempty"`
 	// End says how its last run has ended, until it is started again.
 	End *End `json:"end,omitempty"`
+	// Excess says that it uses more than its share of a GPU, or was stopped for that: see [Placement.PresentExcess].
+	Excess *Excess `json:"excess,omitempty"`
 	// Stopped says that a user has stopped the present run: see [Stop]. The cluster does not start the container then.
 	Stopped bool `json:"stopped,omitempty"`
 	// StopOwed says that the stop has not reached the holder, which must carry it out: see [Stop.Owed].
@@ -325,6 +328,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.wake(c.Wake, at)
 	case c.Stop != nil:
 		return l.stopRun(c.Stop)
+	case c.Outgrow != nil:
+		return l.outgrow(c.Outgrow)
 	case c.Policy != nil:
 		return l.setPolicy(c.Policy)
 	case c.Call != nil:

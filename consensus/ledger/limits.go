@@ -52,6 +52,9 @@ func (l *Ledger) limit(c *Limit) Result {
 func (l *Ledger) without(n *Node, placement string) *sched.Host {
 	h := *n.host
 	h.Closed, h.Held = "", l.held(n, placement)
+	if l.placements[placement].IsAboveShare() { // it may get a larger share of the GPU that it has closed
+		h.Cards = l.cardsWithout(n, placement)
+	}
 	return &h
 }
 

@@ -75,7 +75,7 @@ func (l *Ledger) readHead(h *head) error {
 	if l.rotations, l.spilled = h.Rotations, h.Spilled; l.tangled() {
 		return errors.New("two rotations of one secret are in progress")
 	}
-	l.given, l.remnants, l.displaced = h.Given, h.Remnants, h.Displaced
+	l.given, l.remnants, l.displaced, l.outgrown = h.Given, h.Remnants, h.Displaced, h.Outgrown
 	for _, u := range h.Users {
 		if u == nil || u.Name == "" || l.users[u.Name] != nil {
 			return errors.New("a user occurs twice or has no name")

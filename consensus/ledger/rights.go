@@ -110,7 +110,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if p := c.Policy; p != nil {
 		says(p.Node)
 	}
-	c.Policy = nil
+	if o := c.Outgrow; o != nil {
+		says(o.Node)
+	}
+	c.Policy, c.Outgrow = nil, nil
 	if y := c.Yield; y != nil {
 		says(y.Node)
 	}

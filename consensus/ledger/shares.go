@@ -84,7 +84,7 @@ func (p *Placement) askForLast(r sched.Request) sched.Request {
 
 // ofLevel23 reports whether the placement asks for a share or counts for an account.
 func (p *Placement) ofLevel23() bool {
-	return p.Request.Share() > 0 || p.Account != ""
+	return p.Request.Share() > 0 || p.Account != "" || p.Excess != nil || p.HasOutgrown()
 }
 
 // ofLevel23 reports whether the command has something of shares or accounts. All else that concerns them needs a
@@ -105,6 +105,10 @@ func (c *Command) ofLevel23() bool {
 		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.ofLevel23() })
 	case c.Observe != nil:
 		return slices.ContainsFunc(c.Observe.Containers, func(o Outsider) bool { return !o.Grant.Share.IsZero() })
+	case c.Outgrow != nil:
+		return true
+	case c.Rest != nil:
+		return c.Rest.End != nil && c.Rest.End.Cause == CauseShare
 	case c.Arrange != nil:
 		return len(c.Arrange.GPUs) > 0
 	case c.Register != nil:

@@ -49,6 +49,7 @@ type head struct {
 
 	Remnants    []Remnant    `json:"remnants,omitempty"`
 	Displaced   []Displaced  `json:"displaced,omitempty"`
+	Outgrown    []Excess     `json:"outgrown,omitempty"`
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
 }
@@ -86,7 +87,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Origins: l.origins, Expected: l.expected,
 		Objects: len(s.objects), Leftovers: l.leftovers,
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
-		Given: l.given, Remnants: l.remnants, Displaced: l.displaced,
+		Given: l.given, Remnants: l.remnants, Displaced: l.displaced, Outgrown: l.outgrown,
 		LostObjects: l.lostObjects, LostImages: l.lostImages,
 	}
 	return s

@@ -11,6 +11,8 @@ import (
 type bursts struct {
 	count  int    // see [Card]
 	newest uint64 // the time of the last sample that was seen, in µs of the wall clock
+	// newestOfProcess is the same for the samples of processes.
+	newestOfProcess uint64
 }
 
 // countBursts returns [Card.Bursts] of a whole GPU that has this utilization now. A utilization covers a second at most.

@@ -53,3 +53,22 @@ func TestAKernelBetweenTwoReadingsCountsOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestUtilizationIsAProcessesOnlyIfTheDriverNamesOne(t *testing.T) {
+	var samples []nvml.ProcessUtilizationSample
+	v := titan("GPU-a", 1, nvml.SUCCESS)
+	v.GetProcessUtilizationFunc = func(seen uint64) ([]nvml.ProcessUtilizationSample, nvml.Return) {
+		return slices.DeleteFunc(slices.Clone(samples), func(s nvml.ProcessUtilizationSample) bool { return s.TimeStamp <= seen }), nvml.SUCCESS
+	}
+	d := newDriver(host(v), "", "")
+	for i, step := range []struct {
+		pid, percent uint32
+		a, b         int
+	}{{1, 30, 30, 0}, {2, 5, 0, 5}, {1, 0, 42, 42}, {99, 30, 42, 42}} {
+		samples = append(samples, nvml.ProcessUtilizationSample{Pid: step.pid, SmUtil: step.percent, TimeStamp: uint64(i + 1)})
+		card := Card{Utilization: 42, Processes: []Process{{PID: 1, Container: "a"}, {PID: 2, Container: "b"}}}
+		if d.attribute(device{Device: v}, &card); card.UtilizationOf("a") != step.a || card.UtilizationOf("b") != step.b {
+			t.Errorf("%+v: got %+v", step, card)
+		}
+	}
+}

@@ -53,6 +53,8 @@ type Card struct {
 	Power       int `json:"power"`
 	// Processes are those that use the card, sorted by PID.
 	Processes []Process `json:"processes,omitempty"`
+	// ByProcess says that the driver has told which of them have worked.
+	ByProcess bool `json:"byProcess,omitempty"`
 	// Exclusive says that its compute mode admits one process or none, and Unified that its memory is the machine's.
 	Exclusive bool `json:"exclusive,omitempty"`
 	Unified   bool `json:"unified,omitempty"`
@@ -95,6 +97,8 @@ type Process struct {
 	Command string `json:"command"` // the program's name without arguments
 	// Memory is how many bytes of the card's memory it uses, or Unread.
 	Memory int64 `json:"memory"`
+	// Utilization is as in [Card], if that has ByProcess.
+	Utilization int `json:"utilization,omitempty"`
 	// Graphics is true if it only draws with the card, and does not compute.
 	Graphics bool `json:"graphics,omitempty"`
 	// Desktop is true if it counts as a program of a desktop, even if it also computes.
@@ -130,6 +134,8 @@ const (
 type State struct {
 	// Cards are sorted by index. They must not be changed.
 	Cards []Card
+	// At is when they were read, on this host.
+	At time.Time `json:"-"`
 	// Driver and CUDA are versions, such as "550.54.15" and "12.4".
 	Driver, CUDA string
 	// Unchecked says that NVIDIA's container toolkit is set to ignore what images require of a driver.
@@ -170,8 +176,12 @@ func (w *lastState) set(s State) {
 // safe for concurrent use.
 type Simulated struct{ last lastState }
 
-// State returns the state that was set last.
-func (s *Simulated) State() State { return s.last.get() }
+// State returns the state that was set last, as a reading that is renewed as often as a [Reader]'s.
+func (s *Simulated) State() State {
+	now := s.last.get()
+	now.At = time.Now().Truncate(2 * time.Second)
+	return now
+}
 
 // Set replaces the host's cards.
 func (s *Simulated) Set(cards ...Card) { s.last.set(State{Cards: cards, Known: true}) }

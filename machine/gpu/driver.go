@@ -284,6 +284,7 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 	card.Processes = d.processes(v, card.Utilization)
 	if v.whole == nil {
 		d.sampleSharing(v, card)
+		d.attribute(v, card)
 	}
 	return lost
 }

@@ -78,6 +78,7 @@ func complete(v *mock.Device, n int, readings nvml.Return) {
 	v.GetSamplesFunc = func(nvml.SamplingType, uint64) (nvml.ValueType, []nvml.Sample, nvml.Return) {
 		return 0, nil, nvml.ERROR_NOT_FOUND
 	}
+	v.GetProcessUtilizationFunc = func(uint64) ([]nvml.ProcessUtilizationSample, nvml.Return) { return nil, nvml.ERROR_NOT_SUPPORTED }
 	v.GetTemperatureFunc = func(nvml.TemperatureSensors) (uint32, nvml.Return) { return 70, readings }
 	v.GetPowerUsageFunc = func() (uint32, nvml.Return) { return 250_000, readings }
 	v.GetNvLinkStateFunc = func(int) (nvml.EnableState, nvml.Return) { return 0, nvml.ERROR_NOT_SUPPORTED }

@@ -124,7 +124,7 @@ func (r *Reader) take(line []byte) (outcome, error) {
 	}
 	r.resets.settle(said.Recoveries)
 	r.resets.mark(&said)
-	r.set(State{Cards: said.Cards, Driver: said.Driver, CUDA: said.CUDA, Unchecked: said.Unchecked, Known: true, Reason: said.Error, Fault: said.Fault})
+	r.set(State{Cards: said.Cards, Driver: said.Driver, CUDA: said.CUDA, Unchecked: said.Unchecked, Known: true, At: time.Now(), Reason: said.Error, Fault: said.Fault})
 	return worked, nil
 }
 

@@ -30,6 +30,8 @@ type cardPast struct {
 	bursts int
 	// awake is when a kernel ran last, or when that was last unknown.
 	awake time.Time
+	// unattributed is the same, without the kernels of which the driver has named the process.
+	unattributed time.Time
 	// idle is since when no process has used it and no kernel has run; zero while it is in use.
 	idle time.Time
 	// missed says that the latest reading lacks the card.
@@ -49,7 +51,9 @@ func (w *cardWatch) note(cards []gpu.Card, now time.Time) {
 			w.cards[c.UUID] = past
 		}
 		if c.Utilization != 0 || c.Bursts != past.bursts || past.missed {
-			past.awake = now
+			if past.awake = now; !c.ByProcess || past.missed {
+				past.unattributed = now
+			}
 		}
 		if isInUse(&c) || c.Bursts > past.bursts {
 			past.idle = time.Time{}
@@ -64,12 +68,16 @@ func isInUse(c *gpu.Card) bool {
 	return c.Utilization > 0 || slices.ContainsFunc(c.Processes, func(p gpu.Process) bool { return !p.Bystander() })
 }
 
-// lastAwake returns when one of these cards last ran a kernel, or may have. Now is the time of the latest reading.
-func (w *cardWatch) lastAwake(uuids []string, now time.Time) (last time.Time) {
-	for _, uuid := range uuids {
+// lastAwake returns when one of the holder's cards last ran a kernel, or may have. For a share, the kernels of known
+// processes are left out. Now is the time of the latest reading.
+func (w *cardWatch) lastAwake(h *holder, now time.Time) (last time.Time) {
+	for _, uuid := range h.cards {
 		past := w.cards[uuid]
 		if past == nil || past.missed {
 			return now
+		}
+		if h.shares {
+			return past.unattributed
 		}
 		last = later(last, past.awake)
 	}

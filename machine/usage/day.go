@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 const (
@@ -46,24 +47,34 @@ type tally struct {
 func (d *day) count(m Moment, at int, lasted time.Duration) {
 	ms := lasted.Round(time.Millisecond).Milliseconds()
 	for _, c := range m.Cards {
-		if c.Free {
-			d.add(subject{free, "", c.Model}, at, ms)
+		left := ms
+		for i := range c.Shares {
+			part := ms * int64(c.Shares[i].Share.Fraction()) / int64(sched.OneGPU)
+			d.countHeld(&c.Shares[i], at, part)
+			left -= part
 		}
-		if c.User == "" {
-			continue
+		if c.Free || c.open {
+			d.add(subject{free, "", c.Model}, at, max(0, left))
 		}
-		d.add(subject{held, c.User, c.Model}, at, ms)
-		if c.asleep > 0 {
-			d.add(subject{asleep, c.User, c.Model}, at, ms)
-		}
-		if percent, known := c.Utilization(); known {
-			d.add(subject{worked, c.User, c.Model}, at, ms*int64(percent)/100)
-		} else {
-			d.add(subject{unread, c.User, c.Model}, at, ms)
+		if c.User != "" && len(c.Shares) == 0 {
+			d.countHeld(&c, at, ms)
 		}
 	}
 	for _, w := range m.Waiters {
 		d.add(subject{waited, w.User, w.Model}, at, ms)
+	}
+}
+
+// countHeld adds the time of a card's holder. For a share that is a fraction of the time that has passed.
+func (d *day) countHeld(c *Card, at int, ms int64) {
+	d.add(subject{held, c.User, c.Model}, at, ms)
+	if c.asleep > 0 {
+		d.add(subject{asleep, c.User, c.Model}, at, ms)
+	}
+	if percent, known := c.Utilization(); known {
+		d.add(subject{worked, c.User, c.Model}, at, ms*int64(percent)/100)
+	} else {
+		d.add(subject{unread, c.User, c.Model}, at, ms)
 	}
 }
 

@@ -20,13 +20,17 @@ type Moment struct {
 // Card is a card that the host offers to the cluster.
 type Card struct {
 	UUID, Index, Model string
-	// User holds it, in Container. User is empty if it is not held.
-	User, Container string
+	// User is for whom it counts, and empty if it is not held. Owner's Container holds it.
+	User, Owner, Container string
+	// Shares has the card once for each of its shares, with that holder and its Share. User is then Shared.
+	Shares []Card
+	Share  sched.Share
 	// Free says that a new container could get it. A card that is lost or on a drained host may be
 	// neither held nor free.
 	Free    bool
 	Reading *gpu.Card // nil if the driver does not show it
 
+	open   bool          // it is shared, and may take more shares
 	id     string        // of Container, if it is the cluster's
 	runs   bool          // that container runs
 	asleep time.Duration // and has done no work for so long
@@ -52,11 +56,12 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		m.Cards = append(m.Cards, card)
 	}
 	for _, o := range n.Observed.Containers {
-		m.hold(o.Grant.GPUs, cmp.Or(l.OutsiderOwners()[o.ID], Outside), o.Name, "")
+		owner := cmp.Or(l.OutsiderOwners()[o.ID], Outside)
+		m.hold(&o.Grant, owner, owner, o.Name, "")
 	}
 	for _, p := range l.Placed(node) {
-		user := cmp.Or(p.Owner, Outside)
-		m.hold(p.Grant.GPUs, user, p.Name, p.Container)
+		user := cmp.Or(p.CountsFor(), Outside)
+		m.hold(&p.Grant, user, cmp.Or(p.Owner, Outside), p.Name, p.Container)
 		if p.Waits() {
 			m.Waiters = append(m.Waiters, Waiter{user, awaited(&p.Request, h.Cards)})
 		}
@@ -64,12 +69,28 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	return m
 }
 
-func (m *Moment) hold(uuids []string, user, container, id string) {
+func (m *Moment) hold(g *sched.Grant, user, owner, container, id string) {
 	for i := range m.Cards {
-		if c := &m.Cards[i]; slices.Contains(uuids, c.UUID) {
-			c.User, c.Container, c.id, c.Free = user, container, id, false
+		c := &m.Cards[i]
+		if !slices.Contains(g.GPUs, c.UUID) {
+			continue
+		}
+		held := Card{UUID: c.UUID, Index: c.Index, Model: c.Model, Reading: c.Reading, User: user, Owner: owner, Container: container, id: id, Share: g.Share}
+		if g.Share.IsZero() {
+			*c = held
+		} else {
+			c.User, c.Owner, c.Container, c.Shares = Shared, "", "", append(c.Shares, held)
+			c.Free, c.open = false, c.open || c.Free
 		}
 	}
+}
+
+// Used returns how many bytes of a share are in use, if that is known.
+func (c *Card) Used() (bytes int64, known bool) {
+	if c.Reading == nil {
+		return 0, false
+	}
+	return c.Reading.MemoryOf(c.id)
 }
 
 // awaited returns the model that a request asks for, as the driver spells it.
@@ -91,10 +112,13 @@ func awaited(r *sched.Request, cards []sched.Card) string {
 // modelName leaves out the vendor, which only newer drivers name.
 func modelName(model string) string { return strings.TrimPrefix(model, "NVIDIA ") }
 
-// Utilization returns in how many percent of the latest sample a kernel ran, if that is known.
+// Utilization returns in how many percent of the latest sample a kernel ran, for a share one of its own, if that is known.
 func (c *Card) Utilization() (percent int, known bool) {
 	if c.Reading == nil || c.Reading.Utilization == gpu.Unread {
 		return 0, false
+	}
+	if !c.Share.IsZero() {
+		return min(c.Reading.UtilizationOf(c.id), 100), true
 	}
 	return min(c.Reading.Utilization, 100), true
 }

@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -43,21 +42,19 @@ func (w *watch) followMemory(ctx context.Context, run *engine.Run, peak *peakWat
 }
 
 // sumGPUMemory returns the bytes that a container uses on the cards that it holds. If the driver does not count by
-// process, a card counts as a whole, unless it has a process of another container: the reading may be older than the run.
-func sumGPUMemory(container string, uuids []string, cards []gpu.Card) (sum int64) {
+// process, a card counts as a whole, unless it is shared or has a process of another container: the reading may be older
+// than the run.
+func sumGPUMemory(container string, t tenure, cards []gpu.Card) (sum int64) {
 	for _, c := range cards {
-		if !slices.Contains(uuids, c.UUID) {
+		if !slices.Contains(t.cards, c.UUID) {
 			continue
 		}
-		own, whole := int64(0), max(c.Used, 0)
-		for _, p := range c.Processes {
-			if p.Container == container {
-				own += max(p.Memory, 0)
-			} else if p.Container != "" {
-				whole = 0
-			}
+		own, _ := c.MemoryOf(container)
+		hasOthers := slices.ContainsFunc(c.Processes, func(p gpu.Process) bool { return p.Container != "" && p.Container != container })
+		if own == 0 && !hasOthers && !t.shares {
+			own = max(c.Used, 0)
 		}
-		sum += cmp.Or(own, whole)
+		sum += own
 	}
 	return sum
 }

@@ -11,6 +11,7 @@ import (
 const (
 	Outside  = "(outside)" // containers and processes that the cluster did not start
 	Others   = "(others)"  // users whom the caller may not see, or for whom a day has no room
+	Shared   = "(shared)"  // the holders of a GPU that is divided into shares
 	AnyModel = "(any)"     // what a container waits for that takes every model
 	NoModel  = "(no GPU)"  // what a container waits for that needs no GPU
 )

@@ -64,9 +64,15 @@ type watch struct {
 	silent  bool // the engine has not answered the last ping
 }
 
+// tenure is what a container holds of the cards.
+type tenure struct {
+	cards  []string
+	shares bool // it has a share of its one card
+}
+
 // holder is a container of the cluster that has its place on this host.
 type holder struct {
-	cards []string
+	tenure
 	since time.Time   // when it got its cards, or was last started
 	run   *engine.Run // nil if it does not run, or has not been inspected
 	cpu   cpuWatch
@@ -128,11 +134,11 @@ func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.D
 	w.cards.note(cards, now)
 	w.follow(placed)
 	for id, h := range w.holders {
-		if blind {
+		if blind || h.shares && hasWorked(id, cards) {
 			h.touched = now
 		}
 		if h.run != nil && h.peak != nil {
-			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.cards, cards))
+			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.tenure, cards))
 		}
 		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
 			w.readRun(h, now)
@@ -141,6 +147,11 @@ func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.D
 			w.wakeInspector()
 		}
 	}
+}
+
+// hasWorked reports whether the driver has named a process of the container as one that has run a kernel.
+func hasWorked(container string, cards []gpu.Card) bool {
+	return slices.ContainsFunc(cards, func(c gpu.Card) bool { return c.ByProcess && c.UtilizationOf(container) > 0 })
 }
 
 // follow makes the holders those of these placements. The caller must hold mu.
@@ -156,14 +167,14 @@ func (w *watch) follow(placed []*ledger.Placement) {
 		}
 		h := before[p.Container]
 		if h == nil || !slices.Equal(h.cards, p.Grant.GPUs) {
-			h = newHolder(p.Grant.GPUs, p.Job != nil)
+			h = newHolder(tenure{p.Grant.GPUs, !p.Grant.Share.IsZero()}, p.Job != nil)
 		}
 		w.holders[p.Container] = h
 	}
 }
 
-func newHolder(cards []string, isMember bool) *holder {
-	h := &holder{cards: cards, since: time.Now(), inspected: make(chan struct{})}
+func newHolder(t tenure, isMember bool) *holder {
+	h := &holder{tenure: t, since: time.Now(), inspected: make(chan struct{})}
 	if isMember {
 		h.peak = &peakWatch{}
 	}
@@ -271,9 +282,9 @@ func (w *watch) Notice(e engine.Event) {
 	switch h := w.holders[e.ID]; {
 	case h == nil:
 	case e.Action == "die":
-		w.holders[e.ID] = &holder{cards: h.cards, since: h.since, peak: h.peak, due: time.Now().Add(inspectEvery)}
+		w.holders[e.ID] = &holder{tenure: h.tenure, since: h.since, peak: h.peak, due: time.Now().Add(inspectEvery)}
 	default:
-		w.holders[e.ID] = newHolder(h.cards, h.peak != nil)
+		w.holders[e.ID] = newHolder(h.tenure, h.peak != nil)
 		w.wakeInspector()
 	}
 }
@@ -283,7 +294,7 @@ func (w *watch) NoticeGap() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, h := range w.holders {
-		w.holders[id] = newHolder(h.cards, false)
+		w.holders[id] = newHolder(h.tenure, false)
 		w.holders[id].since, w.holders[id].peak = h.since, h.peak
 	}
 }
@@ -299,7 +310,7 @@ func (w *watch) Touch(container string) {
 
 // asleep is the one answer to how long a container has done no work. The caller must hold mu.
 func (w *watch) asleep(h *holder, now time.Time) time.Duration {
-	awake := later(h.touched, later(h.cpu.lastAwake(now), w.cards.lastAwake(h.cards, now)))
+	awake := later(h.touched, later(h.cpu.lastAwake(now), w.cards.lastAwake(h, now)))
 	if h.run == nil || !w.looked.After(awake) || now.Sub(w.looked) > maxBlind {
 		return 0
 	}
@@ -356,9 +367,11 @@ func (w *watch) GPUs() gpu.State {
 	taken := map[string]time.Time{} // by UUID
 	for _, p := range placed {
 		for _, uuid := range p.Grant.GPUs {
-			if taken[uuid] = time.Now(); w.holders[p.Container] != nil {
-				taken[uuid] = w.holders[p.Container].since
+			since := time.Now()
+			if h := w.holders[p.Container]; h != nil {
+				since = h.since
 			}
+			taken[uuid] = later(taken[uuid], since)
 		}
 	}
 	for i := range state.Cards {
@@ -380,14 +393,25 @@ func (w *watch) LastHour(uuid string) []byte {
 	return nil
 }
 
-// markSleepers sets Asleep of the cards whose holder is a running container of the cluster.
+// markSleepers sets Asleep of the cards whose holder is a running container of the cluster. A shared GPU sleeps while all
+// its running shares do.
 func (w *watch) markSleepers(m *Moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
+	mark := func(c *Card) {
+		if h := w.holders[c.id]; h != nil && h.run != nil {
+			c.asleep, c.runs = w.asleep(h, now), true
+		}
+	}
 	for i := range m.Cards {
-		if c := &m.Cards[i]; w.holders[c.id] != nil && w.holders[c.id].run != nil {
-			c.asleep, c.runs = w.asleep(w.holders[c.id], now), true
+		c := &m.Cards[i]
+		mark(c)
+		for j := range c.Shares {
+			s := &c.Shares[j]
+			if mark(s); s.runs && (!c.runs || s.asleep < c.asleep) {
+				c.asleep, c.runs = s.asleep, true
+			}
 		}
 	}
 }

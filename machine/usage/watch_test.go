@@ -85,7 +85,7 @@ func (e *restingEngine) CPUTime(*engine.Run) (time.Duration, error) { e.readings
 func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatch("", nil, nil, new(restingEngine))
-		h := &holder{cards: []string{"a"}, run: new(engine.Run)}
+		h := &holder{tenure: tenure{cards: []string{"a"}}, run: new(engine.Run)}
 		w.holders["nb"] = h
 		for i, step := range []struct {
 			after  time.Duration

@@ -99,13 +99,15 @@ type use struct {
 	why       sched.Closure
 	doubt     time.Duration // how long it must last before it counts
 	container string        // the container's name, if it is the cluster's own
+	leaver    string        // on a shared GPU, the ID of the container that may have just ended
 }
 
 // doubt is since when a card has been in a use that may not count. Kind is that of the use: how
 // long it must last before it counts.
 type doubt struct {
-	kind  time.Duration
-	since time.Time
+	kind   time.Duration
+	leaver string // as in use: shares may end one after the other for a long time
+	since  time.Time
 }
 
 // cardView is everything that one look at the cards shows.
@@ -115,11 +117,12 @@ type cardView struct {
 	names      map[string]string          // names of the containers that the ledger knows here, by ID
 	placed     map[string]bool            // IDs of those that are the cluster's own
 	holders    map[string]map[string]bool // IDs of the containers that were given a card, by its UUID
+	shared     map[string]bool            // UUIDs of the GPUs of which a placement has or had a share
 }
 
 // viewCards reads the ledger first, so that the state of the GPUs is not older.
 func (n *Cards) viewCards() *cardView {
-	v := &cardView{names: map[string]string{}, placed: map[string]bool{}, holders: map[string]map[string]bool{}}
+	v := &cardView{names: map[string]string{}, placed: map[string]bool{}, holders: map[string]map[string]bool{}, shared: map[string]bool{}}
 	hold := func(container, name string, g *sched.Grant) {
 		v.names[container] = name
 		for _, uuid := range g.GPUs {
@@ -142,6 +145,9 @@ func (n *Cards) viewCards() *cardView {
 		for _, p := range l.Placed(n.Cfg.ID) {
 			hold(p.Container, p.Name, &p.Grant) // under "" where it is not confirmed yet
 			v.placed[p.Container] = true
+			if place := p.Place(); !place.Share.IsZero() {
+				v.shared[place.GPUs[0]] = true
+			}
 		}
 	})
 	v.state = n.Cfg.Machine.GPUs()
@@ -158,12 +164,16 @@ func (v *cardView) foreign(c *gpu.Card) use {
 			return use{why: sched.BusyWithProcess(fmt.Sprintf("%s (pid %d, %s)", cmp.Or(p.Command, "a process"), p.PID, cmp.Or(p.User, "unknown user"))), doubt: endFor}
 		case v.holders[c.UUID][p.Container]:
 		case !known && v.holders[c.UUID][""]: // probably a container that is not confirmed yet
-		case !known:
-			return use{why: sched.BusyWithContainer("container " + ledger.Short(p.Container) + ", which the cluster does not know"), doubt: DoubtFor}
 		default:
 			u := use{why: sched.BusyWithContainer("container " + name + ", which was not granted it")}
+			if !known {
+				u = use{why: sched.BusyWithContainer("container " + ledger.Short(p.Container) + ", which the cluster does not know"), doubt: DoubtFor}
+			}
 			if v.placed[p.Container] {
 				u.container = name
+			}
+			if v.shared[c.UUID] {
+				u.doubt, u.leaver = DoubtFor, p.Container
 			}
 			return u
 		}
@@ -240,8 +250,8 @@ func (n *Cards) reasons(v *cardView, now time.Time) map[string]reason {
 // use has not lasted long enough to count. If a container of the cluster is the user, judgeUse logs
 // that once.
 func (n *Cards) judgeUse(uuid string, u use, now time.Time) (who sched.Closure, doubtful bool) {
-	if n.cards.doubts[uuid].kind != u.doubt {
-		n.cards.doubts[uuid] = doubt{u.doubt, now}
+	if was := n.cards.doubts[uuid]; was.kind != u.doubt || was.leaver != u.leaver {
+		n.cards.doubts[uuid] = doubt{u.doubt, u.leaver, now}
 	}
 	if now.Sub(n.cards.doubts[uuid].since) < u.doubt {
 		return sched.Closure{}, true

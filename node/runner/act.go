@@ -39,6 +39,11 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	p, c := l.Placement, l.Container
 	switch action {
+	case StopOutgrown:
+		return n.stopOutgrown(r, l)
+	case RecordExcess:
+		return n.recordExcess(r, l.findOutgrow())
+
 	case NoteFailure:
 		n.noteHalt(p, haltOf(p, ledger.OutcomeFailed), true)
 		return nil

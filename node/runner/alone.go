@@ -39,7 +39,8 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 			return cmp.Or(refusal, err) // no container is made anew without the ledger
 		}
 	}
-	if n.isUsed(grant, p.Container) || !n.takeAlone(r, grant) {
+	list, unknown := n.Cfg.Engine.Containers(n.Life)
+	if unknown != nil || n.isUsed(list, grant, p.Container) || !n.takeAlone(r, list, grant) {
 		return err
 	}
 	if has.Alias != "" {
@@ -61,28 +62,51 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 
 // isUsed reports whether another running container than this one has any of the grant's cards or cores, or may
 // have. This replica may be too old to know that container.
-func (n *Runners) isUsed(g *sched.Grant, but string) bool {
-	list, err := n.Cfg.Engine.Containers(n.Life)
-	return err != nil || slices.ContainsFunc(list, func(c engine.Container) bool {
+func (n *Runners) isUsed(list []engine.Container, g *sched.Grant, but string) bool {
+	return slices.ContainsFunc(list, func(c engine.Container) bool {
 		return c.Running && c.ID != but && collides(&c, n.PlacementOf(c.ID), g)
 	})
 }
 
 // collides reports whether a container has cards or cores of the grant for itself. P is its placement, if known.
 func collides(c *engine.Container, p *ledger.Placement, g *sched.Grant) bool {
-	return overlap(c.GPUs, g.GPUs) || (p == nil || !p.Place().IsUnpinned()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
+	hasGPU := overlap(c.GPUs, g.GPUs) && (p == nil || !areNeighbours(p.Place(), g))
+	return hasGPU || (p == nil || !p.Place().IsUnpinned()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
+}
+
+// areNeighbours reports whether two grants are shares of one GPU.
+func areNeighbours(a, b *sched.Grant) bool {
+	return !a.Share.IsZero() && !b.Share.IsZero() && overlap(a.GPUs, b.GPUs)
+}
+
+// overbooks reports whether a placement's share lacks room because of shares that run without the ledger, or are about
+// to. List has at least the running containers. The caller must hold mu.
+func (n *Runners) overbooks(placement string, list []engine.Container, g *sched.Grant) bool {
+	var held sched.Held
+	hasUngranted := false
+	for _, p := range n.listShares() {
+		runs := slices.ContainsFunc(list, func(c engine.Container) bool { return c.Running && c.ID == p.Container })
+		if p.ID != placement && areNeighbours(p.Place(), g) && (!p.Rests() || runs || n.find(p.ID).memory.Alone != nil) {
+			held.Add(p.Place())
+			hasUngranted = hasUngranted || p.Rests()
+		}
+	}
+	return hasUngranted && !held.Admits(g.GPUs[0], g.Share)
 }
 
 // takeAlone notes what a container gets without the ledger. It returns false if another one has got some of
 // it in the same way.
-func (n *Runners) takeAlone(r *runner, g *sched.Grant) bool {
+func (n *Runners) takeAlone(r *runner, list []engine.Container, g *sched.Grant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, other := range n.all {
 		taken := other.memory.Alone
-		if other != r && taken != nil && (taken.Cores.Intersects(g.Cores) || overlap(taken.GPUs, g.GPUs)) {
+		if other != r && taken != nil && (taken.Cores.Intersects(g.Cores) || overlap(taken.GPUs, g.GPUs) && !areNeighbours(taken, g)) {
 			return false
 		}
+	}
+	if n.overbooks(r.key, list, g) {
+		return false
 	}
 	r.memory.Alone = g
 	return true
@@ -148,12 +172,18 @@ func (n *Runners) checkUnused(p *ledger.Placement) error {
 	}
 	list, err := read(n.Life)
 	n.Cfg.Log.View(func(l *ledger.Ledger) { host.Relabel(l, list) })
+	n.mu.Lock()
+	isInUse := n.overbooks(p.ID, list, &p.Grant)
+	n.mu.Unlock()
 	for _, c := range list {
 		runs := c.Running || slices.Contains(alone, c.Placement)
 		if other := others[c.ID]; other != nil && runs && collides(&c, other, &p.Grant) {
-			n.Kick() // adopts it as soon as there is a place
-			return host.Busy("a GPU or core of container %s on host %s is in use by a container that was started without the cluster: see \"ddocker ps\", and try again", p.Name, n.Cfg.Name)
+			isInUse = true
 		}
+	}
+	if isInUse {
+		n.Kick() // adopts it as soon as there is a place
+		return host.Busy("a GPU or core of container %s on host %s is in use by a container that was started without the cluster: see \"ddocker ps\", and try again", p.Name, n.Cfg.Name)
 	}
 	return err
 }

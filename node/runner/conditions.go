@@ -66,7 +66,7 @@ func (l *Look) hasFailedInRound() bool {
 	if l.isRoundOver() || l.Memory.Died.IsZero() || l.wasEndedBySignal() {
 		return false
 	}
-	return l.Container.ExitCode != 0 || l.Memory.wasInterrupted(l.Container)
+	return l.Container.ExitCode != 0 || l.Memory.wasInterrupted(l.Container) || l.hasOutgrown()
 }
 
 // wasInterrupted reports whether SIGTERM may have ended a container. A job may save its state then, and end with the code 0.
@@ -177,7 +177,7 @@ func (l *Look) restsEarly() bool {
 	}
 	p := l.Placement
 	isDue := p.Job != nil || l.HasLine || l.Memory.Starved || (p.Stopped && p.Spare)
-	return isDue && l.KeepsJobs // older hosts would think that the container has left the queue without a start
+	return (isDue || l.hasOutgrown()) && l.KeepsJobs // older hosts would think that the container has left the queue without a start
 }
 
 func (l *Look) restsEarlyAt() time.Time {
@@ -368,6 +368,9 @@ func (l *Look) NextLook() (next time.Time) {
 	}
 	if !m.Died.IsZero() && !l.hasEnded() && l.Placement != nil { // the engine is busy, or the container is not confirmed yet
 		consider(l.Now.Add(eventDelay))
+	}
+	if m.Outgrown != nil { // its engine may be removing it
+		consider(l.Now.Add(host.LookEvery))
 	}
 	if l.Takeover != nil {
 		consider(l.lastProbeAt())

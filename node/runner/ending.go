@@ -37,6 +37,7 @@ func (n *Runners) findEnding(ctx context.Context, l *Look, c *engine.Details) bo
 	if err != nil || n.Cfg.Engine.IsClosing(ctx) {
 		return false
 	}
-	l.Interrupted = wentDownWithEngine(c, &l.Memory, engineStarted)
+	isOutgrown := l.Memory.Outgrown != nil || l.Placement.PresentExcess().IsStop()
+	l.Interrupted = !isOutgrown && wentDownWithEngine(c, &l.Memory, engineStarted)
 	return true
 }

@@ -14,8 +14,8 @@ import (
 
 // Look is all that a runner knows at one moment.
 type Look struct {
-	Node string // this host
-	Now  time.Time
+	Node, Host string // this host and its name
+	Now        time.Time
 
 	// Placement may be nil, or another host's. Container is nil unless the engine has shown the placement's container, or
 	// the displaced one.
@@ -24,6 +24,8 @@ type Look struct {
 	Memory    Memory
 	// Interrupted says that the container has gone down with its machine or its engine. It is set only if a failover depends on that.
 	Interrupted bool
+	// HasNeighbour says that another container runs on its GPU. It is set only for a container above its share.
+	HasNeighbour bool
 
 	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is shelved.
 	Displaced *ledger.Displaced
@@ -79,6 +81,7 @@ type Memory struct {
 	Halt *ledger.Halt
 	// Alone is what the container has taken while there was no leader: see wakeAlone.
 	Alone *sched.Grant
+	Share ShareUse
 	// Leftover is a container of an interrupted recreation, which a reconciliation has found.
 	Leftover string
 	// RepairFailed says that a repair has failed since the last reconciliation. The next one tries again.
@@ -106,7 +109,7 @@ func (m *Memory) awaitsVolumes() bool { return m.Awaiting > 0 || m.Tasks.has(Fet
 // decision combines its end with a state of the container from before. And the ledger does not grow old while an engine hangs.
 // The caller must have the turn.
 func (n *Runners) look(ctx context.Context, r *runner) *Look {
-	l := &Look{Node: n.Cfg.ID, Current: n.Current.Load(), Memory: n.recall(r)}
+	l := &Look{Node: n.Cfg.ID, Host: n.Cfg.Name, Current: n.Current.Load(), Memory: n.recall(r)}
 	for inspected := ""; ; {
 		n.Cfg.Log.View(func(lg *ledger.Ledger) { l.read(lg, r.key) })
 		id := l.containerID()
@@ -121,6 +124,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 			l.Container = &has
 		}
 	}
+	l.HasNeighbour = l.runs() && l.Memory.Share.Above >= aboveFor && n.hasNeighbour(ctx, l.Placement)
 	l.Takeover = n.findTakeover(r.key)
 	l.Now = time.Now()
 	tasks, stops := l.Memory.Tasks, l.Memory.Stops
@@ -192,6 +196,7 @@ func (m *Memory) observe(l *Look) {
 	if m.Signal != nil && c != nil && m.Signal.isOutlived(c, l.Now) {
 		m.Signal = nil
 	}
+	m.observeShare(l)
 	if l.Current {
 		m.Notes.prune(p, l.Node)
 	}

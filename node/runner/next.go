@@ -14,6 +14,9 @@ const (
 	Nothing Action = iota // until a wake-up, or until [Look.NextLook]
 	CatchUp               // read the ledger, because this replica may be behind
 
+	StopOutgrown // stop a container that is above its share beside a neighbour
+	RecordExcess // propose that it is above its share, was stopped for that, or is neither
+
 	NoteFailure // end the gang's round, because this member has failed
 	Expire      // begin the stop of a member that has reached its time limit
 	RecordStop  // propose a user's stop
@@ -74,12 +77,16 @@ func worksWithoutLeader(l *Look, action Action) bool {
 	if action == StopMember { // after a reboot the replica goes through earlier rounds, and their outcomes
 		return l.WasCurrent || l.Memory.Halt != nil
 	}
-	return slices.Contains([]Action{Nothing, NoteFailure, RecordStop, Expire, FinishStop}, action)
+	return slices.Contains([]Action{Nothing, NoteFailure, RecordStop, Expire, FinishStop, StopOutgrown, RecordExcess}, action)
 }
 
 // findDue returns the action of the first case that holds. So their order settles every conflict between features.
 func findDue(l *Look) Action {
 	switch {
+	// The neighbours cannot wait for the grace of another stop.
+	case l.isAboveShare() && l.HasNeighbour:
+		return StopOutgrown
+
 	// The stop of a job's member goes on whatever else wants to stop it, so that its program gets one signal.
 	case l.isEnding() && !l.Memory.Tasks.has(Stopping):
 		return FinishStop
@@ -99,6 +106,8 @@ func findDue(l *Look) Action {
 		return Nothing
 	case l.isOverdue():
 		return Expire
+	case l.findOutgrow() != nil:
+		return RecordExcess
 	case l.lacksContainer():
 		return Inspect
 

@@ -23,6 +23,8 @@ type Notes struct {
 	Signal *Signal `json:"signal,omitempty"`
 	// Ending is the stop of a job's member, until the ledger has its end.
 	Ending *Ending `json:"ending,omitempty"`
+	// Outgrown is the stop of a container above its share, until the ledger has it.
+	Outgrown *ledger.Excess `json:"outgrown,omitempty"`
 	// Call is written before a container that has run before is started from the queue.
 	Call *Call `json:"call,omitempty"`
 	// Paused is the container that a move will start again. Without a leader only this note keeps it from being removed.

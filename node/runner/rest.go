@@ -66,6 +66,8 @@ func endOf(p *ledger.Placement, has *engine.Details, m Memory, cards gpu.State) 
 	}
 	countTime(end, p, has)
 	switch {
+	case hasOutgrown(p, has):
+		end.Cause = ledger.CauseShare
 	case m.Ending.isOf(has) && m.Ending.Expired, p.IsStopping() && end.Limit > 0 && end.Spent >= end.Limit:
 		end.Cause = ledger.CauseTimeLimit
 	case has.Started == "", p.Job != nil && !p.Stopped && m.wasInterrupted(has):
@@ -122,7 +124,7 @@ func (n *Runners) actUntilRest(ctx context.Context, r *runner, wanted bool) *Loo
 		return l
 	}
 	l := look()
-	for _, action := range []Action{NoteFailure, RecordStop, Rest} {
+	for _, action := range []Action{NoteFailure, RecordStop, RecordExcess, Rest} {
 		if findDue(l) == action && Next(l) == CatchUp && n.CatchUp() == nil {
 			l = look()
 		}

@@ -51,7 +51,7 @@ func (n *Runners) NoteEvent(e engine.Event) {
 			m.RepairFailed = false
 			n.wake(r)
 		}
-		if p.FailsOver() {
+		if p.FailsOver() || p.Excess != nil {
 			n.wake(r)
 		}
 	}
@@ -72,7 +72,7 @@ func needsRunner(p *ledger.Placement) bool {
 	if p.StopOwed || p.Rests() {
 		return p.StopOwed
 	}
-	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0
+	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0 || p.Excess != nil
 }
 
 // FollowLedger wakes the runners whose placements have changed, and watches the other hosts of their gangs, moves and

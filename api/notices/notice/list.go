@@ -45,7 +45,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 			list = append(list, tellBackupFailure(l, o, now)...)
 		}
 	}
-	list = append(list, tellDisplaced(l, r)...)
+	list = slices.Concat(list, tellDisplaced(l, r), listExcesses(l, r, hasEnded))
 	return slices.DeleteFunc(list, func(n Notice) bool { return now.Sub(n.At) > MaxAge })
 }
 

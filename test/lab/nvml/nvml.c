@@ -14,6 +14,7 @@
 //	gpu [limits=ERROR]            setting a memory limit fails; -1: it succeeds without effect
 //	mig [gpu=INDEX uuid= mem= used=] model=…     a device of the last gpu, or of that index
 //	process pid= [gpu=INDEX mig=INDEX mem= type=C|G|C+G]   uses the last gpu or mig, or that one
+//	process [util=N]              without it on any process of a gpu, the driver does not tell which ones work
 //	link A B LEVEL                how near two gpus are: nvlink, or a number of nvmlGpuTopologyLevel_t
 //	fault init=ERROR | fault call=ERROR | fault exit=CODE | fault hang
 //
@@ -53,6 +54,7 @@ struct process {
 	unsigned pid;
 	unsigned long long mem;
 	char type[4];
+	int util;
 };
 
 struct link {
@@ -138,7 +140,7 @@ static void read_line(const char *line) {
 		a = within(number(line, "gpu", last), MOST_GPUS);
 		m.process[m.processes++] = (struct process){
 			a, (int)number(line, "mig", m.migs[a] - 1), (unsigned)number(line, "pid", 0),
-			(unsigned long long)number(line, "mem", 100) << 20, "C"};
+			(unsigned long long)number(line, "mem", 100) << 20, "C", (int)number(line, "util", -1)};
 		value(line, "type", m.process[m.processes - 1].type, sizeof m.process->type);
 	} else if (sscanf(line, "link %d %d %n", &a, &b, &n) == 2 && n && m.links < MOST_LINES) {
 		m.link[m.links++] = (struct link){a, b, strncmp(line + n, "nvlink", 6) ? atoi(line + n) : -1};
@@ -475,6 +477,20 @@ static nvmlReturn_t list_processes(nvmlDevice_t d, char type, unsigned *count, n
 }
 nvmlReturn_t nvmlDeviceGetComputeRunningProcesses_v3(nvmlDevice_t d, unsigned *count, nvmlProcessInfo_t *to) { return list_processes(d, 'C', count, to); }
 nvmlReturn_t nvmlDeviceGetGraphicsRunningProcesses_v3(nvmlDevice_t d, unsigned *count, nvmlProcessInfo_t *to) { return list_processes(d, 'G', count, to); }
+
+// Only processes that work have a sample.
+nvmlReturn_t nvmlDeviceGetProcessUtilization(nvmlDevice_t d, nvmlProcessUtilizationSample_t *to, unsigned *count, unsigned long long seen) {
+	FIND(d);
+	WHOLE_ONLY(d);
+	unsigned n = 0, tells = 0, room = to ? *count : 0;
+	for (const struct process *p = m.process; p < m.process + m.processes; p++) {
+		if (p->gpu != GPU(d) || p->util < 0) continue;
+		tells = 1;
+		if (p->util && n++ < room) to[n - 1] = (nvmlProcessUtilizationSample_t){.pid = p->pid, .timeStamp = seen + 1, .smUtil = (unsigned)p->util};
+	}
+	*count = n;
+	return !tells ? NVML_ERROR_NOT_SUPPORTED : !n ? NVML_ERROR_NOT_FOUND : n > room ? NVML_ERROR_INSUFFICIENT_SIZE : NVML_SUCCESS;
+}
 
 // Each field has its own result. The only known field is the recovery action.
 nvmlReturn_t nvmlDeviceGetFieldValues(nvmlDevice_t d, int count, nvmlFieldValue_t *fields) {

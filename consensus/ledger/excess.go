@@ -1,0 +1,134 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// A container that uses more GPU memory than its share closes the GPU, and its holder stops it if it has a neighbour.
+
+// Excess says that one run of a container has used more than its share. Like a Placement, it is never modified.
+type Excess struct {
+	Container string `json:"container"`
+	Started   string `json:"started"` // as its engine writes it
+	// GPU is the index of its GPU on the host with the name Host. Used is in bytes.
+	Host  string      `json:"host"`
+	GPU   string      `json:"gpu"`
+	Used  int64       `json:"used"`
+	Share sched.Share `json:"share"`
+	// Stopped says that the holder has ended the run for that. In the ledger, At is the leader's time of the first report.
+	Stopped bool      `json:"stopped,omitempty"`
+	At      time.Time `json:"at"`
+	// Name and Owner are set if the stop has removed the container, because of --rm.
+	Name  string `json:"name,omitempty"`
+	Owner string `json:"owner,omitempty"`
+}
+
+// Outgrow records an excess, or with Over withdraws it. Only the holder sends it.
+type Outgrow struct {
+	Placement string `json:"placement"`
+	Node      string `json:"node"`
+	Excess    Excess `json:"excess"`
+	Over      bool   `json:"over,omitempty"`
+}
+
+// maxOutgrown is how many removed containers are remembered for their owners' notices.
+const maxOutgrown = 256
+
+// IsOf reports whether the excess, which may be nil, is about this run.
+func (e *Excess) IsOf(container, started string) bool {
+	return e != nil && e.Container == container && e.Started == started
+}
+
+// IsStop reports whether the excess, which may be nil, has ended its run.
+func (e *Excess) IsStop() bool { return e != nil && e.Stopped }
+
+func (l *Ledger) outgrow(c *Outgrow) Result {
+	now := c.Excess
+	now.At = l.at.UTC()
+	if now.Name != "" {
+		if !slices.ContainsFunc(l.outgrown, func(e Excess) bool { return e.Container == now.Container }) {
+			l.outgrown = append(slices.Clone(l.outgrown[max(0, len(l.outgrown)+1-maxOutgrown):]), now)
+		}
+		return Result{}
+	}
+	old := l.placements[c.Placement]
+	if old == nil || old.Node != c.Node {
+		return Result{}
+	}
+	p, isKnown := *old, old.Excess.IsOf(now.Container, now.Started)
+	isRepeated := isKnown && old.Excess.Stopped == now.Stopped
+	switch {
+	case c.Over && isRepeated:
+		p.Excess = nil
+	case c.Over, now.Container != old.Container, isKnown && old.Excess.Stopped:
+		return Result{} // the command is late
+	case isRepeated:
+		now.At, p.Excess = old.Excess.At, &now
+	default:
+		p.Excess = &now
+	}
+	return l.replace(&p)
+}
+
+// Outgrown returns the excesses whose stops have removed their containers, oldest first.
+func (l *Ledger) Outgrown() []Excess { return l.outgrown }
+
+// PresentExcess returns the excess of the container that the placement has now, or nil.
+func (p *Placement) PresentExcess() *Excess {
+	if p == nil || p.Excess == nil || p.Excess.Container != p.Container {
+		return nil
+	}
+	return p.Excess
+}
+
+// IsAboveShare reports whether the container runs on with more than its share.
+func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.Excess.Stopped }
+
+// HasOutgrown reports whether the placement rests after a stop for more than its share. A retry would end in the same way.
+func (p *Placement) HasOutgrown() bool { return p.End != nil && p.End.Cause == CauseShare }
+
+// findAboveShare returns a container other than but that keeps new shares off a GPU of the node, or nil.
+func (n *Node) findAboveShare(uuid, but string) (first *Placement) {
+	for id, p := range n.held {
+		isAbove := id != but && p.IsAboveShare() && slices.Contains(p.Grant.GPUs, uuid)
+		if isAbove && (first == nil || id < first.ID) {
+			first = p
+		}
+	}
+	return first
+}
+
+// Needed returns a share that would be large enough, in whole GiB and with a quarter to spare.
+func (e *Excess) Needed() int64 { return (e.Used + e.Used/4 + 1<<30 - 1) >> 30 << 30 }
+
+// Describe returns the figures, in words that follow "used".
+func (e *Excess) Describe() string {
+	const roundUp = 1 << 30 / 100 // the two sizes must not print alike
+	return fmt.Sprintf("%s of GPU %s on host %s with a share of %s", sched.Bytes(e.Used+roundUp), e.GPU, e.Host, sched.Bytes(e.Share.Bytes))
+}
+
+// Remedy returns advice for the owner: words, and the text to type that follows them. P is nil if the container is gone.
+func (e *Excess) Remedy(p *Placement) (words, typed string) {
+	size := fmt.Sprintf("%dg", e.Needed()>>30)
+	flag, needsWhole := "--gpus 1,share="+size, !new(sched.Held).Admits("", sched.Share{Bytes: e.Needed(), Total: e.Share.Total})
+	if needsWhole {
+		flag = "--gpus 1"
+	}
+	switch isOfCompose := p != nil && p.Labels[labelProject] != ""; {
+	case p == nil, p.AutoRemove:
+		return "run it again with", flag
+	case p.Job != nil:
+		return "submit the job again with", flag
+	case isOfCompose && needsWhole:
+		return "in its compose file, remove the GPU's option", "share"
+	case isOfCompose:
+		return "in its compose file, set the GPU's option", "share: " + size
+	case e.Stopped:
+		flag = "--start " + flag
+	}
+	return "give it more with", "ddocker move " + flag + " " + p.Name
+}
