@@ -8,16 +8,22 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/tailscale/hujson"
 
 	"ddocker/protocol"
 )
 
 // configLimit is the largest accepted settings file, in bytes.
 const configLimit = 1 << 20
+
+// sharesInSettings matches a type with a share, which an older agent would take for a GPU model, and a quota with a fraction.
+var sharesInSettings = regexp.MustCompile(`:\[[0-9.]+,[0-9.]+,"([^"]|\\")*\bshare *=|gpus":[0-9]+\.[0-9]*[1-9]`)
 
 func newConfig(a *app) *cobra.Command {
 	var format answerFormat
@@ -90,6 +96,11 @@ func (a *app) applyConfig(ctx context.Context, file string, dryRun bool, format 
 	cluster, err := a.connect()
 	if err != nil {
 		return err
+	}
+	if bare, _ := hujson.Minimize(slices.Clone(text)); sharesInSettings.Match(bare) { // the agent names mistakes of syntax
+		if err := requireFeature(ctx, cluster.creator, protocol.FeatureShares, "types with a share of a GPU, and quotas with fractions"); err != nil {
+			return err
+		}
 	}
 	path := protocol.PathSettings
 	if dryRun {

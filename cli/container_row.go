@@ -128,6 +128,9 @@ func newContainerRow(c containerSummary, trunc bool, w turns.Words) containerRow
 		sizeFields: newSizeFields(x.Size), preemptionFields: newPreemptionFields(x.Standing, x.Prospect),
 		GPUList: append([]protocol.GrantedCard{}, x.GPUs...), PortList: listPorts(c), MountList: []string{},
 	}
+	if w == turns.Plain && row.GPUShareBytes > 0 && len(x.GPUs) > 0 { // a narrow terminal has no TYPE
+		row.GPU += " (" + protocol.FormatShare(row.GPUShareBytes) + ")"
+	}
 	if row.IsQueued {
 		row.QueuePosition = &x.Waits
 	}

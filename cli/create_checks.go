@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"ddocker/protocol"
@@ -34,8 +35,22 @@ func (c checkedClient) check(ctx context.Context, request client.ContainerCreate
 	if _, set := request.Config.Labels[protocol.LabelAccount]; err == nil && set {
 		err = requireFeature(ctx, c, protocol.FeatureAccounts, "the label "+protocol.LabelAccount)
 	}
+	if err == nil {
+		err = checkShare(ctx, c, request.HostConfig.DeviceRequests, deviceOptions)
+	}
 	return err
 }
+
+// checkShare refuses requests for GPUs if one asks for a share and the agent is too old for that.
+func checkShare[R any](ctx context.Context, agent client.APIClient, requests []R, options func(R) map[string]string) error {
+	if !slices.ContainsFunc(requests, func(r R) bool { return options(r)[protocol.OptionShare] != "" }) {
+		return nil
+	}
+	return requireFeature(ctx, agent, protocol.FeatureShares, "shares of a GPU")
+}
+
+func deviceOptions(r container.DeviceRequest) map[string]string { return r.Options }
+func gpuOptions(r protocol.GPURequest) map[string]string        { return r.Options }
 
 // ContainerCreate checks the request, and sends it.
 func (c checkedClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (none client.ContainerCreateResult, err error) {

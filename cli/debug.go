@@ -113,6 +113,9 @@ func (c *connection) findDebugged(ctx context.Context, name string) (string, err
 func (c *connection) createCopy(ctx context.Context, name, copyName string, size protocol.Size) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
+	if err := checkShare(ctx, c.creator, size.GPUs, gpuOptions); err != nil {
+		return "", err
+	}
 	body, _ := json.Marshal(size) // numbers and strings always encode
 	answer, err := c.send(ctx, http.MethodPost, protocol.FillPath(protocol.PathDebug, name), url.Values{"name": {copyName}}, body)
 	switch refusalKind(err) {

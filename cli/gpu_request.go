@@ -14,9 +14,11 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ddocker/protocol"
 )
 
-const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID"
+const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID. 1,share=8g is a part of one GPU"
 
 // gpuRequest is one of docker's device requests. The conditions by which the cluster chooses the
 // cards are among its options.
@@ -29,7 +31,7 @@ type gpuRequest struct {
 }
 
 // parseGPUs parses the value of --gpus. It accepts docker's forms, and those that name models,
-// memory and MIG profiles.
+// memory, shares and MIG profiles.
 func parseGPUs(text string) ([]gpuRequest, error) {
 	in := csv.NewReader(strings.NewReader(text))
 	in.LazyQuotes = true // as in 2:"TITAN Xp"
@@ -52,7 +54,7 @@ func parseGPUs(text string) ([]gpuRequest, error) {
 			bare = append(bare, field)
 			continue
 		}
-		if key == "mem>" {
+		if key, value = strings.TrimSpace(key), strings.TrimSpace(value); key == "mem>" {
 			key = "mem"
 		}
 		if seen[key] {
@@ -72,7 +74,7 @@ func (r *gpuRequest) set(key, value, field string) (err error) {
 		return fmt.Errorf("gpu request key '%s' has no value", key)
 	}
 	switch key {
-	case "model", "mig", "share":
+	case "model", "mig", protocol.OptionShare:
 		r.options[key] = value
 	case "mem":
 		if n, err := units.RAMInBytes(value); err != nil || n <= 0 {

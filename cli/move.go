@@ -196,6 +196,9 @@ func (m *mover) explainOldAgent(err error) error {
 func (m *mover) ask(ctx context.Context, r protocol.MoveRequest, terms url.Values) (plan protocol.MovePlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // the source counts the files
 	defer cancel()
+	if err := checkShare(ctx, m.cluster.creator, r.GPUs, gpuOptions); err != nil {
+		return plan, err
+	}
 	body, _ := json.Marshal(r) // it always encodes
 	err = m.cluster.awaitAnswer(ctx, m.path(), terms, body, &plan)
 	return plan, m.explainOldAgent(err)

@@ -30,6 +30,7 @@ type nodeRow struct {
 	Name       string
 	Reason     string
 	Role       string
+	Shares     string `json:",omitempty"`
 	State      string
 	Store      string
 	Version    string
@@ -38,6 +39,7 @@ type nodeRow struct {
 	ContainerCount                    int
 	CoresFree                         float64
 	CoresTotal, GPUsFree, GPUsTotal   int
+	GPUsShared                        int `json:",omitempty"`
 	MemoryFreeBytes, MemoryTotalBytes int64
 	Labels                            map[string]string
 }
@@ -50,7 +52,8 @@ func newNodes(a *app) *cobra.Command {
 		Long: "List the hosts of the cluster. Cores, memory and GPUs are shown as free/total.\n\n" +
 			"REASON says why a host takes no new containers, or why one of its GPUs is unavailable.\n" +
 			"With --verbose, STORE says how ddocker reads images from the host's Docker Engine, DRIVER\n" +
-			"is the version of NVIDIA's driver, and CUDA the newest CUDA that the driver supports.\n\n" +
+			"is the version of NVIDIA's driver, and CUDA the newest CUDA that the driver supports. SHARES\n" +
+			"says whether shares of a GPU are enforced or watched, and what each GPU has free for them.\n\n" +
 			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use the fields that --format json shows, such as .Name .State\n" +
 			".GPUsFree .CoresFree .Version.",
@@ -60,7 +63,7 @@ func newNodes(a *app) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return a.nodes(c.Context(), *l, verbose) },
 	}
-	c.Flags().BoolVar(&verbose, "verbose", false, "Also show each host's image store and GPU driver")
+	c.Flags().BoolVar(&verbose, "verbose", false, "Also show each host's image store, GPU driver and shares")
 	l.flags(c, "Only display names")
 	l.truncFlag(c)
 	return c
@@ -98,6 +101,10 @@ func (a *app) nodes(ctx context.Context, l listing, verbose bool) error {
 		if slices.ContainsFunc(nodes, func(n protocol.Node) bool { return n.Driver != "" }) {
 			t.columns += "\t{{.Driver}}\t{{.CUDA}}"
 		}
+		if slices.ContainsFunc(rows, func(r nodeRow) bool { return r.Shares != "" }) {
+			t.columns += "\t{{or .Shares \"-\"}}"
+			t.screen[len(t.screen)-1] = column{title: "SHARES AND REASON", cell: "{{.Shares}}{{if and .Shares .Reason}}; {{end}}{{.Reason}}", prose: true}
+		}
 	}
 	return write(a.Stdout, t, l, rows)
 }
@@ -125,7 +132,7 @@ func nodeTable() table {
 		titles: titles{
 			"Address": "ADDRESS", "Cards": "CARDS", "Containers": "CONTAINERS", "Cores": "CORES", "Engine": "ENGINE",
 			"GPUs": "GPUS", "ID": "ID", "Memory": "MEMORY", "Name": "NAME", "Reason": "REASON",
-			"Role": "ROLE", "State": "STATE", "Store": "STORE", "Driver": "DRIVER", "CUDA": "CUDA", "Version": "VERSION",
+			"Role": "ROLE", "Shares": "SHARES", "State": "STATE", "Store": "STORE", "Driver": "DRIVER", "CUDA": "CUDA", "Version": "VERSION",
 		},
 	}
 }
@@ -146,6 +153,7 @@ func newNodeRow(n protocol.Node, w turns.Words) nodeRow {
 		Name:       n.Name,
 		Reason:     explainClosed(n, w),
 		Role:       n.Role,
+		Shares:     describeSharing(n.GPUs),
 		State:      n.State,
 		Store:      n.Store,
 		Version:    n.Version,
@@ -156,7 +164,12 @@ func newNodeRow(n protocol.Node, w turns.Words) nodeRow {
 	for _, card := range n.GPUs {
 		if card.Free {
 			row.GPUsFree++
+		} else if card.Shared > 0 {
+			row.GPUsShared++
 		}
+	}
+	if w == turns.Plain && row.GPUsShared > 0 {
+		row.GPUs += fmt.Sprintf(" (%d shared)", row.GPUsShared)
 	}
 	if w == turns.Plain {
 		row.Memory, row.GPUs = briefMemory(n.FreeMemory, n.Memory), strings.ReplaceAll(row.GPUs, "GeForce ", "")
@@ -187,6 +200,35 @@ func countModels(n protocol.Node) string {
 		models[i] = fmt.Sprintf("%d/%d %s", free[model], all[model], model)
 	}
 	return dash(strings.Join(models, ", "))
+}
+
+// describeSharing says how the GPUs take shares, equal ones together: "GPU 0,1 watched: 3.5, 11.5 GiB free; GPU 2 none: ...".
+func describeSharing(cards []protocol.NodeCard) string {
+	var kinds []string
+	indexes, free := map[string][]string{}, map[string][]string{}
+	for _, card := range cards {
+		kind := card.Sharing
+		if card.WhyUnshared != "" {
+			kind = "none: " + card.WhyUnshared
+		} else if card.Reserved {
+			kind += ", reserved for a queued container"
+		}
+		if indexes[kind] = append(indexes[kind], card.Index); len(indexes[kind]) == 1 {
+			kinds = append(kinds, kind)
+		}
+		if card.Sharing != "" {
+			free[kind] = append(free[kind], protocol.FormatGiB(card.FreeForShares))
+		}
+	}
+	for i, kind := range kinds {
+		if len(kinds) > 1 {
+			kinds[i] = "GPU " + strings.Join(indexes[kind], ",") + " " + kind
+		}
+		if len(free[kind]) > 0 {
+			kinds[i] += ": " + strings.Join(free[kind], ", ") + " GiB free"
+		}
+	}
+	return strings.Join(kinds, "; ")
 }
 
 // explainClosed explains why the host, or any of its cards, takes no new containers.

@@ -33,7 +33,7 @@ func newSMI(a *app) *cobra.Command {
 			"Memory is shown as used/total. CONTAINER is the container that holds the GPU, and OWNER\n" +
 			"its user; \"pid N COMMAND\" is a process that uses the GPU without holding it. IDLE is how\n" +
 			"long nothing has run on the GPU, counted at most from the container's start. REASON says\n" +
-			"why a GPU is unavailable.\n\n" +
+			"why a GPU is unavailable. A share is shown as used / granted: \"nb 5.1 / 8 GiB\".\n\n" +
 			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
 			"ARGS are passed to nvidia-smi, on all hosts with GPUs if no host is named. Arguments\n" +
 			"that change a GPU are refused.\n\n" +
@@ -125,13 +125,15 @@ func (a *app) writeCards(ctx context.Context, cluster *connection, w io.Writer, 
 			continue
 		}
 		row := newCardRow(&c)
+		var below []cardRow
 		if l.fitsTo(w) > 0 {
 			row.Model, row.Idle = briefModel(row.Model), briefAges(row.Idle)
 			if c.Used != nil {
 				row.Memory = briefMemory(*c.Used, c.Memory)
 			}
+			below = unfoldShares(&row, &c)
 		}
-		rows = append(rows, row)
+		rows = append(append(rows, row), below...)
 		if c.Reason != "" && !strings.Contains(t.columns, "Reason") {
 			t.columns += "\t{{.Reason}}"
 		}
@@ -141,6 +143,27 @@ func (a *app) writeCards(ctx context.Context, cluster *connection, w io.Writer, 
 		return nil
 	}
 	return write(w, t, l, rows)
+}
+
+// unfoldShares returns a row for each share of a card, and takes them out of the card's own row.
+func unfoldShares(row *cardRow, c *protocol.Card) (rows []cardRow) {
+	if len(c.Shares) == 0 {
+		return nil
+	}
+	for _, s := range c.Shares {
+		rows = append(rows, cardRow{Container: s.String(), Owner: ownerOf(&s.CardHolder)})
+	}
+	summary := count(len(c.Shares), "share") + ", " + protocol.FormatGiB(c.FreeForShares) + " GiB free"
+	row.Container, row.Owner = listCardUsers(c, []string{summary}, []string{"-"})
+	return rows
+}
+
+// ownerOf returns the account or owner of a card's container. The name is empty if the user may not see the container.
+func ownerOf(c *protocol.CardHolder) string {
+	if c.Name == "" {
+		return "somebody"
+	}
+	return dash(firstOf(c.Account, c.Owner))
 }
 
 func (a *app) noCards() {
@@ -202,6 +225,7 @@ type cardRow struct {
 	PowerWatts               *float64
 	IdleSinceTime            *time.Time
 	IdleSeconds              *int64
+	protocol.CardShares
 }
 
 func cardTable() table {
@@ -234,7 +258,7 @@ func newCardRow(c *protocol.Card) cardRow {
 		Memory: "- / " + mebibytes(&c.Memory), Model: c.Model, NUMA: reading(c.NUMA, ""), Power: "-", Processes: c.Processes,
 		Profile: c.Profile, Reason: c.Reason, State: c.State, Temp: reading(c.Temperature, "C"), UUID: c.UUID, Util: reading(c.Utilization, "%"),
 		IsFree: c.State == protocol.CardFree, MemoryUsedBytes: c.Used, MemoryTotalBytes: c.Memory,
-		UtilPercent: c.Utilization, TempCelsius: c.Temperature, IdleSinceTime: c.Idle,
+		UtilPercent: c.Utilization, TempCelsius: c.Temperature, IdleSinceTime: c.Idle, CardShares: c.CardShares,
 	}
 	if c.Used != nil {
 		r.Memory = strconv.FormatInt(*c.Used>>20, 10) + " / " + mebibytes(&c.Memory)
@@ -250,27 +274,36 @@ func newCardRow(c *protocol.Card) cardRow {
 	return r
 }
 
-// cardUsers returns the users of the card and their owners: first the container that holds the card,
+// cardUsers returns the users of the card and their owners: first the containers that hold the card,
 // then all other containers and processes that use it.
 func cardUsers(c *protocol.Card) (containers, owners string) {
 	var who, whose []string
+	for _, s := range c.Shares {
+		who, whose = append(who, s.String()), append(whose, ownerOf(&s.CardHolder))
+	}
+	if c.Container != nil && len(who) == 0 {
+		who, whose = []string{dash(c.Container.Name)}, []string{ownerOf(c.Container)}
+	}
+	return listCardUsers(c, who, whose)
+}
+
+// listCardUsers returns the given holders and owners, and then those that use the card without holding it.
+func listCardUsers(c *protocol.Card, who, whose []string) (containers, owners string) {
 	add := func(name, owner string) {
 		if !slices.Contains(who, name) {
 			who, whose = append(who, name), append(whose, dash(owner))
 		}
 	}
-	holder := ""
+	holds := map[string]bool{}
 	if c.Container != nil {
-		holder = c.Container.ID
-		if c.Container.Name == "" { // the user may not see it
-			add("-", "somebody")
-		} else {
-			add(c.Container.Name, c.Container.Owner)
-		}
+		holds[c.Container.ID] = true
+	}
+	for _, s := range c.Shares {
+		holds[s.ID] = true
 	}
 	for _, p := range c.Processes {
 		switch {
-		case p.Container != "" && p.Container == holder:
+		case p.Container != "" && holds[p.Container]:
 		case p.Container != "":
 			add(firstOf(p.Name, shortID(p.Container)), firstOf(p.Owner, p.User))
 		default:

@@ -87,7 +87,7 @@ func (m *measured) take(ctx context.Context, cluster *connection, id string) (an
 type gpuMemory map[string]*cardMemory
 
 type cardMemory struct {
-	bytes int64
+	bytes, share int64
 	// read: at least one of the container's cards reported its memory. missing: for some process
 	// the amount is unknown.
 	read, missing bool
@@ -114,9 +114,14 @@ func (u *usage) gpuMemory(ctx context.Context, list []containerSummary) (gpuMemo
 	return memory, nil
 }
 
-// add counts the memory that the container that holds the card uses on it.
+// add counts the memory that the containers that hold the card use on it.
 func (m gpuMemory) add(c *protocol.Card) {
-	if c.Container == nil || c.Used == nil || m[c.Container.ID] == nil {
+	for _, s := range c.Shares {
+		if mine := m[s.ID]; mine != nil && s.Used != nil {
+			*mine = cardMemory{bytes: *s.Used, share: s.Bytes, read: true}
+		}
+	}
+	if len(c.Shares) > 0 || c.Container == nil || c.Used == nil || m[c.Container.ID] == nil {
 		return
 	}
 	mine := m[c.Container.ID]
@@ -144,7 +149,9 @@ func (m gpuMemory) of(c *containerSummary) string {
 	if m[c.ID] == nil {
 		return "-"
 	}
-	if bytes := m.bytesOf(c); bytes != nil {
+	if bytes := m.bytesOf(c); bytes != nil && m[c.ID].share > 0 {
+		return units.BytesSize(float64(*bytes)) + " / " + units.BytesSize(float64(m[c.ID].share))
+	} else if bytes != nil {
 		return units.BytesSize(float64(*bytes))
 	}
 	return "--"

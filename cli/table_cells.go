@@ -63,13 +63,15 @@ type sizeFields struct {
 	Cores       *float64
 	MemoryBytes *int64
 	GPUCount    *int
+	// GPUShareBytes is set if the container has only a share of its one GPU.
+	GPUShareBytes int64 `json:",omitempty"`
 }
 
 func newSizeFields(r *protocol.Resources) sizeFields {
 	if r == nil {
 		return sizeFields{}
 	}
-	return sizeFields{new(cores(r.MilliCPU)), &r.Memory, &r.GPUs}
+	return sizeFields{new(cores(r.MilliCPU)), &r.Memory, &r.GPUs, r.GPUShare}
 }
 
 // preemptionFields say how close a container is to being preempted.

@@ -153,7 +153,8 @@ Idle limit: a container can be preempted after being idle for 1h30m
 	old.answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
 	old.answers("/", http.StatusNotFound, `{"message":"page not found"}`)
 	old.runs(t, "", "whoami", "--format", "json").wants(t, 0, `{"User":"ann","Role":"user","IsAdmin":false,"ContainersRunning":2,"ContainersQueued":2,"GPUsUsed":2,"CoresUsed":null,`+
-		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null}`+"\n")
+		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null,`+
+		`"ExactGPUs":{"Held":2,"Quota":3,"HardLimit":null,"QuotaUsed":1,"HardLimitUsed":0}}`+"\n")
 	old.runs(t, "", "queue", "-q", "--mine").wants(t, 0, "hers\n")
 }
 

@@ -54,7 +54,7 @@ func formOptions(f web.Form) (*createOptions, error) {
 			return nil, fmt.Errorf("invalid GPUs: %w", err)
 		}
 		for _, one := range requests {
-			if one.count != 0 || len(one.devices) > 0 {
+			if one.count != 0 || len(one.devices) > 0 || one.options[protocol.OptionShare] != "" {
 				h.DeviceRequests = append(h.DeviceRequests, one.device())
 			}
 		}

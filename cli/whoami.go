@@ -29,6 +29,8 @@ type userSummary struct {
 	GPUQuotaUsed, GPUHardLimitUsed     int
 	IsOverQuota                        bool
 	TimeLimitSeconds, IdleLimitSeconds *int64
+	// ExactGPUs has the fractions that shares and quotas can have. The other numbers are rounded up.
+	ExactGPUs protocol.ExactGPUs
 }
 
 func newWhoami(a *app) *cobra.Command {
@@ -39,7 +41,8 @@ func newWhoami(a *app) *cobra.Command {
 		Long: "Show your user name and role, what your containers hold, and your limits.\n\n" +
 			"You can use more GPUs than your quota while they are free. Containers over the quota\n" +
 			"are preempted when another user is queued for their GPUs. Spare containers do not count\n" +
-			"toward the quota. Cores and memory count only for containers that ask for them.\n\n" +
+			"toward the quota. Cores and memory count only for containers that ask for them.\n" +
+			"A share counts as its fraction of the GPU; in JSON, only ExactGPUs has fractions.\n\n" +
 			"Templates for --format can use the fields that --format json shows.",
 		Example:           "  ddocker whoami\n  ddocker whoami --format '{{.User}}'",
 		Args:              arguments(0, 0),
@@ -92,7 +95,7 @@ func (c *connection) whoami(ctx context.Context) (userSummary, error) {
 		}
 	}
 	if l := account.Limits; l != nil {
-		me.HasLimits, me.IsOverQuota = true, l.GPUs != nil && l.GPUsUsed > *l.GPUs
+		me.HasLimits = true
 		me.GPUQuota, me.GPUQuotaUsed, me.GPUHardLimit, me.GPUHardLimitUsed = l.GPUs, l.GPUsUsed, l.HardGPUs, l.HardGPUsUsed
 		if l.Time > 0 {
 			me.TimeLimitSeconds = new(int64(l.Time.Seconds()))
@@ -101,7 +104,26 @@ func (c *connection) whoami(ctx context.Context) (userSummary, error) {
 			me.IdleLimitSeconds = new(int64(l.Idle.Seconds()))
 		}
 	}
+	me.ExactGPUs = *cmp.Or(account.Exact, &protocol.ExactGPUs{
+		Held: float64(me.GPUsUsed), Quota: toFloat(me.GPUQuota), QuotaUsed: float64(me.GPUQuotaUsed),
+		HardLimit: toFloat(me.GPUHardLimit), HardLimitUsed: float64(me.GPUHardLimitUsed),
+	})
+	me.IsOverQuota = me.GPUQuota != nil && me.ExactGPUs.QuotaUsed > *me.ExactGPUs.Quota
 	return me, err
+}
+
+func toFloat(n *int) *float64 {
+	if n == nil {
+		return nil
+	}
+	return new(float64(*n))
+}
+
+func countGPUs(n float64) string {
+	if n == 1 {
+		return "1 GPU"
+	}
+	return fmt.Sprintf("%g GPUs", n)
 }
 
 // guessAccount puts an account together, without cores and memory, from what an agent tells that lacks the route.
@@ -149,17 +171,18 @@ func (me *userSummary) describe() string {
 	line := func(title, format string, values ...any) {
 		fmt.Fprintf(&text, "%-12s%s\n", title+":", oneLine(fmt.Sprintf(format, values...)))
 	}
+	gpus := &me.ExactGPUs
 	line("User", "%s", me.User)
 	line("Role", "%s", me.Role)
 	line("Containers", "%d running, %d queued", me.ContainersRunning, me.ContainersQueued)
 	if me.CoresUsed == nil {
-		line("In use", "%s (this agent is too old to count cores and memory)", count(me.GPUsUsed, "GPU"))
+		line("In use", "%s (this agent is too old to count cores and memory)", countGPUs(gpus.Held))
 	} else {
 		noun := "cores"
 		if *me.CoresUsed == 1 {
 			noun = "core"
 		}
-		line("In use", "%s, %g %s, %s of memory", count(me.GPUsUsed, "GPU"), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
+		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
 	}
 	switch {
 	case !me.HasLimits:
@@ -167,14 +190,14 @@ func (me *userSummary) describe() string {
 	case me.GPUQuota == nil:
 		line("GPU quota", "unlimited")
 	case me.IsOverQuota:
-		line("GPU quota", "%d of %d used: over quota, so your newest container can be preempted", me.GPUQuotaUsed, *me.GPUQuota)
-	case me.GPUQuotaUsed < me.GPUsUsed:
-		line("GPU quota", "%d of %d used (spare containers do not count)", me.GPUQuotaUsed, *me.GPUQuota)
+		line("GPU quota", "%g of %g used: over quota, so your newest container can be preempted", gpus.QuotaUsed, *gpus.Quota)
+	case gpus.QuotaUsed < gpus.Held:
+		line("GPU quota", "%g of %g used (spare containers do not count)", gpus.QuotaUsed, *gpus.Quota)
 	default:
-		line("GPU quota", "%d of %d used", me.GPUQuotaUsed, *me.GPUQuota)
+		line("GPU quota", "%g of %g used", gpus.QuotaUsed, *gpus.Quota)
 	}
 	if me.GPUHardLimit != nil {
-		line("Hard limit", "%d of %s used by --rm and compose containers", me.GPUHardLimitUsed, count(*me.GPUHardLimit, "GPU"))
+		line("Hard limit", "%g of %s used by --rm and compose containers", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit))
 	}
 	if s := me.TimeLimitSeconds; s != nil {
 		line("Time limit", "a container can be preempted after running for %s", briefDuration(time.Duration(*s)*time.Second))

@@ -148,6 +148,9 @@ func (a *app) whyNew(ctx context.Context, cluster *connection, o *createOptions,
 
 // tryCreate asks what would become of a create. Nothing is created.
 func (c *connection) tryCreate(ctx context.Context, request client.ContainerCreateOptions, query url.Values, x *protocol.Explanation) error {
+	if err := checkShare(ctx, c.creator, request.HostConfig.DeviceRequests, deviceOptions); err != nil {
+		return err
+	}
 	body, err := json.Marshal(container.CreateRequest{Config: request.Config, HostConfig: request.HostConfig, NetworkingConfig: request.NetworkingConfig})
 	if err != nil {
 		return fmt.Errorf("write the request: %w", err)

@@ -9,6 +9,15 @@ type Account struct {
 	Held Resources
 	// Limits is nil if the cluster has none.
 	Limits *UserLimits `json:",omitempty"`
+	// Exact is nil from an older agent.
+	Exact *ExactGPUs `json:",omitempty"`
+}
+
+// ExactGPUs has the numbers of GPUs with their fractions, which [Account] has rounded up. A limit is nil if there is none.
+type ExactGPUs struct {
+	Held                     float64
+	Quota, HardLimit         *float64
+	QuotaUsed, HardLimitUsed float64
 }
 
 // Resources are the amounts that containers hold or ask for. MilliCPU and Memory are 0 without a limit.
@@ -16,6 +25,8 @@ type Resources struct {
 	MilliCPU int64 `json:",omitempty"`
 	Memory   int64 `json:",omitempty"` // bytes
 	GPUs     int   `json:",omitempty"`
+	// GPUShare is set for a container that has only so many bytes of its one GPU.
+	GPUShare int64 `json:",omitempty"`
 }
 
 // UserLimits are the limits of one user.

@@ -24,9 +24,10 @@ type Card struct {
 	NUMA                     *int
 	Driver, CUDA             string
 	State, Reason            string
-	Container                *CardHolder // the container that was granted the card
+	Container                *CardHolder // the container that was granted the card, or its first share
 	Idle                     *time.Time  // since when no process has run on it
 	Processes                []CardProcess
+	CardShares
 }
 
 // CardHolder is a container that was granted a card.
@@ -34,6 +35,8 @@ type CardHolder struct {
 	ID    string // empty until the container is created
 	Name  string
 	Owner string // empty if the container was not created through the cluster
+	// Account is for whom it counts, if not for its owner.
+	Account string `json:",omitempty"`
 }
 
 // CardProcess is one process on a card. Container is empty if the process runs outside any

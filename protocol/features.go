@@ -19,8 +19,9 @@ const (
 	FeatureNewCode     Feature = "new-code"     // Job.Code and PathQueueCode
 	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
 	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
+	FeatureShares      Feature = "shares"       // OptionShare, also in a type, and quotas with fractions
 	FeatureAccounts    Feature = "accounts"     // LabelAccount
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares)

@@ -35,7 +35,7 @@ func (r *MoveRequest) Resizes() bool {
 type GPURequest struct {
 	Count   int               `json:"count,omitempty"`
 	Devices []string          `json:"devices,omitempty"`
-	Options map[string]string `json:"options,omitempty"` // "model", "mem" and "mig"
+	Options map[string]string `json:"options,omitempty"` // "model", "mem", "mig" and "share"
 }
 
 // MovePlan is the answer to a [MoveRequest].
@@ -121,4 +121,5 @@ type Move struct {
 type NamedCard struct {
 	Index string `json:"index"`
 	Model string `json:"model"`
+	Share int64  `json:"share,omitempty"` // bytes, if the container has only a part
 }

@@ -25,6 +25,11 @@ type NodeCard struct {
 	Memory             int64  // bytes
 	Free               bool
 	Closed             string // why no new container gets it, even if it is free
+	// Sharing is "enforced" or "watched" if the GPU takes shares. Otherwise WhyUnshared is set. Older agents leave both out.
+	Sharing, WhyUnshared string `json:",omitempty"`
+	// Shared is how many bytes its shares have, and FreeForShares how many are left for more.
+	Shared, FreeForShares int64 `json:",omitempty"`
+	Reserved              bool  `json:",omitempty"` // for a queued container, against smaller shares
 }
 
 // NodeDetail is the answer of /ddocker/nodes/NAME.

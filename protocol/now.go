@@ -71,10 +71,11 @@ type NowCard struct {
 	Reason string `json:",omitempty"`
 	// NamelessReason is Reason without who has the card.
 	NamelessReason string `json:"-"`
-	// Container is the name of its holder. It is empty, like Owner and Until, if the caller may not see that.
+	// Container is the name of its holder. It is empty, like Owner and Until, if the card is shared or the caller may not see that.
 	Container string    `json:",omitempty"`
 	Owner     string    `json:",omitempty"`
 	Until     time.Time `json:",omitzero"` // when the holder ends, as its owner says
+	CardShares
 }
 
 // CardReading is what a host says about a card. What could not be read is left out.

@@ -12,6 +12,7 @@ type ServiceType struct {
 	Cores  int
 	Memory int64    // bytes
 	GPUs   []string // the model of each card
+	Share  int64    `json:",omitempty"` // bytes of its one card, if not all
 }
 
 // Trial says what settings would do if they were applied now.

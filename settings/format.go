@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"ddocker/protocol"
 )
 
 // Format returns the settings in the format of info.json, indented for people, without hosts. Parse
@@ -71,8 +73,11 @@ func block(b *bytes.Buffer, open, shut string, rows []string) {
 func formatTypes(types []Type) []string {
 	rows := make([]string, len(types))
 	for i, t := range types {
-		rows[i] = fmt.Sprintf("%s: [%d, %s, %s]",
-			quote(t.Name), t.Cores, formatGiB(t.Memory), quote(strings.Join(t.GPUs, ",")))
+		gpus := strings.Join(t.GPUs, ",")
+		if t.Share > 0 {
+			gpus = cmp.Or(gpus, "1") + ",share=" + protocol.FormatShare(t.Share)
+		}
+		rows[i] = fmt.Sprintf("%s: [%d, %s, %s]", quote(t.Name), t.Cores, formatGiB(t.Memory), quote(gpus))
 	}
 	return rows
 }

@@ -106,7 +106,7 @@ func (s *Settings) SetsShares() bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(s.Types, func(t Type) bool { return t.Share > 0 })
 }
 
 // SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.

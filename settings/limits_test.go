@@ -45,7 +45,7 @@ func TestEmptyLimitsAreNotTheSameAsNone(t *testing.T) {
 func TestMistakesInLimitsAreNamed(t *testing.T) {
 	for limits, want := range map[string]string{
 		`{"gpus": 2}`:                `/limits/gpus: limits are given by user: write "limits": {"*": {"gpus": …}}`,
-		`{"al  ice": {}}`:                `must be "*" or the name of a user`,
+		`{"al  ice": {}}`:            `must be "*" or the name of a user`,
 		`{"*": 2}`:                   "/limits/*: must be an object",
 		`{"*": {"gpu": 2}}`:          "did you mean gpus?",
 		`{"*": {"gpus": -1}}`:        "/limits/*/gpus: must not be negative",

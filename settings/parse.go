@@ -4,9 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tailscale/hujson"
+
+	"ddocker/protocol"
 )
 
 // maxText is the largest accepted info.json, in bytes.
@@ -167,7 +171,50 @@ func (r *reader) typ(name string, c cursor) Type {
 	t.Cores = int(parts[0].whole(1, maxCores))
 	t.Memory = parts[1].gib(1)
 	t.GPUs = r.gpus(parts[2])
+	if slices.ContainsFunc(t.GPUs, shareKey.MatchString) {
+		model, share, err := parseSharedGPU(t.GPUs)
+		if t.GPUs, t.Share = []string{model}, share; err != nil {
+			parts[2].fail("%s", err)
+		}
+	}
 	return t
+}
+
+var (
+	shareKey = regexp.MustCompile(`(?i)\bshares?\b`)
+	// gpuCount splits "1", "count=1" and "1:MODEL". A longer number is a model, such as 3090.
+	gpuCount = regexp.MustCompile(`^(?:count *= *)?([0-9]{1,2}|all)(?::(.+))?$`)
+)
+
+// parseSharedGPU reads the parts of a type's GPUs that ask for a share, in the forms of --gpus.
+func parseSharedGPU(parts []string) (model string, share int64, err error) {
+	const forms = `write "share=8g" or "MODEL,share=8g"`
+	for _, part := range parts {
+		isOne := true
+		if count := gpuCount.FindStringSubmatch(part); count != nil {
+			isOne, part = count[1] == "1", count[2]
+		}
+		key, value, isPair := strings.Cut(part, "=")
+		if !isPair && !shareKey.MatchString(part) {
+			key, value = "model", part
+		}
+		switch key, value = strings.TrimSpace(key), strings.Trim(value, `"' `); {
+		case !isOne, key == "model" && model != "" && value != "", key == protocol.OptionShare && share > 0:
+			return "", 0, errors.New("a type can have a share of only one GPU, and no other GPU beside it: " + forms)
+		case key == "model":
+			model += value
+		case key != protocol.OptionShare:
+			return "", 0, fmt.Errorf("%q is neither a GPU model nor a share: %s", part, forms)
+		default:
+			if share, err = protocol.ParseShare(value); err != nil {
+				return "", 0, err
+			}
+		}
+	}
+	if share == 0 { // the word was in a model
+		return "", 0, errors.New("a share needs a part of its own: " + forms)
+	}
+	return model, share, nil
 }
 
 // gpus splits a comma-separated list into the model of each card; "" means no cards.

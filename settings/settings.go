@@ -108,6 +108,8 @@ type Type struct {
 	Memory int64
 	// GPUs has the model of each card. Two equal cards need two entries.
 	GPUs []string
+	// Share is how many bytes of its one card the type gets, or 0 for whole cards. Only then may the model be empty, for any.
+	Share int64 `json:",omitempty"`
 }
 
 // Buffer is the part of each host that containers never get.

@@ -220,7 +220,7 @@ func TestSettingsOfAnOlderVersionHaveTheDefaultImages(t *testing.T) {
 
 func TestFormatReadsWell(t *testing.T) {
 	s := settings.Settings{
-		Types:         []settings.Type{{"big & \"fast\"", 4, gib * 3 / 2, []string{"A", "A"}}, {"small", 1, gib, nil}},
+		Types:         []settings.Type{{"big & \"fast\"", 4, gib * 3 / 2, []string{"A", "A"}, 0}, {"small", 1, gib, nil, 0}},
 		Buffer:        settings.Buffer{Cores: 1, Memory: gib / 4},
 		StartPort:     25000,
 		Options:       []string{"-v /a:/a"},

@@ -86,6 +86,8 @@ func TestARefusalOfCardsNamesWhoHoldsThem(t *testing.T) {
 		w.PlugGPUs()
 		train := w.Hosts[0].Create("train", asksGPUs(`"DeviceIDs":["GPU-n1"]`, ""))
 		w.Hosts[0].Create("old", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
+		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/v1.41/containers/old/start", "")
+		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/v1.41/containers/old/stop", "")
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/v1.41/containers/"+train+"/start", "")
 		w.Hosts[1].Want(http.StatusServiceUnavailable, "; GPUs are held by train on n1, old on n1 (stopped, and keeps them until it is removed)",
 			wire.Post, "/v1.41/containers/create?name=web", asksGPUs(`"Count":1`, `,"Labels":{"ddocker.node":"n1"}`))
@@ -280,10 +282,14 @@ func TestBusyCardsComeThroughAHeader(t *testing.T) {
 
 func TestNodesSayWhichCardsAreFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Raise()
 		w.PlugGPUs()
 		w.Hosts[0].Create("web", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
 		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
-		want := []protocol.NodeCard{{UUID: "GPU-n1", Index: "0", Model: "TITAN Xp", Memory: 12 << 30, Free: true}, {UUID: "GPU-n1b", Index: "1", Model: "TITAN Xp", Memory: 12 << 30}}
+		want := []protocol.NodeCard{
+			{UUID: "GPU-n1", Index: "0", Model: "TITAN Xp", Memory: 12 << 30, Free: true, Sharing: "watched", FreeForShares: 11776 << 20},
+			{UUID: "GPU-n1b", Index: "1", Model: "TITAN Xp", Memory: 12 << 30, Sharing: "watched"},
+		}
 		if !slices.Equal(rows[0].GPUs, want) {
 			t.Errorf("got %+v", rows[0].GPUs)
 		}

@@ -2,7 +2,9 @@ package cards
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -46,4 +48,22 @@ func (a *Cards) SetCountHeader(h http.Header) {
 	if n > 0 {
 		h.Set(protocol.HeaderGPUs, strconv.Itoa(n))
 	}
+}
+
+// SortShares sorts the shares of a GPU by name.
+func SortShares(shares []protocol.CardShare) {
+	slices.SortStableFunc(shares, func(a, b protocol.CardShare) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// HideShares returns the shares that a reader may see, and then only the sizes of the others.
+func HideShares(shares []protocol.CardShare, sees func(owner string) bool) (seen []protocol.CardShare) {
+	var hidden []protocol.CardShare
+	for _, s := range shares {
+		if sees(s.Owner) {
+			seen = append(seen, s)
+		} else {
+			hidden = append(hidden, protocol.CardShare{Bytes: s.Bytes})
+		}
+	}
+	return append(seen, hidden...)
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types/container"
+
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -28,26 +30,29 @@ type holder struct {
 
 // AddHolders adds the containers that hold the wanted cards to a refusal for lack of GPUs. It
 // marks stopped containers, because they keep their cards and are easily overlooked. It does not
-// name containers that the caller may not see. Other errors are returned unchanged.
+// name containers that the caller may not see, nor those with shares, which may be a whole class.
+// Other errors are returned unchanged.
 func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	refusal, ok := errors.AsType[*ledger.Refusal](err)
 	if !ok || refusal.Code != ledger.Full || !r.AllGPUs && len(r.GPUs) == 0 {
 		return err
 	}
-	idle := "stopped, and keeps them until it is removed"
+	ended, unstarted := "stopped, and keeps them until it is removed", "not started yet, and keeps them until it is removed"
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
-		idle = "not running, and releases them soon unless it is started"
+		ended, unstarted = "not running, and releases them soon unless it is started", "not started yet"
 	}
 	var words []string
-	holders := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
+	holders, shares := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
 	sees, stopped := a.Sight(c), a.Stopped(c.Context())
 	for _, h := range holders {
 		switch {
 		case !sees(h.Owner):
 		case h.starting:
 			words = append(words, h.Name+" on "+h.host+" (starting)")
-		case stopped[h.ID]:
-			words = append(words, fmt.Sprintf("%s on %s (%s)", h.Name, h.host, idle))
+		case stopped[h.ID] == container.StateCreated:
+			words = append(words, fmt.Sprintf("%s on %s (%s)", h.Name, h.host, unstarted))
+		case stopped[h.ID] != "":
+			words = append(words, fmt.Sprintf("%s on %s (%s)", h.Name, h.host, ended))
 		default:
 			words = append(words, h.Name+" on "+h.host)
 		}
@@ -55,21 +60,26 @@ func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	if more := len(words) - shownHolders; more > 0 {
 		words = append(words[:shownHolders], fmt.Sprintf("%d more", more))
 	}
+	if shares == 1 {
+		words = append(words, "1 container with a share")
+	} else if shares > 1 {
+		words = append(words, fmt.Sprintf("%d containers with shares", shares))
+	}
 	if len(words) == 0 {
 		return err
 	}
 	return refusal.Between("", "; GPUs are held by "+strings.Join(words, ", "))
 }
 
-// holding returns the containers whose cards the request could use, on hosts that have enough such
-// cards.
-func (a *Cards) holding(r *sched.Request) (list []holder) {
+// holding returns the containers with whole cards that the request could use, on hosts that have enough such
+// cards, and the number of shares of such cards.
+func (a *Cards) holding(r *sched.Request) (list []holder, shares int) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range l.Hosts() {
 			if _, may := r.Admits(h); !may {
 				continue
 			}
-			known, fit := cardsOf(l, h.ID), 0
+			known, fit, sharesHere := cardsOf(l, h.ID), 0, 0
 			var here []holder
 			for i := range h.Cards {
 				if !Matches(r, &h.Cards[i]) {
@@ -77,21 +87,23 @@ func (a *Cards) holding(r *sched.Request) (list []holder) {
 				}
 				fit++
 				user := known.holders[h.Cards[i].UUID]
-				if user != nil && !slices.ContainsFunc(here, func(o holder) bool { return o.CardHolder == user }) {
+				if n := len(known.shares[h.Cards[i].UUID]); n > 0 {
+					sharesHere += n
+				} else if user != nil && !slices.ContainsFunc(here, func(o holder) bool { return o.CardHolder == user }) {
 					here = append(here, holder{user, h.Name, l.PlacementOf(user.ID).Called()})
 				}
 			}
 			if fit >= len(r.GPUs) {
-				list = append(list, here...)
+				list, shares = append(list, here...), shares+sharesHere
 			}
 		}
 	})
-	return list
+	return list, shares
 }
 
 // Matches reports whether the request could use the card.
 func Matches(r *sched.Request, c *sched.Card) bool {
-	if !r.RunsOn(c.Traits) {
+	if !r.RunsOn(c.Traits) || r.Share() > c.Shareable() {
 		return false
 	}
 	return r.AllGPUs || slices.ContainsFunc(r.GPUs, func(w sched.GPUWish) bool {
@@ -100,17 +112,17 @@ func Matches(r *sched.Request, c *sched.Card) bool {
 	})
 }
 
-// Stopped returns the IDs of the containers that are not running, on the hosts that answer.
-func (a *Cards) Stopped(ctx context.Context) map[string]bool {
-	ids := map[string]bool{}
+// Stopped returns the states of the containers that are not running, by ID, on the hosts that answer.
+func (a *Cards) Stopped(ctx context.Context) map[string]string {
+	states := map[string]string{}
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"status": {"created", "exited", "dead"}}.String()}}
 	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, query) {
-		var list []struct{ ID string }
+		var list []struct{ ID, State string }
 		if one.Err == nil && json.Unmarshal(one.Body, &list) == nil {
 			for _, c := range list {
-				ids[c.ID] = true
+				states[c.ID] = c.State
 			}
 		}
 	}
-	return ids
+	return states
 }

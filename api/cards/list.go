@@ -83,8 +83,14 @@ func (k *knownCards) shown(host string, state *gpu.State, c *gpu.Card) cardRow {
 		}
 		r.Processes = append(r.Processes, row)
 	}
+	r.Shares = k.shares[c.UUID]
+	for i := range r.Shares {
+		if used, known := c.MemoryOf(r.Shares[i].ID); known && r.Used != nil {
+			r.Shares[i].Used = &used
+		}
+	}
 	if card := k.find(c.UUID); card != nil {
-		card.seen = true
+		card.seen, r.FreeForShares = true, card.free
 		r.setState(card.Closed)
 	} else if at := slices.IndexFunc(k.closed, func(closed ledger.ClosedCard) bool { return closed.UUID == c.UUID }); at >= 0 {
 		r.setState(k.closed[at].Closure())
@@ -100,7 +106,7 @@ func (k *knownCards) missing(host string, state *gpu.State, card *knownCard) car
 		Host: host, Index: card.Index, UUID: card.UUID, Model: card.Model, Profile: card.Profile, Memory: card.Memory,
 		Container: k.holders[card.UUID], Processes: []protocol.CardProcess{}, State: protocol.CardUnknown, Reason: state.Reason,
 	}}
-	if state.Known {
+	if r.Shares = k.shares[card.UUID]; state.Known {
 		r.State, r.Reason = protocol.CardLost, cmp.Or(state.Reason, "host "+host+" no longer shows it")
 	}
 	return r
@@ -156,7 +162,9 @@ func (a *Cards) hideOthers(c *fleet.Call, rows []cardRow) {
 	sees := a.Sight(c)
 	for i := range rows {
 		r := &rows[i]
-		if r.Container != nil && !sees(r.Container.Owner) {
+		if r.Shares = HideShares(r.Shares, sees); len(r.Shares) > 0 {
+			r.Container = &r.Shares[0].CardHolder
+		} else if r.Container != nil && !sees(r.Container.Owner) {
 			r.Container = &protocol.CardHolder{}
 		}
 		r.Processes = slices.DeleteFunc(r.Processes, func(p protocol.CardProcess) bool { return !sees(p.Owner) })

@@ -34,7 +34,7 @@ func absentModels(types []settings.Type, present []string) (warnings []string) {
 	seen := map[string]bool{}
 	for _, t := range types {
 		for _, model := range t.GPUs {
-			if seen[model] {
+			if seen[model] || model == "" {
 				continue
 			}
 			seen[model] = true

@@ -16,17 +16,18 @@ import (
 func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 	a.ReadSoon(c.Context())
 	me := protocol.Account{User: a.Who(c).Name, Role: string(a.Who(c).Role)}
+	var gpus sched.GPUCount
 	add := func(g *sched.Grant) {
 		has := wish.CountGranted(g)
 		me.Held.MilliCPU += has.MilliCPU
 		me.Held.Memory += has.Memory
-		me.Held.GPUs += has.GPUs
+		gpus += g.CountGPUs()
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		given := l.OutsiderOwners()
 		for _, n := range l.Nodes() {
 			for _, p := range l.Placed(n.Node) {
-				if p.Owner == me.User && (p.Replaces == "" || l.Placement(p.Replaces) == nil) {
+				if p.CountsFor() == me.User && (p.Replaces == "" || l.Placement(p.Replaces) == nil) {
 					add(&p.Grant)
 				}
 			}
@@ -36,21 +37,21 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 				}
 			}
 		}
+		me.Held.GPUs, me.Exact = gpus.RoundUp(), &protocol.ExactGPUs{Held: gpus.Float()}
 		if quotas := l.Quotas(); quotas != nil {
-			may := quotas.Of(me.User)
-			me.Limits = &protocol.UserLimits{
-				GPUs: unlessUnlimited(may.GPUs), GPUsUsed: quotas.Held(me.User).RoundUp(),
-				HardGPUs: unlessUnlimited(may.HardGPUs), HardGPUsUsed: l.CountExemptGPUs(me.User).RoundUp(),
-				Time: may.Time, Idle: may.Idle,
-			}
+			may, used, exempt := quotas.Of(me.User), quotas.Held(me.User), l.CountExemptGPUs(me.User)
+			me.Limits = &protocol.UserLimits{GPUsUsed: used.RoundUp(), HardGPUsUsed: exempt.RoundUp(), Time: may.Time, Idle: may.Idle}
+			me.Exact.QuotaUsed, me.Exact.HardLimitUsed = used.Float(), exempt.Float()
+			me.Limits.GPUs, me.Exact.Quota = unlessUnlimited(may.GPUs)
+			me.Limits.HardGPUs, me.Exact.HardLimit = unlessUnlimited(may.HardGPUs)
 		}
 	})
 	wire.Reply(w, http.StatusOK, me)
 }
 
-func unlessUnlimited(n float64) *int {
+func unlessUnlimited(n float64) (rounded *int, exact *float64) {
 	if n == settings.Unlimited {
-		return nil
+		return nil, nil
 	}
-	return new(ledger.CountLimit(n).RoundUp())
+	return new(ledger.CountLimit(n).RoundUp()), &n
 }

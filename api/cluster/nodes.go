@@ -41,6 +41,13 @@ func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) {
 			rows = append(rows, r)
 		}
 	})
+	if tooOld := a.containers.CheckKeeps("shares", (*ledger.Ledger).KeepsShares); tooOld != nil {
+		for _, r := range rows {
+			for i := range r.GPUs {
+				r.GPUs[i].WhyUnshared = tooOld.Error()
+			}
+		}
+	}
 	if a.OnlyOwn(c) {
 		for i := range rows {
 			rows[i].hideNames()
@@ -101,11 +108,15 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 	}
 	for _, card := range h.Cards {
 		r.Driver, r.CUDA = cmp.Or(r.Driver, card.Traits.Driver), cmp.Or(r.CUDA, card.Traits.CUDA)
-		r.GPUs = append(r.GPUs, protocol.NodeCard{
+		one := protocol.NodeCard{
 			UUID: card.UUID, Index: card.Index, Model: card.Model, Profile: card.Profile, Memory: card.Memory,
 			Free: card.Closed.IsZero() && !h.Held.HasGPU(card.UUID), Closed: card.Closed.String(),
-		})
-		r.closures = append(r.closures, card.Closed)
+			Shared: h.Held.Shared(card.UUID), FreeForShares: h.FreeForShares(&card), Reserved: card.Reserved > 0, WhyUnshared: card.WhyUnshared(),
+		}
+		if one.WhyUnshared == "" {
+			one.Sharing = string(card.Sharing)
+		}
+		r.GPUs, r.closures = append(r.GPUs, one), append(r.closures, card.Closed)
 	}
 	return r
 }

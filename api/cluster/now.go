@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/standing"
 	"ddocker/api/why"
@@ -127,7 +128,7 @@ func (h *hostPart) onlyOf(user string) []byte {
 		if hides(c.Owner) {
 			c.Container, c.Owner, c.Until = "", "", time.Time{}
 		}
-		c.Reason = c.NamelessReason
+		c.Reason, c.Shares = c.NamelessReason, cards.HideShares(c.Shares, func(owner string) bool { return !hides(owner) })
 	}
 	text := []byte(wire.Raw(seen))
 	h.narrow.Store(user, text)

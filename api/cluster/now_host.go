@@ -91,17 +91,21 @@ func (f hostFacts) show() protocol.NowHost {
 		Name: r.Name, Address: r.Address, Version: r.Version, State: r.State, Reason: r.Reason, NamelessReason: r.nameless, Note: f.said.note,
 		Drained: f.node.Drained != "", Order: r.Order, Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
 	}
-	var holders map[string]int
+	var holders map[string][]gpuHolder
 	h.Containers, holders = f.containers()
 	var closed []sched.Closure
 	h.Cards, closed = f.cards()
 	for i := range h.Cards {
 		c := &h.Cards[i]
-		at, held := holders[c.UUID]
-		if held {
-			by := &h.Containers[at]
-			c.Container, c.Owner, c.Until = by.Name, by.Owner, by.Until
+		held := len(holders[c.UUID]) > 0
+		for _, holder := range holders[c.UUID] {
+			if by := &h.Containers[holder.at]; holder.share == 0 {
+				c.Container, c.Owner, c.Until = by.Name, by.Owner, by.Until
+			} else {
+				c.Shares = append(c.Shares, f.describeShare(by, holder.share, c))
+			}
 		}
+		cards.SortShares(c.Shares)
 		if f.said.silent {
 			closed[i] = sched.Closure{Fault: sched.CardUnknown, Why: "host " + h.Name + " does not answer"}
 		}
@@ -112,20 +116,34 @@ func (f hostFacts) show() protocol.NowHost {
 	return h
 }
 
-// containers returns the host's containers, and which of them holds a card, by its UUID.
-func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[string]int) {
+// gpuHolder is a container of a card.
+type gpuHolder struct {
+	at    int   // in the list of containers
+	share int64 // bytes; 0 for the whole card
+}
+
+func (f *hostFacts) describeShare(of *protocol.NowContainer, bytes int64, card *protocol.NowCard) protocol.CardShare {
+	used, hasProcess := f.said.GPUMemory[of.ID]
+	if !hasProcess && card.Used != nil {
+		used = new(int64)
+	}
+	return protocol.CardShare{CardHolder: protocol.CardHolder{ID: of.ID, Name: of.Name, Owner: of.Owner, Account: of.Account}, Bytes: bytes, Used: used}
+}
+
+// containers returns the host's containers, and which of them hold a card, by its UUID.
+func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[string][]gpuHolder) {
 	states := make(map[string]*local.ContainerState, len(f.said.Containers))
 	for i := range f.said.Containers {
 		states[f.said.Containers[i].ID] = &f.said.Containers[i]
 	}
-	list, holders = make([]protocol.NowContainer, 0, len(f.placed)), map[string]int{}
+	list, holders = make([]protocol.NowContainer, 0, len(f.placed)), map[string][]gpuHolder{}
 	add := func(c protocol.NowContainer, g *sched.Grant) {
 		if is := states[c.ID]; is != nil && c.State == "" {
 			c.State, c.Status = is.State, is.Status
 		}
 		c.State, c.Ports = cmp.Or(c.State, "unknown"), wish.PortWords(g)
 		for _, uuid := range g.GPUs {
-			holders[uuid] = len(list)
+			holders[uuid] = append(holders[uuid], gpuHolder{len(list), g.Share.Bytes})
 		}
 		list = append(list, c)
 	}
@@ -186,6 +204,7 @@ func (f *hostFacts) cards() (list []protocol.NowCard, closed []sched.Closure) {
 			c.CardReading = f.said.Cards[at]
 		}
 		c.UUID, c.Index, c.Model, c.Profile, c.Memory = g.UUID, g.Index, g.Model, g.Profile, g.Memory
+		c.FreeForShares = g.FreeForShares
 		list, closed = append(list, c), append(closed, f.row.closures[i])
 	}
 	for _, r := range f.said.Cards {

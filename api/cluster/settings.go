@@ -62,7 +62,16 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, bool) {
 }
 
 func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
-	if s, ok := readSettings(w, c); ok && a.ProposeOrReply(w, c, ledger.Command{Configure: &s.Settings}) {
+	s, ok := readSettings(w, c)
+	if !ok {
+		return
+	}
+	mayKeep := func(l *ledger.Ledger) bool { // the command raises the level if it can
+		return !s.SetsShares() || l.KeepsShares() || len(l.Behind(ledger.Version)) == 0
+	}
+	if err := a.containers.CheckKeeps("types with a share of a GPU, quotas with fractions, and limits for accounts", mayKeep); err != nil {
+		wire.FailWith(w, err)
+	} else if a.ProposeOrReply(w, c, ledger.Command{Configure: &s.Settings}) {
 		s.Warnings = a.warnOfSettings(s)
 		wire.Reply(w, http.StatusOK, struct {
 			settings.Settings

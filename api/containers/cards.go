@@ -18,14 +18,14 @@ import (
 // askEnvironment turns the cards that the container's environment names into a device request, so
 // that the ledger grants them. It does so for NVIDIA's runtimes, and for device requests that do
 // not say which cards. It does nothing if the container has a type, or a device request that names
-// cards or asks for none. If the container's environment does not name cards, the image's does.
+// cards, a share or none. If the container's environment does not name cards, the image's does.
 func (a *Containers) askEnvironment(ctx context.Context, said *wish.RuntimeWish, w *wish.Wish) {
 	if w.Labels[protocol.LabelType] != "" {
 		return
 	}
 	for i := range w.HostConfig.DeviceRequests {
 		d := &w.HostConfig.DeviceRequests[i]
-		if cards, err := engine.RequestedCards(*d); cards.Specified || err != nil || wish.WantsNone(d) {
+		if cards, err := engine.RequestedCards(*d); cards.Specified || err != nil || wish.WantsNone(d) || wish.WantsShare(d) {
 			return
 		}
 	}
@@ -73,6 +73,14 @@ func (a *Containers) FindCards(r *sched.Request) (err error) {
 		}
 	})
 	return err
+}
+
+// CheckShare refuses a request for a share while a host is too old for shares.
+func (a *Containers) CheckShare(r *sched.Request) error {
+	if r.Share() == 0 {
+		return nil
+	}
+	return a.CheckKeeps("shares of a GPU", (*ledger.Ledger).KeepsShares)
 }
 
 // addModels adds the models to choose from to the refusal of a request for a model that no host has.

@@ -293,6 +293,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	if err := a.CheckShare(&o.Reserve.Request); err != nil {
+		return nil, err
+	}
 	if o.Reserve.Replaces == "" {
 		o.Reserve.Replaces = a.former(c.Context(), w, &o.Reserve)
 	}

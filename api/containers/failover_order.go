@@ -87,7 +87,7 @@ func findTies(w *wish.Wish, r *sched.Request) (found obstacles) {
 		}
 	}
 	if slices.ContainsFunc(r.GPUs, func(g sched.GPUWish) bool { return g.UUID != "" }) {
-		found.add("it asks for a GPU by its UUID (use --gpus %d)", len(r.GPUs))
+		found.add("it asks for a GPU by its UUID (use --gpus %d%s)", len(r.GPUs), wish.SpellShare(r))
 	}
 	if at := slices.IndexFunc(r.Ports, wish.IsTiedPort); at >= 0 {
 		found.add("it publishes a port at address %s of one host (leave the address out)", r.Ports[at].IP)

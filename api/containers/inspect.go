@@ -111,6 +111,9 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 	if len(p.Place().GPUs) > 0 {
 		edits = append(edits, hideGrantRules, showCards)
 	}
+	if p.Request.Share() > 0 {
+		edits = append(edits, showShare)
+	}
 	if len(p.Endpoints) > 0 {
 		edits = append(edits, hideChosenAddresses)
 	}
@@ -168,6 +171,18 @@ func showCards(inspection []byte, p *ledger.Placement) []byte {
 		}
 		return variable
 	})
+}
+
+// showShare shows the option that the engine never sees. Without it, a container that is made from the inspection would get a
+// whole GPU.
+func showShare(inspection []byte, p *ledger.Placement) []byte {
+	var requests []engine.DeviceRequest
+	json.Unmarshal(wire.Field(inspection, "HostConfig/DeviceRequests"), &requests) // NVIDIA's runtime needs none
+	if len(requests) == 0 {
+		requests = []engine.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
+	}
+	requests[0].Options = map[string]string{protocol.OptionShare: protocol.FormatShare(p.Request.Share())}
+	return wire.Set(inspection, "HostConfig/DeviceRequests", requests)
 }
 
 // showOwner names the present owner in the label, which never changes on the engine.

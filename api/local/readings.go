@@ -31,13 +31,15 @@ type Readings struct {
 	Containers []ContainerState
 	// Activities has the running containers of the cluster, by ID. It is empty if the host cannot tell.
 	Activities map[string]protocol.Activity `json:",omitempty"`
+	// GPUMemory has the bytes that the containers with processes on a GPU use there, by ID; nil if the driver does not tell.
+	GPUMemory map[string]*int64 `json:",omitempty"`
 }
 
 // ContainerState is a part of a row in an engine's list.
 type ContainerState struct{ ID, State, Status string }
 
 func (l *Local) readings(w http.ResponseWriter, r *http.Request) {
-	all := Readings{Containers: l.containerStates(r.Context())}
+	all := Readings{Containers: l.containerStates(r.Context()), GPUMemory: map[string]*int64{}}
 	if all.Containers != nil {
 		all.Activities, _ = l.Cfg.Usage.Activities(r.Context()) // the cards are sent all the same
 	}
@@ -47,6 +49,12 @@ func (l *Local) readings(w http.ResponseWriter, r *http.Request) {
 			Used: ifRead(c.Used), Utilization: ifRead(c.Utilization), Temperature: ifRead(c.Temperature), Power: ifRead(c.Power),
 			Idle: c.Idle, Hour: l.Cfg.Usage.LastHour(c.UUID),
 		})
+		for _, p := range c.Processes {
+			all.GPUMemory[p.Container] = nil
+			if used, known := c.MemoryOf(p.Container); known {
+				all.GPUMemory[p.Container] = &used
+			}
+		}
 	}
 	wire.Reply(w, http.StatusOK, all)
 }

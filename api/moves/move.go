@@ -228,7 +228,7 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 		}
 		for _, card := range l.Host(p.Node).Cards {
 			if slices.Contains(p.Grant.GPUs, card.UUID) {
-				m.GPUs = append(m.GPUs, protocol.NamedCard{Index: card.Index, Model: card.Model})
+				m.GPUs = append(m.GPUs, protocol.NamedCard{Index: card.Index, Model: card.Model, Share: p.Grant.Share.Bytes})
 			}
 		}
 	})

@@ -211,7 +211,7 @@ func (m *planner) resize() (resized bool, err error) {
 		w.Labels = map[string]string{protocol.LabelType: r.Type}
 	}
 	for _, g := range r.GPUs {
-		if g.Count != 0 || len(g.Devices) > 0 {
+		if g.Count != 0 || len(g.Devices) > 0 || g.Options[protocol.OptionShare] != "" {
 			w.HostConfig.DeviceRequests = append(w.HostConfig.DeviceRequests, wish.DeviceWish{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
 		}
 	}
@@ -250,7 +250,7 @@ func (m *planner) resize() (resized bool, err error) {
 	if now.Ports = nil; resized {
 		m.Size = describeSize(&now)
 	}
-	return resized, nil
+	return resized, m.containers.CheckShare(&now)
 }
 
 func describeSize(r *sched.Request) string {

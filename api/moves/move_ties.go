@@ -230,7 +230,7 @@ func (m *planner) examineDevices() {
 	}
 	for _, w := range m.Migrate.Request.GPUs {
 		if w.UUID != "" && len(m.asked.GPUs) == 0 {
-			m.addTie("it asks for GPU %s by its UUID (add --gpus %d)", w.UUID, len(m.Migrate.Request.GPUs))
+			m.addTie("it asks for GPU %s by its UUID (add --gpus %d%s)", w.UUID, len(m.Migrate.Request.GPUs), wish.SpellShare(&m.Migrate.Request))
 		}
 	}
 }

@@ -119,6 +119,11 @@ func (p *plan) update(lost ledger.Lost, c *container.Summary) ledger.Lost {
 	seen := p.nodeNamed(lost.Host).Observed.Containers
 	if at := slices.IndexFunc(seen, func(o ledger.Outsider) bool { return o.ID == c.ID }); at >= 0 && c.State == container.StateRunning {
 		place := withActual(*was.Place(), &seen[at].Grant)
+		for _, card := range p.nodeNamed(lost.Host).Capacity.Cards {
+			if !place.Share.IsZero() && card.UUID == place.GPUs[0] {
+				place.Share.Total = card.Memory
+			}
+		}
 		was.Grant, was.Last = place, nil
 	}
 	return lost

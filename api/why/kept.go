@@ -19,13 +19,16 @@ func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	return ""
 }
 
-// explainKept returns a sentence about the host that is reserved for an entry of the line, or "". The hosts of a gang are
-// named with its needs.
-func explainKept(l *ledger.Ledger, w *ledger.Placement) string {
-	if w.Turn.Host == "" || w.Gang() != nil {
-		return ""
+// explainKept returns a sentence each about the GPUs and the host that are reserved for an entry of the line, or "". The hosts
+// of a gang are named with its needs.
+func explainKept(l *ledger.Ledger, w *ledger.Placement) (says string) {
+	if gpus := describeReserved(l, w); gpus != "" {
+		says = " " + gpus + "."
 	}
-	return " Host " + nameOf(l, w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "."
+	if w.Turn.Host == "" || w.Gang() != nil {
+		return says
+	}
+	return " Host " + nameOf(l, w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "." + says
 }
 
 // describeYielding says why p must stay off a host that is reserved for w while other containers may start there, or

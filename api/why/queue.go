@@ -111,7 +111,7 @@ func (a *Explainer) Line() []Waiter {
 				known[key] = all
 			}
 			why := all.why
-			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" {
+			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" || len(p.Turn.GPUs) > 0 {
 				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
 			}
 			if moves != "" {
@@ -193,7 +193,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	return all
 }
 
-// whyWaiting says why a container waits that cannot be called, or for which a host is kept.
+// whyWaiting says why a container waits that cannot be called, or for which a host or a GPU is kept.
 func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
 	kept := l.Node(p.Turn.Host)
 	switch {
@@ -203,6 +203,8 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 		return "host " + kept.Name + " is reserved for it" + describeBound(l, p) + "; " + lacks
 	case p.Turn.Away:
 		return "no host with free resources can get its image now"
+	case len(p.Turn.GPUs) > 0:
+		return describeReserved(l, p) + "; " + lacks
 	}
 	return lacks
 }

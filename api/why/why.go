@@ -130,7 +130,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		if p.Waits() && never(x.Hosts) {
 			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
-			x.Says = a.standing(l, p, now, sees)
+			x.Says = a.standing(l, p, now, sees) + explainShared(l, &r.Request, may)
 		}
 		if x.Says += explainLastMove(l, p); p.Waits() && p.Turn.Roam != nil && awaited == nil {
 			x.Says += " It can run on any host: " + roamWords + "."
@@ -365,6 +365,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 			x.Says, x.Verdict, x.Hosts = explainHardLimit(over), judgeHardLimit(over), []protocol.HostReason{}
 		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyRoom }):
 			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", ledger.Ordinal(l.WouldStand(r, now))), true
+			x.Says += explainShared(l, &r.Request, may)
 		default:
 			x.Says = "No host can take it now, and it cannot be queued."
 		}
@@ -410,7 +411,7 @@ func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	stopped, rule := a.cards.Stopped(c.Context()), ""
 	for _, h := range x.Hosts {
 		for i := range h.InWay {
-			if h.InWay[i].Stopped = stopped[h.InWay[i].ID]; h.InWay[i].Stopped {
+			if h.InWay[i].Stopped = stopped[h.InWay[i].ID] != ""; h.InWay[i].Stopped {
 				rule = ` Stopped containers keep their resources until they are removed, unless the settings say "stopped": "rest".`
 			}
 		}
@@ -499,6 +500,9 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			if state := lackedCardState(h, &r.Request); len(one.InWay) == 0 && state != "" {
 				one.Reason = "it has a GPU that is " + state + `: see "ddocker nodes"`
 			}
+			if lacksGPUs(h, &r.Request) {
+				one.Reason = cmp.Or(explainReserved(l, h, &r.Request, sees), one.Reason)
+			}
 			if at, known := l.WhenFits(&r.Request, h.ID, now); known {
 				if at.Before(now) {
 					at = now
@@ -525,7 +529,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 // lackedCardState returns the state of a closed card that would do for the request, such as "busy", if the host lacks
 // GPUs for it. Otherwise it returns "".
 func lackedCardState(h *sched.Host, r *sched.Request) string {
-	if !slices.ContainsFunc(sched.Lacks(h, r), func(l sched.Lack) bool { return l.Kind == sched.NoGPU }) {
+	if !lacksGPUs(h, r) {
 		return ""
 	}
 	for i := range h.Cards {
@@ -570,7 +574,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		weight := int64(0)
 		for i := range h.Cards {
 			if card := &h.Cards[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, card.UUID) && cards.Matches(r, card) {
-				weight += 1 << 40
+				weight += (1 << 30) * cmp.Or(g.Share.Bytes>>20, 1) / cmp.Or(h.Held.Shared(card.UUID)>>20, 1) << 10 // a share's part of all
 			}
 		}
 		if kinds[sched.NoCores] || kinds[sched.NoShared] {
@@ -633,6 +637,9 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 			return ""
 		}
 		next := "add " + flag
+		if verb == "" && c.Request.Share() > 0 { // a second --gpus would be refused
+			next = "use " + flag
+		}
 		if p != nil && verb != "" {
 			next = fmt.Sprintf("ddocker %s %s %s", verb, flag, p.Name)
 		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
@@ -651,9 +658,9 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		}
 	}
 	for _, model := range otherModels(l, &r.Request) {
-		said := try("with another GPU model", "", fmt.Sprintf("--gpus %d:'%s'", len(r.Request.GPUs), model), func(c *ledger.Reserve) {
+		said := try("with another GPU model", "", fmt.Sprintf("--gpus %d:'%s'%s", len(r.Request.GPUs), model, wish.SpellShare(&r.Request)), func(c *ledger.Reserve) {
 			for i := range c.Request.GPUs {
-				c.Request.GPUs[i] = sched.GPUWish{Model: model}
+				c.Request.GPUs[i] = sched.GPUWish{Model: model, Share: r.Request.Share()}
 			}
 		})
 		if said != "" {
@@ -674,6 +681,14 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 	}
 	for n := min(len(r.Request.GPUs)-1, mostAdvised); n > 0; n-- {
 		if said := try("with fewer GPUs", "", fmt.Sprint("--gpus ", n), func(c *ledger.Reserve) { c.Request.GPUs = c.Request.GPUs[:n] }); said != "" {
+			return said
+		}
+	}
+	for _, size := range listSmallerShares(l, &r.Request, nodes) {
+		smaller := r.Request.GPUs[0]
+		smaller.Share = size
+		words := "with a " + sched.Bytes(size) + " share of a GPU"
+		if said := try(words, "", spellShare(smaller), func(c *ledger.Reserve) { c.Request.GPUs[0] = smaller }); said != "" {
 			return said
 		}
 	}

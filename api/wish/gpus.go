@@ -1,6 +1,7 @@
 package wish
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/machine/engine"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -18,7 +20,6 @@ const (
 	optionModel   = "model" // compared by sched.SameModel
 	optionMemory  = "mem"   // the minimum of memory, in the format of docker's -m
 	optionProfile = "mig"   // the profile of a MIG device
-	optionShare   = "share" // the size of a share, in the format of docker's -m
 )
 
 // maxGPUs bounds the number of cards that one request may ask for.
@@ -50,6 +51,9 @@ func (w *Wish) gpus(r *sched.Request) error {
 	if specified {
 		r.GPUs, r.AllGPUs = requested.GPUs, requested.AllGPUs
 	}
+	if slices.ContainsFunc(requested.GPUs, func(w sched.GPUWish) bool { return w.Share > 0 }) {
+		return requested.Check() // also for a dry run, which the ledger never sees
+	}
 	return nil
 }
 
@@ -68,11 +72,23 @@ func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
 		return false, fmt.Errorf("%d GPUs are more than any host has: to ask for a model, write N:MODEL, such as 1:3090", cards.Count)
 	case slices.Contains(d.DeviceIDs, ""): // mostly from a variable that was not set
 		return false, noCard("")
+	case kind.Share > 0 && slices.Contains(cards.Names, engine.AllCards):
+		return false, errors.New("a share is a part of one GPU, but the request asks for all GPUs: " + adviseOneGPU)
+	case kind.Share > 0 && cards.Count+len(cards.Names) == 0:
+		return false, errors.New("a share is a part of one GPU, but the request has no number of GPUs, or 0: " + adviseOneGPU)
 	}
 	for range cards.Count {
 		r.GPUs = append(r.GPUs, kind)
 	}
 	return cards.Specified || WantsNone(d), addCards(r, cards.Names, kind)
+}
+
+const adviseOneGPU = "write --gpus 1,share=SIZE, or set the count of the device request to 1"
+
+// WantsShare reports whether the request has the option for a share, be it valid or not.
+func WantsShare(d *DeviceWish) bool {
+	_, has := d.Options[protocol.OptionShare]
+	return has
 }
 
 // WantsNone reports whether the request is what docker makes of "--gpus 0". Libraries write a
@@ -102,13 +118,13 @@ func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
 			if kind.Memory, err = units.RAMInBytes(value); err != nil || kind.Memory <= 0 {
 				return kind, fmt.Errorf("option %s=%s of a device request is not a size such as 20g", key, value)
 			}
-		case optionShare:
-			if kind.Share, err = units.RAMInBytes(value); err != nil || kind.Share <= 0 {
-				return kind, fmt.Errorf("option %s=%s of a device request is not a size such as 8g", key, value)
+		case protocol.OptionShare:
+			if kind.Share, err = protocol.ParseShare(value); err != nil {
+				return kind, err
 			}
 		default:
 			return kind, fmt.Errorf("unknown option %q of a device request: use %s, %s (minimum memory), %s (a part of a GPU's memory) or %s (MIG profile)",
-				key, optionModel, optionMemory, optionShare, optionProfile)
+				key, optionModel, optionMemory, protocol.OptionShare, optionProfile)
 		}
 	}
 	return kind, nil

@@ -32,9 +32,9 @@ func AdviseOnModels(hosts []*sched.Host, r *sched.Request) string {
 		case len(models) == 0 || len(found) == 1:
 		case len(found) == 0:
 			models = shortenModels(models)
-			return fmt.Sprintf("the cluster's GPU models are %s: name one, as in --gpus '1:%s'", strings.Join(models, ", "), models[0])
+			return fmt.Sprintf("the cluster's GPU models are %s: name one, as in --gpus '1:%s'", strings.Join(models, ", "), models[0]+SpellShare(r))
 		default:
-			return fmt.Sprintf("%q can mean %s: name one, as in --gpus '1:%s'", w.Model, strings.Join(found, " or "), found[0])
+			return fmt.Sprintf("%q can mean %s: name one, as in --gpus '1:%s'", w.Model, strings.Join(found, " or "), found[0]+SpellShare(r))
 		}
 	}
 	return ""

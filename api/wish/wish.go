@@ -121,7 +121,7 @@ func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, e
 		}
 		typeName, r.MilliCPU, r.Memory = t.Name, int64(t.Cores)*sched.Core, t.Memory
 		for _, model := range t.GPUs {
-			r.GPUs = append(r.GPUs, sched.GPUWish{Model: sched.PlainModel(model)})
+			r.GPUs = append(r.GPUs, sched.GPUWish{Model: sched.PlainModel(model), Share: t.Share})
 		}
 	}
 	h := &w.HostConfig

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -40,7 +41,7 @@ func gpuWords(n int, wishes []sched.GPUWish) (words []string) {
 	for i := range n {
 		var kind sched.GPUWish
 		if i < len(wishes) {
-			kind = sched.GPUWish{Model: wishes[i].Model, Profile: wishes[i].Profile, Memory: wishes[i].Memory}
+			kind = sched.GPUWish{Model: wishes[i].Model, Profile: wishes[i].Profile, Memory: wishes[i].Memory, Share: wishes[i].Share}
 		}
 		if count[kind]++; count[kind] == 1 {
 			kinds = append(kinds, kind)
@@ -68,7 +69,18 @@ func kindWords(w sched.GPUWish, n int) string {
 	if w.Memory > 0 {
 		words += " mem>=" + short(w.Memory)
 	}
+	if w.Share > 0 {
+		words += " share=" + protocol.FormatShare(w.Share)
+	}
 	return words
+}
+
+// SpellShare returns what advice adds to a value of --gpus so that a share stays a share, such as ",share=8g", or "".
+func SpellShare(r *sched.Request) string {
+	if r.Share() == 0 {
+		return ""
+	}
+	return ",share=" + protocol.FormatShare(r.Share())
 }
 
 // short writes a size in the format of docker's -m, such as "64g".

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/go-units"
+
 	"ddocker/cli/turns"
 	"ddocker/protocol"
 )
@@ -45,6 +47,9 @@ func stateOn(c *protocol.NowCard, h *protocol.NowHost) string {
 	if c.State == protocol.CardFree && h.State != "alive" {
 		return h.State
 	}
+	if c.State == protocol.CardHeld && len(c.Shares) > 0 {
+		return "shared"
+	}
 	return c.State
 }
 
@@ -62,7 +67,7 @@ func (p *Picture) summary() []string {
 }
 
 func (p *Picture) free() string {
-	cards, milli := map[string]int{}, int64(0)
+	cards, milli, share := map[string]int{}, int64(0), int64(0)
 	for _, h := range p.Hosts {
 		if h.State == "alive" {
 			milli += h.FreeMilliCPU
@@ -72,7 +77,9 @@ func (p *Picture) free() string {
 			if stateOn(&c, &h) == protocol.CardFree {
 				n++
 			}
-			cards[shortModel(&c)] = n
+			if cards[shortModel(&c)] = n; len(c.Shares) > 0 && h.State == "alive" {
+				share = max(share, c.FreeForShares)
+			}
 		}
 	}
 	models := slices.Sorted(maps.Keys(cards))
@@ -80,6 +87,9 @@ func (p *Picture) free() string {
 	var words []string
 	for _, model := range models {
 		words = append(words, fmt.Sprint(cards[model], " ", model))
+	}
+	if share >= units.GiB {
+		words = append(words, protocol.FormatGiB(share)+" GiB on a shared GPU")
 	}
 	return strings.Join(append(words, count(int(milli/1000), "core")), ", ")
 }
@@ -103,7 +113,7 @@ func (p *Picture) turn() string {
 }
 
 func (p *Picture) own() string {
-	running, cards := 0, 0
+	running, cards, shares := 0, 0, 0
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
 			if c.Owner == p.User && c.State == "running" {
@@ -114,9 +124,18 @@ func (p *Picture) own() string {
 			if c.Owner == p.User {
 				cards++
 			}
+			for _, s := range c.Shares {
+				if s.Owner == p.User {
+					shares++
+				}
+			}
 		}
 	}
-	return fmt.Sprintf("%s, %s (%s)", count(running, "running container"), count(cards, "GPU"), p.User)
+	held := count(cards, "GPU")
+	if shares > 0 {
+		held += ", " + count(shares, "share")
+	}
+	return fmt.Sprintf("%s, %s (%s)", count(running, "running container"), held, p.User)
 }
 
 func (p *Picture) health() string {

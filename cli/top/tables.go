@@ -50,11 +50,18 @@ func cardRows(p *Picture, levels []rune) (rows [][]cell) {
 			if standing != nil && standing.Kept > 0 && !c.Until.IsZero() { // its time counts anew
 				c.Until = standing.OverAt
 			}
+			if len(c.Shares) > 0 {
+				c.Container = count(len(c.Shares), "share") + ", " + protocol.FormatGiB(c.FreeForShares) + " GiB free"
+			}
 			rows = append(rows, []cell{
 				word(h.Name), word(c.Index), word(shortModel(&c)), word(stateOn(&c, &h)), word(c.Owner), word(c.Container),
 				reading(c.Utilization, 1, "%"), memory, lastHour(c.Hour, levels), reading(c.Temperature, 1, "C"), reading(c.Power, 1000, "W"),
 				p.clock(c.Until), word(joinNotes(p.words.Note(standing, p.Time), cmp.Or(c.Reason, h.Note))),
 			})
+			for _, s := range c.Shares {
+				none, note := cell{rank: nothing}, p.words.Note(findStanding(&h, s.Name), p.Time)
+				rows = append(rows, []cell{word(h.Name), word(c.Index), none, word("share"), word(cmp.Or(s.Account, s.Owner)), word(s.String()), none, none, none, none, none, none, word(note)})
+			}
 		}
 	}
 	return rows

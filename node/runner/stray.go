@@ -98,6 +98,12 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 		e.Request, e.Place = planStray(c, &has, successor)
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
+			for _, card := range h.Cards {
+				if successor != nil && successor.Request.Share() > 0 && slices.Equal(e.Place.GPUs, []string{card.UUID}) {
+					e.Place.Share = sched.Share{Bytes: successor.Request.Share(), Total: card.Memory}
+					e.Request.GPUs[0].Share = e.Place.Share.Bytes
+				}
+			}
 		}
 		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); e.Displaced {
 			e.Volumes = placeholders // the names of its other volumes may mean the successor's

@@ -33,7 +33,7 @@ export function createPage() {
   // explain asks again only when the choice or the free room has changed. Room does not help against a lack
   // of rights, and each such refusal is in the audit log.
   function explain() {
-    const room = state.now.Hosts.map(host => [host.State, host.FreeMilliCPU, host.FreeMemory, host.Cards.map(card => card.State + card.Container)]);
+    const room = state.now.Hosts.map(host => [host.State, host.FreeMilliCPU, host.FreeMemory, host.Cards.map(card => card.State + card.Container + card.FreeForShares)]);
     const question = JSON.stringify([wants(), !why.denied && [room, sum(state.now.Line, w => w.Count ?? 1)], state.trouble]);
     if (question === asked) return;
     asked = question;
@@ -114,8 +114,8 @@ export function createPage() {
   return { title: 'New container', view, leave: () => { left = true; } };
 }
 
-function describeType({ Cores, Memory, GPUs }) {
-  const gpus = [...new Set(GPUs)].map(model => `${GPUs.filter(one => one === model).length}× ${model || 'GPU'}`);
+function describeType({ Cores, Memory, GPUs, Share }) {
+  const gpus = [...new Set(GPUs)].map(model => `${Share ? gib(Share) + ' GiB of one' : GPUs.filter(one => one === model).length + '×'} ${model || 'GPU'}`);
   return facts(Cores && count(Cores, 'core'), Memory && gib(Memory) + ' GiB', ...gpus);
 }
 

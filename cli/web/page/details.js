@@ -1,8 +1,9 @@
 // What a container runs and mounts, its size, and the ways into it.
 import { h } from './dom.js';
-import { count, facts, gib, model, problem, section, sum } from './parts.js';
+import { count, facts, gib, model, problem, section, sum, shareUse } from './parts.js';
 import { listPublished } from './services.js';
 import { recent, redraw, state, tell } from './state.js';
+import { findShare } from './tile.js';
 
 const quote = word => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
@@ -32,7 +33,8 @@ const describeMemory = bytes => (!bytes ? 'no limit on memory' : bytes < 2 ** 30
 const describeMount = m => `${m.Name || m.Source || m.Type} → ${m.Destination}${m.RW ? '' : ' (read-only)'}`;
 
 function setup(c, is) {
-  const gpus = (c.host.Cards ?? []).filter(card => card.Container === c.Name).map(card => `GPU ${card.Index} (${model(card)})`);
+  const gpus = (c.host.Cards ?? []).filter(card => card.Container === c.Name || findShare(card, c.Name))
+    .map(card => `GPU ${card.Index} (${model(card)})` + (card.Shares ? `, share: ${shareUse(findShare(card, c.Name))}` : ''));
   const mounts = (is.Mounts ?? []).toSorted((a, b) => a.Destination.localeCompare(b.Destination));
   return section('details', 'Details', null, h('dl.panel',
     entry('Command', copyable(is.Command.map(quote).join(' '))),

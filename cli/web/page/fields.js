@@ -25,11 +25,15 @@ export function fieldsOf(form) {
     const options = [...first, whole.length > 1 && choice('any', 'Any model', whole), ...models.map(m => choice(conditions(m), m.name, [m])), ['typed', 'As in --gpus…']];
     return h('div.fields', select('GPU model', 'Model', options.filter(Boolean)),
       form.Model === 'typed' ? field('GPUs', 'GPUs', { required: true, placeholder: 'such as 2,mem>=20g' })
-        : !first.some(([value]) => value === form.Model) && field('Number of GPUs', 'Count', { type: 'number', min: 1, required: true }));
+        : !first.some(([value]) => value === form.Model) && [field('Number of GPUs', 'Count', { type: 'number', min: 1, required: true }),
+          field('Share of one GPU', 'Share', { placeholder: 'whole, or such as 8g' })]);
   }
 
   // chosenGPUs returns the value of --gpus.
-  const chosenGPUs = () => ({ '': '', none: '0', any: form.Count, typed: form.GPUs ?? '' })[form.Model] ?? (form.Count || 1) + form.Model;
+  function chosenGPUs() {
+    const share = form.Share ? ',share=' + form.Share : '';
+    return { '': '', none: '0', any: form.Count + share, typed: form.GPUs ?? '' }[form.Model] ?? (form.Count || 1) + form.Model + share;
+  }
 
   return { oninput, field, select, gpuFields, chosenGPUs };
 }

@@ -3,11 +3,11 @@ import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { hasEnded, jobRow, progress } from './jobs.js';
 import { keeping, standingLine } from './keep.js';
-import { badge, clock, count, empty, facts, folder, gib, hue, nameState, person, problem, room, rounded, section, since, sum } from './parts.js';
+import { badge, clock, count, empty, facts, folder, gib, hue, nameState, person, problem, room, rounded, section, shareGiB, since, sum } from './parts.js';
 import { quota } from './quota.js';
 import { describeProspect, isPressing, note } from './standing.js';
 import { recent, redraw, state } from './state.js';
-import { available, findStanding, listModels, tile } from './tile.js';
+import { available, findShare, findStanding, listModels, tile } from './tile.js';
 
 const shortList = 6; // rows before "Show all"
 
@@ -22,7 +22,7 @@ function free() {
   const figure = (name, n, detail, kind) => h('li.panel', { key: name, class: kind }, h('strong', n), h('div', h('b', name), h('p.soft', detail)));
   return section('free', 'Free now', null, h('ul.figures',
     listModels().map(m =>
-      figure(m.name, m.free, facts(`of ${m.all}`, !m.free && m.next < Infinity && 'next about ' + clock(m.next)), m.free > 0 && 'some')),
+      figure(m.name, m.free, facts(`of ${m.all}`, m.left >= 2 ** 30 && `${shareGiB(m.left)} GiB on a shared one`, !m.free && m.next < Infinity && 'next about ' + clock(m.next)), m.free > 0 && 'some')),
     figure('cores', rounded(sum(open, host => host.FreeMilliCPU) / 1000), `${gib(sum(open, host => host.FreeMemory))} GiB on ${count(open.length, 'host')}`)));
 }
 
@@ -102,8 +102,8 @@ class Racks {
 
   row(host) {
     const matches = (...words) => facts(host.Name, ...words).toLowerCase().includes(this.filter);
-    const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, note(findStanding(c, host)), (c.State !== 'free' || available(c, host)) && c.State));
-    const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name) && matches(c.Name, c.Owner, c.Account, note(c.Standing)));
+    const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, ...(c.Shares ?? []).flatMap(s => [s.Name, s.Owner, s.Account]), note(findStanding(c, host)), (c.State !== 'free' || available(c, host)) && c.State));
+    const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name || findShare(card, c.Name)) && matches(c.Name, c.Owner, c.Account, note(c.Standing)));
     const [pressing, others] = [cardless.filter(c => isPressing(c.Standing)), cardless.filter(c => !isPressing(c.Standing))];
     const describe = c => c.Name + (c.Owner && ` (${facts(c.Account ?? c.Owner, note(c.Standing))})`);
     return (cards.length + cardless.length > 0 || matches()) && h('div.rack', { key: host.Name },

@@ -5,6 +5,9 @@ import { redraw, state } from './state.js';
 export const count = (n, thing) => `${n} ${thing}${n === 1 ? '' : 's'}`;
 export const rounded = n => +n.toFixed(n < 10 ? 1 : 0);
 export const gib = bytes => rounded(bytes / 2 ** 30);
+// shareGiB rounds down, so that what is shown as free fits.
+export const shareGiB = bytes => Math.floor(bytes * 10 / 2 ** 30) / 10;
+export const shareUse = share => `${share.Used === undefined ? '–' : shareGiB(share.Used)} / ${shareGiB(share.Bytes)} GiB`;
 export function size(bytes) {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
   return `${rounded(bytes / 1000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;

@@ -12,9 +12,11 @@ function describeLength(nanoseconds) {
 export function quota() {
   const { value } = recent('/ddocker/account', 5, state.mine.map(c => c.State).join());
   if (!value) return null;
-  const { GPUs: held = 0, MilliCPU = 0, Memory = 0 } = value.Held;
-  const { GPUs: most, GPUsUsed: used, HardGPUs, HardGPUsUsed, Time, Idle } = value.Limits ?? {};
-  const limited = Number.isInteger(most), over = limited && used > most;
+  const { GPUs: whole = 0, MilliCPU = 0, Memory = 0 } = value.Held;
+  const limits = value.Limits ?? {}, { Time, Idle } = limits;
+  const { Held: held = whole, Quota: most = limits.GPUs, QuotaUsed: used = limits.GPUsUsed,
+    HardLimit: HardGPUs = limits.HardGPUs, HardLimitUsed: HardGPUsUsed = limits.HardGPUsUsed } = value.Exact ?? {}; // an older agent has no fractions
+  const limited = Number.isFinite(most), over = limited && used > most;
   const triggers = [Time && 'running for ' + describeLength(Time), Idle && 'being idle for ' + describeLength(Idle)].filter(Boolean);
   return h('div.quota.panel', { key: 'quota', class: over && 'pressing' },
     h('p', h('b', limited ? `GPU quota: ${used} of ${most} used` : 'GPU quota: unlimited'),
@@ -22,6 +24,6 @@ export function quota() {
     most > 0 && bar(Math.min(used, most), most),
     over && h('p.soft', 'You are over quota: your newest containers can be preempted when another user is queued for their GPUs.'),
     limited && used < held && h('p.soft', 'Spare containers do not count toward the quota.'),
-    Number.isInteger(HardGPUs) && h('p.soft', `Hard limit for --rm and compose containers: ${HardGPUsUsed} of ${count(HardGPUs, 'GPU')} used.`),
+    Number.isFinite(HardGPUs) && h('p.soft', `Hard limit for --rm and compose containers: ${HardGPUsUsed} of ${count(HardGPUs, 'GPU')} used.`),
     triggers.length > 0 && h('p.soft', `A container can be preempted after ${triggers.join(' or ')}.`));
 }

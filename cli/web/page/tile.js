@@ -1,7 +1,7 @@
 // A card as a tile. Its state is a word and a kind of border; colour only repeats it.
 import { h } from './dom.js';
 import { keepButtons, mayKeep } from './keep.js';
-import { addressOf, facts, gib, hue, minutesSince, model, person, since, sum } from './parts.js';
+import { addressOf, count, facts, gib, hue, minutesSince, model, person, shareGiB, shareUse, since, sum } from './parts.js';
 import { describeTime, isPressing, note } from './standing.js';
 import { manages, state } from './state.js';
 
@@ -9,17 +9,19 @@ export const available = (card, host) => card.State === 'free' && host.State ===
 
 const findHolder = (card, host) => host.Containers.find(c => c.Name === card.Container);
 export const findStanding = (card, host) => findHolder(card, host)?.Standing;
+export const findShare = (card, name) => card.Shares?.find(share => share.Name === name);
 
-// listModels returns the cluster's GPU models by name: a card of each, how many there are and are free, and when the
-// next one should be released.
+// listModels returns the cluster's GPU models by name: a card of each, how many there are and are free, when the
+// next one should be released, and the most bytes that are free on a shared one.
 export function listModels() {
   const models = new Map();
   for (const host of state.now.Hosts) {
     for (const card of host.Cards) {
-      const m = models.get(model(card)) ?? { name: model(card), card, free: 0, all: 0, next: Infinity };
+      const m = models.get(model(card)) ?? { name: model(card), card, free: 0, all: 0, next: Infinity, left: 0 };
       models.set(m.name, m);
       m.all++;
       if (available(card, host)) m.free++;
+      if (card.Shares && host.State === 'alive') m.left = Math.max(m.left, card.FreeForShares ?? 0);
       const ends = host.State === 'alive' ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
       m.next = Math.min(m.next, ...ends.filter(time => minutesSince(time) < 0).map(time => new Date(time)));
     }
@@ -33,18 +35,27 @@ export function tile(card, host) {
   const unused = !standing?.AsleepSince && minutesSince(card.Idle) >= 10 && 'GPU unused for ' + since(card.Idle);
   const held = card.State === 'held';
   const kind = held ? 'held' : available(card, host) ? 'free' : 'closed';
-  const title = held ? card.Container ?? 'In use' : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
+  const title = held ? card.Container ?? (card.Shares ? count(card.Shares.length, 'share') : 'In use') : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
   const memory = card.Memory && (kind === 'free' || card.Used === undefined ? '' : gib(card.Used) + '/') + gib(card.Memory) + ' GiB';
   const sensors = facts(card.Container, card.Model, card.Temperature && card.Temperature + ' °C', card.Power && Math.round(card.Power / 1000) + ' W');
   return h('li.tile', { key: card.UUID, class: kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
     h('p.title', holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, title) : h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
-    held && h('p.soft', person(holder?.Account ?? card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
+    card.Shares && [card.Shares.map(share => shareLines(share, host)), h('p.soft', `${shareGiB(card.FreeForShares ?? 0)} GiB free`, h('span', unused))],
+    held && !card.Shares && h('p.soft', person(holder?.Account ?? card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
       h('span', unused || describeTime(standing, card.Until))),
     note(standing) && h('p.note', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
     card.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, card.Owner) && h('div.buttons', keepButtons(card.Container)),
     card.Reason && h('p.soft', card.Reason),
     lastHour(card.Hour ?? ''));
+}
+
+function shareLines(share, host) {
+  const holder = host.Containers.find(c => c.Name === share.Name), standing = holder?.Standing;
+  const name = holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, share.Name) : share.Name || 'somebody';
+  return [h('p.share', h('span', name, ' ', share.Owner && person(share.Account ?? share.Owner)), ' ', h('span', shareUse(share))),
+    note(standing) && h('p', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
+    share.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, share.Owner) && h('div.buttons', keepButtons(share.Name))];
 }
 
 // lastHour draws the utilization by the minute, with gaps where the card was not read.
