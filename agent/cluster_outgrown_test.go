@@ -170,6 +170,24 @@ func TestAnOutgrownRankFailsItsJobWithoutARetry(t *testing.T) {
 	})
 }
 
+func TestAShareThatTheLedgerHasForgottenComesBackAsAShare(t *testing.T) {
+	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
+		saved := h.save()
+		h.mustRun(wanted{name: "one", gpus: 1, share: 2})
+		h.mustRun(wanted{name: "two", gpus: 1, share: 3})
+		h.loseData()
+		w.found()
+		time.Sleep(time.Minute)
+		h.restore(saved)
+		time.Sleep(2 * time.Minute)
+		for name, gib := range map[string]int64{"one": 2, "two": 3} {
+			if p := h.placement(name); p == nil || p.Grant.Share.Bytes != gib<<30 {
+				t.Errorf("%s has come back as %+v", name, p)
+			}
+		}
+	})
+}
+
 func TestAFatalErrorOfAGPUHitsAllItsShares(t *testing.T) {
 	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
 		h.mustRun(wanted{name: "one", gpus: 1, share: 2})

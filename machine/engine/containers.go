@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -175,6 +176,18 @@ const LabelVariables = "ddocker.job.variables"
 
 // LabelShareVariables lists the variables that the cluster has written for a share of a GPU, as the environment has them.
 const LabelShareVariables = "ddocker.share.variables"
+
+// LabelShareSize has the size of a container's share of a GPU as "PLACEMENT:BYTES", in case the ledger forgets it. With the
+// placement's ID, a label that comes from an image means nothing.
+const LabelShareSize = "ddocker.share.size"
+
+// Share returns the size of the share that the container was made with, or 0.
+func (c *Container) Share() (bytes int64) {
+	if size, isOwn := strings.CutPrefix(c.Labels[LabelShareSize], c.Placement+":"); isOwn {
+		bytes, _ = strconv.ParseInt(size, 10, 64) // 0 if it is no number
+	}
+	return bytes
+}
 
 // LabelCode is on a member that has got new code. It has the cluster's ID of that image.
 const LabelCode = "ddocker.job.code"

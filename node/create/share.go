@@ -3,6 +3,7 @@ package create
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -26,8 +27,16 @@ func (n *Creator) isLimitable(p *ledger.Placement) bool {
 
 // writeShare is writeShareVariables for a body that names its image as this engine knows it.
 func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([]byte, error) {
-	if p.Request.Share() == 0 && !bytes.Contains(body, []byte(engine.LabelShareVariables)) {
+	hasLabel := func(name string) bool { return bytes.Contains(body, []byte(name)) }
+	if p.Request.Share() == 0 && !hasLabel(engine.LabelShareVariables) && !hasLabel(engine.LabelShareSize) {
 		return body, nil
+	}
+	body, err := editBody(body, func(env []string, labels map[string]string) []string {
+		labels[engine.LabelShareSize] = fmt.Sprintf("%s:%d", p.ID, p.Request.Share())
+		return env
+	})
+	if err != nil {
+		return nil, err
 	}
 	var said struct{ Image string }
 	if err := json.Unmarshal(body, &said); err != nil {

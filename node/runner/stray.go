@@ -98,12 +98,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 		e.Request, e.Place = planStray(c, &has, successor)
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
-			for _, card := range h.Cards {
-				if successor != nil && successor.Request.Share() > 0 && slices.Equal(e.Place.GPUs, []string{card.UUID}) {
-					e.Place.Share = sched.Share{Bytes: successor.Request.Share(), Total: card.Memory}
-					e.Request.GPUs[0].Share = e.Place.Share.Bytes
-				}
-			}
+			restoreShare(e, c.Share(), h.Cards)
 		}
 		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); e.Displaced {
 			e.Volumes = placeholders // the names of its other volumes may mean the successor's
@@ -133,6 +128,14 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 		place.Ports = append(place.Ports, sched.Binding{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
 	}
 	return r, place
+}
+
+// restoreShare gives a stray the share that it was made with in place of its whole GPU, if that GPU takes such shares.
+func restoreShare(e *ledger.Enlist, bytes int64, cards []sched.Card) {
+	at := slices.IndexFunc(cards, func(c sched.Card) bool { return slices.Equal(e.Place.GPUs, []string{c.UUID}) })
+	if at >= 0 && bytes >= sched.MinShare && bytes <= cards[at].Shareable() {
+		e.Request.GPUs[0].Share, e.Place.Share = bytes, sched.Share{Bytes: bytes, Total: cards[at].Memory}
+	}
 }
 
 // readyStray prepares the start of a stray. It returns the placement, or nil if the stray may start without one.
