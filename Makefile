@@ -45,7 +45,7 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/wish test/docs test/week)
 # The build tags of the suites that have a target of their own.
-TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services moves shares
+TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
 CI_SUITES := test-timed -- test check sim test-race-short -- test-release test-lab test-web
 # What "make test-all" adds mostly waits, so it runs in three lanes.
@@ -53,7 +53,7 @@ CI_SUITES := test-timed -- test check sim test-race-short -- test-release test-l
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
 SUITES    := test check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
   -- test-metrics test-doctor test-editors test-training test-services test-sshd test-systemd \
-  -- test-faults test-first-day test-first-release test-engines test-shares test-wine \
+  -- test-faults test-first-day test-first-release test-engines test-shares test-wine test-jupyterhub \
   -- test-docker test-moves mutants
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
@@ -163,6 +163,10 @@ test-training: engines build
 test-services: engines build
 	test/services/build.sh bin/services
 	@$(call gotest,-count=1 -tags services,./test/services)
+
+test-jupyterhub: engines build
+	test/jupyterhub/build.sh bin/jupyterhub
+	@$(call gotest,-count=1 -tags jupyterhub,./test/jupyterhub)
 
 test-sshd: engines build
 	test/lab/install.sh mmdebstrap python3-paramiko dropbear-bin rclone sshfs
