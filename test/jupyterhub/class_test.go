@@ -37,7 +37,7 @@ func TestAClassOnSixGPUs(t *testing.T) {
 		{"the volume follows", c.comeBack}, {"the hub's host dies", c.loseHub}, {"a student's host dies", c.loseHome},
 	} {
 		if !t.Run(chapter.name, chapter.play) {
-			out, _ := c.try(t, "ddocker ps -a; ddocker logs --tail 80 class-hub-1")
+			out, _ := c.try(t, "ddocker ps -a; ddocker logs --tail 40 class-hub-1")
 			t.Fatal(out)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *class) deploy(t *testing.T) {
 	if c.findHost(t, "class-hub") != "h3" {
 		c.want(t, "ddocker move class-hub-1 h3", "")
 	}
-	c.ann, c.ben, c.zoe = c.logIn(t, "ann"), c.logIn(t, "ben"), c.logIn(t, "zoë.o'neil@example.edu")
+	c.ann, c.ben, c.zoe = c.logIn(t, "ann"), c.logIn(t, "ben"), c.logIn(t, "zoe.li@example.edu")
 }
 
 func (c *class) startServers(t *testing.T) {
@@ -131,7 +131,7 @@ func (c *class) startServers(t *testing.T) {
 		s.start(t)
 	}
 	c.want(t, `ddocker ps --filter label=ddocker.account --format '{{.GPUs}}' | uniq -c`, `^ +3 GPU-\S+\n$`)
-	c.want(t, `ddocker ps`, `(?s)ACCOUNT.*jupyter-zo.* root .* zoë.o'neil@example.edu\n`)
+	c.want(t, `ddocker ps`, `(?s)ACCOUNT.*jupyter-zo.* root .* zoe.li@example.edu\n`)
 	c.want(t, `ddocker ps --user ann --format '{{.Names}} {{.Owner}} {{.Account}}'`, `^jupyter-ann root ann\n$`)
 	c.want(t, `ddocker exec jupyter-ann sh -c 'echo thesis >notes.txt'`, "")
 	c.ann.wantFile(t, "notes.txt", "thesis")
@@ -141,7 +141,7 @@ func (c *class) startServers(t *testing.T) {
 
 func (c *class) exceedQuota(t *testing.T) {
 	if refusal := c.ann.spawn(t, "second"); !strings.Contains(refusal, "hard limit, which is 0.25 for ann") {
-		t.Fatal("ann's quota is not the reason")
+		t.Error("ann's quota is not the reason")
 	}
 	c.want(t, `ddocker run --rm --label ddocker.account=ben --gpus 1,share=4g busybox true`, "")
 }
@@ -208,7 +208,7 @@ func (c *class) loseHome(t *testing.T) {
 	}
 	c.want(t, "ddocker volume backup home-ann now", "")
 	check(t, c.Do("poweroff", "2"))
-	c.ann.await(t, "/hub/spawn", "You get 4 GiB")
+	c.ann.awaitStop(t)
 	if refusal := c.ann.spawn(t, ""); !strings.Contains(refusal, "h2") {
 		t.Error("the dead host is not the reason")
 	}

@@ -24,7 +24,7 @@ type student struct {
 	client    *http.Client
 }
 
-var formError = regexp.MustCompile(`Error: (.*)`)
+var failure = regexp.MustCompile(`(?s)has failed\..*?<p>(\w[^\n]*)</p>`)
 
 func (c *class) logIn(t *testing.T, name string) *student {
 	t.Helper()
@@ -54,7 +54,7 @@ func (s *student) open(method, path string, form url.Values) (string, error) {
 }
 
 // submit sends a request with the hub's token against forged requests.
-func (s *student) submit(t *testing.T, method, path string, form url.Values) string {
+func (s *student) submit(t *testing.T, method, path string, form url.Values) {
 	t.Helper()
 	s.open(http.MethodGet, "/hub/home", nil) // renews the token; the request below reports errors
 	hub, _ := url.Parse(s.hub + "/hub/")
@@ -63,11 +63,8 @@ func (s *student) submit(t *testing.T, method, path string, form url.Values) str
 			path += "?_xsrf=" + url.QueryEscape(cookie.Value)
 		}
 	}
-	page, err := s.open(method, path, form)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return page
+	_, err := s.open(method, path, form)
+	check(t, err)
 }
 
 func (s *student) await(t *testing.T, path, pattern string) {
@@ -81,25 +78,19 @@ func (s *student) await(t *testing.T, path, pattern string) {
 	})
 }
 
-// spawn starts a server, whose name may be empty. It returns the error that the form shows, or "" when the server answers.
+// spawn starts a server, whose name may be empty. It returns the reason of a failure that the hub shows, or "" when the server answers.
 func (s *student) spawn(t *testing.T, server string) (refusal string) {
 	t.Helper()
 	whose := strings.TrimSuffix(url.PathEscape(s.name)+"/"+server, "/")
-	page := s.submit(t, http.MethodPost, "/hub/spawn/"+whose, nil)
-	lab.Eventually(t, 3*time.Minute, func() (err error) {
-		if shown := formError.FindStringSubmatch(page); shown != nil {
+	s.await(t, "/hub/spawn/"+whose, "")
+	lab.Eventually(t, 2*time.Minute, func() error {
+		page, err := s.open(http.MethodGet, "/hub/spawn-pending/"+whose, nil)
+		if shown := failure.FindStringSubmatch(page); shown != nil {
 			refusal = shown[1]
-			return nil
+		} else if !strings.Contains(page, "<title>JupyterLab") {
+			return fmt.Errorf("the server %s does not start (%v):\n%s", whose, err, page)
 		}
-		if strings.Contains(page, "<title>JupyterLab") {
-			return nil
-		}
-		last, next := page, "/hub/spawn-pending/"
-		if strings.Contains(page, "Relaunch") {
-			next = "/hub/spawn/"
-		}
-		page, err = s.open(http.MethodGet, next+whose, nil)
-		return fmt.Errorf("the server %s does not start (%v):\n%s", whose, err, last)
+		return nil
 	})
 	t.Logf("%s sees %q", whose, refusal)
 	return refusal
@@ -115,7 +106,12 @@ func (s *student) start(t *testing.T) {
 func (s *student) stop(t *testing.T) {
 	t.Helper()
 	s.submit(t, http.MethodDelete, "/hub/api/users/"+url.PathEscape(s.name)+"/server", nil)
-	s.await(t, "/hub/spawn", "You get 4 GiB")
+	s.awaitStop(t)
+}
+
+func (s *student) awaitStop(t *testing.T) {
+	t.Helper()
+	s.await(t, "/hub/spawn-pending/"+url.PathEscape(s.name), "Server not running")
 }
 
 // wantFile reads a file of the student's home through the hub.
