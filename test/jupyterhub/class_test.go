@@ -135,7 +135,7 @@ func (c *class) startServers(t *testing.T) {
 	c.want(t, `ddocker ps --user ann --format '{{.Names}} {{.Owner}} {{.Account}}'`, `^jupyter-ann root ann\n$`)
 	c.want(t, `ddocker exec jupyter-ann sh -c 'echo thesis >notes.txt'`, "")
 	c.ann.wantFile(t, "notes.txt", "thesis")
-	c.want(t, `ddocker volume backup home-ann`, `6h`)
+	c.want(t, `ddocker volume backup home-ann`, `every 6h`)
 	c.zoe.stop(t)
 }
 
@@ -149,7 +149,7 @@ func (c *class) exceedQuota(t *testing.T) {
 // fill leaves no room for a student on a host, where ben may have a share.
 func (c *class) fill(t *testing.T, host string) {
 	t.Helper()
-	c.want(t, `for size in 23g 19g 15g; do
+	c.want(t, `for size in 23g 19g; do
 		while ddocker run -d --stop-signal KILL --label ddocker.node=`+host+` --label filler=`+host+` --gpus 1,share=$size busybox sleep 3600; do :; done
 	done`, "")
 }

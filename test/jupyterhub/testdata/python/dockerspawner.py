@@ -1,4 +1,4 @@
-"""Stands in for DockerSpawner, which conda-forge lacks here. For the page's settings, it sends the requests of version 14."""
+"""Stands in for DockerSpawner, which the suite cannot install. For the page's settings, it sends the requests of version 14."""
 import asyncio
 import re
 
@@ -46,11 +46,12 @@ class DockerSpawner(Spawner):
     async def start(self):
         assert self.remove
         self.ip, self.port, self.env_keep = "0.0.0.0", 8888, []
-        command = (await ask(api.inspect_image, self.image))["Config"]["Cmd"]
+        await ask(api.inspect_image, self.image)
         if await self.inspect():
             await self.delete()
+        command = (await ask(api.inspect_image, self.image))["Config"]["Cmd"]
         host = api.create_host_config(
-            network_mode=self.network_name, mem_limit=self.mem_limit, binds=self.volumes, links={},
+            network_mode=self.network_name, mem_limit=self.mem_limit, binds=self.volumes, links={}, cpu_period=100_000,
             mounts=[docker.types.Mount(**{**m, "source": self.fill(m["source"])}) for m in self.mounts], **self.extra_host_config)
         made = await ask(
             api.create_container, self.image, command, name=self.container, environment=self.get_env(), host_config=host,
