@@ -83,19 +83,22 @@ func (e emptying) join(other emptying) emptying {
 
 // chooseGPUs returns the GPUs that are likely to have room for an entry first, sorted. It returns nil if no reservation helps.
 func (s *softPlan) chooseGPUs(w *ledger.Placement) []string {
+	members := s.l.Entrants(w)
+	if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return m.Request.Share() != w.Request.Share() }) {
+		return nil // a member with a smaller share would be kept off its own gang's GPUs
+	}
 	var hosts []emptying
 	for _, h := range s.listUsable(w) {
 		if e, helps := s.judgeGPUs(w, h); helps {
 			hosts = append(hosts, e)
 		}
 	}
-	members := len(s.l.Entrants(w))
-	if len(hosts) < members {
+	if len(hosts) < len(members) {
 		return nil
 	}
 	slices.SortStableFunc(hosts, emptying.compare)
 	var all emptying
-	for _, e := range hosts[:members] {
+	for _, e := range hosts[:len(members)] {
 		all = all.join(e)
 	}
 	if all.whole == len(all.uuids) {
