@@ -147,6 +147,22 @@ func TestTheStopOfAnOutgrownJobNeedsNoLeaderAndUsesNoRetry(t *testing.T) {
 	})
 }
 
+func TestAnOutgrownContainerDoesNotFailOver(t *testing.T) {
+	inShareCluster(t, 3, func(t *testing.T, w *world, h *member) {
+		h.mustRun(wanted{name: "good", gpus: 1, share: 2, on: "n3"})
+		id := h.mustRun(wanted{name: "big", gpus: 1, share: 2, on: "=~n3", labels: protocol.LabelFailover + "=10s"})
+		gap := func() ledger.Gap {
+			return ledger.See(h.inside().Log, func(l *ledger.Ledger) ledger.Gap { return l.GapOfState(l.PlacementOf(id)) })
+		}
+		w.eventually("it would fail over", func() bool { return gap() == ledger.GapNone })
+		w.hosts[2].useGPU(map[string]int{id: 3})
+		h.wantRunningAfter(8*time.Second, "good")
+		if gap() != ledger.GapEnded {
+			t.Errorf("its gap is %v", gap())
+		}
+	})
+}
+
 func TestAnOutgrownRankFailsItsJobWithoutARetry(t *testing.T) {
 	inShareCluster(t, 2, func(t *testing.T, w *world, h *member) {
 		for rank := range 2 {

@@ -259,6 +259,7 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	counts[Next(&Look{Current: true, Displaced: &ledger.Displaced{}, Container: &engine.Details{}})]++
 	walkFailovers(t, counts[:])
 	walkTimeLimits(t, counts[:])
+	walkShares(t, counts[:])
 	for running, want := range map[bool]Action{true: StopOwed, false: ConfirmStop} {
 		l.Placement, l.Container = &ledger.Placement{Stopped: true, StopOwed: true}, &engine.Details{Running: running}
 		l.Memory, l.Current = Memory{}, true
@@ -274,6 +275,19 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 		t.Errorf("action %d is never due", at)
 	}
 	t.Log("looks by action: ", counts)
+}
+
+// walkShares adds the looks of a container above its share, on a replica that may be behind.
+func walkShares(t *testing.T, counts []int) {
+	l := &Look{Node: "here", Now: noon, Placement: &ledger.Placement{ID: "p", Name: "nb"}}
+	l.Memory.Share, l.Memory.Call = ShareUse{Read: noon, Above: aboveFor}, &Call{}
+	neighbour := flag(func(l *Look, on bool) { l.HasNeighbour = on })
+	walk(l, slices.Concat(placementChoices(), []choice{neighbour}, hostChoices()[:3]), func(l *Look) {
+		action := Next(l)
+		if counts[action]++; (action == StopOutgrown) != (l.runs() && l.HasNeighbour) {
+			t.Fatalf("action %d for %+v", action, l)
+		}
+	})
 }
 
 // walkFailovers adds the looks of the holder and the standby of a container that fails over.
