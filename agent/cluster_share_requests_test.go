@@ -38,9 +38,9 @@ func TestAShareStaysAShareUntilItsUserAsksForSomethingElse(t *testing.T) {
 			w.must(nil, h.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "nb"), strings.NewReader(body), nil))
 			wantShare("nb", bytes)
 		}
-		asks := &container.HostConfig{}
-		asks.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}, Options: map[string]string{"share": "2GiB"}}}
-		run("nb", &container.Config{Image: busybox}, asks)
+		config, asks := &container.Config{Image: busybox, Labels: map[string]string{}}, &container.HostConfig{}
+		askForGPUs(config, asks, 1, 2)
+		run("nb", config, asks)
 		move(`{}`, 2<<30)
 		move(`{"gpus":[{"count":1}]}`, 0)
 		move(`{"gpus":[{"count":1,"options":{"share":"4g"}}]}`, 4<<30)

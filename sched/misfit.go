@@ -164,7 +164,9 @@ func (l Lack) Predicate() string {
 		return "has " + Bytes(l.Free) + " free"
 	case NoGPU:
 		words := "has " + gpus(l.Free, l.What) + " free"
-		if l.Of == OfGPUMemory {
+		if l.Of == OfGPUMemory && l.Free == 0 {
+			words = "has no memory free on any " + l.What
+		} else if l.Of == OfGPUMemory {
 			words = "has at most " + Bytes(l.Free) + " free on one " + l.What
 		}
 		if l.Why != "" {

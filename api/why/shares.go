@@ -68,13 +68,21 @@ func lacksGPUs(h *sched.Host, r *sched.Request) bool {
 	return slices.ContainsFunc(sched.Lacks(h, r), func(l sched.Lack) bool { return l.Kind == sched.NoGPU })
 }
 
+// withLeastShare returns the request with its share, if any, made so small that no GPU is too small for it.
+func withLeastShare(r *sched.Request) *sched.Request {
+	least := *r
+	if least.GPUs = slices.Clone(r.GPUs); r.Share() > 0 {
+		least.GPUs[0].Share = sched.MinShare
+	}
+	return &least
+}
+
 // listSmallerShares returns the sizes that are free on suitable GPUs and less than a request for one GPU asks for, largest first.
 func listSmallerShares(l *ledger.Ledger, r *sched.Request, nodes []string) (sizes []int64) {
 	if len(r.GPUs) != 1 {
 		return nil
 	}
-	least := sched.Request{GPUs: slices.Clone(r.GPUs)}
-	least.GPUs[0].Share = sched.MinShare
+	least := withLeastShare(r)
 	for _, node := range nodes {
 		h := l.Host(node)
 		if h == nil {

@@ -480,7 +480,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Free, one.Lacks, one.Never = h.FreeFor(&r.Request), unsuited.Missing(), true
 			one.Reason, one.Unsuited = "it "+unsuited.Predicate(), true
 		case !joining && !l.CouldHold(h.ID, r):
-			one.Free, one.Lacks, one.Never = h.FreeFor(&r.Request), missing(h, &r.Request), true
+			one.Free, one.Lacks, one.Never = h.FreeFor(withLeastShare(&r.Request)), missing(h, &r.Request), true
 			one.Reason = "it is too small, even when it is empty"
 		case !answers:
 			one.Reason = "it does not answer"
@@ -591,7 +591,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		if weight == 0 {
 			continue
 		}
-		one := holder{protocol.InWay{Name: p.Name, User: p.Owner, Spare: p.Spare, ID: p.Container}, weight}
+		one := holder{protocol.InWay{Name: p.Name, User: p.CountsFor(), Spare: p.Spare, ID: p.Container}, weight}
 		if !sees(p.Owner) {
 			one.Name, one.User = "", hidden
 		}

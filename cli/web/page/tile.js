@@ -38,7 +38,7 @@ export function tile(card, host) {
   const title = held ? card.Container ?? (card.Shares ? count(card.Shares.length, 'share') : 'In use') : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
   const memory = card.Memory && (kind === 'free' || card.Used === undefined ? '' : gib(card.Used) + '/') + gib(card.Memory) + ' GiB';
   const sensors = facts(card.Container, card.Model, card.Temperature && card.Temperature + ' °C', card.Power && Math.round(card.Power / 1000) + ' W');
-  return h('li.tile', { key: card.UUID, class: kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
+  return h('li.tile', { key: card.UUID, class: card.Shares ? 'shared' : kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
     h('p.title', holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, title) : h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
     card.Shares && [card.Shares.map(share => shareLines(share, host)), h('p.soft', `${shareGiB(card.FreeForShares ?? 0)} GiB free`, h('span', unused))],
@@ -53,8 +53,8 @@ export function tile(card, host) {
 function shareLines(share, host) {
   const holder = host.Containers.find(c => c.Name === share.Name), standing = holder?.Standing;
   const name = holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, share.Name) : share.Name || 'somebody';
-  return [h('p.share', h('span', name, ' ', share.Owner && person(share.Account ?? share.Owner)), ' ', h('span', shareUse(share))),
-    note(standing) && h('p', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
+  const says = note(standing) && h('span', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing));
+  return [h('p.share', h('span', name, ' ', share.Owner && person(share.Account ?? share.Owner), ' ', says), ' ', h('span', shareUse(share))),
     share.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, share.Owner) && h('div.buttons', keepButtons(share.Name))];
 }
 

@@ -12,7 +12,7 @@ export function explanation(x) {
     h('ul.rows', x.Hosts.toSorted((a, b) => !!a.Never - !!b.Never).map(host => h('li', { key: host.Host },
       h('div.grow', h('b', host.Host), ' ', h('span.soft', host.Free !== 'room' && facts(host.Free) && `free: ${host.Free}`),
         h('p', facts(facts(host.Lacks) && 'lacks ' + host.Lacks.replace('a core to share', '1 core (one must stay shared)'), host.Reason)),
-        host.InWay?.map(w => h('p.soft', 'held by ' + inWay(w)))),
+        host.InWay?.map(w => h('p.soft', 'held by ' + inWay(w))), host.MoreInWay && h('p.soft', `and by ${host.MoreInWay} more`)),
       h('span.when', host.Never ? 'never' : facts(host.Lacks, host.Reason) ? room(host.Room) : 'available')))),
   ];
 }
