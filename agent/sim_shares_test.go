@@ -30,17 +30,14 @@ func askForGPUs(c *container.Config, hc *container.HostConfig, count, shareGiB i
 	hc.DeviceRequests = []container.DeviceRequest{request}
 }
 
-// chooseShare returns the GiB that the container with this name asks for, or 0 for a whole GPU. Every second schedule
-// has shares, of which two or three fit on a GPU. A repeated create asks for the same.
+// chooseShare returns the GiB that the container with this name asks for, or 0 for a whole GPU. Two or three shares
+// fit on a GPU. A repeated create asks for the same.
 func (s *simulation) chooseShare(name string) int {
-	if s.plan.Seed%2 == 1 {
-		return 0
-	}
-	sum := s.plan.Seed / 2
+	sum := s.plan.Seed
 	for _, letter := range name {
 		sum += uint64(letter)
 	}
-	return []int{3, 4, 0, 7, 4}[sum%5]
+	return []int{3, 4, 0, 7, 0}[sum%5]
 }
 
 // listOverbooked returns the GPUs that the placements hold whole twice, both whole and by shares, or beyond their memory.
