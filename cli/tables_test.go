@@ -120,6 +120,9 @@ func TestListsShowOneUsersRows(t *testing.T) {
 		g.runs(t, "", strings.Fields("jobs -q "+flag)...).wants(t, 0, "mine\n")
 		ps := wordyCluster(t)
 		query, _ := filterQuery([]string{"label=ddocker.owner=ann"})
+		if strings.HasSuffix(flag, "ann") && !strings.Contains(flag, "label=") {
+			query.Set(protocol.QueryAccounts, "1")
+		}
 		if ps.runs(t, "", strings.Fields("ps "+flag)...); !ps.received("GET /containers/json?" + query.Encode()) {
 			t.Errorf("ps %s asked %q", flag, ps.asked)
 		}
