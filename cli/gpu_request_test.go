@@ -64,7 +64,7 @@ func TestGPUsThatNobodyCanUnderstandAreRefused(t *testing.T) {
 		"1,2":               "'1' is not a number and a model",
 		"2,TITAN Xp":        "'2' is not a number and a model",
 		"all,all":           "'all' is not a number and a model",
-		"1,modle=A100":      "unexpected key 'modle' in 'modle=A100': the keys are model, mem, mig",
+		"1,modle=A100":      "unexpected key 'modle' in 'modle=A100': the keys are model, mem, share, mig",
 		"1,mem>20g":         "'1' is not a number and a model",
 		"1,mem>=lots":       "invalid memory (lots): write a size such as mem>=20g",
 		"1,mem>=0":          "invalid memory (0)",
