@@ -206,6 +206,7 @@ func (c *class) loseHome(t *testing.T) {
 	if c.findHost(t, "class-hub") == "h2" {
 		c.want(t, "ddocker move class-hub-1 h1", "")
 	}
+	c.ann.wantFile(t, "notes.txt", "thesis") // a hub that has just started is still checking its servers
 	c.want(t, "ddocker volume backup home-ann now", "")
 	check(t, c.Do("poweroff", "2"))
 	c.ann.awaitStop(t)
