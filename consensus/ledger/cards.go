@@ -89,10 +89,10 @@ func (l *Ledger) closeCards(n *Node) { n.host.Cards = l.cardsWithout(n, "") }
 func (l *Ledger) cardsWithout(n *Node, but string) []sched.Card {
 	cards := n.Capacity.Cards
 	copied := false
-	h := holdersOn(n)
+	h, above := holdersOn(n), n.findAboveShare(but)
 	for i := range cards {
 		why, reserved := l.closedReason(n, h, i), l.findLeastShare(cards[i].UUID)
-		if p := n.findAboveShare(cards[i].UUID, but); p != nil && why.IsZero() {
+		if p := above[cards[i].UUID]; p != nil && why.IsZero() {
 			why = blocked("", p.Name, " uses more than its share")
 		}
 		if why.IsZero() && reserved == 0 {

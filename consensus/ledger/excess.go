@@ -91,15 +91,20 @@ func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.
 // HasOutgrown reports whether the placement rests after a stop for more than its share. A retry would end in the same way.
 func (p *Placement) HasOutgrown() bool { return p.End != nil && p.End.Cause == CauseShare }
 
-// findAboveShare returns a container other than but that keeps new shares off a GPU of the node, or nil.
-func (n *Node) findAboveShare(uuid, but string) (first *Placement) {
+// findAboveShare returns a container other than but for each GPU of the node that it closes, by UUID.
+func (n *Node) findAboveShare(but string) map[string]*Placement {
+	found := map[string]*Placement{}
 	for id, p := range n.held {
-		isAbove := id != but && p.IsAboveShare() && slices.Contains(p.Grant.GPUs, uuid)
-		if isAbove && (first == nil || id < first.ID) {
-			first = p
+		if id == but || !p.IsAboveShare() {
+			continue
+		}
+		for _, uuid := range p.Grant.GPUs {
+			if other := found[uuid]; other == nil || id < other.ID { // all replicas name the same
+				found[uuid] = p
+			}
 		}
 	}
-	return first
+	return found
 }
 
 // Needed returns a share that would be large enough, in whole GiB and with a quarter to spare.
