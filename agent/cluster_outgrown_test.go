@@ -108,6 +108,24 @@ func TestAContainerAboveItsShareGoesOnUntilANeighbourRuns(t *testing.T) {
 	})
 }
 
+func TestARestartAboveItsShareLosesItsGraceBesideANeighbour(t *testing.T) {
+	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
+		big := h.mustRun(wanted{name: "big", gpus: 1, share: 2})
+		h.mustRun(wanted{name: "good", gpus: 1, share: 2})
+		time.Sleep(time.Minute)
+		h.twin.SetLatency(enginetest.Stop, 30*time.Second) // the twin's restart has no grace of its own
+		restarted := make(chan error, 1)
+		go func() { restarted <- h.docker().ContainerRestart(t.Context(), big, container.StopOptions{}) }()
+		time.Sleep(time.Second)
+		h.twin.SetLatency(enginetest.Stop, 0)
+		h.useGPU(map[string]int{big: 3})
+		h.wantRunningAfter(8*time.Second, "good")
+		h.useGPU(nil)
+		w.must(nil, <-restarted)
+		h.wantRunningAfter(time.Minute, "big", "good")
+	})
+}
+
 func TestAContainerGetsMoreOfTheGPUThatItHasClosed(t *testing.T) {
 	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
 		h.useGPU(map[string]int{h.mustRun(wanted{name: "big", gpus: 1, share: 2}): 3})

@@ -66,14 +66,34 @@ func (n *Runners) WatchShares(ctx context.Context) {
 		state := n.Cfg.Machine.GPUs()
 		for _, p := range n.listShares() {
 			n.mu.Lock()
-			use := &n.find(p.ID).memory.Share
-			isDue := use.note(&state, p) && (use.Above > 0 || p.IsAboveShare())
+			m := &n.find(p.ID).memory
+			isNew := m.Share.note(&state, p)
+			use, restarts := m.Share, m.Restarting
 			n.mu.Unlock()
-			if isDue { // the runner's own goroutine may wait long for a leader
+			switch {
+			case !isNew:
+			case restarts && use.Above >= aboveFor:
+				n.InBackground("cut "+p.ID, func() error { return n.cutRestartShort(p, use.Read) })
+			case use.Above > 0 || p.IsAboveShare(): // the runner's own goroutine may wait long for a leader
 				n.InBackground("share "+p.ID, func() error { n.stepOnce(p.ID); return nil })
 			}
 		}
 	}
+}
+
+// cutRestartShort ends the grace of a restart if the container is above its share beside a neighbour. As in interruptRestart,
+// it goes without the turn, and there is no stop to record. Read is the time of the last reading.
+func (n *Runners) cutRestartShort(p *ledger.Placement, read time.Time) error {
+	if !n.hasNeighbour(n.Life, p) {
+		return nil
+	}
+	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
+	if isNextRun := read.Sub(has.StartedAt()) < readingLasts; err != nil || isNextRun {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(n.Life, StopWithin)
+	defer cancel()
+	return n.Cfg.Engine.Stop(ctx, p.Container, new(0))
 }
 
 // listShares includes the placements that rest: their containers may have been started without the ledger.

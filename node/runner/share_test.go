@@ -39,3 +39,11 @@ func TestOnlyTwoFreshReadingsOfThePresentRunStopAContainer(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExcessIsWithdrawnAlsoIfItsContainerRestsAlready(t *testing.T) {
+	p := &ledger.Placement{Node: "here", Container: "c", Last: &sched.Grant{}, Excess: &ledger.Excess{Container: "c", Started: "then"}}
+	l := &Look{Node: "here", Now: noon, Placement: p, Container: &engine.Details{Started: "then"}, Current: true}
+	if !p.Rests() || !needsRunner(p) || Next(l) != RecordExcess || !l.findOutgrow().Over {
+		t.Errorf("needs a runner: %v, action %d", needsRunner(p), Next(l))
+	}
+}

@@ -70,7 +70,7 @@ func (n *Runners) findUnconfirmed(name string) (p *ledger.Placement) {
 // needsRunner reports whether the ledger alone shows that something may be due for a placement of this host.
 func needsRunner(p *ledger.Placement) bool {
 	if p.StopOwed || p.Rests() {
-		return p.StopOwed
+		return p.StopOwed || p.IsAboveShare() // it may have ended while its host was out of the cluster
 	}
 	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0 || p.Excess != nil
 }
