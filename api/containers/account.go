@@ -67,7 +67,7 @@ func (a *Containers) warnOfLabels(c *fleet.Call, labels map[string]string) (warn
 		}
 		warnings = append(warnings, warning)
 	}
-	for _, label := range []string{engine.LabelPlacement, engine.LabelLayout, engine.LabelVariables, engine.LabelShareVariables} {
+	for _, label := range []string{engine.LabelPlacement, engine.LabelLayout, engine.LabelVariables, engine.LabelShareVariables, engine.LabelShareSize} {
 		if labels[label] != "" {
 			warnings = append(warnings, fmt.Sprintf("the label %s is the cluster's own, which it overwrites: leave it out", label))
 		}

@@ -171,7 +171,8 @@ func (d *Details) StartedAt() time.Time {
 // about the others, and the names of the variables that the cluster has set.
 const LabelLayout = "ddocker.job.layout"
 
-// LabelVariables is on the members of a job. It has the names of the variables that the cluster has set or unset.
+// LabelVariables is on the members of a job. It has the names of the variables that the cluster has set or unset. An image
+// that is committed from a member inherits it.
 const LabelVariables = "ddocker.job.variables"
 
 // LabelShareVariables lists the variables that the cluster has written for a share of a GPU, as the environment has them.

@@ -18,9 +18,6 @@ import (
 
 // The variables that tell a member of a job who it is. Every body that the holder completes gets them anew.
 
-// labelVariables lists the variables that the cluster has set or unset. An image that is committed from a member inherits it.
-const labelVariables = engine.LabelVariables
-
 // identity has the facts that a run of a member finds in its variables.
 type identity struct {
 	p       *ledger.Placement
@@ -59,7 +56,7 @@ func writeIdentity(body []byte, p *ledger.Placement, image engine.ImageConfig) (
 		id, earlier := identity{p: p, attempt: p.Job.Starts + 1}, image
 		if labels[engine.LabelPlacement] == p.ID { // a recreation, whose body has all that the image gives
 			id.attempt, earlier = max(id.attempt, readAttempt(env)), engine.ImageConfig{Env: slices.Clone(env), Labels: labels}
-			env = dropVariables(env, strings.Fields(labels[labelVariables])...)
+			env = dropVariables(env, strings.Fields(labels[engine.LabelVariables])...)
 		}
 		if ledger.IsCodeName(p.Image) { // another image has the label only by inheritance
 			id.commit = earlier.Labels[protocol.LabelCodeCommit]
@@ -69,7 +66,7 @@ func writeIdentity(body []byte, p *ledger.Placement, image engine.ImageConfig) (
 			users[nameOf(variable)] = true
 		}
 		for _, variable := range earlier.Env {
-			if name := nameOf(variable); users[name] || !slices.Contains(strings.Fields(earlier.Labels[labelVariables]), name) {
+			if name := nameOf(variable); users[name] || !slices.Contains(strings.Fields(earlier.Labels[engine.LabelVariables]), name) {
 				users[name] = true
 			} else {
 				written[name] = name // without a value, an engine unsets the image's variable
@@ -82,7 +79,7 @@ func writeIdentity(body []byte, p *ledger.Placement, image engine.ImageConfig) (
 			written[name] = name + "=" + value
 		}
 		names := slices.Sorted(maps.Keys(written))
-		env, labels[labelVariables] = dropVariables(env, names...), strings.Join(names, " ")
+		env, labels[engine.LabelVariables] = dropVariables(env, names...), strings.Join(names, " ")
 		return append(env, slices.Sorted(maps.Values(written))...)
 	})
 }

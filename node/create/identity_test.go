@@ -16,7 +16,7 @@ func TestAMemberIsToldWhoItIs(t *testing.T) {
 	dirty := engine.ImageConfig{Labels: map[string]string{protocol.LabelCodeCommit: "abc-dirty"}}
 	committed := engine.ImageConfig{
 		Env:    []string{"DDOCKER_GIT_COMMIT=old", "DDOCKER_VALUE_SEED=1", "WANDB_RUN_GROUP=old", "WANDB_NOTES=own"},
-		Labels: map[string]string{protocol.LabelCodeCommit: "old", labelVariables: "DDOCKER_GIT_COMMIT DDOCKER_VALUE_SEED WANDB_RUN_GROUP NVIDIA_VISIBLE_DEVICES=all"},
+		Labels: map[string]string{protocol.LabelCodeCommit: "old", engine.LabelVariables: "DDOCKER_GIT_COMMIT DDOCKER_VALUE_SEED WANDB_RUN_GROUP NVIDIA_VISIBLE_DEVICES=all"},
 	}
 	for _, c := range []struct {
 		name, body, ref string

@@ -25,18 +25,13 @@ func (n *Creator) isLimitable(p *ledger.Placement) bool {
 	return limit > 0
 }
 
-// writeShare is writeShareVariables for a body that names its image as this engine knows it.
+// writeShare replaces the variables and labels that the cluster has written for an earlier share by those that the container
+// needs now. The body names its image as this engine knows it.
 func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([]byte, error) {
+	share := p.Request.Share()
 	hasLabel := func(name string) bool { return bytes.Contains(body, []byte(name)) }
-	if p.Request.Share() == 0 && !hasLabel(engine.LabelShareVariables) && !hasLabel(engine.LabelShareSize) {
+	if share == 0 && !hasLabel(engine.LabelShareVariables) && !hasLabel(engine.LabelShareSize) {
 		return body, nil
-	}
-	body, err := editBody(body, func(env []string, labels map[string]string) []string {
-		labels[engine.LabelShareSize] = fmt.Sprintf("%s:%d", p.ID, p.Request.Share())
-		return env
-	})
-	if err != nil {
-		return nil, err
 	}
 	var said struct{ Image string }
 	if err := json.Unmarshal(body, &said); err != nil {
@@ -46,26 +41,21 @@ func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([
 	if err != nil && !engine.IsNotFound(err) { // otherwise the create says so
 		return nil, err
 	}
-	return writeShareVariables(body, image.Env, p.Request.Share() > 0, enforced)
-}
-
-// writeShareVariables replaces the variables that the cluster has written for an earlier share by those that the container
-// needs now. Inherited are those of its image.
-func writeShareVariables(body []byte, inherited []string, hasShare, enforced bool) ([]byte, error) {
 	return editBody(body, func(env []string, labels map[string]string) []string {
+		labels[engine.LabelShareSize] = fmt.Sprintf("%s:%d", p.ID, share) // also 0, because the image may have an earlier size
 		earlier := strings.Fields(labels[engine.LabelShareVariables])
 		env = slices.DeleteFunc(env, func(variable string) bool { return slices.Contains(earlier, variable) })
-		if delete(labels, engine.LabelShareVariables); !hasShare {
+		if delete(labels, engine.LabelShareVariables); share == 0 {
 			return env
 		}
 		var written []string
 		for _, name := range []string{cdi.VariableLimit, cdi.VariableRequest} {
-			if env = dropVariables(env, name); setsVariable(inherited, name) {
+			if env = dropVariables(env, name); setsVariable(image.Env, name) {
 				written = append(written, name) // without a value, an engine unsets the image's variable
 			}
 		}
 		for _, variable := range growVariables {
-			if name := nameOf(variable); !enforced && !setsVariable(slices.Concat(env, inherited), name) {
+			if name := nameOf(variable); !enforced && !setsVariable(slices.Concat(env, image.Env), name) {
 				env, written = dropVariables(env, name), append(written, variable)
 			}
 		}
