@@ -176,11 +176,7 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 			if crowd.Matters() {
 				return pickApart(hosts, load, &asks.Request, crowd)
 			}
-			best, misfit := sched.Pick(hosts, load, &c.Request, countCandidates(c))
-			if len(best) > 0 && c.Request.Share() > 0 { // the ledger packs shares, and knows no preferences
-				best = keepPreferred(best, &c.Request)
-			}
-			return best, misfit
+			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
 		}
 		usable, lacks := n.usable(l, &asks, i)
 		usable = slices.DeleteFunc(usable, func(h *sched.Host) bool {
@@ -210,7 +206,11 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 			}
 		}
 		for _, h := range best {
-			ids = append(ids, h.ID)
+			// Among hosts with the same crowd, the ledger packs shares without regard to preferences.
+			isWorse := crowd.Compare(h.ID, best[0].ID) == 0 && c.Request.CountUnmet(h, true) > c.Request.CountUnmet(best[0], true)
+			if !isWorse || c.Request.Share() == 0 {
+				ids = append(ids, h.ID)
+			}
 		}
 		if misfit = refused; misfit != nil {
 			misfit.Lacks = append(misfit.Lacks, lacks...)
@@ -226,15 +226,11 @@ func pickApart(hosts []*sched.Host, load func(string) sched.Load, r *sched.Reque
 	if len(best) == 0 {
 		return nil, misfit
 	}
-	best = keepPreferred(best, r)
+	unmet := func(h *sched.Host) int { return r.CountUnmet(h, false) }
+	least := unmet(slices.MinFunc(best, func(a, b *sched.Host) int { return unmet(a) - unmet(b) }))
+	best = slices.DeleteFunc(best, func(h *sched.Host) bool { return unmet(h) > least })
 	slices.SortStableFunc(best, func(a, b *sched.Host) int { return crowd.Compare(a.ID, b.ID) })
 	return best[:min(len(best), maxApart)], nil
-}
-
-// keepPreferred returns those of some hosts that miss the fewest of the request's preferences.
-func keepPreferred(hosts []*sched.Host, r *sched.Request) []*sched.Host {
-	least := r.CountUnmet(slices.MinFunc(hosts, func(a, b *sched.Host) int { return r.CountUnmet(a) - r.CountUnmet(b) }))
-	return slices.DeleteFunc(hosts, func(h *sched.Host) bool { return r.CountUnmet(h) > least })
 }
 
 // awayPenalty is what a host without the container's networks and volumes is behind the host that

@@ -26,6 +26,26 @@ func TestPlaceSpreadsOverTheEmptiestHosts(t *testing.T) {
 	})
 }
 
+func TestAShareStaysOnTheHostOfItsOldContainerRatherThanJoinOthers(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		for _, h := range w.Hosts {
+			card := nodetest.Card("GPU-"+h.ID, 0)
+			card.Memory = 12 << 30
+			h.Twin.SetGPUs(card.UUID)
+			h.Machine.Plug(card)
+			h.Run()
+		}
+		time.Sleep(time.Minute)
+		share := []sched.GPUWish{{Share: 2 << 30}}
+		w.Hosts[0].Reserve("other", sched.Request{GPUs: share, Host: "n1"})
+		p, _ := w.Hosts[0].Reserve("new", sched.Request{GPUs: share, Prefer: []sched.Rule{{Hosts: []string{"id-n2"}, Weak: true}}})
+		if p.Node != "id-n2" {
+			t.Errorf("it is on %s", p.Node)
+		}
+	})
+}
+
 func TestFullClusterIsRefusedInOneSentence(t *testing.T) {
 	nodetest.InWorld(t, 3, func(w *nodetest.World) {
 		w.Down["id-n3"] = true

@@ -28,14 +28,9 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 			misfit.Lacks = append(misfit.Lacks, lack)
 			continue
 		}
-		c := ranked{host: h, slack: h.Slack(r)}
+		c := ranked{host: h, unmet: r.CountUnmet(h, true), slack: h.Slack(r)}
 		if c.slack == NoSlack {
 			c.spare = h.FreeGPUs("")
-		}
-		for i := range r.Prefer {
-			if !r.Prefer[i].meets(h) {
-				c.unmet++
-			}
 		}
 		var known Load
 		if load != nil {
@@ -56,10 +51,10 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 	return picked, nil
 }
 
-// CountUnmet returns how many of the request's preferred rules the host does not meet, without the weak ones.
-func (r *Request) CountUnmet(h *Host) (n int) {
-	for _, rule := range r.Prefer {
-		if !rule.Weak && !rule.meets(h) {
+// CountUnmet returns how many of the request's preferred rules the host does not meet.
+func (r *Request) CountUnmet(h *Host, withWeak bool) (n int) {
+	for i := range r.Prefer {
+		if rule := &r.Prefer[i]; (withWeak || !rule.Weak) && !rule.meets(h) {
 			n++
 		}
 	}
