@@ -156,7 +156,7 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	case p.Waits(): // a gang waits also if there is room
 		return head + ": " + subject + " waits for free GPUs instead of preempting other users, and can be preempted once it runs"
 	case l.NeverMakesWay(p):
-		return head + ": this container cannot be preempted and counts against the quota first, so " + p.Owner + "'s older containers can be preempted"
+		return head + ": this container cannot be preempted and counts against the quota first, so " + p.CountsFor() + "'s older containers can be preempted"
 	}
 	return head + ": " + subject + " can be preempted when someone is queued for its GPUs"
 }

@@ -85,13 +85,17 @@ func (s cardClaims) remove(uuid, node string) {
 // the reason. The registered cards are copied, because snapshots may use them.
 func (l *Ledger) closeCards(n *Node) { n.host.Cards = l.cardsWithout(n, "") }
 
-// cardsWithout returns the cards of the node's host as if the placement but were within its share.
+// cardsWithout returns the cards of the node's host as they look to the placement but, or to its replacement. The
+// placement's own GPU is neither reserved against it, nor closed for its excess.
 func (l *Ledger) cardsWithout(n *Node, but string) []sched.Card {
 	cards := n.Capacity.Cards
 	copied := false
 	h, above := holdersOn(n), n.findAboveShare(but)
 	for i := range cards {
 		why, reserved := l.closedReason(n, h, i), l.findLeastShare(cards[i].UUID)
+		if own := n.held[but]; own != nil && slices.Contains(own.Grant.GPUs, cards[i].UUID) {
+			reserved = 0
+		}
 		if p := above[cards[i].UUID]; p != nil && why.IsZero() {
 			why = blocked("", p.Name, " uses more than its share")
 		}

@@ -259,6 +259,9 @@ func (l *Ledger) FindNewerCopy(p *Placement, taken, at time.Time) string {
 func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
 	id := fmt.Sprintf("%x", sha256.Sum256([]byte(b.Copy.Stage)))
 	q := &kept.Placement
+	if q.Owner != owner { // it was given away meanwhile
+		q.Account = ""
+	}
 	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
 	b.Unused = true
 	q.Backup = &b

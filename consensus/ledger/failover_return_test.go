@@ -51,3 +51,13 @@ func TestAFailoverIsTakenBackUntilItsContainerIsStartedOrChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverThatIsTakenBackBringsNoAccountBack(t *testing.T) {
+	s := playFailover(t, copiedWeb)
+	s.ledger.Placement("p").Account = "kim"
+	s.all("failover p; advanceto p done new=d")
+	must(t, s.ledger, Command{Chown: &Chown{To: "bob", Kind: KindContainer, Keys: []string{"p"}}})
+	if p := s.all("shelve c on=n1 resume"); p.Container != "c" || p.CountsFor() != "bob" {
+		t.Errorf("it is %+v", p)
+	}
+}

@@ -52,7 +52,7 @@ func (l *Ledger) limit(c *Limit) Result {
 func (l *Ledger) without(n *Node, placement string) *sched.Host {
 	h := *n.host
 	h.Closed, h.Held = "", l.held(n, placement)
-	if l.placements[placement].IsAboveShare() { // it may get a larger share of the GPU that it has closed
+	if p := n.held[placement]; p != nil && !p.Grant.Share.IsZero() {
 		h.Cards = l.cardsWithout(n, placement)
 	}
 	return &h

@@ -82,9 +82,9 @@ type Quotas struct {
 	ledger *Ledger
 	limits settings.Limits
 	// All of these leave out spare containers that can make way, and those that are being stopped.
-	held      map[string]sched.GPUCount // GPUs by owner
-	holders   map[string][]*Placement   // of those GPUs, by owner
-	earmarked map[string]sched.GPUCount // GPUs that containers in line are about to add, by owner
+	held      map[string]sched.GPUCount // GPUs by account
+	holders   map[string][]*Placement   // of those GPUs, by account
+	earmarked map[string]sched.GPUCount // GPUs that containers in line are about to add, by account
 	beyond    map[string]bool           // by placement; nil until it is needed
 }
 
@@ -103,7 +103,7 @@ func (l *Ledger) Quotas() *Quotas {
 		s.held[owner] = s.countHeld(owner, nil)
 	}
 	for id := range l.earmarks {
-		s.earmarked[l.placements[id].Owner] += s.countAdded(l.placements[id])
+		s.earmarked[l.placements[id].CountsFor()] += s.countAdded(l.placements[id])
 	}
 	return s
 }
@@ -129,11 +129,16 @@ func (s *Quotas) countAdded(w *Placement) sched.GPUCount {
 
 // gpuSet has GPUs and shares, with what each counts. So a container and the one that replaces it count once for what
 // they both hold.
-type gpuSet map[string]sched.GPUCount
+type gpuSet map[gpuPart]sched.GPUCount
+
+// gpuPart is a GPU, or a share of it with the name of the share's oldest placement.
+type gpuPart struct{ node, uuid, share string }
 
 func (set gpuSet) sum() (n sched.GPUCount) {
-	for _, count := range set {
-		n += count
+	for part, count := range set {
+		if part.share == "" || set[gpuPart{part.node, part.uuid, ""}] == 0 { // a share may replace the whole GPU, or the reverse
+			n += count
+		}
 	}
 	return n
 }
@@ -147,8 +152,8 @@ func (set gpuSet) merge(other gpuSet) {
 // addGPUs adds the GPUs of a placement's grant on a node to a set. MIG devices of one GPU count as one.
 func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) {
 	if !g.Share.IsZero() {
-		first := cmp.Or(l.placements[p.Replaces], p)
-		set[first.ID] = max(set[first.ID], g.Share.Fraction())
+		part := gpuPart{node, g.GPUs[0], cmp.Or(l.placements[p.Replaces], p).Name}
+		set[part] = max(set[part], g.Share.Fraction())
 		return
 	}
 	cards := l.nodes[node].host.Cards
@@ -156,7 +161,7 @@ func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) 
 		if at := slices.IndexFunc(cards, func(c sched.Card) bool { return c.UUID == uuid }); at >= 0 {
 			uuid = cmp.Or(cards[at].Of, uuid)
 		}
-		set[node+"/"+uuid] = sched.OneGPU
+		set[gpuPart{node, uuid, ""}] = sched.OneGPU
 	}
 }
 
@@ -274,9 +279,10 @@ func (s *Quotas) markBeyond(holders []*Placement, quota sched.GPUCount) {
 	slices.SortFunc(holders, func(a, b *Placement) int {
 		return cmp.Or(yes[s.ledger.NeverMakesWay(b)]-yes[s.ledger.NeverMakesWay(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
-	gpus := gpuSet{}
+	gpus, isOver := gpuSet{}, false
 	for _, p := range holders {
-		if s.ledger.addGPUs(gpus, p, p.Node, &p.Grant); gpus.sum() > quota {
+		if s.ledger.addGPUs(gpus, p, p.Node, &p.Grant); isOver || gpus.sum() > quota {
+			isOver = true
 			for _, m := range s.ledger.Together(p) {
 				s.beyond[m.ID] = true
 			}

@@ -350,7 +350,7 @@ func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 	if p.Request.Share() > 0 { // it must not be packed onto another GPU
 		pinned := runs
 		pinned.Request = p.askForLast(runs.Request)
-		if grant, lack, ok := l.grantOn(l.nodes[p.Node], &pinned, nil); ok {
+		if grant, lack, ok := l.grantOn(l.nodes[p.Node].withoutReservations(), &pinned, nil); ok {
 			return grant, lack, true
 		}
 	}

@@ -43,6 +43,16 @@ func (l *Ledger) findLeastShare(uuid string) int64 {
 	return cmp.Or(w.Request.Share(), math.MaxInt64)
 }
 
+// withoutReservations returns a copy of the node on which no GPU is reserved.
+func (n *Node) withoutReservations() *Node {
+	open, host := *n, *n.host
+	open.host, host.Cards = &host, slices.Clone(host.Cards)
+	for i := range host.Cards {
+		host.Cards[i].Reserved = 0
+	}
+	return &open
+}
+
 // compareFor orders the candidates of a reservation: replicas stay apart, and then a share joins the fullest shared GPU.
 // The proposer cannot know of the GPU that a simultaneous share has just begun to fill.
 func (l *Ledger) compareFor(c *Reserve, crowd *Crowd, a, b *Node) int {

@@ -111,6 +111,33 @@ func TestAShareIsResizedAndReplacedOnAFullGPU(t *testing.T) {
 	}
 }
 
+func TestAServiceChangesBetweenAShareAndAWholeGPUAtItsHardLimit(t *testing.T) {
+	l, replaces := sharing(t, settings.Limit{HardGPUs: new(1.0)}, 2), ""
+	for i, gibs := range []int64{0, 8, 0} {
+		r := share(fmt.Sprint("web", i), gibs, "n1")
+		r.Replaces, r.Labels = replaces, map[string]string{labelProject: "shop"}
+		if create(t, l, r); l.Quotas().Held("alice") != sched.OneGPU {
+			t.Errorf("with %s, the service counts as %s GPUs", r.Name, l.Quotas().Held("alice"))
+		}
+		must(t, l, Command{Release: &Release{Placement: replaces}})
+		replaces = r.Placement
+	}
+}
+
+func TestARunningShareRegainsAReservedGPU(t *testing.T) {
+	l, whole := sharing(t, settings.Limit{}, 1), share("whole", 0, "n1")
+	whole.Wait = true
+	for _, r := range []*Reserve{share("a", 8, "n1"), share("b", 8, "n1"), whole} {
+		create(t, l, r)
+	}
+	stopShare(t, l, "a")
+	must(t, l, Command{Arrange: &Arrange{Placement: "whole", GPUs: []string{"GPU-n1-0"}}})
+	if do(t, l, Command{Wake: &Wake{Placement: "a", Node: "n1"}}).Refusal == nil {
+		t.Error("a stopped share starts on a reserved GPU")
+	}
+	must(t, l, Command{Wake: &Wake{Placement: "a", Node: "n1", Runs: true}})
+}
+
 func TestSharesCountForTheirAccountsUntilTheyAreGivenAway(t *testing.T) {
 	l := sharing(t, settings.Limit{GPUs: new(0.25), HardGPUs: new(0.5)}, 2)
 	notebook := func(name, account string) *Reserve {

@@ -59,8 +59,8 @@ func (s *softPlan) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Pla
 // Otherwise a long sweep would take one shared GPU after the other.
 func isServed(w *ledger.Placement, jobs map[string][]*ledger.Placement) bool {
 	return slices.ContainsFunc(jobs[w.CountsFor()], func(p *ledger.Placement) bool {
-		isAlike := p.Request.Share() == w.Request.Share() && len(p.Grant.GPUs) >= len(w.Request.GPUs)
-		return isAlike && p.HeldSince().After(w.Turn.Since)
+		isAlike := p.Request.AllGPUs == w.Request.AllGPUs && slices.Equal(p.Request.GPUs, w.Request.GPUs)
+		return isAlike && (p.Gang() == nil) == (w.Gang() == nil) && p.HeldSince().After(w.Turn.Since)
 	})
 }
 
@@ -113,6 +113,9 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	stays := map[string]stay{}
 	for _, p := range placed {
 		stays[p.ID] = s.judgeStay(p, w)
+		if p.EndsAt().After(s.now) && s.now.Sub(w.Turn.Since) >= keepWithin { // no host is kept while its room is more than a day away
+			stays[p.ID] = min(stays[p.ID], stayServes)
+		}
 		if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID && heir.Request.Share() > 0 {
 			return emptying{}, false // a container would be stopped for a share that may not take its place
 		}

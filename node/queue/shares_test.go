@@ -29,6 +29,12 @@ func TestSharesAndWholeGPUsTakeTurns(t *testing.T) {
 		"two GPUs are reserved for two":        noLimits + twoGPUs + two + "add x3 alice any 1 share=8; add big bob any 2; gpus big GPU-a2 GPU-a3",
 		"the other shared GPU stays open":      noLimits + twoGPUs + two + "pass 1h; add x3 alice any 1 share=8; add big bob any 1; gpus big GPU-a3; add x4 carol any 1 share=4 now",
 		"the reservation follows the turnover": noLimits + twoGPUs + two + "add x3 alice any 1 share=8; add big bob any 1; pass 1h; end x1; add x4 alice any 1 share=8; end x2; gpus big GPU-a2",
+		"after a day also beside long times":   noLimits + oneGPU + "add x1 alice any 1 share=8 time=72h; add big bob any 1; gpus big; pass 25h; gpus big GPU-a3",
+		"a single job does not serve a gang": noLimits + "add db rich b 2 compose; add web rich a 3 compose; add w carol b 1; add v carol b 1;" + two +
+			"add g bob any 1 gang; add j bob any 1 job; first j all; end w; want j=runs; gpus g0 GPU-a3 GPU-b2",
+		"a share is resized on a reserved GPU": stream + "add big bob any 1; gpus big GPU-a3; move x1 a",
+		"room that is being made counts for the account": twoGPUs + `limits {"*": {"gpus": 1, "idle": "2h"}, "rich": {"gpus": "none"}}; add w1 bob any 1; add w2 carol any 1;` +
+			"sleep w1 3h; sleep w2 3h; add k1 root any 1 account=kim; add k2 root any 1 account=kim; add l1 root any 1 account=lee; want w1=asleep/l1/15 w2=asleep/k1/15",
 		"not beside a service":                 noLimits + oneGPU + "add llm alice any 1 share=8 compose; add big bob any 1; gpus big; add x carol any 1 share=2 now",
 		"not for a spare container":            stream + "add big bob any 1 spare; gpus big",
 		"not over the quota":                   oneGPU + two + `limits {"*": {"gpus": 1}, "bob": {"gpus": 0.5}}; add big bob any 1; gpus big`,
