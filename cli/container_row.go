@@ -71,7 +71,7 @@ func containerTable() table {
 		screen: []column{
 			{title: "NAME", cell: "{{.Names}}"},
 			{title: "USER", cell: "{{.User}}", optional: true, drop: 1},
-			{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
+			accountColumn,
 			{title: "HOST", cell: "{{.Host}}"},
 			{title: "STATUS", cell: "{{.Status}}"},
 			{title: "GPU", cell: "{{.GPU}}", optional: true, cut: 7, drop: 2},

@@ -156,7 +156,7 @@ func (a *app) listJobs(ctx context.Context, cluster *connection, o *jobsOptions)
 	t.screen = []column{
 		{title: "NAME", cell: "{{.Name}}"},
 		{title: "USER", cell: "{{.User}}", drop: 2},
-		{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
+		accountColumn,
 		{title: "WAITS", cell: "{{.Waits}}", drop: 1},
 		{title: "RUNS", cell: "{{.Runs}}"},
 		{title: "DONE", cell: "{{.Done}}"},

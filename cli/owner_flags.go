@@ -79,9 +79,11 @@ func (o *ownerFlags) selects(chosen, owner, account string) bool {
 	return chosen == "" || chosen == owner || chosen == account && !o.mine
 }
 
+var accountColumn = column{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1}
+
 // addAccounts adds their column to a piped table, if a row has an account. It comes last, so that the others keep their places.
 func addAccounts[Row any](t *table, rows []Row, accountOf func(Row) string) {
 	if slices.ContainsFunc(rows, func(r Row) bool { return accountOf(r) != "" }) {
-		t.columns += "\t{{or .Account \"-\"}}"
+		t.columns += "\t" + accountColumn.cell
 	}
 }

@@ -115,7 +115,7 @@ func (a *app) queue(ctx context.Context, o listing, owner *ownerFlags) error {
 			{title: "#", cell: "{{.Position}}"},
 			{title: "NAME", cell: "{{.Name}}"},
 			{title: "USER", cell: "{{.User}}", drop: 1},
-			{title: "ACCOUNT", cell: `{{or .Account "-"}}`, optional: true, cut: 16, drop: 1},
+			accountColumn,
 			{title: "WANTS", cell: "{{.Wants}}", cut: 28, drop: 2},
 			{title: "WAITED", cell: "{{.Waited}}", drop: 4},
 			{title: "STARTS", cell: "{{.Room}}", drop: 3, optional: true},

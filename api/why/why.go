@@ -574,7 +574,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		weight := int64(0)
 		for i := range h.Cards {
 			if card := &h.Cards[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, card.UUID) && cards.Matches(r, card) {
-				weight += (1 << 30) * cmp.Or(g.Share.Bytes>>20, 1) / cmp.Or(h.Held.Shared(card.UUID)>>20, 1) << 10 // a share's part of all
+				weight += int64(min(g.CountGPUs(), sched.OneGPU)) << 30
 			}
 		}
 		if kinds[sched.NoCores] || kinds[sched.NoShared] {

@@ -34,7 +34,7 @@ const describeMount = m => `${m.Name || m.Source || m.Type} → ${m.Destination}
 
 function setup(c, is) {
   const gpus = (c.host.Cards ?? []).filter(card => card.Container === c.Name || findShare(card, c.Name))
-    .map(card => `GPU ${card.Index} (${model(card)})` + (card.Shares ? `, share: ${shareUse(findShare(card, c.Name))}` : ''));
+    .map(card => `GPU ${card.Index} (${model(card)})` + (findShare(card, c.Name) ? `, share: ${shareUse(findShare(card, c.Name))}` : ''));
   const mounts = (is.Mounts ?? []).toSorted((a, b) => a.Destination.localeCompare(b.Destination));
   return section('details', 'Details', null, h('dl.panel',
     entry('Command', copyable(is.Command.map(quote).join(' '))),
