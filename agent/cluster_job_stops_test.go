@@ -112,3 +112,14 @@ func TestAGangReachesItsTimeLimitAsAWhole(t *testing.T) {
 		h.wantJob(time.Second, "llm", "runs", "runs")
 	})
 }
+
+func TestARestartWithALongGraceKeepsAContainerWithRm(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.found()
+		h := w.hosts[0]
+		w.must(nil, h.configure(w.soon(), `{"limits": {"*": {"grace": "5s"}}}`))
+		h.mustRun(wanted{name: "nb", remove: true, stopTimeout: 600})
+		w.must(nil, h.docker().ContainerRestart(w.soon(), "nb", container.StopOptions{}))
+		h.wantRunningAfter(time.Minute, "nb")
+	})
+}

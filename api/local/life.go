@@ -194,11 +194,11 @@ func (l *Local) stopIfNeeded(restart *http.Request, version, container string) e
 }
 
 // mayOutlastGrace reports whether the stop of a restart may take longer than the grace that the limits give. A container
-// cannot be preempted during a restart, so such a stop must come before.
+// cannot be preempted during a restart, so such a stop must come before. With --rm it is never preempted, and a stop would remove it.
 func (l *Local) mayOutlastGrace(restart *http.Request, container string) bool {
 	var grace time.Duration
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
-		if p := lg.PlacementOf(container); p != nil && lg.Settings().Limits != nil {
+		if p := lg.PlacementOf(container); p != nil && !p.AutoRemove && lg.Settings().Limits != nil {
 			grace = lg.Settings().Limits.Of(p.CountsFor()).Grace
 		}
 	})
