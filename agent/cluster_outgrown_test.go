@@ -160,7 +160,7 @@ func TestTheStopOfAnOutgrownJobNeedsNoLeaderAndUsesNoRetry(t *testing.T) {
 		for _, h := range w.hosts {
 			h.start()
 		}
-		h.wantJob(2*time.Minute, "fit", `failed: outgrew its GPU share: used 3 GB of GPU 0 on host n1 with a share of 2 GB; submit the job again with "--gpus 1,share=4g"`)
+		h.wantJob(2*time.Minute, "fit", `failed: outgrew its GPU share: used 3 GB of GPU 0 on host n1 with a share of 2 GB; give it more with "ddocker move --start --gpus 1,share=4g fit"`)
 		w.wantSaid(h.readNotices(), "job fit has failed (outgrew its GPU share: used 3 GB")
 	})
 }

@@ -152,6 +152,9 @@ func gpuCount(text string) (int, error) {
 		return -1, nil
 	}
 	n, err := strconv.Atoi(text)
+	if part, notNumber := strconv.ParseFloat(text, 64); notNumber == nil && part > 0 && part < 1 {
+		return 0, fmt.Errorf("invalid count (%s): ask for a part of a GPU by its memory, such as 1,share=8g", text)
+	}
 	if err != nil {
 		return 0, fmt.Errorf(`invalid count (%s): value must be either "all" or an integer. To ask for a model, write N:MODEL such as 1:"TITAN Xp"`, text)
 	}

@@ -212,7 +212,7 @@ func (r *Request) gpuWords() []string {
 		return []string{"all GPUs"}
 	}
 	if share := r.Share(); share > 0 {
-		return []string{"a " + Bytes(share) + " share of one " + r.GPUs[0].words()}
+		return []string{"a share of " + Bytes(share) + " on one " + r.GPUs[0].words()}
 	}
 	var words []string
 	left := slices.Clone(r.GPUs)

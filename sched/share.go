@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 )
 
 // A GPU is free, held whole, or shared. A share is a part of one GPU's memory, and the containers take turns computing.
@@ -64,23 +65,24 @@ func (c *Card) Shareable() int64 {
 	return max(0, c.Memory-driverReserve)
 }
 
-// GPUCount is a number of GPUs in thousandths. Integers keep sums the same on all replicas.
+// GPUCount is a number of GPUs in fixed point. Integers keep sums the same on all replicas.
 type GPUCount int64
 
-// OneGPU is a whole GPU.
-const OneGPU GPUCount = 1000
+// OneGPU is a whole GPU. Thirds and eighths of it are exact. It is coarse enough that 6 GiB count as a quarter of a GPU
+// whose driver reports a few MiB less than 24 GiB.
+const OneGPU GPUCount = 1200
 
 // WholeGPUs returns the count of n GPUs.
 func WholeGPUs(n int) GPUCount { return GPUCount(n) * OneGPU }
 
-// Float returns the number of GPUs, such as 1.25.
-func (n GPUCount) Float() float64 { return float64(n) / float64(OneGPU) }
+// Float returns the number of GPUs, rounded to thousandths.
+func (n GPUCount) Float() float64 { return math.Round(float64(n)*1000/float64(OneGPU)) / 1000 }
 
 // RoundUp returns the smallest number of whole GPUs that is not less.
 func (n GPUCount) RoundUp() int { return int((n + OneGPU - 1) / OneGPU) }
 
 // String returns the number of GPUs, such as "2" or "0.083".
-func (n GPUCount) String() string { return trimZeros(fmt.Sprintf("%d.%03d", n/OneGPU, n%OneGPU)) }
+func (n GPUCount) String() string { return strconv.FormatFloat(n.Float(), 'f', -1, 64) }
 
 // CountGPUs returns how many GPUs the grant has. A share counts as its fraction, and a MIG device as one.
 func (g *Grant) CountGPUs() GPUCount {

@@ -78,6 +78,7 @@ func withLeastShare(r *sched.Request) *sched.Request {
 }
 
 // listSmallerShares returns the sizes that are free on suitable GPUs and less than a request for one GPU asks for, largest first.
+// A program would outgrow a share that is much smaller than the one that it has asked for.
 func listSmallerShares(l *ledger.Ledger, r *sched.Request, nodes []string) (sizes []int64) {
 	if len(r.GPUs) != 1 {
 		return nil
@@ -91,7 +92,7 @@ func listSmallerShares(l *ledger.Ledger, r *sched.Request, nodes []string) (size
 		for i := range h.Cards {
 			c := &h.Cards[i]
 			free := h.FreeForShares(c) &^ (sched.MinShare/2 - 1) // a round number
-			isSmaller := free < r.Share() || r.Share() == 0 && h.Held.Shared(c.UUID) > 0
+			isSmaller := free < r.Share() && free >= r.Share()*3/4 || r.Share() == 0 && h.Held.Shared(c.UUID) > 0
 			if isSmaller && free >= sched.MinShare && least.Takes(c) {
 				sizes = append(sizes, free)
 			}

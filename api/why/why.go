@@ -275,6 +275,9 @@ func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Tim
 		case h.Closed != "":
 			return fmt.Sprintf("%s, which is %s. It cannot be queued there: start it with \"ddocker start %s\" when the host has free resources, or add --move to start it elsewhere.", where, h.Closed, p.Name)
 		}
+		if p.PresentExcess().IsStop() { // a plain start would end in the same way
+			return where + "."
+		}
 		if p.IsDoneJob() {
 			return fmt.Sprintf(`It has finished, and its files are on host %s: "ddocker jobs fetch %s PATH" copies them.`, h.Name, p.Name)
 		}
@@ -687,7 +690,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 	for _, size := range listSmallerShares(l, &r.Request, nodes) {
 		smaller := r.Request.GPUs[0]
 		smaller.Share = size
-		words := "with a " + sched.Bytes(size) + " share of a GPU"
+		words := "with a share of " + sched.Bytes(size)
 		if said := try(words, "", spellShare(smaller), func(c *ledger.Reserve) { c.Request.GPUs[0] = smaller }); said != "" {
 			return said
 		}

@@ -126,7 +126,7 @@ func (e *Excess) Remedy(p *Placement) (words, typed string) {
 	switch isOfCompose := p != nil && p.Labels[labelProject] != ""; {
 	case p == nil, p.AutoRemove:
 		return "run it again with", flag
-	case p.Job != nil:
+	case p.Gang() != nil:
 		return "submit the job again with", flag
 	case isOfCompose && needsWhole:
 		return "in its compose file, remove the GPU's option", "share"

@@ -181,7 +181,7 @@ type rank struct {
 	extra bool      // it is not covered by its owner's quota: these come last
 	long  bool      // it has waited for longWait: these come first, by their time alone
 	plain bool      // it wants no GPU
-	held  int64     // thousandths of GPUs that the account's other containers hold; for a plain one, of cores
+	held  int64     // the GPUs that the account's other containers hold; for a plain one, thousandths of cores
 	since time.Time // as Turn.Rank
 	id    string
 }

@@ -93,7 +93,7 @@ func TestAShareIsResizedAndReplacedOnAFullGPU(t *testing.T) {
 	for _, r := range []*Reserve{service("a", ""), service("b", ""), service("new-a", "a"), service("new-b", "b")} {
 		create(t, l, r)
 	}
-	if held := l.Quotas().Held("alice").String(); held != "0.916" {
+	if held := l.Quotas().Held("alice").String(); held != "0.917" {
 		t.Errorf("two pairs count as %s GPUs", held)
 	}
 	must(t, l, Command{Release: &Release{Placement: "a"}})

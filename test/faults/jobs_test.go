@@ -40,7 +40,7 @@ func TestASweepOfPythonEndsWithoutItsClientAndItsLeader(t *testing.T) {
 		}
 	})
 	leader, others := w.leader()
-	desk, code, results := others[0], t.TempDir(), filepath.Join(w.Dir, "results")
+	desk, code, results := others[0], t.TempDir(), filepath.Join(w.Dir, "sweep-results")
 	if err := errors.Join(os.Mkdir(results, 0o777), os.Mkdir(filepath.Join(code, "model"), 0o777)); err != nil {
 		t.Fatal(err)
 	}
