@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/enginetest"
@@ -72,6 +73,7 @@ func stopOutgrown(t *testing.T, stopped string) {
 		for _, path := range []string{"/containers/json?all=1", "/ddocker/why/big", protocol.PathNotices} {
 			w.wantSaid(h.get(path), "used 3 GB of GPU 0 on host n1 with a share of 2 GB", "ddocker move --start --gpus 1,share=4g big")
 		}
+		w.must(h.docker().ContainersPrune(w.soon(), filters.Args{}))
 		w.must(nil, h.docker().ContainerStart(w.soon(), "big", container.StartOptions{}))
 		h.wantRunningAfter(time.Minute, "big", "good", "next")
 		if p := h.placement("big"); p.Excess != nil {
@@ -162,6 +164,20 @@ func TestTheStopOfAnOutgrownJobNeedsNoLeaderAndUsesNoRetry(t *testing.T) {
 		}
 		h.wantJob(2*time.Minute, "fit", `failed: outgrew its GPU share: used 3 GB of GPU 0 on host n1 with a share of 2 GB; give it more with "ddocker move --start --gpus 1,share=4g fit"`)
 		w.wantSaid(h.readNotices(), "job fit has failed (outgrew its GPU share: used 3 GB")
+		h.postBody("/ddocker/containers/fit/move", `{"gpus":[{"count":1,"options":{"share":"4g"}}],"start":true}`)
+		h.wantRunningAfter(time.Minute, "fit", "good")
+	})
+}
+
+func TestADrainedHostKeepsItsDriverOpenForShares(t *testing.T) {
+	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
+		h.mustRun(wanted{name: "nb", gpus: 1, share: 2})
+		h.mustPost("/ddocker/nodes/n1/drain")
+		if h.inside().drained() {
+			t.Error("the driver may be closed while a share runs")
+		}
+		w.must(nil, h.docker().ContainerRemove(w.soon(), "nb", container.RemoveOptions{Force: true}))
+		w.eventually("the driver may be closed", h.inside().drained)
 	})
 }
 

@@ -112,11 +112,12 @@ func memoryPercent() int {
 	return int(100 * (total - free) / total)
 }
 
-// drained reports whether this host is drained, and takes no new containers.
+// drained reports whether this host is drained, and has no share of a GPU that must be watched.
 func (a *agent) drained() (drained bool) {
 	a.Log.View(func(l *ledger.Ledger) {
 		n := l.Node(a.ID.NodeID())
-		drained = n != nil && n.Drained != ""
+		hasShare := func(p *ledger.Placement) bool { return !p.Grant.Share.IsZero() }
+		drained = n != nil && n.Drained != "" && len(l.SelectOn(n.Node, hasShare)) == 0
 	})
 	return drained
 }

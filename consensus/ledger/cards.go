@@ -83,14 +83,14 @@ func (s cardClaims) remove(uuid, node string) {
 
 // closeCards updates the cards of the node's host: those that must not be granted are closed, with
 // the reason. The registered cards are copied, because snapshots may use them.
-func (l *Ledger) closeCards(n *Node) { n.host.Cards = l.cardsWithout(n, "") }
+func (l *Ledger) closeCards(n *Node) { n.host.Cards = l.cardsWithout(n, "", noPlacement) }
 
 // cardsWithout returns the cards of the node's host as they look to the placement but, or to its replacement. The
-// placement's own GPU is neither reserved against it, nor closed for its excess.
-func (l *Ledger) cardsWithout(n *Node, but string) []sched.Card {
+// placement's own GPU is neither reserved against it, nor closed for its excess or that of a container that is gone.
+func (l *Ledger) cardsWithout(n *Node, but string, gone func(*Placement) bool) []sched.Card {
 	cards := n.Capacity.Cards
 	copied := false
-	h, above := holdersOn(n), n.findAboveShare(but)
+	h, above := holdersOn(n), n.findAboveShare(but, gone)
 	for i := range cards {
 		why, reserved := l.closedReason(n, h, i), l.findLeastShare(cards[i].UUID)
 		if own := n.held[but]; own != nil && slices.Contains(own.Grant.GPUs, cards[i].UUID) {

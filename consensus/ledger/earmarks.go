@@ -73,8 +73,12 @@ func (v *layout) without(gone func(*Placement) bool) *sched.Host {
 	h := *v.node.host
 	h.Held = v.ledger.heldOutside(v.node)
 	v.ledger.addOtherSides(&h.Held, v.node.Node, "")
+	goes := func(p *Placement) bool { return !p.Rests() && (v.leaves(p) || gone(p)) }
 	for _, p := range v.node.held {
-		if !p.Rests() && (v.leaves(p) || gone(p)) {
+		if goes(p) {
+			if p.IsAboveShare() {
+				h.Cards = v.ledger.cardsWithout(v.node, "", goes)
+			}
 			p = p.resting()
 		}
 		p.addTo(&h.Held)

@@ -88,14 +88,23 @@ func (p *Placement) PresentExcess() *Excess {
 // IsAboveShare reports whether the container runs on with more than its share.
 func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.Excess.Stopped }
 
+// countHeldGPUs returns what the placement's grant counts in quotas and in the line. A container above its share has closed
+// the GPU to all others, and so counts with the whole GPU.
+func (p *Placement) countHeldGPUs() sched.GPUCount {
+	if p.IsAboveShare() {
+		return sched.WholeGPUs(len(p.Grant.GPUs))
+	}
+	return p.Grant.CountGPUs()
+}
+
 // HasOutgrown reports whether the placement rests after a stop for more than its share. A retry would end in the same way.
 func (p *Placement) HasOutgrown() bool { return p.End != nil && p.End.Cause == CauseShare }
 
 // findAboveShare returns a container other than but for each GPU of the node that it closes, by UUID.
-func (n *Node) findAboveShare(but string) map[string]*Placement {
+func (n *Node) findAboveShare(but string, gone func(*Placement) bool) map[string]*Placement {
 	found := map[string]*Placement{}
 	for id, p := range n.held {
-		if id == but || !p.IsAboveShare() {
+		if id == but || !p.IsAboveShare() || gone(p) {
 			continue
 		}
 		for _, uuid := range p.Grant.GPUs {

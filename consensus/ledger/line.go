@@ -251,7 +251,7 @@ func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int
 			continue
 		}
 		g, account := &p.Grant, p.CountsFor()
-		gpus[account] += g.CountGPUs()
+		gpus[account] += p.countHeldGPUs()
 		if len(g.Of) > 0 { // MIG devices of one GPU count as one
 			gpus[account] -= sched.WholeGPUs(len(g.GPUs) - len(g.Of))
 		}

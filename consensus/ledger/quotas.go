@@ -153,7 +153,9 @@ func (set gpuSet) merge(other gpuSet) {
 func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) {
 	if !g.Share.IsZero() {
 		part := gpuPart{node, g.GPUs[0], cmp.Or(l.placements[p.Replaces], p).Name}
-		set[part] = max(set[part], g.Share.Fraction())
+		if set[part] = max(set[part], g.Share.Fraction()); g.Share == p.Grant.Share {
+			set[part] = max(set[part], p.countHeldGPUs())
+		}
 		return
 	}
 	cards := l.nodes[node].host.Cards

@@ -84,6 +84,7 @@ func (w *lab) must(c ledger.Command) {
 //	add NAME OWNER HOST|any GPUS [spare] [job] [gang] [rm] [compose] [mem=N] [time=D] [member=JOB] [sweep=JOB] [after=JOB]
 //	    [parallel=N] [port] [share=GIB] [account=NAME] [now] [refused]   now is without --wait
 //	gpus NAME [UUID…]            those are reserved for it
+//	outgrow NAME                 it uses more than its share
 //	on NAME UUID                 it has that GPU
 //	kept NAME [HOST…], first NAME [all], wake NAME [refused], move NAME HOST [refused]
 //	sleep NAME D, pass D, keep NAME [D], limits [JSON], down HOST, drain HOST, silent HOST
@@ -167,6 +168,8 @@ func (w *lab) step(verb string, args []string) {
 		if !slices.Equal(p.Turn.GPUs, args[1:]) {
 			w.t.Fatalf("gpus %s: it has %s", args, p.Turn.GPUs)
 		}
+	case "outgrow":
+		w.must(ledger.Command{Outgrow: &ledger.Outgrow{Placement: p.ID, Node: p.Node, Excess: ledger.Excess{Container: p.Container}}})
 	case "on":
 		if !slices.Equal(p.Grant.GPUs, args[1:]) {
 			w.t.Fatalf("on %s: it has %s", args, p.Grant.GPUs)

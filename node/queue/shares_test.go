@@ -47,6 +47,9 @@ func TestSharesAndWholeGPUsTakeTurns(t *testing.T) {
 		"an account has its own turn":     noLimits + twoGPUs + "add k1 root any 1 account=kim; add w bob any 1; add k2 root any 1 account=kim; add l1 root any 1 account=lee; end w; want l1=runs k2=waits",
 		"one idle share goes for a share": oneGPU + two + "sleep x2 3h; add x3 bob any 1 share=8; want x1=runs x2=asleep/x3/15",
 		"all shares go for a whole GPU":   oneGPU + two + "sleep x1 3h; add big bob any 1; none; sleep x2 3h; want x1=asleep/big/15 x2=asleep/big/15",
+		"a share that takes its whole GPU makes way": oneGPU + `limits {"*": {"gpus": 0.5}}; add x1 alice any 1 share=2; outgrow x1; add x2 bob any 1 share=8;` +
+			"want x1=share/x2/0; yield x2 a; end x1; want x2=runs",
+		"or when it is idle": oneGPU + "add x1 alice any 1 share=2; outgrow x1; add x2 bob any 1 share=8; none; sleep x1 3h; want x1=asleep/x2/15",
 		"an account over its quota makes way": oneGPU + `limits {"*": {"gpus": 0.4}}; add k1 root any 1 share=8 account=kim; add k2 root any 1 share=8 account=kim;` +
 			"add l1 root any 1 share=8 account=lee; want k1=runs k2=share/l1/0",
 	} {
