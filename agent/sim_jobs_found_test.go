@@ -154,6 +154,25 @@ func TestAContainerInLineDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T
 	})
 }
 
+func TestAStoppedContainerWithAGPUDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		id := h.mustRun(wanted{name: "nb", gpus: 1})
+		w.exit("nb", 0)
+		h.kill()
+		disk := h.twin.SwapDisk(nil)
+		h.start()
+		time.Sleep(20 * time.Second)
+		h.twin.SwapDisk(disk)
+		start := func(string) { t.Error("it may start without its GPU") }
+		if err := h.inside().node.StartContainer(w.soon(), id, false, func() error { return nil }, start); err == nil {
+			t.Error("its start is not refused")
+		}
+		time.Sleep(time.Minute)
+		w.must(nil, h.docker().ContainerStart(w.soon(), id, container.StartOptions{}))
+	})
+}
+
 func TestAJobWhoseEngineRestartsUnderItsStartRunsLater(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.runningJob("first")

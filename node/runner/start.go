@@ -14,6 +14,7 @@ import (
 	"ddocker/machine/engine/cdi"
 	"ddocker/node/create"
 	"ddocker/node/host"
+	"ddocker/node/objects"
 	"ddocker/sched"
 )
 
@@ -68,6 +69,10 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	if p := n.PlacementOf(container); p != nil { // it was enlisted a moment ago
 		return p, nil
 	}
+	if n.awaitsGPUs(&engine.Container{ID: container, Name: made.Name, Placement: made.Placement}) {
+		n.Kick()
+		return nil, n.refuseUnrecorded(made.Name)
+	}
 	reserved := func(l *ledger.Ledger) *ledger.Placement { return l.Placement(made.Placement) }
 	holds := func(p *ledger.Placement) bool { return p.State() == ledger.StateHolding && p.Node == n.Cfg.ID }
 	if p := ledger.See(n.Cfg.Log, reserved); p == nil && !made.Waits {
@@ -84,9 +89,21 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	}
 	// One that stood in line when it was lost has cards that are not its own, until it is adopted and called.
 	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInLine(container)); p != nil && !holds(p) && (p.Patient || p.HasTurn()) && p.Name == made.Name {
-		return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the resources of container %s on host %s are not recorded yet: try again in a moment", p.Name, n.Cfg.Name)}
+		return nil, n.refuseUnrecorded(p.Name)
 	}
 	return nil, nil
+}
+
+func (n *Runners) refuseUnrecorded(name string) error {
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the resources of container %s on host %s are not recorded yet: try again in a moment", name, n.Cfg.Name)}
+}
+
+// awaitsGPUs reports whether a container was lost with GPUs, and is not adopted yet. The ledger may have given them away.
+func (n *Runners) awaitsGPUs(c *engine.Container) bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		lost := objects.FindLost(l, n.Cfg.Name)(c)
+		return l.RemembersLost() && lost != nil && lost.Placement.WantsGPUs()
+	})
 }
 
 // findLostInLine returns the lost placement of a container if it has a turn, or nil.
