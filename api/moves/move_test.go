@@ -257,8 +257,8 @@ func TestANotebookGetsACardAndGivesItBack(t *testing.T) {
 		for _, step := range []struct {
 			body, want string
 		}{
-			{`{"gpus":[{"count":1}]}`, "n1 [{0 TITAN Xp}] 1024 512"},
-			{`{"gpus":[{"count":1,"options":{"model":"A100"}}],"memory":4294967296}`, "n2 [{0 NVIDIA A100-SXM4-80GB}] 4096 2048"},
+			{`{"gpus":[{"count":1}]}`, "n1 [{0 TITAN Xp 0}] 1024 512"},
+			{`{"gpus":[{"count":1,"options":{"model":"A100"}}],"memory":4294967296}`, "n2 [{0 NVIDIA A100-SXM4-80GB 0}] 4096 2048"},
 			{`{"gpus":[{}]}`, "n2 [] 4096 2048"},
 		} {
 			askMove(w, step.body)
