@@ -280,7 +280,9 @@ func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
 		return true
 	}
 	if len(t.gang) == 1 {
-		return s.given && s.grace <= userGrace && slices.ContainsFunc(t.stops, func(stop span) bool { return stop.overlaps(s.from, s.to) })
+		isDuring := func(request span) bool { return request.overlaps(s.from, s.to) }
+		isForRestart := s.grace == 0 && slices.ContainsFunc(t.kills, isDuring) // a job is stopped, and then recreated
+		return s.given && (isForRestart || s.grace <= userGrace && slices.ContainsFunc(t.stops, isDuring))
 	}
 	asked := t.hasRequest((*tenant).listEnders, func(request span) bool { return request.from <= s.from })
 	halted := slices.ContainsFunc(r.placeOf(t).halts, func(at time.Duration) bool { return at >= run.from })
