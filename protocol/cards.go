@@ -35,7 +35,7 @@ type CardHolder struct {
 	ID    string // empty until the container is created
 	Name  string
 	Owner string // empty if the container was not created through the cluster
-	// Account is for whom it counts, if not for its owner.
+	// Account replaces the owner in quotas and usage, if it is set.
 	Account string `json:",omitempty"`
 }
 

@@ -128,7 +128,7 @@ type Placement struct {
 	Request   sched.Request `json:"request"`
 	Grant     sched.Grant   `json:"grant"`
 	Created   time.Time     `json:"created"` // the leader's time when it was reserved
-	// Account is for whom an administrator's container counts in place of its owner: see [Placement.CountsFor].
+	// Account replaces the owner in quotas and usage. Only an administrator can set it: see [Placement.CountsFor].
 	Account string `json:"account,omitempty"`
 	// Networks and Volumes are the names of the networks and volumes that it uses.
 	Networks []string `json:"networks,omitempty"`

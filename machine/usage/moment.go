@@ -20,7 +20,7 @@ type Moment struct {
 // Card is a card that the host offers to the cluster.
 type Card struct {
 	UUID, Index, Model string
-	// User is for whom it counts, and empty if it is not held. Owner's Container holds it.
+	// Container holds the card, and belongs to Owner. The hours count for User, which is empty if the card is not held.
 	User, Owner, Container string
 	// Shares has the card once for each of its shares, with that holder and its Share. User is then Shared.
 	Shares []Card

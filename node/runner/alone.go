@@ -86,7 +86,10 @@ func (n *Runners) overbooks(placement string, list []engine.Container, g *sched.
 	hasUngranted := false
 	for _, p := range n.listShares() {
 		runs := slices.ContainsFunc(list, func(c engine.Container) bool { return c.Running && c.ID == p.Container })
-		if p.ID != placement && areNeighbours(p.Place(), g) && (!p.Rests() || runs || n.find(p.ID).memory.Alone != nil) {
+		if p.ID == placement || !areNeighbours(p.Place(), g) {
+			continue
+		}
+		if !p.Rests() || runs || n.find(p.ID).memory.Alone != nil {
 			held.Add(p.Place())
 			hasUngranted = hasUngranted || p.Rests()
 		}
