@@ -27,6 +27,10 @@ const (
 	// for each node of the cluster. So all hosts together probe a machine that stays away about ten times a second.
 	minPause     = time.Second
 	pausePerNode = 100 * time.Millisecond
+
+	// After a false alarm a host sends no warning for mutePerNode for each node of the cluster. Every warning makes all
+	// hosts knock, so an overloaded network would otherwise get more load, growing with the square of their number.
+	mutePerNode = time.Second
 )
 
 // Gossip is what a Watch needs of [gossip.Gossip].
@@ -65,6 +69,8 @@ type Watch struct {
 	suspects map[string]*suspect // by node; each has a goroutine
 	ring     []gossip.Member     // the members by ID, beginning after this node
 	changed  chan struct{}
+
+	falseAlarm time.Time // when a machine has last answered just after this host had warned the others of it
 }
 
 // suspect is a node that is being watched. Watch.mu guards it.
@@ -228,7 +234,7 @@ func (w *Watch) watch(node string, s *suspect, warn bool) {
 	for count := knocks; w.life.Err() == nil; warn = false {
 		isNode := w.cfg.IsNode(node)
 		if isNode {
-			w.probe(w.life, node, count, warn)
+			w.probe(w.life, node, count, warn && w.mayWarn())
 		}
 		longest := time.Duration(w.cfg.Nodes()) * pausePerNode
 		pause := max(minPause, min(time.Since(s.began)/8, longest))
@@ -251,6 +257,13 @@ func (w *Watch) watch(node string, s *suspect, warn bool) {
 	}
 }
 
+func (w *Watch) mayWarn() bool {
+	mute := time.Duration(w.cfg.Nodes()) * mutePerNode
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.falseAlarm) >= mute
+}
+
 func (w *Watch) isSilent(s *suspect) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -263,6 +276,9 @@ func (w *Watch) probe(ctx context.Context, node string, count int, warn bool) (a
 	answered = w.knock(ctx, node, count, warn)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if hasWarned := warn && time.Since(began) >= knockEvery; hasWarned && answered {
+		w.falseAlarm = time.Now()
+	}
 	if ctx.Err() != nil || answered && w.suspects[node] == nil {
 		return answered
 	}

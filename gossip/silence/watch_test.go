@@ -25,6 +25,7 @@ type lab struct {
 	hosts   []*host
 	knocks  atomic.Int64
 	loss    atomic.Int64 // of knocks, in percent
+	delay   atomic.Int64 // of knocks, as a time.Duration
 	pings   atomic.Bool  // are answered
 	removed sync.Map
 }
@@ -66,6 +67,7 @@ func (l *lab) boot(id string, nodes int) *host {
 		Pings:  []Try{func(context.Context, string) bool { return l.pings.Load() }},
 		Knock: func(ctx context.Context, node string) bool {
 			l.knocks.Add(1)
+			time.Sleep(time.Duration(l.delay.Load()))
 			_, err := h.machine.Dial(ctx, node+":1")
 			return errors.Is(err, syscall.ECONNREFUSED) && rand.Int64N(100) >= l.loss.Load()
 		},
@@ -143,6 +145,33 @@ func TestACutIsFoundSoonAndNoHostKnocksAtRest(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFalseAlarmsCostTheClusterFewKnocks(t *testing.T) {
+	const hosts, seconds = 20, 60
+	inLab(t, hosts, func(l *lab) {
+		l.delay.Store(int64(knockEvery * 3 / 2))
+		for range seconds {
+			for i, h := range l.hosts {
+				h.DoubtFirst(l.hosts[(i+1)%hosts].id)
+			}
+			time.Sleep(time.Second)
+		}
+		// Each probe has two knocks. A host makes one probe a second by itself, and one for the warnings of all others.
+		if got, most := l.knocks.Load(), int64(2*2*hosts*seconds); got > most {
+			l.Errorf("%d knocks, want at most %d", got, most)
+		}
+		l.delay.Store(0)
+		time.Sleep(hosts * mutePerNode)
+		cut := l.hosts[1]
+		l.cut(cut)
+		time.Sleep(3100 * time.Millisecond)
+		for _, h := range l.hosts {
+			if v := h.Of(cut.id); h != cut && v.State != Silent {
+				l.Errorf("%s was not warned of a later cut: %+v", h.id, v)
+			}
+		}
+	})
 }
 
 func TestNeighboursInTheRingThatAreCutTogetherAreFoundSoon(t *testing.T) {
