@@ -189,3 +189,19 @@ func TestARowIsPrintedAtOnceAndItsFailureEndsNothing(t *testing.T) {
 		t.Errorf("failed: %v\n%s", b.failed, text)
 	}
 }
+
+// These rows put parts of the agent together by themselves, so a change to a part can break them.
+func TestRowsWithoutAgentsCanBeMeasured(t *testing.T) {
+	b := bench{n: 1, dir: t.TempDir()}
+	rows := map[string]func(context.Context) error{
+		rowScale: b.scale, rowSpans: b.spans, rowPage: b.page, rowGPUPs: b.gpuPs, rowLine: b.line, rowEnded: b.ended,
+	}
+	for name, measure := range rows {
+		t.Run(name, func(t *testing.T) {
+			before := len(b.rows)
+			if err := measure(t.Context()); err != nil || len(b.rows) == before {
+				t.Errorf("%d figures, error %v", len(b.rows)-before, err)
+			}
+		})
+	}
+}

@@ -48,7 +48,7 @@ func (b *bench) line(ctx context.Context) error {
 		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, lineWaiting); err != nil {
 			return err
 		}
-		if err := f.list(&why, "/ddocker/why/waits-400", `"Lacks":`, lineHosts); err != nil {
+		if err := f.list(&why, "/ddocker/why/waits-402", `"Lacks":`, lineHosts); err != nil {
 			return err
 		}
 		if err := f.ps(&ps); err != nil {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/network/mesh"
 	"ddocker/network/mesh/names"
 	"ddocker/node/host"
@@ -37,7 +39,7 @@ func (s *spanning) Notice(context.Context, string)             {}
 func spanHost(i int) string { return fmt.Sprintf("id-%03d", i) }
 
 // newSpanning returns the first of so many hosts.
-func newSpanning(ctx context.Context, dir string, hosts int) (s *spanning, err error) {
+func newSpanning(ctx context.Context, docker *engine.Engine, dir string, hosts int) (s *spanning, err error) {
 	s = &spanning{log: nodetest.NewLog().Replica(), file: filepath.Join(dir, fmt.Sprint("networks-", hosts))}
 	propose := func(c ledger.Command) {
 		if err == nil {
@@ -70,7 +72,8 @@ func newSpanning(ctx context.Context, dir string, hosts int) (s *spanning, err e
 		}
 	}
 	s.Networks = networks.New(host.New(host.Config{
-		ID: spanHost(0), Log: s.log, Logger: slog.New(slog.DiscardHandler), Spreading: host.Spreading{Mesh: s, Names: s, NetworksFile: s.file},
+		ID: spanHost(0), Log: s.log, Engine: docker, Logger: slog.New(slog.DiscardHandler),
+		Spreading: host.Spreading{Mesh: s, Names: s, NetworksFile: s.file},
 	}))
 	if err = errors.Join(err, s.Sync(ctx)); err == nil && (len(s.plan.Networks) != groupSpans || len(s.plan.Peers) != groupHosts-1) {
 		err = fmt.Errorf("the plan has %d networks and %d peers", len(s.plan.Networks), len(s.plan.Peers))
@@ -80,12 +83,20 @@ func newSpanning(ctx context.Context, dir string, hosts int) (s *spanning, err e
 
 // spans compares a host with the same networks in two clusters, of which one has ten times the hosts, networks and containers.
 func (b *bench) spans(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	pipe := enginetest.Listen()
+	go enginetest.New(enginetest.Config{}).Serve(ctx, pipe)
+	docker, err := engine.New(engine.Config{Dial: pipe.Dial})
+	if err != nil {
+		return err
+	}
+	defer docker.Close()
 	sizes := [2]int{b.size(200, 40), b.size(20, 4)}
 	var hosts [2]*spanning
 	var state [2]int64
 	for i, size := range sizes {
-		var err error
-		if hosts[i], err = newSpanning(ctx, b.dir, size); err != nil {
+		if hosts[i], err = newSpanning(ctx, docker, b.dir, size); err != nil {
 			return err
 		}
 		file, err := os.Stat(hosts[i].file)
