@@ -103,13 +103,16 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	for i, p := range members {
 		may[i] = l.MayTake(p)
 	}
+	suits := func(i int, node string) bool {
+		return l.WhyUnsuited(members[i].Gang(), l.nodes[node]) == "" && fits(members[i], node)
+	}
 	assign := func(choose func(i int) []*sched.Host, slow bool) {
 		for i, p := range members {
 			for _, h := range choose(i) {
 				if nodes[i] != "" || taken[h.ID] {
 					continue
 				}
-				if l.IsSlowFor(p.Gang(), h.ID) == slow && l.WhyUnsuited(p.Gang(), l.nodes[h.ID]) == "" && fits(p, h.ID) {
+				if l.IsSlowFor(p.Gang(), h.ID) == slow && suits(i, h.ID) {
 					nodes[i], taken[h.ID] = h.ID, true
 				}
 			}
@@ -127,12 +130,41 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 		assign(func(i int) []*sched.Host { return may[i][:min(1, len(may[i]))] }, slow)
 		assign(func(i int) []*sched.Host { return may[i][min(1, len(may[i])):] }, slow)
 	}
+	if l.level >= level23 {
+		completeMatch(nodes, may, suits)
+	}
 	return nodes
+}
+
+// completeMatch gives a member without a node the host of another member, if that member can go elsewhere. The hosts that
+// suit members may differ: one engine may have refused only one of them.
+func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, node string) bool) {
+	tried := map[string]bool{} // since the last change of nodes
+	var seat func(member int) bool
+	seat = func(member int) bool {
+		for _, h := range may[member] {
+			if tried[h.ID] || !suits(member, h.ID) {
+				continue
+			}
+			tried[h.ID] = true
+			if other := slices.Index(nodes, h.ID); other < 0 || seat(other) {
+				nodes[member] = h.ID
+				return true
+			}
+		}
+		return false
+	}
+	for member := range nodes {
+		if nodes[member] == "" && seat(member) {
+			clear(tried)
+		}
+	}
 }
 
 // findPlaces returns the nodes and the grants that the members would get beside the rooms, by rank.
 func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
-	grants = make([]*sched.Grant, len(members))
+	type place struct{ placement, node string }
+	offers := map[place]*sched.Grant{}
 	full := map[string]bool{} // members differ only in their ports
 	nodes = l.MatchHosts(members, func(p *Placement, node string) bool {
 		if full[node] || !may(p, node) {
@@ -147,9 +179,12 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 			full[node] = fits || lack.Kind != sched.NoPort
 			return false
 		}
-		grants[slices.Index(members, p)], _, fits = l.grantOn(l.nodes[node], p, rooms[node])
+		offers[place{p.ID, node}], _, fits = l.grantOn(l.nodes[node], p, rooms[node])
 		return fits
 	})
+	for rank, node := range nodes {
+		grants = append(grants, offers[place{members[rank].ID, node}])
+	}
 	return nodes, grants
 }
 

@@ -182,6 +182,33 @@ func TestTheNetworkOfAGangHasAnAddressAndABlockForEachMember(t *testing.T) {
 	}
 }
 
+func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
+	for level, wantStart := range map[int]bool{level22: false, level23: true} {
+		l, g := manyHosts(3), Gang{Size: 3}
+		l.level = level
+		for rank, node := range []string{"n0", "n2", "n0"} {
+			c := member("g", rank, g, node)
+			if rank == 2 {
+				c.Request.Only = []sched.Rule{{Words: "its engine", Hosts: []string{"n0", "n2"}}}
+			}
+			must(t, l, Command{Reserve: c})
+			must(t, l, Command{Confirm: &Confirm{Placement: c.Placement, Container: fmt.Sprint("c", rank)}})
+		}
+		first := l.Placement("g0")
+		if room := l.CountRoom(first, l.at, func(string) bool { return true }); (room == g.Size) != wantStart {
+			t.Errorf("level %d: %d members find a host", level, room)
+		}
+		if !wantStart {
+			continue
+		}
+		must(t, l, Command{Call: &Call{Placement: first.ID, Candidates: l.NodeIDs()}})
+		consistent(t, l)
+		if last := l.Placement("g2"); !last.Called() || last.Node == "n1" {
+			t.Errorf("the last member is %v on %s", last.State(), last.Node)
+		}
+	}
+}
+
 func TestAGangTakesSlowHostsLastAndIsRefusedIfTooFewCouldTakeIt(t *testing.T) {
 	l, g := manyHosts(3), Gang{Size: 2, Network: GangOwnNetwork}
 	l.survey(&Survey{Node: "n0", Userspace: true, RDMA: true})

@@ -84,6 +84,7 @@ const level21 = 21
 const level22 = 22
 
 // level23 is the first level at which containers have shares of GPUs and count for accounts, and at which quotas have fractions.
+// The members of a gang make way for each other from this level on: see [completeMatch].
 const level23 = 23
 
 // KeepsShares reports whether the ledger is at level 23.
