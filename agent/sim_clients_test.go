@@ -271,12 +271,22 @@ func (c *simClient) startIt(w *work) error {
 	if err != nil || !in.State.Running || in.State.Error != "" { // it may be an earlier answer, of a host that is away
 		return err
 	}
+	isStopOwed := c.isStopOwed(w)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !w.unsure {
+	if !w.unsure && !isStopOwed {
 		w.running = in.State.StartedAt
 	}
 	return nil
+}
+
+// isStopOwed reports whether a replica has a stop that the container's host must still carry out. A start on a host
+// that is cut off does not reach the ledger, so that stop follows when the host is back.
+func (c *simClient) isStopOwed(w *work) bool {
+	return slices.ContainsFunc(c.machines, func(m *simHost) bool {
+		p := m.placement(w.id)
+		return p != nil && p.StopOwed
+	})
 }
 
 func (c *simClient) stop() { c.stopIt(c.some()) }
