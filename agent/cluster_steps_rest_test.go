@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
+	"ddocker/node/runner"
 	"ddocker/protocol"
 	"ddocker/trust/audit"
 )
@@ -173,4 +175,24 @@ func (h *member) preemptions() (entries []protocol.AuditEntry) {
 		h.of.t.Errorf("the audit log of %s: %v", h.name, err)
 	}
 	return entries
+}
+
+func TestEndedContainersReleaseTheirGPUsAsSoonAsTheSettingSaysSo(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.plug("GPU-a")
+		w.found()
+		for _, after := range []time.Duration{70 * time.Second, 90 * time.Second} { // one of them is far from a periodic reconciliation
+			name := "ended-" + after.String()
+			w.must(nil, h.configure(w.soon(), `{"stopped": "hold"}`))
+			h.mustRun(wanted{name: name, gpus: 1})
+			w.exit(name, 0)
+			time.Sleep(after)
+			w.must(nil, h.configure(w.soon(), `{"stopped": "rest"}`))
+			time.Sleep(runner.RestAfter + 2*time.Second)
+			if p := h.placement(name); !p.Rests() {
+				t.Fatalf("%s is %v", name, p.State())
+			}
+		}
+	})
 }

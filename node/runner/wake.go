@@ -80,18 +80,21 @@ func needsRunner(p *ledger.Placement) bool {
 func (n *Runners) FollowLedger() {
 	var busy, moving []*ledger.Placement
 	var remnants []ledger.Remnant
-	hasLine := false
+	var hasLine, holdsStopped bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool {
 			return needsRunner(p) || l.MayUndoStop(p) || p.Seen.Runs || p.Bare != nil
 		})
 		moving = slices.DeleteFunc(l.Migrating(), func(p *ledger.Placement) bool { return !n.takesPart(p) })
-		remnants, hasLine = l.Remnants(n.Cfg.ID), l.HasLine()
+		remnants, hasLine, holdsStopped = l.Remnants(n.Cfg.ID), l.HasLine(), !l.Rests()
 	})
 	if hasLine && !n.hadLine {
 		n.WakeWaiting() // ended containers rest at once now
 	}
-	n.hadLine = hasLine
+	if n.heldStopped && !holdsStopped {
+		n.Kick() // finds the containers that have ended before
+	}
+	n.hadLine, n.heldStopped = hasLine, holdsStopped
 	n.mu.Lock()
 	for _, p := range slices.Concat(busy, moving) {
 		if r := n.find(p.ID); r.seen != p {
