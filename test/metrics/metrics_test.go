@@ -80,7 +80,7 @@ func TestPrometheusUsageAndTopSeeTheSameCluster(t *testing.T) {
 	l := lab.StartForTest(t, 3)
 	address := func(h *lab.Host) string { return strings.TrimSpace(read(t, filepath.Join(l.Dir, h.Name(), "address"))) }
 	h1, h2, h3 := l.Host(1), l.Host(2), l.Host(3)
-	h1.GPUs(t, "gpu util=90 mem=1000 used=250 model=NVIDIA TITAN Xp", "gpu mem=1000 used=0 model=NVIDIA TITAN Xp")
+	h1.GPUs(t, "gpu util=90 mem=1000 used=250 model=NVIDIA TITAN Xp", "gpu mem=4096 used=0 model=NVIDIA TITAN Xp")
 	h3.GPUs(t, "gpu util=0 mem=1000 used=500 model=NVIDIA A100-SXM4-80GB")
 	l.Cluster(t)
 	waitFor(t, h2, "Free now  2 TITAN Xp, 1 A100", "top")
@@ -111,6 +111,8 @@ func TestPrometheusUsageAndTopSeeTheSameCluster(t *testing.T) {
 		}
 	})
 	t.Run("the manual has exactly the metrics", func(t *testing.T) {
+		h1.DDocker(t, "run", "-d", "--failover", "--gpus", "1,share=1g", "--name", "service", "busybox", "sleep", "1000")
+		defer h1.DDocker(t, "rm", "-f", "service")
 		names := slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`ddocker_\w+`).FindAllString(manual, -1))))
 		for _, pattern := range []string{strings.Join(names, "|"), "ddocker_.*"} {
 			p.want(t, `count(count by (__name__) ({__name__=~"`+pattern+`"}))`, fmt.Sprint(len(names)))
