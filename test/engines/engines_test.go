@@ -32,7 +32,7 @@ const patience = 15 * time.Second
 
 // raise creates a cluster of three kinds of engines: Debian's, with its layers in overlay2, a new
 // one that also uses overlay2, and a new one with containerd's store. The cluster makes no copies
-// of images by itself.
+// of images by itself, and removes none, however full this machine's disk is.
 func raise(t *testing.T) *lab.Lab {
 	if os.Getenv("DDOCKER_ENGINES") == "" {
 		t.Fatal("no engines to test: run make test-engines, or set DDOCKER_ENGINES to where test/engines/build.sh put them")
@@ -49,7 +49,7 @@ func raise(t *testing.T) *lab.Lab {
 		}
 	})
 	l.Cluster(t)
-	settings := `ddocker config show | sed 's/\("image_replicas": \)[0-9]*/\11/' | ddocker config apply -`
+	settings := `ddocker config show | sed 's/\("image_replicas": \)[0-9]*/\11/; s/\("image_disk_percent": \)[0-9]*/\1100/' | ddocker config apply -`
 	if r := l.Host(1).Run("sh", "-c", settings); r.Code != 0 {
 		t.Fatalf("%s\n%s", settings, r.Stderr)
 	}
