@@ -96,7 +96,8 @@ func (l *Ledger) withoutMatesFirst(job *Job, nodes []*Node) []*Node {
 }
 
 // MatchHosts gives as many members as it can a host of their own for which fits is true, and returns the nodes by
-// rank, or "". A member stays where its container is, unless that host is slow and a fast one is left.
+// rank, or "". A member stays where its container is, unless that host is slow and a fast one is left, or
+// another member needs that host.
 func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node string) bool) []string {
 	nodes, taken := make([]string, len(members)), map[string]bool{}
 	may := make([][]*sched.Host, len(members))
@@ -131,25 +132,34 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 		assign(func(i int) []*sched.Host { return may[i][min(1, len(may[i])):] }, slow)
 	}
 	if l.level >= level23 {
-		completeMatch(nodes, may, suits)
+		completeMatch(nodes, may, suits, func(node string) bool { return l.IsSlowFor(members[0].Gang(), node) })
 	}
 	return nodes
 }
 
 // completeMatch gives a member without a node the host of another member, if that member can go elsewhere. The hosts that
 // suit members may differ: one engine may have refused only one of them.
-func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, node string) bool) {
+func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, node string) bool, isSlow func(node string) bool) {
+	isFree := func(node string) bool { return !slices.Contains(nodes, node) }
+	// Free hosts come first, so that few members move.
+	choices := []func(node string) bool{
+		func(node string) bool { return !isSlow(node) && isFree(node) },
+		func(node string) bool { return isSlow(node) && isFree(node) },
+		func(node string) bool { return !isFree(node) },
+	}
 	tried := map[string]bool{} // since the last change of nodes
 	var seat func(member int) bool
 	seat = func(member int) bool {
-		for _, h := range may[member] {
-			if tried[h.ID] || !suits(member, h.ID) {
-				continue
-			}
-			tried[h.ID] = true
-			if other := slices.Index(nodes, h.ID); other < 0 || seat(other) {
-				nodes[member] = h.ID
-				return true
+		for _, isChoice := range choices {
+			for _, h := range may[member] {
+				if tried[h.ID] || !isChoice(h.ID) || !suits(member, h.ID) {
+					continue
+				}
+				tried[h.ID] = true
+				if other := slices.Index(nodes, h.ID); other < 0 || seat(other) {
+					nodes[member] = h.ID
+					return true
+				}
 			}
 		}
 		return false

@@ -184,12 +184,13 @@ func TestTheNetworkOfAGangHasAnAddressAndABlockForEachMember(t *testing.T) {
 
 func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
 	for level, wantStart := range map[int]bool{level22: false, level23: true} {
-		l, g := manyHosts(3), Gang{Size: 3}
+		l, g := manyHosts(4), Gang{Size: 3}
+		l.survey(&Survey{Node: "n2", Userspace: true})
 		l.level = level
-		for rank, node := range []string{"n0", "n2", "n0"} {
+		for rank, node := range []string{"n0", "n1", "n0"} {
 			c := member("g", rank, g, node)
 			if rank == 2 {
-				c.Request.Only = []sched.Rule{{Words: "its engine", Hosts: []string{"n0", "n2"}}}
+				c.Request.Only = []sched.Rule{{Words: "its engine", Hosts: []string{"n0", "n1"}}}
 			}
 			must(t, l, Command{Reserve: c})
 			must(t, l, Command{Confirm: &Confirm{Placement: c.Placement, Container: fmt.Sprint("c", rank)}})
@@ -203,8 +204,10 @@ func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
 		}
 		must(t, l, Command{Call: &Call{Placement: first.ID, Candidates: l.NodeIDs()}})
 		consistent(t, l)
-		if last := l.Placement("g2"); !last.Called() || last.Node == "n1" {
-			t.Errorf("the last member is %v on %s", last.State(), last.Node)
+		for rank, want := range []string{"n3", "n1", "n0"} { // only one member makes way, to the fast host
+			if p := l.Mates(first)[rank]; !p.Called() || p.Node != want {
+				t.Errorf("rank %d is %v on %s, want it called to %s", rank, p.State(), p.Node, want)
+			}
 		}
 	}
 }
