@@ -70,7 +70,7 @@ type Watch struct {
 	ring     []gossip.Member     // the members by ID, beginning after this node
 	changed  chan struct{}
 
-	falseAlarm time.Time // when a machine has last answered just after this host had warned the others of it
+	falseAlarm time.Time // when this host's last warning proved false
 }
 
 // suspect is a node that is being watched. Watch.mu guards it.
@@ -273,10 +273,10 @@ func (w *Watch) isSilent(s *suspect) bool {
 // probe knocks count times, records the result unless ctx has ended, and reports whether the machine has answered.
 func (w *Watch) probe(ctx context.Context, node string, count int, warn bool) (answered bool) {
 	began := time.Now()
-	answered = w.knock(ctx, node, count, warn)
+	answered, warned := w.knock(ctx, node, count, warn)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if hasWarned := warn && time.Since(began) >= knockEvery; hasWarned && answered {
+	if warned && answered {
 		w.falseAlarm = time.Now()
 	}
 	if ctx.Err() != nil || answered && w.suspects[node] == nil {
@@ -298,9 +298,9 @@ func (w *Watch) probe(ctx context.Context, node string, count int, warn bool) (a
 	return answered
 }
 
-// knock reports whether a machine answers any of count knocks, or a ping. It waits in steps, and a late answer to any knock
-// counts: so neither a slow network nor a stall of this agent lets an answer go unnoticed.
-func (w *Watch) knock(ctx context.Context, node string, count int, warn bool) bool {
+// knock reports whether a machine answers any of count knocks, or a ping, and whether the other hosts were warned. It waits in steps,
+// and a late answer to any knock counts: so neither a slow network nor a stall of this agent lets an answer go unnoticed.
+func (w *Watch) knock(ctx context.Context, node string, count int, warn bool) (answered, warned bool) {
 	var trying sync.WaitGroup
 	defer trying.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -323,15 +323,16 @@ func (w *Watch) knock(ctx context.Context, node string, count int, warn bool) bo
 			}
 			if warn {
 				w.cfg.Gossip.Warn(node)
+				warned = true
 			}
 		}
 		select {
 		case <-answers:
-			return true
+			return true, warned
 		case <-ctx.Done():
-			return false
+			return false, warned
 		case <-time.After(knockEvery):
 		}
 	}
-	return len(answers) > 0
+	return len(answers) > 0, warned
 }
