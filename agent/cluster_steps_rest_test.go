@@ -188,6 +188,9 @@ func TestEndedContainersReleaseTheirGPUsAsSoonAsTheSettingSaysSo(t *testing.T) {
 			h.mustRun(wanted{name: name, gpus: 1})
 			w.exit(name, 0)
 			time.Sleep(after)
+			if h.placement(name).Rests() {
+				t.Fatalf("%s has released its GPU against the setting", name)
+			}
 			w.must(nil, h.configure(w.soon(), `{"stopped": "rest"}`))
 			time.Sleep(runner.RestAfter + 2*time.Second)
 			if p := h.placement(name); !p.Rests() {

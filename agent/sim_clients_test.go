@@ -271,7 +271,7 @@ func (c *simClient) startIt(w *work) error {
 	if err != nil || !in.State.Running || in.State.Error != "" { // it may be an earlier answer, of a host that is away
 		return err
 	}
-	isStopOwed := c.isStopOwed(w)
+	isStopOwed := !calm() && c.isStopOwed(w)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !w.unsure && !isStopOwed {

@@ -92,7 +92,7 @@ func (n *Runners) FollowLedger() {
 		n.WakeWaiting() // ended containers rest at once now
 	}
 	if n.heldStopped && !holdsStopped {
-		n.Kick() // finds the containers that have ended before
+		n.Kick() // finds the containers that have ended while the setting was "hold"
 	}
 	n.hadLine, n.heldStopped = hasLine, holdsStopped
 	n.mu.Lock()

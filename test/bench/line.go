@@ -48,6 +48,7 @@ func (b *bench) line(ctx context.Context) error {
 		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, lineWaiting); err != nil {
 			return err
 		}
+		// That container is not on the asked host, which has no node here.
 		if err := f.list(&why, "/ddocker/why/waits-402", `"Lacks":`, lineHosts); err != nil {
 			return err
 		}
