@@ -43,7 +43,7 @@ func (r *rivalry) judge() {
 	r.change(func() {
 		r.follow()
 		for _, t := range r.tenants {
-			if slices.ContainsFunc(r.placeOf(t).owed, span.isOpen) {
+			if r.placeOf(t).owes() {
 				r.wrong("the host of %s is back, and has not carried out its stop", t.name)
 			}
 			for i, run := range t.stays {

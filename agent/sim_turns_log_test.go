@@ -117,6 +117,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 			}
 		}
 	}
+	r.trackMemberStop(data)
 	for w, p := range r.log.promises {
 		if !r.placeOf(w).Waits() {
 			delete(r.log.promises, w)
@@ -155,6 +156,34 @@ func describePlacement(p *ledger.Placement) string {
 	return fmt.Sprintf("%s on %.4s, stopped: %t %s %s", p.State(), p.Node, p.Stopped, p.Why, about)
 }
 
+func (p *place) owes() bool { return slices.ContainsFunc(p.owed, span.isOpen) }
+
+// beginOwing records a user's stop that is left to the container's host.
+func (r *rivalry) beginOwing(t *tenant) {
+	p := r.placeOf(t)
+	p.owed = append(p.owed, span{r.log.at, never})
+	r.count("stops for a silent host")
+	if r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(r.log.at-gossipLag, r.log.at) }) == nil {
+		r.wrong("the stop of %s was left to its host at %v, although all machines answered", t.name, r.log.at)
+	}
+}
+
+// trackMemberStop records an entry that leaves the stop of a gang's member to its host. The member's placement does not
+// show that: its round ends, and the stop is done when the member rests.
+func (r *rivalry) trackMemberStop(data []byte) {
+	var c ledger.Command
+	if json.Unmarshal(data, &c) != nil || c.Stop == nil || !c.Stop.Owed {
+		return
+	}
+	for _, t := range r.tenants {
+		p := r.placeOf(t)
+		isRunningMember := p.Gang() != nil && holds(p.Placement)
+		if isRunningMember && p.ID == c.Stop.Placement && !p.owes() {
+			r.beginOwing(t)
+		}
+	}
+}
+
 // track records a change of a placement.
 func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	p, rules := r.placeOf(t), r.plan.Rules[r.version()]
@@ -169,12 +198,8 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	}
 	switch owed, owes := was != nil && was.StopOwed, now != nil && now.StopOwed; {
 	case owes && !owed:
-		p.owed = append(p.owed, span{r.log.at, never})
-		r.count("stops for a silent host")
-		if r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(r.log.at-gossipLag, r.log.at) }) == nil {
-			r.wrong("the stop of %s was left to its host at %v, although all machines answered", t.name, r.log.at)
-		}
-	case owed && !owes:
+		r.beginOwing(t)
+	case owed && !owes, was.Gang() != nil && !holds(now) && p.owes():
 		p.owed[len(p.owed)-1].to = r.log.at
 	}
 	switch {
