@@ -192,13 +192,13 @@ func TestAnInheritedVolumeIsCheckedAtEveryUse(t *testing.T) {
 		time.Sleep(time.Second)
 		o.RunAs("carol", "grandchild", from("child"))
 		o.chown("to=bob&kind=container&names=db")
-		for range 2 { // also when the container that has made the volume is gone
+		for round := range 2 { // also when the container that has made the volume is gone
 			o.As("carol", ledger.Member)
 			h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/containers/child/start", "")
 			h.Want(http.StatusForbidden, "belongs to bob", wire.Get, "/containers/grandchild/archive?path=/data", "")
 			h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/containers/grandchild/exec", `{"Cmd":["true"]}`)
 			h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/containers/create", from("grandchild"))
-			if o.As("bob", ledger.Member); o.Placement("db") != nil {
+			if o.As("bob", ledger.Member); round == 0 {
 				o.do(wire.Post, "/containers/db/start", "")
 				o.do(wire.Del, "/containers/db?force=1", "")
 			}
