@@ -205,7 +205,9 @@ func TestAMachineWithoutItsAgentIsSilentOnlyWhenItIsOff(t *testing.T) {
 		l.loss.Store(10)
 		l.never(by, of, 5*time.Minute)
 		l.loss.Store(0)
-		time.Sleep(ProbeTakes) // a probe that has lost a knock began before the poweroff
+		// A probe whose knock was lost, or is still on its way, would have begun before the poweroff.
+		l.net.SetDelay(0, 0)
+		time.Sleep(ProbeTakes)
 		off := time.Now()
 		l.net.Kill(of.machine)
 		if v := l.await(by, of, Silent, 2*ProbeTakes+minPause); v.Since.Before(off) || !v.Gone || !v.Witnessed {
