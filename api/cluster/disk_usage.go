@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/versions"
 
+	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
 	"ddocker/api/wire"
@@ -79,6 +80,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 	}
 	all := usage{images: map[string]*images.ListedImage{}}
 	answers := a.Hosts.Take(&ask, c.URL.Query(), a.Hosts.All())
+	positions := a.containers.ReadPositions()
 	for _, one := range answers {
 		var refused *wire.StatusError
 		if errors.As(one.Err, &refused) && refused.Status < http.StatusInternalServerError {
@@ -90,7 +92,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 			a.Log.Warn("disk usage leaves out a host", "host", one.Name, "err", one.Err)
 			continue
 		}
-		a.addUsage(c, &all, one.Host, &told)
+		a.addUsage(c, &all, one.Host, &told, positions)
 	}
 	names := a.CallVolumes(c)
 	for i, r := range all.containers {
@@ -124,7 +126,7 @@ func usageKinds(c *fleet.Call, version string) (kinds []string, err error) {
 }
 
 // addUsage adds the disk usage of one host, without what the caller may not see.
-func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostUsage) {
+func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostUsage, positions containers.Positions) {
 	for _, r := range told.Images {
 		if !wire.IsTrialImage(r) {
 			images.MergeImage(all.images, r, on)
@@ -132,7 +134,8 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	}
 	sees := a.Sight(c)
 	if told.Containers != nil {
-		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, nil) // the only error is an engine's refusal, and this one has answered
+		// The only error is an engine's refusal, and this engine has answered.
+		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, positions, nil)
 		for _, r := range rows {
 			if sees(r.Owner) {
 				all.containers = append(all.containers, r.Data)

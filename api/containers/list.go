@@ -75,15 +75,15 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	query.Set("filters", f.String())
 	var rows []containerRow
 	sees := a.Sight(c)
-	q := &movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees}
 	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
 	figures := awaitFigures()
+	q := &movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees, a.ReadPositions()}
 	for _, one := range answers {
 		if len(nodes) > 0 && !slices.Contains(nodes, one.Name) {
 			continue
 		}
-		list, err := a.HostRows(one, f, figures)
+		list, err := a.HostRows(one, f, q.positions, figures)
 		if err != nil {
 			wire.FailWith(w, err)
 			return
@@ -138,9 +138,9 @@ type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	targets   map[string]string            // names of the hosts to which they are moving, by placement
 	outsiders []ledger.Outsider
-	given     map[string]string             // owners of outsiders, by container
-	index     map[string]string             // indexes of the host's cards, by UUID
-	line      map[string]int                // positions of those that wait, by placement
+	given     map[string]string // owners of outsiders, by container
+	index     map[string]string // indexes of the host's cards, by UUID
+	positions Positions
 	busy      map[string]int                // utilization of the cards in percent, by UUID
 	figures   *turnFigures                  // nil for clients that do not read them
 	backups   map[string]*protocol.Backup   // by placement
@@ -148,21 +148,29 @@ type Holdings struct {
 	nameless  bool                          // visibility is "own"
 }
 
+// Positions has the positions of queued containers, from 1, by placement.
+type Positions map[string]int
+
+// ReadPositions orders the queue. That reads every placement of the cluster, so a list does it once for all hosts.
+func (a *Containers) ReadPositions() Positions {
+	positions := Positions{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for i, p := range l.Line(time.Now()) {
+			positions[p.ID] = i + 1
+			for _, mate := range l.Mates(p) {
+				positions[mate.ID] = i + 1
+			}
+		}
+	})
+	return positions
+}
+
 // holdings returns what the ledger knows about a node's containers.
-func (a *Containers) holdings(node string) *Holdings {
-	held := &Holdings{Placed: map[string]*ledger.Placement{}, backups: map[string]*protocol.Backup{}}
+func (a *Containers) holdings(node string, positions Positions) *Holdings {
+	held := &Holdings{Placed: map[string]*ledger.Placement{}, positions: positions, backups: map[string]*protocol.Backup{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		held.targets = map[string]string{}
 		held.nameless, held.given = l.Settings().Visibility == "own", l.OutsiderOwners()
-		for i, p := range l.Line(time.Now()) {
-			if held.line == nil {
-				held.line = map[string]int{}
-			}
-			held.line[p.ID] = i + 1
-			for _, mate := range l.Mates(p) {
-				held.line[mate.ID] = i + 1
-			}
-		}
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
 			if p.Backup != nil {
@@ -190,7 +198,7 @@ func (a *Containers) holdings(node string) *Holdings {
 func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
 	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Account: p.Account, Ports: wish.PortWords(&p.Grant),
-		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.line[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
+		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
 		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID], Old: p.Displaced,
 	}
 	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
@@ -221,8 +229,8 @@ func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
-func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, figures *turnFigures) ([]containerRow, error) {
-	known := a.holdings(one.ID)
+func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positions, figures *turnFigures) ([]containerRow, error) {
+	known := a.holdings(one.ID, positions)
 	if known.figures = figures; figures != nil {
 		known.failovers = a.listFailovers(figures.standbys, known.Placed)
 	}

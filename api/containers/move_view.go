@@ -128,6 +128,8 @@ type movesQuery struct {
 	all     bool
 	nodes   []string
 	sees    func(owner string) bool
+
+	positions Positions // for those rows
 }
 
 // admitsState reports whether the filters let a container in this state through.
@@ -166,7 +168,7 @@ func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *movesQuery
 	ctx, cancel := context.WithTimeout(c.Context(), decideTimeout)
 	defer cancel()
 	on.Body, on.Err = a.Hosts.Do(ctx, wire.Get, on.ID, c.EnginePath(""), query)
-	rows, _ := a.HostRows(on, f, figures) // it has accepted the other filters
+	rows, _ := a.HostRows(on, f, q.positions, figures) // it has accepted the other filters
 	return slices.DeleteFunc(rows, func(r containerRow) bool { return !ended[r.placement] })
 }
 
@@ -193,7 +195,7 @@ func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placeme
 		if p.IsPausedByMove() || p.WasResumed() && !p.Rests() && !p.IsFrozen() {
 			state = container.StateRestarting
 		}
-		x, is := a.holdings(p.Node).placement(p), factsOf(p, id)
+		x, is := a.holdings(p.Node, q.positions).placement(p), factsOf(p, id)
 		x.Node = a.Hosts.Name(node)
 		if !q.admitsState(state) || !q.admitsEnd(p.EndBeforeMove()) || len(q.filters["status"]) == 0 && !q.all && state != container.StateRestarting ||
 			len(q.nodes) > 0 && !slices.Contains(q.nodes, x.Node) || !q.filters.MayMatch(is) {

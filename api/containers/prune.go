@@ -30,7 +30,7 @@ func (a *Containers) ownPrune() fleet.OwnPrune {
 				if one.Err != nil || json.Unmarshal(one.Body, &list) != nil {
 					continue
 				}
-				known := a.holdings(one.ID)
+				known := a.holdings(one.ID, nil)
 				for _, r := range list {
 					owner := known.ownerOf(r.ID)
 					if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayBeRecreated(l.Placement(r.Labels[engine.LabelPlacement])) }) {
