@@ -18,16 +18,18 @@ const (
 	gpusPerHost = 8
 	// gpuBusy is the utilization of each card, in percent.
 	gpuBusy = 42
-	// slowGPUs is the highest allowed ratio between lists with and without GPUs.
+	// queuedPerHost is the length of the queue, for each host.
+	queuedPerHost = 5
+	// slowGPUs is the highest allowed ratio between lists with and without GPUs, or a queue for them.
 	slowGPUs = 1.2
 )
 
-// gpuPs measures what GPUs add to the time of a list of containers. It alternates between two
-// fleets that differ only in their GPUs. Every host answers through its own agent.
+// gpuPs measures what GPUs, and a queue for them, add to the time of a list of containers. It alternates between three
+// fleets that differ only in these. Every host answers through its own agent.
 func (b *bench) gpuPs(ctx context.Context) error {
-	var took [2]sample
-	var fleets [2]*mockedFleet
-	for i, gpus := range []int{0, gpusPerHost} {
+	var took [3]sample
+	var fleets [3]*mockedFleet
+	for i, gpus := range []int{0, gpusPerHost, gpusPerHost} {
 		f, err := newFleet(ctx, b.manyHosts(), gpus)
 		if err != nil {
 			return err
@@ -36,6 +38,10 @@ func (b *bench) gpuPs(ctx context.Context) error {
 		f.behindAgents()
 		fleets[i] = f
 	}
+	queued := queuedPerHost * b.manyHosts()
+	if err := fleets[2].enqueue(ctx, queued); err != nil {
+		return err
+	}
 	for i := range 3*b.n + 1 {
 		for side, f := range fleets {
 			if err := f.ps(&took[side]); err != nil {
@@ -43,7 +49,7 @@ func (b *bench) gpuPs(ctx context.Context) error {
 			}
 		}
 		if i == 0 { // the first round warms up
-			took = [2]sample{}
+			took = [3]sample{}
 		}
 	}
 	told := fmt.Sprintf(`"Utilization":%d`, gpuBusy)
@@ -52,6 +58,7 @@ func (b *bench) gpuPs(ctx context.Context) error {
 	}
 	what := fmt.Sprintf("docker ps -a, %d hosts × %d containers: with ÷ without %d GPUs a host", b.manyHosts(), perHost, gpusPerHost)
 	b.ratio(what, took[1], took[0], slowGPUs)
+	b.ratio(fmt.Sprintf("  with ÷ without %d queued containers", queued), took[2], took[1], slowGPUs)
 	return nil
 }
 

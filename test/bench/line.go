@@ -22,21 +22,8 @@ func (b *bench) line(ctx context.Context) error {
 		return err
 	}
 	defer f.stop()
-	if err := f.propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
+	if err := f.enqueue(ctx, lineWaiting); err != nil {
 		return err
-	}
-	for i := range lineWaiting {
-		name, host := fmt.Sprint("waits-", i), f.hosts[i%lineHosts].id
-		wait := &ledger.Reserve{
-			Placement: name, Name: name, Image: busybox, Owner: fmt.Sprint("user", i%10), Candidates: []string{host}, Wait: true,
-			Request: sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPUWish, 1+i%2)},
-		}
-		if err := f.propose(ctx, ledger.Command{Reserve: wait}); err != nil {
-			return err
-		}
-		if err := f.propose(ctx, ledger.Command{Confirm: &ledger.Confirm{Placement: name, Node: host, Container: name}}); err != nil {
-			return err
-		}
 	}
 	var next, queue, why, ps sample
 	for i := range 3*b.n + 1 {
@@ -63,5 +50,26 @@ func (b *bench) line(ctx context.Context) error {
 	b.limited("order and estimates, "+of, next.median(), "%.2f ms", 10, next.String())
 	b.limited("  ddocker queue", queue.median(), "%.2f ms", 0, queue.String())
 	b.ratio("ddocker why ÷ docker ps -a, "+of, why, ps, 1.5)
+	return nil
+}
+
+// enqueue puts containers of ten users into the queue for GPUs. Only the ledger knows them, so lists of containers do not grow.
+func (f *mockedFleet) enqueue(ctx context.Context, count int) error {
+	if err := f.propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
+		return err
+	}
+	for i := range count {
+		name, host := fmt.Sprint("waits-", i), f.hosts[i%len(f.hosts)].id
+		wait := &ledger.Reserve{
+			Placement: name, Name: name, Image: busybox, Owner: fmt.Sprint("user", i%10), Candidates: []string{host}, Wait: true,
+			Request: sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPUWish, 1+i%2)},
+		}
+		if err := f.propose(ctx, ledger.Command{Reserve: wait}); err != nil {
+			return err
+		}
+		if err := f.propose(ctx, ledger.Command{Confirm: &ledger.Confirm{Placement: name, Node: host, Container: name}}); err != nil {
+			return err
+		}
+	}
 	return nil
 }
