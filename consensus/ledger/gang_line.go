@@ -140,7 +140,11 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 // completeMatch gives a member without a node the host of another member, if that member can go elsewhere. The hosts that
 // suit members may differ: one engine may have refused only one of them.
 func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, node string) bool, isSlow func(node string) bool) {
-	isFree := func(node string) bool { return !slices.Contains(nodes, node) }
+	memberOn := map[string]int{}
+	for member, node := range nodes {
+		memberOn[node] = member
+	}
+	isFree := func(node string) bool { _, isTaken := memberOn[node]; return !isTaken }
 	// Free hosts come first, so that few members move.
 	choices := []func(node string) bool{
 		func(node string) bool { return !isSlow(node) && isFree(node) },
@@ -156,8 +160,8 @@ func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, n
 					continue
 				}
 				tried[h.ID] = true
-				if other := slices.Index(nodes, h.ID); other < 0 || seat(other) {
-					nodes[member] = h.ID
+				if isFree(h.ID) || seat(memberOn[h.ID]) {
+					nodes[member], memberOn[h.ID] = h.ID, member
 					return true
 				}
 			}
