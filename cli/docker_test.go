@@ -47,8 +47,8 @@ func TestRunsOwnRefusalsAreToldInThisProgramsName(t *testing.T) {
 func TestWhatTheEnginesAreTooOldForIsRefused(t *testing.T) {
 	g := newAgent(t)
 	g.HandleFunc("HEAD /_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.41") })
-	g.runs(t, "", "volume", "prune", "-a", "-f").wants(t, 1, "",
-		`Error: "--all" requires API version 1.42, but the cluster's Docker Engines support only 1.41`)
+	g.runs(t, "", "history", "--platform", "linux/amd64", "busybox").wants(t, 1, "",
+		`Error: "--platform" requires API version 1.48, but the cluster's Docker Engines support only 1.41`)
 	g.answers("GET /containers/a/top", http.StatusOK, `{"Titles":["PID"],"Processes":[["1"]]}`)
 	g.runs(t, "", "top", "a").wants(t, 0, "PID\n1\n")
 	if changes := g.changes(); len(changes) > 0 {

@@ -12,6 +12,9 @@ func (a *app) extendVolume(docker command.Cli, volume, cp *cobra.Command) {
 	if ls, _, err := volume.Find([]string{"ls"}); err == nil {
 		a.extendVolumeList(docker, ls)
 	}
+	if prune, _, err := volume.Find([]string{"prune"}); err == nil {
+		delete(prune.Flag("all").Annotations, "version") // the agent does what old engines cannot
+	}
 	volume.AddCommand(newVolumeMove(a), newVolumeBackup(a), newVolumeRestore(a), newVolumeCopy(a, cp))
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/versions"
@@ -15,6 +16,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -52,7 +54,7 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 	mayHavePlaceholders := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return o.Filled })
 	})
-	if old := a.findOldVolumes(c); len(old) > 0 || mayHavePlaceholders {
+	if old := a.findOldVolumes(c); len(old) > 0 || mayHavePlaceholders || hasNewerPrompt(c) {
 		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
 		return
 	}
@@ -80,7 +82,7 @@ func (a *Objects) findOldVolumes(c *fleet.Call) map[string][]string {
 
 // prunesAround describes how to remove one by one what the engines would prune, except the old volumes and the skipped hosts.
 func (a *Objects) prunesAround(c *fleet.Call, old map[string][]string, skip func(fleet.Host) bool) fleet.OwnPrune {
-	p, named := a.prunesVolumes(c), prunesNamed(c)
+	p, takes := a.prunesVolumes(c), selectPrunable(c)
 	p.List = func(c *fleet.Call) (unused []fleet.OwnThing) {
 		for _, one := range a.Hosts.Each(c.Context(), "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}}) {
 			var list volume.ListResponse
@@ -88,8 +90,7 @@ func (a *Objects) prunesAround(c *fleet.Call, old map[string][]string, skip func
 				continue
 			}
 			for _, v := range list.Volumes {
-				_, nameless := v.Labels[labelAnonymous]
-				isPrunable := (named || nameless) && v.Driver == "local" && len(v.Options) == 0
+				isPrunable := takes(v.Name, v.Labels) && v.Driver == "local" && len(v.Options) == 0
 				if isPrunable && !slices.Contains(old[one.ID], v.Name) && !a.hidden(ledger.Volume, v.Name, one.ID) {
 					unused = append(unused, fleet.OwnThing{Host: one.Host, Ref: v.Name, Labels: v.Labels})
 				}
@@ -144,22 +145,41 @@ func (a *Objects) prunesNetworks(c *fleet.Call, needed map[string]bool) fleet.Ow
 	}
 }
 
-// prunesNamed reports whether a prune also takes volumes with a name: the client asks for all, or its API version is older than
-// that distinction.
+// hasOldPrune reports whether the call's API version is from before engines told anonymous volumes from named ones.
+func hasOldPrune(c *fleet.Call) bool { return c.Version != "" && versions.LessThan(c.Version, "1.42") }
+
+// hasNewerPrompt reports whether the client tells its user that a prune spares named volumes, although an engine would
+// delete them at this API version. Docker's command does that from version 29 on, and ddocker contains that command.
+// One host with Docker 20.10 lowers the version for the whole cluster.
+func hasNewerPrompt(c *fleet.Call) bool {
+	release, isDocker := strings.CutPrefix(c.UserAgent(), "Docker-Client/")
+	return hasOldPrune(c) && (c.IsFromDdocker() || isDocker && versions.GreaterThanOrEqualTo(release, "29"))
+}
+
+// prunesNamed reports whether a prune also takes volumes with a name.
 func prunesNamed(c *fleet.Call) bool {
 	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
-	return c.Version != "" && versions.LessThan(c.Version, "1.42") || slices.ContainsFunc(f["all"], wire.ParseBool)
+	return hasOldPrune(c) && !hasNewerPrompt(c) || slices.ContainsFunc(f["all"], wire.ParseBool)
+}
+
+// selectPrunable returns a function that reports whether the prune takes an unused volume. Old engines do not label
+// anonymous volumes.
+func selectPrunable(c *fleet.Call) func(name string, labels map[string]string) bool {
+	all, mayLackLabel := prunesNamed(c), hasOldPrune(c)
+	return func(name string, labels map[string]string) bool {
+		_, isAnonymous := labels[labelAnonymous]
+		return all || isAnonymous || mayLackLabel && engine.AnonymousName.MatchString(name)
+	}
 }
 
 // prunesVolumes describes how to prune the caller's own volumes.
 func (a *Objects) prunesVolumes(c *fleet.Call) fleet.OwnPrune {
-	all, sizeOf := prunesNamed(c), a.measureVolumes()
+	takes, sizeOf := selectPrunable(c), a.measureVolumes()
 	return fleet.OwnPrune{
 		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
 		List: func(c *fleet.Call) []fleet.OwnThing {
 			return slices.DeleteFunc(a.ownObjects(c, ledger.Volume), func(one fleet.OwnThing) bool {
-				_, nameless := one.Labels[labelAnonymous]
-				return !all && !nameless || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Object(ledger.Volume, one.Ref).IsLeft() })
+				return !takes(one.Ref, one.Labels) || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Object(ledger.Volume, one.Ref).IsLeft() })
 			})
 		},
 		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {

@@ -1,11 +1,14 @@
 package objects_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/docker/docker/api/types/filters"
 
 	"ddocker/api/apitest"
 	"ddocker/api/images"
@@ -51,6 +54,48 @@ func TestUsersPruneWhatIsTheirOwn(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestAPruneOfVolumesKeepsThePromiseOfItsClientsPrompt(t *testing.T) {
+	for _, c := range []struct {
+		client     string
+		all        bool
+		takesNamed bool
+	}{
+		{client: "ddocker/1"},
+		{client: "Docker-Client/29.9.0 (linux)"},
+		{client: "ddocker/1", all: true, takesNamed: true},
+		{client: apitest.DockerCLI, takesNamed: true},
+		{client: apitest.DockerPy, takesNamed: true},
+	} {
+		for _, role := range []ledger.Role{ledger.Member, ledger.Admin} {
+			t.Run(fmt.Sprint(c, role), func(t *testing.T) {
+				apitest.InWorld(t, 2, func(w *apitest.World) {
+					w.As("bob", role)
+					h, unlabelled := w.Hosts[0], strings.Repeat("a", 64)
+					want := []string{unlabelled}
+					for _, name := range []string{unlabelled, "home"} {
+						h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+name+`"}`)
+					}
+					if c.takesNamed {
+						want = append(want, "home")
+					}
+					wanted := filters.NewArgs()
+					if c.all {
+						wanted.Add("all", "true")
+					}
+					report, err := h.CLI(c.client).VolumesPrune(w.Context(), wanted)
+					if err != nil {
+						t.Fatal(err)
+					}
+					apitest.WantList(t, "pruned", report.VolumesDeleted, want...)
+					if !c.takesNamed {
+						h.Want(http.StatusOK, "", wire.Get, "/volumes/home", "")
+					}
+				})
+			})
+		}
 	}
 }
 
