@@ -313,7 +313,8 @@ func (a *app) concludeDrains(all []protocol.Evacuation) error {
 	if volumes > 0 {
 		what += " and " + count(volumes, "volume")
 	}
-	return fmt.Errorf("%s cannot move. The files are safe on the host: stop what is left before you update the machine, and start it afterwards. "+
+	return fmt.Errorf("%s cannot move. The files are safe on the host: before you update the machine, stop what is left, and start it afterwards. "+
+		"A stop deletes a container that runs with --rm, so ask its owner first. "+
 		"The drain continues, and moves a container as soon as that is possible. To retry now, run the command again", what)
 }
 
