@@ -49,7 +49,7 @@ class DockerSpawner(Spawner):
         await ask(api.inspect_image, self.image)
         if await self.inspect():
             await self.delete()
-        command = (await ask(api.inspect_image, self.image))["Config"]["Cmd"]
+        command = (await ask(api.inspect_image, self.image))["Config"]["Cmd"] + self.get_args()
         host = api.create_host_config(
             network_mode=self.network_name, mem_limit=self.mem_limit, binds=self.volumes, links={}, cpu_period=100_000,
             mounts=[docker.types.Mount(**{**m, "source": self.fill(m["source"])}) for m in self.mounts], **self.extra_host_config)
