@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -39,8 +40,13 @@ type exemptGPUs struct {
 
 // findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
 func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
+	return l.sumExemptGPUs(maps.Values(l.placements), owner, but)
+}
+
+// sumExemptGPUs is findExemptGPUs for placements that include all of the owner's exempt ones.
+func (l *Ledger) sumExemptGPUs(placements iter.Seq[*Placement], owner, but string) *exemptGPUs {
 	has := &exemptGPUs{held: gpuSet{}}
-	for _, p := range l.placements {
+	for p := range placements {
 		if p.CountsFor() != owner || p.ID == but || !l.NeverMakesWay(p) {
 			continue
 		}
@@ -170,10 +176,16 @@ func (g *Gate) CheckHardLimitFor(p *Placement, wanted sched.GPUCount) *Refusal {
 
 func (g *Gate) exemptOf(owner string) *exemptGPUs {
 	if g.exempt == nil {
-		g.exempt = map[string]*exemptGPUs{}
+		// With an account for each student, a search for each owner would take quadratic time.
+		g.exempt, g.exempted = map[string]*exemptGPUs{}, map[string][]*Placement{}
+		for _, p := range g.ledger.placements {
+			if g.ledger.NeverMakesWay(p) {
+				g.exempted[p.CountsFor()] = append(g.exempted[p.CountsFor()], p)
+			}
+		}
 	}
 	if g.exempt[owner] == nil {
-		g.exempt[owner] = g.ledger.findExemptGPUs(owner, "")
+		g.exempt[owner] = g.ledger.sumExemptGPUs(slices.Values(g.exempted[owner]), owner, "")
 	}
 	return g.exempt[owner]
 }
