@@ -129,6 +129,22 @@ func TestAVolumeIsRestoredAndTheOldOneIsReadableWhenItsHostIsBack(t *testing.T) 
 	})
 }
 
+func TestChownCallsRestoredVolumesAsListsDo(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		s.restoreHome()
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		for _, name := range []string{"home", "home-on-n3"} {
+			s.must(s.entry.ask(http.MethodPost, protocol.PathChown+"?to=bob&kind=volume&names="+name, nil))
+			if is, err := s.entry.docker().VolumeInspect(s.soon(), name); err != nil || is.Labels[protocol.LabelOwner] != "bob" {
+				t.Errorf("after its chown, %s has the labels %v: %v", name, is.Labels, err)
+			}
+		}
+	})
+}
+
 func TestABackupStaysWithAVolumeThatMovesToItsKeeper(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.copyHome()

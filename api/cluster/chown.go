@@ -66,7 +66,7 @@ func (a *Cluster) readChown(c *fleet.Call) (*ledger.Chown, error) {
 	}
 	command.From, command.Found = "", map[string]ledger.Instance{}
 	for _, name := range names {
-		keys, err := a.keysOf(c.Context(), command, from, name)
+		keys, err := a.keysOf(c, command, from, name)
 		if err != nil {
 			return nil, err
 		}
@@ -92,8 +92,9 @@ func (a *Cluster) checkOwner(command *ledger.Chown, user string) error {
 }
 
 // keysOf returns the ledger's keys for a name or an ID of the command's kind. It adds to the command what is found
-// on a host. If from is a user, the name of a volume is that user's.
-func (a *Cluster) keysOf(ctx context.Context, command *ledger.Chown, from, ref string) ([]string, error) {
+// on a host. If from is a user, the name of a volume is that user's, and otherwise the caller's.
+func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string) ([]string, error) {
+	ctx := c.Context()
 	switch command.Kind {
 	case ledger.KindContainer:
 		key, err := a.containerKey(ctx, ref)
@@ -113,6 +114,7 @@ func (a *Cluster) keysOf(ctx context.Context, command *ledger.Chown, from, ref s
 				return []string{volume}, nil
 			}
 		}
+		ref = a.objects.ClusterVolumeName(c, ref)
 		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.LostVolume(ref) != nil }) {
 			return []string{ref}, nil
 		}
