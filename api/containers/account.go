@@ -8,6 +8,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -29,6 +30,25 @@ func (a *Containers) takeAccount(c *fleet.Call, top map[string]json.RawMessage, 
 	}
 	top["Labels"] = wire.Raw(wire.WithAccount(labels, ""))
 	return account, a.CheckKeeps("containers with the label ddocker.account", (*ledger.Ledger).KeepsShares)
+}
+
+// checkAccountVolumes refuses another user's volume to a container with an account. A hub derives the name of a volume
+// from its student's, and an administrator's name for a volume means any user's volume of that name.
+func (a *Containers) checkAccountVolumes(account string, top map[string]json.RawMessage) error {
+	if account == "" {
+		return nil
+	}
+	var w wish.Wish
+	if err := json.Unmarshal(wire.Raw(top), &w); err != nil {
+		return wire.Invalid("read the request: %s", err)
+	}
+	for _, name := range w.Volumes() {
+		owner := a.OwnerOfObject(ledger.Volume, name)
+		if isCommon := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owner) }); !isCommon && owner != account {
+			return wire.Forbidden("volume %s belongs to %s, so a container of the account %s cannot mount it: choose another name for the volume", name, owner, account)
+		}
+	}
+	return nil
 }
 
 // withAccountLabel returns the labels, a JSON object or nil, with the account in place of any that an image has given.

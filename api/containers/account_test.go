@@ -52,6 +52,24 @@ func TestOnlyAdministratorsSetAccounts(t *testing.T) {
 	})
 }
 
+func TestAnAccountGetsNoVolumeOfAnotherUser(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Raise()
+		mounting := func(account, volume string) string {
+			return `{"Image":"busybox","Labels":{"ddocker.account":"` + account + `"},"HostConfig":{"Binds":["` + volume + `:/home"]}}`
+		}
+		w.As("bob", ledger.Member)
+		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"home-kim"}`)
+		w.As("root", ledger.Admin)
+		h.Want(http.StatusForbidden, "volume home-kim belongs to bob", wire.Post, "/containers/create", mounting("kim", "home-kim"))
+		h.Create("owner", mounting("bob", "home-kim"))
+		h.Create("first", mounting("kim", "new"))
+		h.Create("second", mounting("kim", "new"))
+		h.Create("plain", apitest.BodyWithVolume("home-kim"))
+	})
+}
+
 func TestListsFindAnAccountUntilItsContainerIsGivenAway(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]

@@ -225,6 +225,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.usable(c, top); err != nil {
 		return nil, err
 	}
+	if err := a.checkAccountVolumes(o.Reserve.Account, top); err != nil {
+		return nil, err
+	}
 	o.hostNetwork, o.gateway = said.HostConfig.NetworkMode == "host", findGateway(c, said.HostConfig.ExtraHosts)
 	_, typed := said.Labels[protocol.LabelType]
 	_, ported := said.Labels[protocol.LabelPorts]
