@@ -107,7 +107,7 @@ func DescribePlace(name string, m *protocol.Move) string {
 	case len(m.GPUs) == 0:
 		return name + " runs on " + m.Host
 	case m.GPUs[0].Share > 0:
-		return fmt.Sprintf("%s runs on %s with a %s GiB share of GPU %s (%s)", name, m.Host, protocol.FormatGiB(m.GPUs[0].Share), m.GPUs[0].Index, m.GPUs[0].Model)
+		return fmt.Sprintf("%s runs on %s with a share of %s GiB on GPU %s (%s)", name, m.Host, protocol.FormatGiB(m.GPUs[0].Share), m.GPUs[0].Index, m.GPUs[0].Model)
 	}
 	var cards []string
 	for i, card := range m.GPUs {
