@@ -131,11 +131,11 @@ func (c *class) startServers(t *testing.T) {
 		s.start(t)
 	}
 	c.want(t, `ddocker ps --filter label=ddocker.account --format '{{.GPUs}}' | uniq -c`, `^ +3 GPU-\S+\n$`)
-	c.want(t, `ddocker ps`, `(?s)ACCOUNT.*jupyter-zo.* root .* zoe.li@example.edu\n`)
-	c.want(t, `ddocker ps --user ann --format '{{.Names}} {{.Owner}} {{.Account}}'`, `^jupyter-ann root ann\n$`)
-	c.want(t, `ddocker exec jupyter-ann sh -c 'echo thesis >notes.txt'`, "")
+	c.want(t, `ddocker ps`, `(?s)ACCOUNT.*class-server-zo.* root .* zoe.li@example.edu\n`)
+	c.want(t, `ddocker ps --user ann --format '{{.Names}} {{.Owner}} {{.Account}}'`, `^class-server-ann root ann\n$`)
+	c.want(t, `ddocker exec class-server-ann sh -c 'echo thesis >notes.txt'`, "")
 	c.ann.wantFile(t, "notes.txt", "thesis")
-	c.want(t, `ddocker volume backup home-ann`, `every 6h`)
+	c.want(t, `ddocker volume backup class-home-ann`, `every 6h`)
 	c.zoe.stop(t)
 }
 
@@ -167,13 +167,13 @@ func (c *class) fillCluster(t *testing.T) {
 }
 
 func (c *class) comeBack(t *testing.T) {
-	other := map[string]string{"h1": "h2", "h2": "h1"}[c.findHost(t, "jupyter-ben")]
+	other := map[string]string{"h1": "h2", "h2": "h1"}[c.findHost(t, "class-server-ben")]
 	c.want(t, `ddocker rm -f $(ddocker ps -q --filter label=filler=`+other+`)`, "")
 	c.ann.start(t)
 	c.ann.wantFile(t, "notes.txt", "thesis")
-	c.want(t, `ddocker volume ls --filter name=home-ann --format '{{.Host}}'`, other)
-	c.want(t, `ddocker rm -f $(ddocker ps -q --filter label=filler); ddocker volume backup home-ann now
-		ddocker volume cp --from-backup home-ann:/notes.txt .; cat notes.txt`, "thesis\n$")
+	c.want(t, `ddocker volume ls --filter name=class-home-ann --format '{{.Host}}'`, other)
+	c.want(t, `ddocker rm -f $(ddocker ps -q --filter label=filler); ddocker volume backup class-home-ann now
+		ddocker volume cp --from-backup class-home-ann:/notes.txt .; cat notes.txt`, "thesis\n$")
 }
 
 // The students keep their cookies, and zoe starts her server after the hub's last backup.
@@ -181,13 +181,13 @@ func (c *class) loseHub(t *testing.T) {
 	c.want(t, "ddocker backup class-hub-1 now", "")
 	c.await(t, `ddocker inspect -f '{{.Ddocker.Failover.State}}' class-hub-1`, `^protected\n$`)
 	c.zoe.start(t)
-	const listServers = `ddocker ps -q --filter name=jupyter-ann --filter name=jupyter-ben`
+	const listServers = `ddocker ps -q --filter name=class-server-ann --filter name=class-server-ben`
 	before := c.want(t, listServers, "")
 	check(t, c.Do("poweroff", "3"))
 	c.await(t, `ddocker ps --filter name=class-hub --filter status=running --format '{{.Host}}'`, `^h[12]\n$`)
 	c.ann.wantFile(t, "notes.txt", "thesis")
 	c.want(t, listServers, before)
-	c.want(t, `ddocker exec jupyter-ben python -c 'import os, urllib.request as r; print(r.urlopen(os.environ["JUPYTERHUB_API_URL"]).read())'`, "version")
+	c.want(t, `ddocker exec class-server-ben python -c 'import os, urllib.request as r; print(r.urlopen(os.environ["JUPYTERHUB_API_URL"]).read())'`, "version")
 	if c.zoe.spawn(t, "") == "" {
 		t.Error("the page says that the first start fails")
 	}
@@ -198,16 +198,16 @@ func (c *class) loseHub(t *testing.T) {
 }
 
 func (c *class) loseHome(t *testing.T) {
-	if c.findHost(t, "jupyter-ann") != "h2" { // the administrator and the browsers need h1
+	if c.findHost(t, "class-server-ann") != "h2" { // the administrator and the browsers need h1
 		c.ann.stop(t)
-		c.want(t, "ddocker volume move home-ann h2", "")
+		c.want(t, "ddocker volume move class-home-ann h2", "")
 		c.ann.start(t)
 	}
 	if c.findHost(t, "class-hub") == "h2" {
 		c.want(t, "ddocker move class-hub-1 h1", "")
 	}
 	c.ann.wantFile(t, "notes.txt", "thesis") // a hub that has just started is still checking its servers
-	c.want(t, "ddocker volume backup home-ann now", "")
+	c.want(t, "ddocker volume backup class-home-ann now", "")
 	check(t, c.Do("poweroff", "2"))
 	c.ann.awaitStop(t)
 	if refusal := c.ann.spawn(t, ""); !strings.Contains(refusal, "h2") {

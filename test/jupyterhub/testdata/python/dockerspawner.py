@@ -23,6 +23,7 @@ def escape(name):
 
 class DockerSpawner(Spawner):
     image = Unicode(config=True)
+    prefix = Unicode(config=True)
     network_name = Unicode(config=True)
     remove = Bool(config=True)
     extra_create_kwargs = Dict(config=True)
@@ -32,7 +33,7 @@ class DockerSpawner(Spawner):
 
     @property
     def container(self):
-        return "jupyter-" + escape(self.user.name) + (self.name and "--" + escape(self.name))
+        return self.prefix + "-" + escape(self.user.name) + (self.name and "--" + escape(self.name))
 
     def fill(self, template):
         return template.format(username=escape(self.user.name), raw_username=self.user.name)
