@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/filters"
+
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -211,6 +213,22 @@ func (s *shop) wantOldVolume() {
 	s.wantFiles("rows-on-n2")
 	s.do(wire.Del, "/volumes/rows-on-n2", "")
 	apitest.WantList(s.T, "volumes", s.h.Volumes(), "rows")
+}
+
+func TestAPruneSparesAnAnonymousVolumeThatWasGivenUp(t *testing.T) {
+	withShop(t, strings.Repeat("a", 64), func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.do(wire.Del, "/volumes/"+s.volume, "")
+		s.comeBack()
+		s.do(wire.Del, "/containers/db-on-n2", "")
+		s.As("alice", ledger.Admin)
+		report, err := s.h.CLI("ddocker/1").VolumesPrune(s.Context(), filters.NewArgs())
+		if err != nil || len(report.VolumesDeleted) > 0 {
+			t.Errorf("the prune has removed %q: %v", report.VolumesDeleted, err)
+		}
+		apitest.WantList(t, "volumes", s.h.Volumes(), s.volume+"-on-n2")
+	})
 }
 
 func TestTheBackupOfAServiceThatWasGivenUpIsRestoredWithItsNetwork(t *testing.T) {

@@ -54,20 +54,20 @@ func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
 	mayHavePlaceholders := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return o.Filled })
 	})
-	if old := a.findOldVolumes(c); len(old) > 0 || mayHavePlaceholders || hasNewerPrompt(c) {
+	if old := a.findOldVolumes(); len(old) > 0 || mayHavePlaceholders || hasNewerPrompt(c) {
 		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
 		return
 	}
 	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, isUnsure)
 }
 
-// findOldVolumes returns the names of the volumes that were left on hosts, and that their engines' prunes would delete, by node.
+// findOldVolumes returns the names of the volumes that were left on hosts, and that their engines' prunes may delete, by node.
 // Such a volume may have the only copy of what was written after a backup, so only a command that names it removes it.
-func (a *Objects) findOldVolumes(c *fleet.Call) map[string][]string {
-	old, named := map[string][]string{}, prunesNamed(c)
+func (a *Objects) findOldVolumes() map[string][]string {
+	old := map[string][]string{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range l.Objects(ledger.Volume) {
-			if named && o.IsLeft() {
+			if o.IsLeft() {
 				old[o.Home] = append(old[o.Home], o.Name)
 			}
 		}
@@ -156,19 +156,14 @@ func hasNewerPrompt(c *fleet.Call) bool {
 	return hasOldPrune(c) && (c.IsFromDdocker() || isDocker && versions.GreaterThanOrEqualTo(release, "29"))
 }
 
-// prunesNamed reports whether a prune also takes volumes with a name.
-func prunesNamed(c *fleet.Call) bool {
-	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
-	return hasOldPrune(c) && !hasNewerPrompt(c) || slices.ContainsFunc(f["all"], wire.ParseBool)
-}
-
 // selectPrunable returns a function that reports whether the prune takes an unused volume. Old engines do not label
 // anonymous volumes.
 func selectPrunable(c *fleet.Call) func(name string, labels map[string]string) bool {
-	all, mayLackLabel := prunesNamed(c), hasOldPrune(c)
+	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
+	all := hasOldPrune(c) && !hasNewerPrompt(c) || slices.ContainsFunc(f["all"], wire.ParseBool)
 	return func(name string, labels map[string]string) bool {
 		_, isAnonymous := labels[labelAnonymous]
-		return all || isAnonymous || mayLackLabel && engine.AnonymousName.MatchString(name)
+		return all || isAnonymous || hasOldPrune(c) && engine.AnonymousName.MatchString(name)
 	}
 }
 
