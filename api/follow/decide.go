@@ -70,13 +70,13 @@ func (r *round) decide(node string) {
 	slices.SortFunc(waiters, func(a, b *ledger.Placement) int {
 		return cmp.Or(cmp.Compare(b.Turn.First, a.Turn.First), a.Turn.Rank.Compare(b.Turn.Rank), cmp.Compare(a.ID, b.ID))
 	})
-	seen := map[kind]int{}
+	seen, gate := map[kind]int{}, r.l.Gate()
 	for _, p := range waiters {
 		k := kind{owner: p.Owner, volumes: strings.Join(p.Volumes, "/"), demand: p.Request.Demand()}
 		if p.Job != nil {
 			k.job = p.Job.Name
 		}
-		if seen[k]++; seen[k] > window || r.l.Gate().Bar(p) == ledger.BarAfter {
+		if seen[k]++; seen[k] > window || gate.Bar(p) == ledger.BarAfter {
 			r.setFollows(p, nil)
 		} else if p.IsMade() {
 			r.decideWaiter(p)
