@@ -32,8 +32,8 @@ func (a *Containers) takeAccount(c *fleet.Call, top map[string]json.RawMessage, 
 	return account, a.CheckKeeps("containers with the label ddocker.account", (*ledger.Ledger).KeepsShares)
 }
 
-// checkAccountVolumes refuses another user's volume to a container with an account. A hub derives the name of a volume
-// from its student's, and an administrator's name for a volume means any user's volume of that name.
+// checkAccountVolumes lets a container with an account only read the volumes of other users. A hub derives a volume's
+// name from its student's, and to an administrator a name means any user's volume.
 func (a *Containers) checkAccountVolumes(account string, top map[string]json.RawMessage) error {
 	if account == "" {
 		return nil
@@ -44,8 +44,9 @@ func (a *Containers) checkAccountVolumes(account string, top map[string]json.Raw
 	}
 	for _, name := range w.Volumes() {
 		owner := a.OwnerOfObject(ledger.Volume, name)
-		if isCommon := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owner) }); !isCommon && owner != account {
-			return wire.Forbidden("volume %s belongs to %s, so a container of the account %s cannot mount it: choose another name for the volume", name, owner, account)
+		isCommon := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owner) })
+		if !isCommon && owner != account && w.Writes(name) {
+			return wire.Forbidden("volume %s belongs to %s, so a container of the account %s cannot write to it: choose another name, or mount it read-only", name, owner, account)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package containers_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -52,7 +53,7 @@ func TestOnlyAdministratorsSetAccounts(t *testing.T) {
 	})
 }
 
-func TestAnAccountGetsNoVolumeOfAnotherUser(t *testing.T) {
+func TestAnAccountWritesToNoVolumeOfAnotherUser(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.Raise()
@@ -63,6 +64,10 @@ func TestAnAccountGetsNoVolumeOfAnotherUser(t *testing.T) {
 		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"home-kim"}`)
 		w.As("root", ledger.Admin)
 		h.Want(http.StatusForbidden, "volume home-kim belongs to bob", wire.Post, "/containers/create", mounting("kim", "home-kim"))
+		const home = `{"Image":"busybox","Labels":{"ddocker.account":"kim"},"HostConfig":{"Mounts":[{"Type":"volume","Source":"home-kim","Target":"/home","ReadOnly":%t}]}}`
+		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, "/containers/create", fmt.Sprintf(home, false))
+		h.Create("reader", fmt.Sprintf(home, true))
+		h.Create("bound", strings.Replace(mounting("kim", "home-kim"), ":/home", ":/home:z,ro", 1))
 		h.Create("owner", mounting("bob", "home-kim"))
 		h.Create("first", mounting("kim", "new"))
 		h.Create("second", mounting("kim", "new"))

@@ -51,6 +51,7 @@ type MountWish struct{ Type, Source, Target string }
 // mountRequest is a mount with the driver of the volume that it may create.
 type mountRequest struct {
 	MountWish
+	ReadOnly      bool
 	VolumeOptions struct {
 		Labels       map[string]string
 		DriverConfig struct {
