@@ -344,7 +344,13 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 			o.must(os.Remove(o.dir))
 			o.must(os.Symlink("/", o.dir))
 		}},
-		{"the volume is given away", "volume pages belongs to bob", volumes, func(o *owned) { o.chown("to=bob&kind=volume&names=pages") }},
+		{"the volume is given away", "volume pages belongs to bob", volumes, func(o *owned) {
+			mounted := "pages"
+			if slices.Contains(o.Hosts[0].Volumes(), "pages-on-n2") { // a restore has left it with the displaced container
+				mounted = "pages-on-n2"
+			}
+			o.chown("to=bob&kind=volume&names=" + mounted)
+		}},
 		{"the GPU is taken", "cannot start on host n2", room, takes(gpuOnN2)},
 		{"the cores are taken", "cannot start on host n2", room, takes(`"NanoCpus":3000000000`)},
 		{"the memory is taken", "cannot start on host n2", room, takes(`"Memory":10737418240`)},
