@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 23
+const Version = 24
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb.
 type Command struct {

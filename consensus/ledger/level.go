@@ -87,6 +87,9 @@ const level22 = 22
 // The members of a gang make way for each other from this level on: see [completeMatch].
 const level23 = 23
 
+// level24 is the first level at which a restored volume always gets the name of the volume that it replaces.
+const level24 = 24
+
 // KeepsShares reports whether the ledger is at level 23.
 func (l *Ledger) KeepsShares() bool { return l.level >= level23 }
 
