@@ -151,7 +151,7 @@ func (s *saved) wantRevived(on *member, files string) {
 	if at := slices.IndexFunc(in.Mounts, func(m container.MountPoint) bool { return m.Destination == "/sets" }); at < 0 || in.Mounts[at].Name == "sets" {
 		s.t.Errorf("nb mounts %+v", in.Mounts)
 	}
-	called := ledger.See(s.entry.inside().Log, func(l *ledger.Ledger) fleet.VolumeNames { return l.VolumeNames("kim") })
+	called := ledger.See(s.entry.inside().Log, func(l *ledger.Ledger) fleet.VolumeNames { return fleet.VolumeNames(l.VolumeNames("kim")) })
 	if p := s.entry.placement("nb"); p.Owner != "kim" || p.Container != in.ID || len(p.Volumes) != 1 || called.Of(p.Volumes[0]) != "data" {
 		s.t.Errorf("nb is placed as %+v", p)
 	}

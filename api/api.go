@@ -22,6 +22,7 @@ import (
 	"ddocker/api/volumes"
 	"ddocker/api/why"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -126,8 +127,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	c := &fleet.Call{Request: r, Version: version, Row: row, Ref: ref, Caller: caller, Audit: seen, HandedOver: handedOver}
 	seen.By(caller.Name, string(caller.Role), caller.From)
 	if row.May&fleet.OfWhat == fleet.OfVolume {
-		c.Ref = a.Objects.ClusterVolumeName(c, ref)
-		err = a.Objects.CheckNameKept(ref, c.Ref)
+		c.Ref, err = a.Objects.ResolveVolume(c, ledger.VolumeName(ref))
 	} else {
 		c.Ref = a.Containers.NameMember(c)
 	}

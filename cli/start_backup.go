@@ -175,7 +175,8 @@ func listGaps(offer *protocol.Revival) (gaps []string) {
 		gaps = append(gaps, "Another container has the name "+offer.Formerly+", so the restored container will be named "+offer.Name+".")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Replaced)) {
-		gaps = append(gaps, "A newer volume has the name "+name+". That volume will be kept as "+offer.Replaced[name]+", and "+name+" gets the files of the backup.")
+		gaps = append(gaps, "The present volume "+name+" may have newer files. It will be kept as "+offer.Replaced[name]+
+			", also for other containers that mount it, and "+name+" gets the files of the backup.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(offer.Beside)) {
 		gaps = append(gaps, "Volume "+name+" still exists and is left unchanged. The files of "+offer.Name+" are restored to the new volume "+offer.Beside[name]+

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -39,7 +38,7 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 		p, isContainer := s.(*ledger.Placement)
 		fault, late := BackupFault{Kind: is.Kind, Name: is.Name, Owner: is.Owner, Failure: b.Failure, Done: isContainer && p.IsDoneJob()}, false
 		if !isContainer {
-			fault.Name = cmp.Or(called[is.Key], is.Key)
+			fault.Name = string(called.Of(is.Key))
 		}
 		if c := l.CopyOf(s); c != nil {
 			fault.Copied = c.At
@@ -51,7 +50,7 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 			fault.Copied, fault.Inconsistent = staysInconsistent(l, s, now)
 		}
 		if o := l.SuspendedBy(p); o != nil {
-			fault.Away = cmp.Or(called[o.Name], o.Name)
+			fault.Away = string(called.Of(o.Name))
 		}
 		if late || fault.Failure != nil || fault.Inconsistent || fault.Away != "" {
 			faults[s.Holder()] = append(faults[s.Holder()], fault)

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"strings"
 
 	"ddocker/consensus/ledger"
@@ -40,7 +39,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 			m.Containers = append(m.Containers, thing)
 		}
 		for _, o := range lacks.Volumes {
-			name := cmp.Or(called[o.Name], o.Name)
+			name := string(called.Of(o.Name))
 			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name, HasOwnBackup: l.CopyOf(o) != nil}
 			if p := copies[o]; p != nil && !thing.HasOwnBackup {
 				thing.Backup, thing.Done = ledger.Short(p.Container), p.IsDoneJob()

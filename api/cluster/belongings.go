@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 
@@ -35,8 +34,9 @@ func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.
 			row := protocol.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
 			switch p := l.Placement(b.Key); {
 			case b.Kind == ledger.Volume:
-				row.Name = cmp.Or(forAdmins[b.Name], b.Name)
-				if called := cmp.Or(names[b.Name], b.Name); called != row.Name && l.RoleOf(owner) != ledger.Admin {
+				row.Name = string(forAdmins.Of(b.Name))
+				row.Ref = row.Name
+				if called := string(names.Of(b.Name)); called != row.Name && l.RoleOf(owner) != ledger.Admin {
 					row.Called = called
 				}
 			case b.Kind == ledger.KindContainer:

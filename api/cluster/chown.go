@@ -109,12 +109,14 @@ func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string)
 	case ledger.KindImage:
 		return a.imageKeys(ref)
 	case ledger.Volume:
-		for volume, called := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]string { return l.VolumeNames(from) }) {
-			if called == ref && from != "" {
-				return []string{volume}, nil
-			}
+		name := ledger.VolumeName(ref)
+		if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(from, name) }); o != nil && from != "" {
+			return []string{o.Name}, nil
 		}
-		ref = a.objects.ClusterVolumeName(c, ref)
+		var err error
+		if ref, err = a.objects.ResolveVolume(c, name); err != nil {
+			return nil, err
+		}
 		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.LostVolume(ref) != nil }) {
 			return []string{ref}, nil
 		}

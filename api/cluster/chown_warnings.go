@@ -24,7 +24,7 @@ import (
 func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
 	shared := a.sharedWish()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		called := map[ledger.Kind]fleet.VolumeNames{ledger.Volume: l.AdminVolumeNames()}
+		called := map[ledger.Kind]ledger.VolumeNames{ledger.Volume: l.AdminVolumeNames()}
 		check := func(p *ledger.Placement, o *ledger.Object) {
 			if o != nil && o.Owner != "" && o.Owner != p.Owner && !fleet.Common(l, p.Owner) && !isShared(shared, o.Kind, o.Name) {
 				warnings = append(warnings, fmt.Sprintf("container %s of %s uses %s %s of %s, and cannot start again until both have one owner: see \"ddocker chown --help\"",

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -39,9 +38,9 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 			case ledger.Network:
 				d.Networks = append(d.Networks, o.Name)
 			case ledger.Volume:
-				d.Volumes = append(d.Volumes, cmp.Or(called[o.Name], o.Name))
+				d.Volumes = append(d.Volumes, string(called.Of(o.Name)))
 				if c := l.CopyOf(o); c != nil && c.Node != n.Node {
-					d.CopiedVolumes = append(d.CopiedVolumes, cmp.Or(called[o.Name], o.Name))
+					d.CopiedVolumes = append(d.CopiedVolumes, string(called.Of(o.Name)))
 				}
 			}
 		}

@@ -105,7 +105,7 @@ func judgeVolume(l *ledger.Ledger, v wish.VolumeWish, r *ledger.Reserve) string 
 			spec := wish.SpecOf(o.Spec)
 			v.Driver, v.Options = spec.Driver, spec.DriverOpts
 		}
-		others = slices.DeleteFunc(l.UsersOf(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })
+		others = slices.DeleteFunc(l.LastingUsers(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })
 	}
 	switch {
 	case slices.Contains(r.Caches, v.Name), o != nil && o.Cache:

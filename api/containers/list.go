@@ -57,9 +57,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	nodes, owners, accounts := f.TakeLabel(protocol.LabelNode), f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
-	for i, name := range f["volume"] {
-		f["volume"][i] = a.objects.ClusterVolumeName(c, name)
-	}
+	a.TranslateVolumeFilter(c, f)
 	ages, err := a.takeAges(c.Context(), f)
 	if err != nil {
 		wire.FailWith(w, err)

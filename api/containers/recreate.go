@@ -129,14 +129,14 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 
 // findMistakenVolume returns the name by which the owner of a container, which may be nil, knows one of its volumes, if another
 // user's recreate would put a different volume in its place.
-func (a *Containers) findMistakenVolume(c *fleet.Call, w *wish.Wish, old *ledger.Placement) string {
+func (a *Containers) findMistakenVolume(c *fleet.Call, w *wish.Wish, old *ledger.Placement) ledger.VolumeName {
 	if old == nil || old.Owner == a.Who(c).Name {
 		return ""
 	}
-	called := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]string { return l.VolumeNames(old.Owner) })
+	names := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.VolumeNames { return l.VolumeNames(old.Owner) })
 	for _, volume := range old.Volumes {
-		if slices.Contains(w.Volumes(), called[volume]) && !slices.Contains(w.Volumes(), volume) {
-			return called[volume]
+		if !slices.Contains(w.Volumes(), volume) && slices.Contains(w.Volumes(), a.objects.VolumeToCreate(c.Context(), a.Who(c), names.Of(volume))) {
+			return names.Of(volume)
 		}
 	}
 	return ""

@@ -125,7 +125,7 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 		for _, o := range l.SoleObjects(node) {
 			hasFiles := o.Kind == ledger.Volume && !o.Cache && !isOnNetwork(o)
 			if hasFiles && !l.UsedOn(o, node) {
-				volumes = append(volumes, protocol.Belonging{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner})
+				volumes = append(volumes, protocol.Belonging{Name: string(called.Of(o.Name)), User: o.Owner})
 			}
 		}
 		for _, v := range unused.Volumes {

@@ -112,7 +112,7 @@ func (r *round) detainVolume(ctx context.Context, o *ledger.Object, err error) {
 func listMovingVolumes(l *ledger.Ledger, n *ledger.Node) (list []protocol.Evacuee) {
 	called := l.AdminVolumeNames()
 	add := func(o *ledger.Object, state protocol.EvacueeState, to, why string) {
-		list = append(list, protocol.Evacuee{Name: cmp.Or(called[o.Name], o.Name), User: o.Owner, State: state, To: to, Why: why})
+		list = append(list, protocol.Evacuee{Name: string(called.Of(o.Name)), User: o.Owner, State: state, To: to, Why: why})
 	}
 	for _, o := range listIdle(l, n.Node) {
 		if h := o.Holdup.In(n.Evacuation); h == nil || h.Kind != ledger.HoldupTied {

@@ -13,18 +13,37 @@ import (
 
 // CallVolumes returns the caller's names of its volumes, where they differ from those of the engines.
 func (a *Fleet) CallVolumes(c *Call) VolumeNames {
-	who := a.Who(c)
-	if who.Admin() {
-		return ledger.See(a.Cfg.Log, (*ledger.Ledger).AdminVolumeNames)
-	}
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) VolumeNames { return l.VolumeNames(who.Name) })
+	return VolumeNames(ledger.See(a.Cfg.Log, a.Who(c).VolumeNames))
 }
 
-// VolumeNames has the names that a user has given to volumes, by the engines' names.
-type VolumeNames map[string]string
+// VolumeNames returns the names by which the caller knows volumes.
+func (c Caller) VolumeNames(l *ledger.Ledger) ledger.VolumeNames {
+	if c.Admin() {
+		return l.AdminVolumeNames()
+	}
+	return l.VolumeNames(c.Name)
+}
 
-// Of returns the user's name of a volume.
-func (names VolumeNames) Of(volume string) string { return cmp.Or(names[volume], volume) }
+// FindVolume is [ledger.Ledger.FindVolume] for a name in the caller's request.
+func (a *Fleet) FindVolume(c *Call, name ledger.VolumeName) string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.FindVolume(a.Who(c).VolumeNames(l), name) })
+}
+
+// TranslateVolumeFilter gives the filter "volume" the engines' names.
+func (a *Fleet) TranslateVolumeFilter(c *Call, f wire.Filters) {
+	const noVolume = "?"
+	for i, name := range f["volume"] {
+		f["volume"][i] = cmp.Or(a.FindVolume(c, ledger.VolumeName(name)), noVolume)
+	}
+}
+
+// VolumeNames writes a user's names of volumes into answers.
+type VolumeNames ledger.VolumeNames
+
+// Of returns the text that stands for a volume in an answer.
+func (names VolumeNames) Of(volume string) string {
+	return string(ledger.VolumeNames(names).Of(volume))
+}
 
 // volumeWord matches a word that may be the name of a volume.
 var volumeWord = regexp.MustCompile(`[a-zA-Z0-9_.-]+`)

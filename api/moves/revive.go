@@ -90,7 +90,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 			if o := l.VolumeNamed(v.Name); o != nil && o.Owner == p.Owner && l.CopyOf(o) != nil && l.CopyOf(o).At.After(plan.Copy.At) {
 				name := called.Of(v.Name)
 				if was, isLeft := plan.Left[v.Name]; isLeft {
-					name = l.NameOnceLeft(o, was)
+					name = string(l.NameOnceLeft(o, was))
 				}
 				offer.Outdated = append(offer.Outdated, name)
 			}

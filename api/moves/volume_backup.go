@@ -36,7 +36,7 @@ func (a *Moves) listVolumes(c *fleet.Call) (list []backedUpVolume) {
 		for _, lost := range l.LastVolumeCopies() {
 			v := backedUpVolume{&lost.Object, names.Of(lost.Object.Name), lost}
 			if lost.Quiet {
-				v.name = cmp.Or(v.Formerly, v.Called())
+				v.name = string(cmp.Or(v.Formerly, v.Called()))
 			}
 			list = append(list, v)
 		}
@@ -48,17 +48,9 @@ func (a *Moves) listVolumes(c *fleet.Call) (list []backedUpVolume) {
 // last and has left a copy. The ID of a copy selects any of these.
 func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	a.ReadSoon(c.Context())
-	name := c.Ref
-	for volume, called := range a.CallVolumes(c) {
-		if called == c.Ref {
-			name = volume
-		}
-	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if name != c.Ref || !l.HasGivenUpName(name) {
-			v = backedUpVolume{l.VolumeNamed(name), c.Ref, l.LostVolume(name)}
-		}
-	})
+	name := ledger.VolumeName(c.Ref)
+	volume := a.FindVolume(c, name)
+	a.Cfg.Log.View(func(l *ledger.Ledger) { v = backedUpVolume{l.VolumeNamed(volume), c.Ref, l.LostVolume(volume)} })
 	err = &ledger.Refusal{Code: ledger.Unknown, Message: fmt.Sprintf(`No such volume: %s: see "ddocker volume ls" and "ddocker volume backup"`, c.Ref)}
 	if v.Object != nil {
 		if err = a.May(c, fleet.Owns, &fleet.Thing{Name: "volume " + c.Ref, Owners: []string{v.Owner}, Unknown: ledger.RefusalIn(err)}); err == nil {
@@ -67,7 +59,7 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	}
 	earlier := slices.DeleteFunc(a.listVolumes(c), func(v backedUpVolume) bool {
 		hasID := v.Backup.Copy != nil && len(c.Ref) >= 12 && strings.HasPrefix(v.Backup.Copy.ID(), c.Ref)
-		return !hasID && v.name != c.Ref && v.Formerly != c.Ref
+		return !hasID && v.name != c.Ref && v.Formerly != name
 	})
 	switch {
 	case len(earlier) == 0:

@@ -64,7 +64,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 
 func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
 	has := containers.DescribeCopy(l, plan.Of, plan.Copy)
-	offer := &protocol.Revival{Name: plan.Called, Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
+	offer := &protocol.Revival{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
 	offer.Bytes = has.Bytes
 	if lost := plan.Lost; lost != nil {
 		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Quiet
@@ -75,7 +75,7 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 		offer.Other = new(containers.DescribeCopy(l, plan.Of, plan.Other))
 	}
 	if o := plan.Namesake; o != nil {
-		offer.Replaced = map[string]string{plan.Called: l.NameOnceLeft(o, plan.Called)}
+		offer.Replaced = map[string]string{offer.Name: string(l.NameOnceLeft(o, plan.Called))}
 	}
 	for _, p := range plan.Containers {
 		offer.GivenUp = append(offer.GivenUp, p.Name)
@@ -111,7 +111,7 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 		case now.IsReviving() && a.Gone(now.Home):
 			return true, a.refuseSilentVolumeKeeper(v, now.Home)
 		}
-		return !now.IsReviving(), a.checkRestoreRoom(c, plan.Called, now)
+		return !now.IsReviving(), a.checkRestoreRoom(c, string(plan.Called), now)
 	})
 }
 

@@ -37,7 +37,7 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 		return true
 	}
 	if left := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.LeftVolume(o.Name) }); left != nil && o.Kind == ledger.Volume {
-		wire.Warn(w.Header(), "the files of volume "+left.Formerly+" are not deleted: they stay as volume "+left.Called())
+		wire.Warn(w.Header(), string("the files of volume "+left.Formerly+" are not deleted: they stay as volume "+left.Called()))
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return true
@@ -107,15 +107,6 @@ func (a *Objects) AdviseVolume(name string) (words string) {
 		}
 	})
 	return words
-}
-
-// CheckNameKept returns Docker's refusal of an unknown volume if a request uses a name that a volume has given up, and no
-// other has got. The name would otherwise lead to the old volume. Ref is the cluster's name for what the request names.
-func (a *Objects) CheckNameKept(named, ref string) error {
-	if named == ref && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasGivenUpName(named) }) {
-		return &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, named)}
-	}
-	return nil
 }
 
 // hideFromCompose takes compose's labels from the row of a volume that has given its name up, and reports whether the filters

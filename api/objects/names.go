@@ -1,9 +1,8 @@
 package objects
 
 import (
+	"context"
 	"encoding/json"
-	"maps"
-	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
@@ -13,69 +12,61 @@ import (
 	"ddocker/machine/engine"
 )
 
-// ClusterVolumeName returns the cluster's name of the volume that the caller calls by this name: see
-// [ledger.Ledger.VolumeNames]. It returns the name unchanged if the caller has no such volume under another
-// name. For admins, see [ledger.Ledger.AdminVolumeNames].
-func (a *Objects) ClusterVolumeName(c *fleet.Call, name string) string {
-	for volume, called := range a.CallVolumes(c) {
-		if called == name {
+// ResolveVolume returns the engines' name of the volume that a request names.
+func (a *Objects) ResolveVolume(c *fleet.Call, name ledger.VolumeName) (string, error) {
+	if c.Method != wire.Get {
+		a.ReadSoon(c.Context()) // the name may just have passed to another volume
+	}
+	if volume := a.FindVolume(c, name); volume != "" {
+		return volume, nil
+	}
+	return "", &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, string(name))}
+}
+
+// VolumeToCreate returns the engines' name of a volume that is created if it does not exist. If the name belongs to someone
+// else, an ordinary user gets a volume of their own.
+func (a *Objects) VolumeToCreate(ctx context.Context, who fleet.Caller, name ledger.VolumeName) string {
+	plain := string(name)
+	if strings.HasPrefix(plain, "/") || !wire.Reference.MatchString(plain) { // the engine refuses it
+		return plain
+	}
+	isAnonymous := engine.AnonymousName.MatchString(plain) // a user who names it wants its files: better a refusal than an empty volume
+	mayBeAnyones := who.Admin() || isAnonymous
+	isUnmanaged := !mayBeAnyones && a.isUnmanaged(ctx, name)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
+		volume := l.FindVolume(who.VolumeNames(l), name)
+		o := l.VolumeNamed(volume)
+		switch {
+		case volume == "":
+		case mayBeAnyones, o != nil && o.Owner == who.Name:
+			return volume
+		case o == nil && !isUnmanaged && l.FindVolume(l.AdminVolumeNames(), name) == plain:
 			return volume
 		}
-	}
-	return name
+		return findPrivateName(l, who.Name, name)
+	})
 }
 
-// maxPrivateTries bounds the search for a free name of a private volume.
-const maxPrivateTries = 64
+// isUnmanaged reports whether a host has a volume of the name that the ledger does not know.
+func (a *Objects) isUnmanaged(ctx context.Context, name ledger.VolumeName) bool {
+	f, err := a.FindObject(ctx, ledger.Volume, string(name))
+	return err == nil && f.Object == nil || wire.IsInvalid(err) // the latter if several hosts have one
+}
 
-// volumeToCreate is ClusterVolumeName for a volume that is created if it does not exist. If the name
-// belongs to someone else, it returns the name for the caller's new volume.
-func (a *Objects) volumeToCreate(c *fleet.Call, name string) string {
-	who := a.Who(c)
-	isGivenUp := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasGivenUpName(name) })
-	isName := !strings.HasPrefix(name, "/") && wire.Reference.MatchString(name)
-	if known := a.ClusterVolumeName(c, name); known != name || !isName || who.Admin() && !isGivenUp {
-		return known
+// findPrivateName returns the engines' name for an owner's volume whose plain name is taken. A private name may be another
+// user's: the volume was given away, or two users' suffixes are alike.
+func findPrivateName(l *ledger.Ledger, owner string, name ledger.VolumeName) string {
+	if own := l.OwnVolume(owner, name); own != nil {
+		return own.Name
 	}
-	f, err := a.FindObject(c.Context(), ledger.Volume, name)
-	if lost := a.lostVolume(ledger.Volume, name); lost != nil {
-		f, err = Found{Object: &lost.Object}, nil
-	}
-	owner := ""
-	if err == nil {
-		owner, err = a.ownerOfVolume(c.Context(), f)
-	}
-	// A volume that a restore has replaced is the caller's, but no longer the one that the name means.
-	names := a.CallVolumes(c)
-	isReplaced := func(volume string) bool { return names[volume] != "" && names[volume] != name }
-	isFree := err != nil && !wire.IsInvalid(err) && !a.isAdminAlias(name)
-	isAnonymous := engine.AnonymousName.MatchString(name) // whoever names one wants its files: better a refusal than an empty one
-	isOwn := owner == who.Name && !isReplaced(name)
-	if !isGivenUp && (isFree || isAnonymous || isOwn) {
-		return a.ClusterVolumeName(c, name) // the ledger may be newer by now
-	}
-	// A private name may be another user's: the volume was given away, or two users' suffixes are alike.
 	for try := 1; ; try++ {
-		private := ledger.PrivateVolume(name, who.Name, try)
-		if try < maxPrivateTries && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.LeftVolume(private) != nil }) {
-			continue
-		}
-		has := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.VolumeNamed(private) })
-		if has == nil || has.Owner == "" || try == maxPrivateTries {
-			return private
-		}
-		if has.Owner == who.Name && !isReplaced(private) {
+		if private := ledger.PrivateVolume(name, owner, try); l.VolumeNamed(private) == nil && l.LeftVolume(private) == nil {
 			return private
 		}
 	}
-}
-
-// isAdminAlias reports whether admins call a restored volume by the name. A new volume of that name would take its place.
-func (a *Objects) isAdminAlias(name string) bool {
-	return slices.Contains(slices.Collect(maps.Values(ledger.See(a.Cfg.Log, (*ledger.Ledger).AdminVolumeNames))), name)
 }
 
 // UseClusterVolumeNames replaces the volume names in the body of a container's create by the cluster's names.
 func (a *Objects) UseClusterVolumeNames(c *fleet.Call, body map[string]json.RawMessage) error {
-	return wish.RenameSources(body, func(source string) string { return a.volumeToCreate(c, source) })
+	return wish.RenameSources(body, func(source string) string { return a.VolumeToCreate(c.Context(), a.Who(c), ledger.VolumeName(source)) })
 }

@@ -37,7 +37,7 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 			return
 		}
 	}
-	if own := a.volumeToCreate(c, name); own != name {
+	if own := a.VolumeToCreate(c.Context(), a.Who(c), ledger.VolumeName(name)); own != name {
 		name, body["Name"] = own, wire.Raw(own)
 	}
 	if err := a.CheckObjectUse(c, ledger.Volume, name); err != nil {

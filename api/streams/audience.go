@@ -38,7 +38,7 @@ func (o *audience) WithUserNames(event []byte) []byte {
 	now := o.api.CallVolumes(o.call)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	event = wire.EditString(event, "Actor/ID", func(volume string) string { return cmp.Or(o.volumes[volume], now.Of(volume)) })
+	event = wire.EditString(event, "Actor/ID", func(volume string) string { return cmp.Or(string(o.volumes[volume]), now.Of(volume)) })
 	if len(now) > 0 {
 		o.volumes = now
 	}

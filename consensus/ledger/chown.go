@@ -139,10 +139,10 @@ func (l *Ledger) anonymousVolumes(things []Belonging) (volumes []Belonging) {
 // the old one did. It refuses if a name would then stand for two volumes. Administrators call volumes as engines
 // do, so their names never clash.
 func (l *Ledger) keepVolumeNames(c *Chown, g gift) *Refusal {
-	byOwner := map[string]map[string]string{c.To: l.VolumeNames(c.To), "": nil}
-	taken := map[string]string{} // the engines' names by the new owner's
+	byOwner := map[string]VolumeNames{c.To: l.VolumeNames(c.To), "": nil}
+	taken := map[VolumeName]string{} // the engines' names by the new owner's
 	for _, o := range l.volumesOf(c.To) {
-		taken[cmp.Or(byOwner[c.To][o.Name], o.Name)] = o.Name
+		taken[byOwner[c.To].Of(o.Name)] = o.Name
 	}
 	for _, b := range g.things {
 		o := g.objects[objectKey{b.Kind, b.Key}]
@@ -163,11 +163,12 @@ func (l *Ledger) keepVolumeNames(c *Chown, g gift) *Refusal {
 				return refuse(Conflict, "%s would have two volumes called %s, which are %s and %s on the hosts: nothing was changed; with --rename, the given one gets another name",
 					c.To, name, other, o.Name).Refusal
 			}
-			for try, base := 1, name; taken[name] != "" || name != o.Name && l.VolumeNamed(name) != nil; try++ {
-				name = PrivateVolume(base, cmp.Or(b.Owner, "found"), try)
+			for try, base := 1, name; taken[name] != "" || string(name) != o.Name && l.VolumeNamed(string(name)) != nil; try++ {
+				name = VolumeName(PrivateVolume(base, cmp.Or(b.Owner, "found"), try))
 			}
 		}
-		if taken[name] = o.Name; name != plain {
+		staysPublic := o.Public && l.level >= level24 // admins know only aliases
+		if taken[name] = o.Name; name != plain || staysPublic {
 			o.Alias = name
 		}
 	}

@@ -182,6 +182,14 @@ func (l *Ledger) UsersInService(o *Object) []*Placement {
 	return slices.DeleteFunc(l.UsersOf(o), func(p *Placement) bool { return p.Displaced && o.Filled })
 }
 
+// LastingUsers is [Ledger.UsersInService] without the containers of "compose run". Those are often left behind, and must not
+// take a service's volume out of its backup or failover.
+func (l *Ledger) LastingUsers(o *Object) []*Placement {
+	return slices.DeleteFunc(l.UsersInService(o), func(p *Placement) bool {
+		return l.level >= level24 && p.Labels[protocol.LabelOneOff] == "True" && p.Backup == nil
+	})
+}
+
 // displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before

@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-)
+import "slices"
 
 // An engine can neither rename a volume nor remove one that a container mounts. So a volume that is left on a host keeps its
 // name on the engines, and its owner calls it NAME-on-HOST. The next volume called NAME gets a private name on the engines.
@@ -27,22 +23,22 @@ func (l *Ledger) LeftVolume(name string) *Object {
 	return nil
 }
 
-// HasGivenUpName reports whether the name is that of a volume on the engines, but no longer means that volume.
-func (l *Ledger) HasGivenUpName(name string) bool {
-	o := l.LeftVolume(name)
+// hasGivenUpName reports whether the name is that of a volume on the engines, but no longer means that volume.
+func (l *Ledger) hasGivenUpName(name VolumeName) bool {
+	o := l.LeftVolume(string(name))
 	return o != nil && o.Formerly == name
 }
 
 // callVolume returns what its owner calls a volume.
-func (l *Ledger) callVolume(o *Object) string {
-	return cmp.Or(l.volumeNamesFor(o.Owner)[o.Name], o.Name)
+func (l *Ledger) callVolume(o *Object) VolumeName {
+	return l.volumeNamesFor(o.Owner).Of(o.Name)
 }
 
 // isPublic reports whether admins call a volume what its owner calls it.
-func (o *Object) isPublic(called string) bool { return o.Public || o.Name == called }
+func (o *Object) isPublic(called VolumeName) bool { return o.Public || o.Name == string(called) }
 
 // NameOnceLeft returns what a volume, which may be lost, will be called when it has given up the name by which it is called.
-func (l *Ledger) NameOnceLeft(o *Object, called string) string {
+func (l *Ledger) NameOnceLeft(o *Object, called VolumeName) VolumeName {
 	host := l.nodeName(o.Home)
 	if lost := l.LostVolume(o.Name); lost != nil {
 		host = lost.Host
@@ -51,7 +47,7 @@ func (l *Ledger) NameOnceLeft(o *Object, called string) string {
 }
 
 // leaveVolume takes from a volume the name that its owner calls it. A lost one goes off the lists until it is back.
-func (l *Ledger) leaveVolume(name, called string) {
+func (l *Ledger) leaveVolume(name string, called VolumeName) {
 	leave := func(o *Object) {
 		if o.Formerly != called {
 			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, l.NameOnceLeft(o, called)
@@ -92,7 +88,7 @@ func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 // inheritName lets admins, too, call a new volume by the name that an older one has given up.
 func (l *Ledger) inheritName(o *Object) {
 	called := o.Called()
-	if o.Kind == Volume && called != o.Name && l.HasGivenUpName(called) && !slices.Contains(slices.Collect(maps.Values(l.AdminVolumeNames())), called) {
+	if o.Kind == Volume && string(called) != o.Name && l.hasGivenUpName(called) && !l.isAdminAlias(called) {
 		o.Alias, o.Public = called, true
 	}
 }

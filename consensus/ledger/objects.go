@@ -45,13 +45,13 @@ type Object struct {
 	// Stays says that it was made outside the cluster and given to a user. It cannot be made on another host.
 	Stays bool `json:"stays,omitempty"`
 	// Alias is what the owner calls a volume that was given to it, if the name does not tell: see VolumeNames.
-	Alias string `json:"alias,omitempty"`
+	Alias VolumeName `json:"alias,omitempty"`
 	// Restored says that a restore or a move has made it, because the name of the original was in use.
 	Restored bool `json:"restored,omitempty"`
 	// Formerly is what the owner called a volume that has given that name up: see [Object.IsLeft]. Public says that admins, too,
 	// call a volume by its Alias.
-	Formerly string `json:"formerly,omitempty"`
-	Public   bool   `json:"public,omitempty"`
+	Formerly VolumeName `json:"formerly,omitempty"`
+	Public   bool       `json:"public,omitempty"`
 	// Filled says that a volume has moved by itself or may have placeholders. Its home changes only together with its files.
 	Filled bool `json:"filled,omitempty"`
 	// Transfer is set while a volume moves by itself, and Transferred says how that has last ended.

@@ -35,7 +35,7 @@ type RestorePlan struct {
 	// Copy is restored, and Other, which may be nil, is kept.
 	Copy, Other *Copy
 	// Called is the owner's name for the restored volume. Namesake has that name now; it may be Of, or nil.
-	Called   string
+	Called   VolumeName
 	Namesake *Object
 	// Containers are the owner's that mount Of or Namesake and are given up, also lost ones. Kept are only stopped.
 	Containers, Kept []*Placement
@@ -62,7 +62,7 @@ func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
 		return nil, refuse(Conflict, `the backup was replaced, restored or deleted meanwhile: see "ddocker volume backup"`).Refusal
 	}
 	plan.Called = cmp.Or(o.Formerly, o.Called())
-	plan.Namesake = l.findVolumeCalled(plan.Called, o.Owner, l.VolumeNames(o.Owner))
+	plan.Namesake = l.OwnVolume(o.Owner, plan.Called)
 	old := slices.DeleteFunc([]*Object{o, plan.Namesake}, func(v *Object) bool { return v == nil || l.VolumeNamed(v.Name) != v })
 	users := l.listUsersOrLost(old)
 	if slices.ContainsFunc(old, (*Object).IsReviving) || slices.ContainsFunc(users, (*Placement).IsReviving) {
@@ -130,7 +130,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	if plan.Namesake != nil {
 		isPublic = plan.Namesake.isPublic(plan.Called)
 		l.leaveVolume(plan.Namesake.Name, plan.Called)
-	} else if holder := l.VolumeNamed(plan.Called); holder != nil && !holder.IsLeft() {
+	} else if holder := l.VolumeNamed(string(plan.Called)); holder != nil && !holder.IsLeft() || l.isAdminsNameTaken(plan.Called) {
 		isPublic = false // to admins, the name means another user's volume
 	}
 	restore := Restore{Stage: c.Stage}

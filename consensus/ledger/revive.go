@@ -39,9 +39,9 @@ type Revival struct {
 	// Renamed has the engines' new names of the volumes whose names are in use, by their names in the copy. Aliases has what
 	// owners call volumes once the revival is done, by the engines' names.
 	Renamed map[string]string `json:"renamed,omitempty"`
-	Aliases map[string]string `json:"aliases,omitempty"`
+	Aliases VolumeNames       `json:"aliases,omitempty"`
 	// Left has the originals that stay on the old host: what their owners call them, by the engines' names.
-	Left map[string]string `json:"left,omitempty"`
+	Left VolumeNames `json:"left,omitempty"`
 	// Live are the volumes that the new container mounts as they are. It does not get the copy's older files of them.
 	Live []MountedVolume `json:"live,omitempty"`
 }
@@ -60,8 +60,8 @@ type RevivalPlan struct {
 	// Moved are the named volumes of the new container. It gets anonymous ones in place of those in Empty, and below level 16
 	// of those in Unnamed, which have their files.
 	Moved, Unnamed, Empty []MountedVolume
-	// Replaced has the new names of newer volumes that give their names to restored ones. Beside has the names of restored
-	// volumes whose originals keep theirs. Both are by the owner's old names.
+	// Replaced has the new names of the volumes that give their names to restored ones. Beside has the names of restored
+	// volumes that cannot get their old ones. Both are by the owner's old names.
 	Replaced, Beside map[string]string
 	volumes          []Object // those of Moved, from level 16 on
 	place            sched.Grant
@@ -100,7 +100,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 
 func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool, live ...string) (*RevivalPlan, *Refusal) {
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
-	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, map[string]string{}, map[string]string{}
+	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
 	if p := l.placements[placement]; p != nil {
 		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
 	} else if lost := l.findLost(placement); lost != nil {

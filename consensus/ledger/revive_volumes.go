@@ -28,7 +28,7 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 	was := cmp.Or(l.copiedVolume(p, plan.Copy, v.Name), &Object{Kind: Volume, Name: v.Name, ID: v.Name, Owner: p.Owner, Index: l.index})
 	owner := cmp.Or(was.Owner, p.Owner)
 	names := l.volumeNamesFor(owner)
-	called := cmp.Or(names[was.Name], was.Name)
+	called := names.Of(was.Name)
 	if l.VolumeNamed(was.Name) != was && (was.Restored || was.Public || l.RoleOf(owner) != Admin) { // it was given up
 		called = was.wantedName(volumeSuffix(owner))
 	}
@@ -49,26 +49,35 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 		}
 	}
 	switch rival := l.findVolumeCalled(called, owner, names); {
-	case rival == nil, rival.Name == o.Name, isLeft && rival.Name == was.Name:
+	case rival == nil:
+		o.Public = o.Public && !l.isAdminsNameTaken(called)
+	case rival.Name == o.Name, isLeft && rival.Name == was.Name:
 	case rival.Index > plan.Copy.Index, p.isUnusedCopy():
 		plan.Aliases[o.Name], plan.Aliases[rival.Name] = called, l.findAlias(called+"-replaced", names)
-		plan.Replaced[called] = plan.Aliases[rival.Name]
-	case o.Name != v.Name: // the original stays in use
+		plan.Replaced[string(called)] = string(plan.Aliases[rival.Name])
+		if l.level >= level24 {
+			o.Public = rival.isPublic(called)
+		}
+	case o.Name == v.Name:
+	case l.level >= level24: // or the next container of a compose service would go back to the original
+		o.Public, plan.Left[rival.Name] = rival.isPublic(called), called
+		plan.Replaced[string(called)] = string(l.NameOnceLeft(rival, called))
+	default:
 		plan.Aliases[o.Name] = l.findAlias(called+"-restored", names)
-		plan.Beside[called] = plan.Aliases[o.Name]
+		plan.Beside[string(called)] = string(plan.Aliases[o.Name])
 	}
-	holder := l.VolumeNamed(called)
+	holder := l.VolumeNamed(string(called))
 	isOthers := holder != nil && holder.Owner != owner
 	hasPrivateName := o.Name != v.Name && !o.Public
 	if isOthers && hasPrivateName && l.RoleOf(owner) == Admin {
-		plan.Beside[called] = o.Name // to an admin, the name means the other user's volume
+		plan.Beside[string(called)] = o.Name // to an admin, the name means the other user's volume
 	}
 	plan.Moved, plan.volumes = append(plan.Moved, MountedVolume{Name: o.Name, At: v.At}), append(plan.volumes, o)
 }
 
 // staysBehind reports whether the original of a copied volume is the container's alone, and on a host that may come back with it.
 func (l *Ledger) staysBehind(plan *RevivalPlan, was *Object) bool {
-	p, users := &plan.Before.Placement, len(l.UsersInService(was))
+	p, users := &plan.Before.Placement, len(l.LastingUsers(was))
 	switch {
 	case !l.MayGiveUp(), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
 		return false
@@ -94,7 +103,7 @@ func (l *Ledger) isNameInUse(plan *RevivalPlan, was *Object) bool {
 }
 
 // findPrivateName returns an engines' name for an owner's volume that no volume has, not even one that may come back.
-func (l *Ledger) findPrivateName(called, owner string) string {
+func (l *Ledger) findPrivateName(called VolumeName, owner string) string {
 	for try := 1; ; try++ {
 		key := objectKey{Volume, PrivateVolume(called, owner, try)}
 		if l.objects[key] == nil && !slices.ContainsFunc(l.lostObjects, func(o LostObject) bool { return o.Object.key() == key }) {
@@ -104,22 +113,23 @@ func (l *Ledger) findPrivateName(called, owner string) string {
 }
 
 // findAlias returns the wanted alias, with a number if a volume has that name or alias.
-func (l *Ledger) findAlias(wanted string, names map[string]string) string {
-	taken := map[string]bool{}
-	for _, called := range names {
-		taken[called] = true
-	}
+func (l *Ledger) findAlias(wanted VolumeName, names VolumeNames) VolumeName {
 	alias := wanted
-	for try := 2; taken[alias] || l.VolumeNamed(alias) != nil; try++ {
-		alias = wanted + "-" + strconv.Itoa(try)
+	for try := 2; names.find(alias) != "" || l.VolumeNamed(string(alias)) != nil || l.isAdminsNameTaken(alias); try++ {
+		alias = wanted + "-" + VolumeName(strconv.Itoa(try))
 	}
 	return alias
 }
 
+// isAdminsNameTaken reports whether no further volume may become [Object.Public] under the name.
+func (l *Ledger) isAdminsNameTaken(name VolumeName) bool {
+	return l.level >= level24 && l.isAdminAlias(name)
+}
+
 // findVolumeCalled returns the owner's volume, which may be lost, that the owner calls by a name, or nil.
-func (l *Ledger) findVolumeCalled(called, owner string, names map[string]string) (found *Object) {
+func (l *Ledger) findVolumeCalled(called VolumeName, owner string, names VolumeNames) (found *Object) {
 	for _, o := range l.volumesOf(owner) {
-		if cmp.Or(names[o.Name], o.Name) == called && (found == nil || o.Name < found.Name) {
+		if names.Of(o.Name) == called && (found == nil || o.Name < found.Name) {
 			found = o
 		}
 	}
@@ -154,31 +164,37 @@ func (l *Ledger) addRestoredVolumes(plan *RevivalPlan) {
 }
 
 // setAliases changes what owners call volumes, also lost ones. Aliases has the new names by the engines' names.
-func (l *Ledger) setAliases(aliases map[string]string) {
+func (l *Ledger) setAliases(aliases VolumeNames) {
+	set := func(o *Object, alias VolumeName) {
+		if l.level >= level24 {
+			o.Public = o.isPublic(o.Called())
+		}
+		o.Alias = alias
+	}
 	for name, alias := range aliases {
 		if old := l.Object(Volume, name); old != nil {
 			o := *old
-			o.Alias = alias
+			set(&o, alias)
 			l.objects[o.key()] = &o
 		} else if at, held := l.lostVolumes[name]; held {
 			l.lostObjects = slices.Clone(l.lostObjects)
-			l.lostObjects[at].Object.Alias = alias
+			set(&l.lostObjects[at].Object, alias)
 		}
 	}
 }
 
 // volumeNamesFor returns what an owner, who may be an admin, calls volumes.
-func (l *Ledger) volumeNamesFor(owner string) map[string]string {
+func (l *Ledger) volumeNamesFor(owner string) VolumeNames {
 	if l.RoleOf(owner) == Admin {
-		return l.AdminVolumeNames()
+		return l.adminAliases()
 	}
 	return l.VolumeNames(owner)
 }
 
-// AdminVolumeNames is [Ledger.VolumeNames] for admins. They call volumes as the engines do, except for an admin's volume that
+// adminAliases returns the names that volumes want to have for admins. Admins call volumes as the engines do, except for an admin's volume that
 // was restored under a private name, the one that it has replaced, and those that are [Object.Public].
-func (l *Ledger) AdminVolumeNames() map[string]string {
-	names := map[string]string{}
+func (l *Ledger) adminAliases() VolumeNames {
+	names := VolumeNames{}
 	add := func(o *Object) {
 		if o.Public && o.Alias != "" {
 			names[o.Name] = o.Alias
@@ -187,10 +203,10 @@ func (l *Ledger) AdminVolumeNames() map[string]string {
 		if !o.Restored || o.Alias == "" || l.RoleOf(o.Owner) != Admin {
 			return
 		}
-		switch holder := l.VolumeNamed(o.Alias); {
+		switch holder := l.VolumeNamed(string(o.Alias)); {
 		case holder == nil:
 			names[o.Name] = o.Alias
-		case holder.Owner == o.Owner && holder.Alias != "" && holder.Alias != holder.Name:
+		case holder.Owner == o.Owner && holder.hasAlias():
 			names[o.Name], names[holder.Name] = o.Alias, holder.Alias
 		}
 	}

@@ -54,7 +54,7 @@ func (o *Object) Holder() string { return o.Home }
 
 // Thing implements [Subject].
 func (o *Object) Thing() Belonging {
-	return Belonging{Kind: o.Kind, Key: o.Name, Name: o.Called(), Owner: o.Owner}
+	return Belonging{Kind: o.Kind, Key: o.Name, Name: string(o.Called()), Owner: o.Owner}
 }
 
 // IsReviving implements [Subject]. The object may be nil.

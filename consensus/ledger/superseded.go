@@ -10,15 +10,15 @@ import (
 // and otherwise when its node has moved the files, which it can only do while no container mounts them.
 
 // NameWithHost returns the name of a host's container or volume whose own name has gone to its successor.
-func NameWithHost(name, host string) string {
-	return name + "-on-" + unfitName.ReplaceAllString(host, "-")
+func NameWithHost[Name ~string](name Name, host string) Name {
+	return name + "-on-" + Name(unfitName.ReplaceAllString(host, "-"))
 }
 
 // Called returns what the volume's owner calls it, unless another of the owner's has that name.
-func (o *Object) Called() string { return o.wantedName(volumeSuffix(o.Owner)) }
+func (o *Object) Called() VolumeName { return o.wantedName(volumeSuffix(o.Owner)) }
 
 // aliasReturned returns the alias of a lost volume that comes back on the node, and whose engines' name is free.
-func (l *Ledger) aliasReturned(lost *LostObject, node string) string {
+func (l *Ledger) aliasReturned(lost *LostObject, node string) VolumeName {
 	o := &lost.Object
 	if l.level < level16 || o.Kind != Volume || !lost.Quiet {
 		return o.Alias

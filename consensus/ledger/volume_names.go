@@ -15,6 +15,48 @@ import (
 // if that is taken, too. The user still calls it ollama. [Chown] depends on these rules, so they are part of
 // the format.
 
+// VolumeName is a name that a user types or reads. It depends on the user, and passes from one volume to another. Everything else,
+// from [Object.Name] to the engines, has the engines' name, which is a plain string. Only [Ledger.FindVolume] and [VolumeNames.Of]
+// translate between the two.
+type VolumeName string
+
+// VolumeNames has one user's names of volumes by the engines' names, where the two differ.
+type VolumeNames map[string]VolumeName
+
+// Of returns the user's name of a volume.
+func (names VolumeNames) Of(volume string) VolumeName {
+	return cmp.Or(names[volume], VolumeName(volume))
+}
+
+// find returns the engines' name of the volume with this alias, or "".
+func (names VolumeNames) find(alias VolumeName) string {
+	for volume, called := range names {
+		if called == alias {
+			return volume
+		}
+	}
+	return ""
+}
+
+// FindVolume returns the engines' name for one of a user's names, whether or not that volume exists. The result is "" if the engines'
+// volume of that name is called differently by now. A private name, such as data--kim, always leads to its volume.
+func (l *Ledger) FindVolume(names VolumeNames, name VolumeName) string {
+	if volume := names.find(name); volume != "" {
+		return volume
+	}
+	volume := string(name)
+	isRenamed := names[volume] != "" && !strings.Contains(volume, "--")
+	if isRenamed || l.hasGivenUpName(name) {
+		return ""
+	}
+	return volume
+}
+
+// OwnVolume returns the owner's volume, which may be lost, that the owner calls by a name, or nil.
+func (l *Ledger) OwnVolume(owner string, name VolumeName) *Object {
+	return l.findVolumeCalled(name, owner, l.VolumeNames(owner))
+}
+
 // unfitName matches the characters that the name of a volume cannot have.
 var unfitName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 
@@ -29,18 +71,18 @@ func volumeSuffix(owner string) string {
 
 // PrivateVolume returns the engines' name for an owner's volume whose plain name is taken. Try counts from 1;
 // each gives another name.
-func PrivateVolume(name, owner string, try int) string {
+func PrivateVolume(name VolumeName, owner string, try int) string {
 	if try > 1 {
-		return name + volumeSuffix(owner) + "--" + strconv.Itoa(try)
+		return string(name) + volumeSuffix(owner) + "--" + strconv.Itoa(try)
 	}
-	return name + volumeSuffix(owner)
+	return string(name) + volumeSuffix(owner)
 }
 
 // laterTry matches the end that [PrivateVolume] adds from its second try on.
 var laterTry = regexp.MustCompile(`--[0-9]+$`)
 
 // wantedName returns what the owner with this suffix calls the volume, unless another of the owner's has that name.
-func (o *Object) wantedName(suffix string) string {
+func (o *Object) wantedName(suffix string) VolumeName {
 	if o.Alias != "" {
 		return o.Alias
 	}
@@ -49,26 +91,30 @@ func (o *Object) wantedName(suffix string) string {
 		name, private = strings.CutSuffix(laterTry.ReplaceAllString(o.Name, ""), suffix)
 	}
 	if !private || name == "" {
-		return o.Name
+		return VolumeName(o.Name)
 	}
-	return name
+	return VolumeName(name)
 }
 
 // nameVolumes returns what an owner calls these volumes, by the engines' names, where the two differ. Of two
 // that want one name, the older one gets it.
-func nameVolumes(owner string, volumes []*Object) map[string]string {
-	suffix, taken, names := volumeSuffix(owner), map[string]bool{}, map[string]string{}
+func nameVolumes(owner string, volumes []*Object) VolumeNames {
+	suffix, taken, names := volumeSuffix(owner), map[VolumeName]bool{}, VolumeNames{}
 	for _, o := range volumes {
-		taken[o.Name] = o.Alias == "" || o.Alias == o.Name
+		taken[VolumeName(o.Name)] = !o.hasAlias()
 	}
-	for _, o := range slices.SortedFunc(slices.Values(volumes), func(a, b *Object) int {
-		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Name, b.Name))
-	}) {
-		if name := o.wantedName(suffix); name != o.Name && !taken[name] {
+	for _, o := range slices.SortedFunc(slices.Values(volumes), compareAge) {
+		if name := o.wantedName(suffix); string(name) != o.Name && !taken[name] {
 			names[o.Name], taken[name] = name, true
 		}
 	}
 	return names
+}
+
+func (o *Object) hasAlias() bool { return o.Alias != "" && string(o.Alias) != o.Name }
+
+func compareAge(a, b *Object) int {
+	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Name, b.Name))
 }
 
 // volumesOf returns the owner's volumes, also the lost ones, in random order.
@@ -87,6 +133,31 @@ func (l *Ledger) volumesOf(owner string) (list []*Object) {
 }
 
 // VolumeNames returns what the owner calls its volumes, by the engines' names, where the two differ.
-func (l *Ledger) VolumeNames(owner string) map[string]string {
+func (l *Ledger) VolumeNames(owner string) VolumeNames {
 	return nameVolumes(owner, l.volumesOf(owner))
 }
+
+// AdminVolumeNames is [Ledger.VolumeNames] for admins, who reach the volumes of all users. Of two volumes that want one
+// name, the older one gets it, and the other one has its owner's name appended.
+func (l *Ledger) AdminVolumeNames() VolumeNames {
+	wanted := l.adminAliases()
+	var volumes []*Object
+	for volume := range wanted {
+		volumes = append(volumes, l.VolumeNamed(volume))
+	}
+	names, given := VolumeNames{}, map[VolumeName]bool{}
+	isTaken := func(name VolumeName) bool {
+		return given[name] || wanted[string(name)] == "" && l.VolumeNamed(string(name)) != nil
+	}
+	for _, o := range slices.SortedFunc(slices.Values(volumes), compareAge) {
+		name := wanted[o.Name]
+		for try := 1; isTaken(name); try++ {
+			name = VolumeName(PrivateVolume(wanted[o.Name], o.Owner, try))
+		}
+		names[o.Name], given[name] = name, true
+	}
+	return names
+}
+
+// isAdminAlias reports whether admins call a volume by the name, although the engines do not.
+func (l *Ledger) isAdminAlias(name VolumeName) bool { return l.adminAliases().find(name) != "" }

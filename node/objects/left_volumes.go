@@ -113,7 +113,7 @@ func (n *Objects) renameVolume(ctx context.Context, name, owner string) error {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, lost := range l.SupersededVolumes(n.Cfg.ID) {
 			if lost.Object.Name == name {
-				called, owner, records = lost.Object.Called(), lost.Object.Owner, append(records, lost.Ref())
+				called, owner, records = string(lost.Object.Called()), lost.Object.Owner, append(records, lost.Ref())
 			}
 		}
 		free = n.NameWithHost(called)

@@ -80,7 +80,7 @@ func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 		if !isRestored || !o.Restored || !r.Gets(o.Owner) {
 			continue
 		}
-		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", o.Called(), was.To).
+		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", string(o.Called()), was.To).
 			then(". When the host of the old volume is up, %s lists that volume under a name that ends with its host's", command("ddocker volume ls"))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/volume/" + o.Name, Event: protocol.NoticeBoth, At: was.At, User: o.Owner, Text: text})
 	}

@@ -1,7 +1,6 @@
 package notice
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -95,7 +94,7 @@ func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 		if !hasMoved && o.Holdup == nil || !r.Gets(o.Owner) {
 			continue
 		}
-		name := cmp.Or(l.VolumeNames(o.Owner)[o.Name], o.Name)
+		name := string(l.VolumeNames(o.Owner).Of(o.Name))
 		tell := func(event protocol.NoticeEvent, at time.Time, text Text) {
 			list = append(list, Notice{Topic: string(event) + "/volume/" + o.Name, Event: event, At: at, User: o.Owner, Text: say("volume %s %s", name, text)})
 		}
