@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
@@ -28,7 +29,11 @@ func (a *app) addClusterFlags(c *cobra.Command, o *createOptions) {
 	f.BoolVar(&o.code.yes, "yes", false, "Send the directory even if it is over "+formatCodeSize(largeCode))
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backupUsage)
-	f.BoolVar(&o.pause, "pause", false, "With --backup: pause it for up to 5 seconds if consistency needs that")
+	f.BoolFunc("pause", "With --backup: pause it for up to 5 seconds if consistency needs that (default with --failover; --pause=false turns it off)", func(text string) error {
+		pause, err := strconv.ParseBool(text)
+		o.pause = strconv.FormatBool(pause)
+		return err
+	})
 	f.StringVar(&o.failover, "failover", "", "Start it on another host when its machine is unreachable; --failover=`DELAY` sets the wait (default: 10s; 2m for a job; 10m with --backup)")
 	f.Lookup("failover").NoOptDefVal = "true"
 	o.patienceFlags(c)
@@ -85,14 +90,11 @@ func (o *createOptions) allLabels() map[string]string {
 	labels := map[string]string{}
 	for label, value := range map[string]string{
 		protocol.LabelType: o.serviceType, protocol.LabelPorts: o.ports, protocol.LabelBackup: o.backup, protocol.LabelNode: matchHosts(o.hosts),
-		protocol.LabelFailover: o.failover,
+		protocol.LabelFailover: o.failover, protocol.LabelBackupPause: o.pause,
 	} {
 		if value != "" {
 			labels[label] = value
 		}
-	}
-	if o.pause {
-		labels[protocol.LabelBackupPause] = "true"
 	}
 	o.labels(labels)
 	return labels
@@ -130,7 +132,7 @@ func (o *createOptions) checkHosts(ctx context.Context, cluster *connection) err
 // checkTimes lets the agent, which has the rules for --time, --backup and --failover, refuse them in a dry run. Any other failure
 // is left for the create to report.
 func (a *app) checkTimes(ctx context.Context, cluster connection, o *createOptions) error {
-	if o.time == "" && o.backup == "" && o.failover == "" && !o.pause {
+	if o.time == "" && o.backup == "" && o.failover == "" && o.pause == "" {
 		return nil
 	}
 	trial := &createOptions{image: anyImage, ports: "0", backup: o.backup, pause: o.pause, failover: o.failover, patience: o.patience}

@@ -16,7 +16,7 @@ type createOptions struct {
 	patience
 	serviceType, backup string
 	failover            string
-	pause               bool
+	pause               string   // "true", "false", or empty for the default
 	hosts, secrets      []string // arguments of --node and --secret
 	ports, image, name  string
 	code                codeFlags

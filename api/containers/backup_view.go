@@ -54,8 +54,11 @@ func showBackup(inspection []byte, p *ledger.Placement) []byte {
 		if delete(labels, protocol.LabelBackup); p.Backup != nil {
 			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
 		}
+		_, hasChosen := labels[protocol.LabelBackupPause]
 		if delete(labels, protocol.LabelBackupPause); p.Backup != nil && p.Backup.Pause {
 			labels[protocol.LabelBackupPause] = wire.Raw("true")
+		} else if hasChosen && p.FailsOver() { // a container that is created from these labels would pause by default
+			labels[protocol.LabelBackupPause] = wire.Raw("false")
 		}
 		return wire.Raw(labels)
 	})

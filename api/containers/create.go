@@ -281,6 +281,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		return nil, wire.Invalid("%s", err)
 	}
 	o.Reserve.UsualDelay = o.Reserve.Failover != 0 && w.NamesNoDelay()
+	if _, hasChosen := w.Labels[protocol.LabelBackupPause]; !hasChosen && o.Reserve.Failover != 0 && o.Reserve.Backup != 0 {
+		o.Reserve.Pause = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) // older hosts cannot pause
+	}
 	volumesHost, err := a.checkRecreate(c, w, o.Reserve.Name)
 	if err != nil {
 		return nil, err

@@ -92,6 +92,10 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 		return unprotected, fmt.Sprintf("it has failed over or was restarted %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
 	case ledger.GapFailed:
 		return unprotected, "no standby host has a copy of it: " + is.Detail
+	case ledger.GapStale:
+		return unprotected, fmt.Sprintf(`its backup of %s is more than two periods behind (renew the backup with "ddocker backup %s now"; %s)`, FormatTime(is.Copy.At), p.Name, adviseRestore(p))
+	case ledger.GapOvertaken:
+		return unprotected, fmt.Sprintf(`its last consistent backup, of %s, is behind two or more inconsistent ones (renew the backup with "ddocker backup %s now --pause"; %s)`, FormatTime(is.Copy.At), p.Name, adviseRestore(p))
 	case ledger.GapVolume:
 		if p.Backup == nil {
 			return unprotected, fmt.Sprintf(`its volume at %s would be empty on another host (turn backups on with "ddocker backup %s 1h")`, is.Detail, p.Name)
@@ -103,6 +107,10 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 		return unprotected, "its standby host " + standby + " cannot run it: " + is.Detail
 	}
 	return unprotected, "it cannot leave its host: " + is.Detail
+}
+
+func adviseRestore(p *ledger.Placement) string {
+	return `if the host is dead, "ddocker start --from-backup ` + p.Name + `" restores the newest backup`
 }
 
 // WhyNoQuorum says why the cluster could not decide a failover without the placement's host, or returns "".

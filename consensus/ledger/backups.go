@@ -189,7 +189,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
 		return now.Sub(b.Failure.At) >= pause
 	case p == nil:
-		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= b.periodAfter(c)
+		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= periodAfter(s, c)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
@@ -204,7 +204,20 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
 		return now.Sub(c.At) >= max(pause, 2*c.Took)
 	}
-	return now.Sub(c.At) >= max(b.Every, 2*c.Took)
+	return now.Sub(c.At) >= periodAfter(s, c)
+}
+
+// firstPeriod is the time after which a first copy is renewed.
+const firstPeriod = 10 * time.Minute
+
+// periodAfter returns how long a subject's copy serves. The first copy is made before the work has begun, and must not stand for
+// a whole period. So the time starts short, and doubles.
+func periodAfter(s Subject, c *Copy) time.Duration {
+	age := c.At.Sub(s.BackupBegan())
+	if p, _ := s.(*Placement); p.FailsOver() { // its start may come long after its create
+		age = min(age, c.At.Sub(p.Woke))
+	}
+	return max(min(s.Copying().Every, max(firstPeriod, age)), 2*c.Took)
 }
 
 // anywhere returns a request without what only its present host can give.

@@ -91,6 +91,7 @@ type Command struct {
 	Deposit   *Deposit   `json:"deposit,omitempty"`
 	Verify    *Verify    `json:"verify,omitempty"`
 	Sight     *Sight     `json:"sight,omitempty"`
+	CountLag  *CountLag  `json:"countLag,omitempty"`
 	Revive    *Revive    `json:"revive,omitempty"`
 	Shelve    *Shelve    `json:"shelve,omitempty"`
 	Displace  *Displace  `json:"displace,omitempty"`

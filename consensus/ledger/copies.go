@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ddocker/protocol"
@@ -42,6 +43,7 @@ type Copy struct {
 	Added []string `json:"added,omitempty"`
 	// Setup is that of the placement's [Sighting] when the keeper began.
 	Setup string `json:"setup,omitempty"`
+	Lag   Lag    `json:"lag,omitzero"`
 }
 
 // Loss is what a keeper has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
@@ -145,9 +147,17 @@ func (l *Ledger) NextStage(b *Backup) Keeper {
 		if b.Copy != nil {
 			last = b.Copy.Index
 		}
-		next.Stage = fmt.Sprintf("%s-%012d", next.Stage, last) // the names sort by age
+		next.Stage += stageAfter(last)
 	}
 	return next
+}
+
+// stageAfter returns how the name of a stage ends whose copy comes after the copy with this Index. The names sort by age.
+func stageAfter(index uint64) string { return fmt.Sprintf("-%012d", index) }
+
+// follows reports whether the copy was the next one after an earlier copy.
+func (c *Copy) follows(earlier *Copy) bool {
+	return strings.HasSuffix(c.Stage, stageAfter(earlier.Index))
 }
 
 // addCopy makes a copy the newest. The backup must be one from withBackup.

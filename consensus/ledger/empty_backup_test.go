@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTheEmptyBackupOfANewVolumeIsRenewedEarly(t *testing.T) {
+func TestTheFirstBackupOfANewVolumeIsRenewedEarly(t *testing.T) {
 	for _, c := range []struct {
 		bytes     int64
 		age, want time.Duration // of the backup when the copy was made, and until the next copy
@@ -13,7 +13,8 @@ func TestTheEmptyBackupOfANewVolumeIsRenewedEarly(t *testing.T) {
 		{0, time.Second, 10 * time.Minute},
 		{0, 3 * time.Hour, 3 * time.Hour},
 		{0, 1000 * time.Hour, 24 * time.Hour},
-		{1, time.Second, 24 * time.Hour},
+		{1 << 30, time.Second, 10 * time.Minute},
+		{1 << 30, 1000 * time.Hour, 24 * time.Hour},
 	} {
 		l := newBackedUpCluster(t)
 		l.create("home", labelledDaily)

@@ -97,6 +97,8 @@ const (
 	GapNoStandby Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
 	GapCopying   Gap = "copying"    // the standby has no copy yet
 	GapOutdated  Gap = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
+	GapStale     Gap = "stale"      // the container has run for more than two periods since the copy
+	GapOvertaken Gap = "overtaken"  // two or more inconsistent copies were made after the consistent one
 	GapVolume    Gap = "volume"     // a volume would be empty, or get another name
 	GapTied      Gap = "tied"       // it needs something that stays on its host
 	GapUnfit     Gap = "unfit"      // the standby cannot run it
@@ -108,7 +110,7 @@ type Protection struct {
 	Gap Gap
 	// Standby is the node that has the copy, or is to make it. It may be empty if there is a Gap.
 	Standby string
-	// Copy is the one that would be started. It is set without a Gap, and from GapVolume on.
+	// Copy is the one that would be started. It is set without a Gap, and from GapStale on.
 	Copy *Copy
 	// Volumes would get their files from it, under these names. They are set without a Gap.
 	Volumes []MountedVolume
@@ -204,6 +206,9 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	gap := func(gap Gap, detail string) (Protection, *RevivalPlan) {
 		is.Gap, is.Detail = gap, detail
 		return is, nil
+	}
+	if behind := l.gapOfLag(p, is.Copy); behind != GapNone {
+		return gap(behind, "")
 	}
 	n := l.nodes[is.Standby]
 	plan, refusal := l.planRevival(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)

@@ -376,6 +376,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.deposit(c.Deposit)
 	case c.Sight != nil:
 		return l.sight(c.Sight)
+	case c.CountLag != nil:
+		return l.countLag(c.CountLag)
 	case c.Verify != nil:
 		return l.verify(c.Verify)
 	case c.Revive != nil:

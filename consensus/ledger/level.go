@@ -194,6 +194,8 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
+	case c.ofLags():
+		return level24
 	case c.ofLevel23():
 		return level23
 	case c.ofLevel22():

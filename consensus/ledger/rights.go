@@ -159,7 +159,10 @@ func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
 	if r := c.Revive; r != nil {
 		says(r.Standby)
 	}
-	c.Sight, c.Revive = nil, nil
+	if lag := c.CountLag; lag != nil {
+		says(lag.Node)
+	}
+	c.Sight, c.Revive, c.CountLag = nil, nil, nil
 	if i := c.NameImage; i != nil {
 		says(i.Image.Node)
 	}

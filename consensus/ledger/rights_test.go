@@ -57,6 +57,7 @@ var rights = []struct {
 	{"a has a copy", Command{Deposit: &Deposit{Placement: "p", Keeper: Keeper{Node: "a"}}}, true, false},
 	{"a has lost a copy", Command{Verify: &Verify{Placement: "p", Keeper: Keeper{Node: "a"}}}, true, false},
 	{"a has seen its container run", Command{Sight: &Sight{Placement: "p", Node: "a"}}, true, false},
+	{"a knows that a container runs on", Command{CountLag: &CountLag{Placement: "p", Node: "a"}}, true, false},
 	{"a takes a container over", Command{Revive: &Revive{Placement: "p", Standby: "a"}}, true, false},
 	{"its copy is to start", Command{Revive: &Revive{Placement: "p"}}, true, true},
 	{"a has stopped the old one", Command{Shelve: &Shelve{Node: "a"}}, true, false},

@@ -44,6 +44,8 @@ func (s *script) runBackup(verb string, a args) string {
 	case "sight":
 		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
 		c.Sight.Interrupted = a.has("interrupted")
+	case "lag":
+		c.CountLag = &CountLag{Placement: p.ID, Node: p.Node}
 	case "failover":
 		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
 		c.Revive = &Revive{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}

@@ -128,7 +128,7 @@ func (s *script) run(words []string) string {
 		return s.apply(data)
 	case "migrate", "proceed", "advanceto", "abort", "sweep":
 		return s.runMigration(words[0], a)
-	case "sight", "failover", "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
+	case "sight", "lag", "failover", "backup", "entrust", "deposit", "revive", "shelve", "enlist", "displace":
 		return s.runBackup(words[0], a)
 	case "transfer", "advancetransfer", "aborttransfer", "fate":
 		return s.runTransfer(words[0], a)

@@ -118,18 +118,6 @@ func (o *Object) WhyNoBackup() string {
 	return ""
 }
 
-// retryEmpty is the shortest time after which the empty copy of a volume is renewed.
-const retryEmpty = 10 * time.Minute
-
-// periodAfter returns how long a volume's copy serves. The first one is made before a new volume has files, and must not
-// stand for a whole period. The time doubles for as long as the copies are empty.
-func (b *Backup) periodAfter(c *Copy) time.Duration {
-	if c.Bytes == 0 {
-		return min(b.Every, max(retryEmpty, c.At.Sub(b.Began)))
-	}
-	return max(b.Every, 2*c.Took)
-}
-
 // keepTurnedOff is how long copies stay after the setting volume_backup was turned off, which may be a mistake in a file.
 const keepTurnedOff = time.Hour
 

@@ -20,8 +20,9 @@ type Backups struct {
 
 	// looked and displaced belong to WatchBackups.
 	looked    time.Time
-	displaced string // the newest displaced container
-	urged     uint64 // see [ledger.Ledger.Urged]
+	displaced string    // the newest displaced container
+	urged     uint64    // see [ledger.Ledger.Urged]
+	lagged    time.Time // when lags were last reported
 	calm      calm
 	listed    listing
 	// checks belongs to VerifyCopies. It says by stage when the files of a copy are counted next.

@@ -46,6 +46,7 @@ func (n *Backups) WatchBackups() {
 	var entrusts []ledger.Entrust
 	var due map[lane]ledger.Subject
 	var displaced string
+	var lagging []string
 	n.mu.Lock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if n.listed.index != l.Index() {
@@ -55,6 +56,7 @@ func (n *Backups) WatchBackups() {
 		n.silent = findSilent(list, n.silent, n.Cfg.Peers.Alive, now)
 		entrusts = PlanKeepers(l, list, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
 		due = n.findDueCopies(l, list, now)
+		lagging = n.findLagging(l, list, now)
 		for _, pass := range n.passes {
 			if !n.mayCopy(l, l.Subject(pass.of.Keys()), pass.of) {
 				pass.cancel(errOvertaken)
@@ -76,6 +78,10 @@ func (n *Backups) WatchBackups() {
 	}
 	if len(entrusts) > 0 {
 		n.InBackground("entrust", n.entrust)
+	}
+	if len(lagging) > 0 && now.Sub(n.lagged) >= lagEvery {
+		n.lagged = now
+		n.InBackground("count lags", func() error { return n.countLags(lagging) })
 	}
 	if sweep {
 		n.InBackground("sweep backups", n.sweepBackups)
