@@ -214,7 +214,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 			t.Fatalf("kim has the backups %q", rows)
 		}
 		offer, err := s.revive()
-		if s.must(err); offer.Beside["data"] != "data-restored" {
+		if s.must(err); offer.Replaced["data"] != "data-on-n4" {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.must(s.start())
@@ -226,7 +226,8 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 		if rows := s.listBackups("kim"); len(rows) > 0 {
 			t.Errorf("after kim's own removal she has the backups %q", rows)
 		}
-		s.wantInVolume("data", s.far, "newer")
+		s.wantInVolume("data", keeper, "first")
+		s.wantInVolume("data-on-n4", s.far, "newer")
 	})
 }
 

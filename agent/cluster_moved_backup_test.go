@@ -67,7 +67,7 @@ func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) 
 		time.Sleep(sweptWithin)
 		home.kill()
 		offer, err := s.revive()
-		if s.must(err); len(offer.Live) > 0 || offer.Beside["data"] != "data-restored" {
+		if s.must(err); len(offer.Live) > 0 || offer.Replaced["data"] != "data-on-"+home.name {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.must(s.start())

@@ -261,7 +261,7 @@ func TestAVolumeLeavesAGivenUpContainer(t *testing.T) {
 		s.moveData("kim", s.far, s.entry)
 
 		s.must(docker.VolumeRemove(s.soon(), "data", false))
-		if s.must(s.readThrough(old)); s.object("data").Called() != "data-on-"+s.entry.name {
+		if s.must(s.readThrough(old)); string(s.object("data").Called()) != "data-on-"+s.entry.name {
 			t.Errorf("the removed volume is %+v", s.object("data"))
 		}
 	})

@@ -25,6 +25,9 @@ func (a *API) subjects(c *fleet.Call, what fleet.Right) ([]fleet.Thing, error) {
 			kind = ledger.Volume
 		}
 		t, err := a.Objects.IdentifyObject(c.Context(), kind, c.Ref)
+		if kind == ledger.Volume {
+			t.Name, err = "volume "+a.CallVolumes(c).Of(c.Ref), a.CallVolumes(c).InRefusal(err)
+		}
 		return []fleet.Thing{t}, err
 	}
 	return a.Images.IdentifyImages(c)
@@ -38,6 +41,7 @@ func (a *API) allowed(c *fleet.Call) error {
 	switch {
 	case c.Row.May == 0:
 		return wire.Forbidden("%s %s is refused: the route has no rule for who may use it", c.Row.Method, c.Row.Path)
+	case how == fleet.Owns && c.Expects.IsSet():
 	case a.Who(c).Admin(), c.Row.May == fleet.Open, c.Row.May == fleet.Lists, how == fleet.Sees && !a.OnlyOwn(c):
 		return nil
 	case c.Row.May == fleet.Admins:

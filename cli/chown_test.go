@@ -64,6 +64,7 @@ func TestUserRmDoesNotCallDeletedWhatIsLost(t *testing.T) {
 	g.answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
 	g.answers("DELETE /volumes/data", http.StatusNoContent, "")
 	g.answers("GET /ddocker/volume-backups", http.StatusOK, "[]")
+	g.answers("GET /ddocker/backups", http.StatusOK, "[]")
 	g.runs(t, "", "user", "rm", "--purge", "kim").wants(t, 0, "kim\n", "Not deleted, because", "again:\n  1 volume: data on gpu1\n")
 }
 
@@ -75,7 +76,7 @@ func TestUserRmPurgesTheCopyOfALostContainer(t *testing.T) {
 	if g.runs(t, "", "user", "rm", "kim").wants(t, 0, "kim\n", "1 container: nb"); len(g.changes()) > 1 {
 		t.Errorf("without --purge it has asked for %v", g.changes())
 	}
-	if g.runs(t, "", "user", "rm", "--purge", "kim"); !g.received("DELETE /ddocker/containers/c1/backup?force=1") {
+	if g.runs(t, "", "user", "rm", "--purge", "kim"); !g.received("DELETE /ddocker/containers/c1/backup?expect-owner=kim&force=1") {
 		t.Errorf("it has asked for %v", g.changes())
 	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -86,67 +85,18 @@ func (a *app) removeUser(ctx context.Context, cluster *connection, name string, 
 			left = nil
 		}
 	case o.purge:
-		left, failed = a.purgeThings(ctx, cluster, left)
-		failed = cmp.Or(failed, purgeVolumeCopies(ctx, cluster, name))
+		left, failed = a.purgeThings(ctx, cluster, name, left)
+		failed = cmp.Or(a.purgeBackups(ctx, cluster, name, left), failed)
 	}
 	if a.printThings(name+" leaves behind:", left); len(left) > 0 {
-		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\nTo delete them instead, see --purge in \"ddocker user rm --help\".\n", shellWord(name))
+		other := `To delete them instead, see --purge in "ddocker user rm --help".`
+		if o.purge {
+			other = "Or run this command again when their hosts are up and no other user needs them."
+		}
+		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\n%s\n", shellWord(name), other)
 	}
 	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still gives access. To end that, run on the host: sudo gpasswd -d %s ddocker\n", name, shellWord(name))
 	return failed
-}
-
-// purgeVolumeCopies deletes the backups that have outlived a user's volumes.
-func purgeVolumeCopies(ctx context.Context, cluster *connection, user string) (err error) {
-	var list []protocol.ListedBackup
-	if err := cluster.get(ctx, protocol.PathVolumeBackups, nil, &list); err != nil && refusalKind(err) != protocol.KindNoRoute {
-		return fmt.Errorf("list the backups of volumes: %w", err)
-	}
-	for _, b := range list {
-		if b.Owner == user && b.State == protocol.BackupRemoved && b.ID != "" {
-			err = cmp.Or(err, cluster.delete(ctx, protocol.FillPath(protocol.PathVolumeBackup, b.ID), forced(true)))
-		}
-	}
-	return err
-}
-
-// purgeThings deletes things, and returns those that are left. It keeps what all users' containers get.
-func (a *app) purgeThings(ctx context.Context, cluster *connection, all []protocol.Thing) (left []protocol.Thing, failed error) {
-	var gone, givenUp []protocol.Thing
-	for _, t := range all { // containers come first
-		if t.Shared {
-			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" uses it for the containers of all users", t.Kind, t.Name))
-			left = append(left, t)
-			continue
-		}
-		var query url.Values
-		if t.Kind == "container" {
-			query = url.Values{"force": {"1"}, "v": {"1"}}
-		}
-		var err error
-		if t.Backup {
-			err = cluster.delete(ctx, protocol.FillPath(protocol.PathBackup, t.Ref), forced(true))
-		}
-		if err == nil {
-			err = cluster.delete(ctx, "/"+t.Kind+"s/"+t.Ref, query)
-		}
-		if refusal, ok := errors.AsType[*apiError](err); err == nil || ok && refusal.status == http.StatusNotFound {
-			if t.Lost {
-				givenUp = append(givenUp, t)
-			} else {
-				gone = append(gone, t)
-			}
-			continue
-		}
-		if ctx.Err() != nil {
-			return nil, err
-		}
-		a.complain(err)
-		left, failed = append(left, t), exitError{code: 1}
-	}
-	a.printThings("Deleted:", gone)
-	a.printThings("Not deleted, because they are missing from their hosts; if they come back, run this command again:", givenUp)
-	return left, failed
 }
 
 // delete sends a DELETE that may take long.

@@ -10,8 +10,11 @@ type Things struct {
 type Thing struct {
 	Kind       string
 	Name, Host string
-	// Ref stands for it in Docker's routes: a container's ID, or the name.
+	// Ref stands for it in Docker's routes: a container's ID, or the name. Older agents give the engines' name of a volume,
+	// which may mean another volume in a route.
 	Ref string
+	// Identity tells a volume or network from all others that have or get its name.
+	Identity string `json:",omitempty"`
 	// Owner is the one before the request. Called is what the present owner calls a volume, if not Name.
 	Owner, Called string
 	Waits         bool // it stands in line
@@ -19,3 +22,10 @@ type Thing struct {
 	Lost          bool // a removal only gives it up
 	Backup        bool `json:",omitempty"` // it has a copy, which a removal may leave
 }
+
+// QueryOwner and QueryIdentity make a DELETE fail unless its subject has that owner and that [Thing.Identity]. Such a request
+// gives nothing up on a host that is down.
+const (
+	QueryOwner    = "expect-owner"
+	QueryIdentity = "expect-identity"
+)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/options"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -24,21 +25,23 @@ func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) {
 
 // thingRows describes things that belong to the owner by now.
 func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.Thing {
-	rows, shared := []protocol.Thing{}, a.sharedWish()
+	rows, isShared := []protocol.Thing{}, a.findShared(owner)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		names, forAdmins, lastCopies := l.VolumeNames(owner), l.AdminVolumeNames(), map[string]bool{}
 		for _, lost := range l.LastCopies() {
 			lastCopies[lost.Placement.ID] = true
 		}
 		for _, b := range things {
-			row := protocol.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(shared, b.Kind, b.Name)}
+			row := protocol.Thing{Kind: string(b.Kind), Name: b.Name, Host: b.Host, Ref: b.Key, Owner: b.Owner, Lost: b.Lost, Shared: isShared(l, b.Kind, b.Name)}
 			switch p := l.Placement(b.Key); {
 			case b.Kind == ledger.Volume:
 				row.Name = string(forAdmins.Of(b.Name))
-				row.Ref = row.Name
+				row.Ref, row.Identity = row.Name, l.VolumeNamed(b.Name).Identity()
 				if called := string(names.Of(b.Name)); called != row.Name && l.RoleOf(owner) != ledger.Admin {
 					row.Called = called
 				}
+			case b.Kind == ledger.Network:
+				row.Identity = l.Object(b.Kind, b.Name).Identity()
 			case b.Kind == ledger.KindContainer:
 				row.Ref, row.Waits = b.Container, p.Waits()
 				row.Backup = lastCopies[b.Key] || l.HasLastCopyOfVolume(p)
@@ -49,10 +52,10 @@ func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.
 	return rows
 }
 
-// sharedWish returns what additional_options give to the containers of all users. It needs none of the caller's
+// readSharedWish returns what additional_options give to the containers of all users. It needs none of the caller's
 // variables, which may be missing.
-func (a *Cluster) sharedWish() *wish.Wish {
-	if overlay, err := options.Parse(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Options); err == nil {
+func readSharedWish(lines []string) *wish.Wish {
+	if overlay, err := options.Parse(lines); err == nil {
 		if shared, err := wish.FromOptions(overlay); err == nil {
 			return shared
 		}
@@ -60,6 +63,14 @@ func (a *Cluster) sharedWish() *wish.Wish {
 	return &wish.Wish{} // no container can be created with them
 }
 
-func isShared(shared *wish.Wish, kind ledger.Kind, name string) bool {
-	return kind == ledger.Volume && slices.Contains(shared.Volumes(), name) || kind == ledger.Network && slices.Contains(shared.Networks(), name)
+// findShared returns a function that reports whether additional_options give a network or volume to a user's colleagues, too.
+func (a *Cluster) findShared(user string) func(*ledger.Ledger, ledger.Kind, string) bool {
+	networks := readSharedWish(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Options).Networks()
+	volumes := local.OptionVolumes{Lab: a.Local.OptionVolumes(user).Lab}
+	return func(l *ledger.Ledger, kind ledger.Kind, name string) bool {
+		if kind == ledger.Volume {
+			return volumes.Shares(l, name)
+		}
+		return kind == ledger.Network && slices.Contains(networks, name)
+	}
 }

@@ -39,7 +39,7 @@ func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	if c.Method == wire.Post {
-		warnings = append(append(warnings, a.splitWarnings(things)...), a.containerWarnings(c, command.To, things)...)
+		warnings = append(append(warnings, a.splitWarnings(command.To, things)...), a.containerWarnings(c, command.To, things)...)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
 }

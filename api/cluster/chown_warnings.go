@@ -21,12 +21,12 @@ import (
 
 // splitWarnings names the containers that have another owner than a network or volume of theirs, because one of
 // the two is among the things, and the jobs that have several owners.
-func (a *Cluster) splitWarnings(things []ledger.Belonging) (warnings []string) {
-	shared := a.sharedWish()
+func (a *Cluster) splitWarnings(owner string, things []ledger.Belonging) (warnings []string) {
+	isShared := a.findShared(owner)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		called := map[ledger.Kind]ledger.VolumeNames{ledger.Volume: l.AdminVolumeNames()}
 		check := func(p *ledger.Placement, o *ledger.Object) {
-			if o != nil && o.Owner != "" && o.Owner != p.Owner && !fleet.Common(l, p.Owner) && !isShared(shared, o.Kind, o.Name) {
+			if o != nil && o.Owner != "" && o.Owner != p.Owner && !fleet.Common(l, p.Owner) && !isShared(l, o.Kind, o.Name) {
 				warnings = append(warnings, fmt.Sprintf("container %s of %s uses %s %s of %s, and cannot start again until both have one owner: see \"ddocker chown --help\"",
 					p.Name, p.Owner, o.Kind, called[o.Kind].Of(o.Name), o.Owner))
 			}

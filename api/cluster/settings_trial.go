@@ -122,6 +122,20 @@ func (a *Cluster) warnOfSettings(s *settings.File) []string {
 		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made are deleted an hour after it was turned off: `+
 			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
 	}
+	return append(warnings, a.warnOfUsersVolumes(s.Options)...)
+}
+
+// warnOfUsersVolumes names the volumes of ordinary users that additional_options give to everybody.
+func (a *Cluster) warnOfUsersVolumes(lines []string) (warnings []string) {
+	names := readSharedWish(lines).Volumes()
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, name := range names {
+			if o := l.VolumeNamed(l.FindVolume(l.AdminVolumeNames(), ledger.VolumeName(name))); o != nil && !fleet.Common(l, o.Owner) {
+				warnings = append(warnings, fmt.Sprintf(`"additional_options" give volume %s to all users, but it belongs to %s, who can change and remove it: `+
+					`choose another name, or make it the lab's with "ddocker chown root volume %[1]s"`, name, o.Owner))
+			}
+		}
+	})
 	return warnings
 }
 

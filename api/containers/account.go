@@ -2,9 +2,14 @@ package containers
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -32,21 +37,38 @@ func (a *Containers) takeAccount(c *fleet.Call, top map[string]json.RawMessage, 
 	return account, a.CheckKeeps("containers with the label ddocker.account", (*ledger.Ledger).KeepsShares)
 }
 
-// checkAccountVolumes lets a container with an account only read the volumes of other users. A hub derives a volume's
-// name from its student's, and to an administrator a name means any user's volume.
-func (a *Containers) checkAccountVolumes(account string, top map[string]json.RawMessage) error {
-	if account == "" {
-		return nil
-	}
-	var w wish.Wish
-	if err := json.Unmarshal(wire.Raw(top), &w); err != nil {
-		return wire.Invalid("read the request: %s", err)
-	}
-	for _, name := range w.Volumes() {
-		owner := a.OwnerOfObject(ledger.Volume, name)
-		isCommon := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owner) })
-		if !isCommon && owner != account && w.Writes(name) {
-			return wire.Forbidden("volume %s belongs to %s, so a container of the account %s cannot write to it: choose another name, or mount it read-only", name, owner, account)
+// checkAccountWrites refuses a container with an account that would write to another user's volume. A hub derives a volume's
+// name from its student's, and to an administrator a name means any user's volume. A volume that the ledger lacks counts for lender.
+func (a *Containers) checkAccountWrites(account, volume, lender string) error {
+	owner := cmp.Or(a.OwnerOfObject(ledger.Volume, volume), lender)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error {
+		if account == "" || owner == account || fleet.Common(l, owner) {
+			return nil
+		}
+		name := l.AdminVolumeNames().Of(volume)
+		return wire.Forbidden("volume %s belongs to %s, so a container of the account %s cannot write to it: choose another name, or mount it read-only", name, owner, account)
+	})
+}
+
+// checkAccountBorrows is checkAccountWrites for the volumes of --volumes-from.
+func (a *Containers) checkAccountBorrows(ctx context.Context, account string, w *wish.Wish) error {
+	for _, from := range w.HostConfig.VolumesFrom {
+		ref, mode, _ := strings.Cut(from, ":")
+		if account == "" || wish.IsReadOnly(mode) {
+			continue
+		}
+		lender, unknown := a.Resolve(ctx, ref)
+		if unknown != nil {
+			return wire.Invalid("%s", unknown) // not a 404: docker would answer that by pulling the image
+		}
+		var in struct{ Mounts []container.MountPoint }
+		if err := a.ReadInspection(ctx, lender.Node, lender.Container, &in); err != nil {
+			return err
+		}
+		for _, m := range in.Mounts {
+			if err := a.checkAccountWrites(account, m.Name, lender.Owner()); err != nil && m.Name != "" && m.RW {
+				return err
+			}
 		}
 	}
 	return nil

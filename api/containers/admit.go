@@ -85,7 +85,7 @@ func (a *Containers) ownContainers(c *fleet.Call, top map[string]json.RawMessage
 	return nil
 }
 
-// usable returns an error if the container uses containers, networks, volumes or images that the
+// usable returns an error if the container uses containers, networks or images that the
 // caller may not use.
 func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) error {
 	if a.Who(c).Admin() {
@@ -114,11 +114,9 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 			return err
 		}
 	}
-	for kind, refs := range map[ledger.Kind][]string{ledger.Network: w.Networks(), ledger.Volume: w.Volumes()} {
-		for _, ref := range refs {
-			if err := a.objects.CheckObjectUse(c, kind, ref); err != nil {
-				return adviseProjectName(err, ref, w.Labels[wire.LabelProject])
-			}
+	for _, ref := range w.Networks() {
+		if err := a.objects.CheckObjectUse(c, ledger.Network, ref); err != nil {
+			return adviseProjectName(err, ref, w.Labels[wire.LabelProject])
 		}
 	}
 	return nil

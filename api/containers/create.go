@@ -219,13 +219,11 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.predecessor, err = a.inheritVolumes(c, top, said.Labels); err != nil {
 		return nil, err
 	}
-	if err := a.objects.UseClusterVolumeNames(c, top); err != nil {
+	typedMounts, err := wish.ListMounts(top)
+	if err != nil {
 		return nil, err
 	}
 	if err := a.usable(c, top); err != nil {
-		return nil, err
-	}
-	if err := a.checkAccountVolumes(o.Reserve.Account, top); err != nil {
 		return nil, err
 	}
 	o.hostNetwork, o.gateway = said.HostConfig.NetworkMode == "host", findGateway(c, said.HostConfig.ExtraHosts)
@@ -241,6 +239,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		}
 	}
 	o.origin = a.takeOrigin(top)
+	if err := a.resolveVolumes(c, top, typedMounts, overlay, o); err != nil {
+		return nil, err
+	}
 	if err := wish.CheckEnv(top); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
@@ -258,6 +259,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	if err := w.CheckSecrets(); err != nil {
 		return nil, wire.Invalid("%s", err)
+	}
+	if err := a.checkAccountBorrows(c.Context(), o.Reserve.Account, w); err != nil {
+		return nil, err
 	}
 	o.binds, o.Reserve.AutoRemove = len(w.HostPaths()) > 0, w.HostConfig.AutoRemove
 	if w.HostConfig.PublishAllPorts {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
@@ -68,12 +67,12 @@ func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
 }
 
 // findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.
-func (a *Containers) findOldVolumes(c *fleet.Call, was ledger.Target) (names []string) {
+func (a *Containers) findOldVolumes(was ledger.Target) (names []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if d := l.DisplacedAs(was.Container); d != nil {
 			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
 				o := l.Object(ledger.Volume, name)
-				return o == nil || o.Home == was.Node || o.Owner != a.Who(c).Name && !a.Who(c).Admin()
+				return o == nil || o.Home == was.Node || o.Owner != was.Owner()
 			})
 		}
 	})

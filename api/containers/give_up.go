@@ -42,6 +42,9 @@ func (a *Containers) confirmPresent(w http.ResponseWriter, c *fleet.Call, p *led
 
 // giveUp removes a container whose machine is silent, and reports whether it has answered. One that may run needs force.
 func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool) {
+	if c.Expects.IsSet() {
+		return false
+	}
 	t, ok := a.Lookup(w, c, c.Ref)
 	if !ok {
 		return true

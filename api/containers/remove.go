@@ -53,7 +53,7 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 			if was.Placement != nil {
 				a.images.PullHints.Put(formerKey(was.Placement.ID), was.Node, images.PullHintLife)
 			} else if withVolumes {
-				inherited = append(inherited, a.findOldVolumes(c, was)...)
+				inherited = append(inherited, a.findOldVolumes(was)...)
 			}
 			for _, name := range inherited {
 				if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {

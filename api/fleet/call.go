@@ -36,11 +36,12 @@ func (c Caller) Admin() bool { return c.Role == ledger.Admin }
 
 // Thing is what a request is about, as far as it matters for the caller's rights.
 type Thing struct {
-	Name    string   // for people: "container web"
-	Owners  []string // if there is none, or one is empty, only admins may touch it
-	Shared  bool     // every user sees it, whatever the settings say
-	Free    bool     // every user may use it, such as the network "bridge"
-	Unknown error    // the answer to users who may not see it
+	Name     string   // for people: "container web"
+	Owners   []string // if there is none, or one is empty, only admins may touch it
+	Identity string   // see [ledger.Object.Identity]
+	Shared   bool     // every user sees it, whatever the settings say
+	Free     bool     // every user may use it, such as the network "bridge"
+	Unknown  error    // the answer to users who may not see it
 }
 
 // Call is a request from a client, with what the API has found out about it.
@@ -53,6 +54,9 @@ type Call struct {
 	targets []target // the containers that were found for it
 	Lost    string   // the ID of the lost placement that it is about
 	Audit   *witness // writes its entry in the audit log
+
+	// Expects is what a DELETE says about its subject.
+	Expects Expectation
 
 	BodyUnread bool // the connection still has a body that was dropped: see DropIgnoredBody
 	// HandedOver says that the client has asked another node: see [Fleet.HandOver].

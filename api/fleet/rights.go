@@ -89,7 +89,7 @@ func (a *Fleet) May(c *Call, how Right, t *Thing) error {
 	mine := len(t.Owners) > 0 && len(theirs) == 0
 	switch {
 	case who.Admin() || mine || t.Free:
-		return nil
+		return c.Expects.check(t)
 	case !t.Shared && len(theirs) == len(t.Owners) && a.OnlyOwn(c):
 		return t.Unknown
 	case how == Sees:

@@ -270,7 +270,7 @@ func (l *Local) remove(w http.ResponseWriter, r *http.Request, container string,
 	return l.Cfg.Node.RemoveContainer(ctx, container, wire.ParseBool(query.Get("force")), func(id string) {
 		l.Cfg.Crash.At(crash.RemoveBegun)
 		absent := func() error { return l.Cfg.Node.ReleaseAbsent(ctx, id) }
-		keep := l.watchVolumes(context.WithoutCancel(ctx), id, wire.ParseBool(query.Get("v")))
+		keep := l.watchVolumes(context.WithoutCancel(ctx), id, r.URL)
 		send(&AfterSuccess{ResponseWriter: w, Then: func() error { return errors.Join(keep(), l.removed(ctx, id)) }, NotFound: absent}, r, id)
 	})
 }

@@ -327,21 +327,28 @@ func (l *Local) sharedPaths(shared *wish.Wish) []wish.MountWish {
 // checkObjects returns an error if a network or a volume of the container belongs to another user
 // by now.
 func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
+	given := l.OptionVolumes(p.Owner)
 	l.Cfg.Log.View(func(l *ledger.Ledger) {
 		for kind, names := range map[ledger.Kind][]string{ledger.Network: p.Networks, ledger.Volume: p.Volumes} {
 			for _, name := range names {
 				o := l.Object(kind, name)
-				if o == nil || o.Owner == "" || o.Owner == p.Owner || slices.Contains(shared.Volumes(), name) || slices.Contains(shared.Networks(), name) {
+				if o == nil || o.Owner == "" || o.Owner == p.Owner {
 					continue
 				}
-				err = refuseOthers(kind, name, o.Owner)
+				isShared := slices.Contains(shared.Networks(), name)
+				if kind == ledger.Volume {
+					isShared = given.Shares(l, name)
+				}
+				if !isShared {
+					err = refuseOthers(kind, name, o.Owner)
+				}
 			}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return l.checkVolumes(ctx, p, shared, has)
+	return l.checkVolumes(ctx, p, has)
 }
 
 // refuseOthers returns the refusal of a container that has another user's network or volume.

@@ -18,11 +18,11 @@ func (l *Local) OwnSocket(body []byte) ([]byte, error) {
 		return nil, wire.Invalid("read the request: %s", err)
 	}
 	found := false
-	err := wish.RenameSources(top, func(source string) string {
-		if wish.EngineSocket(source) {
-			source, found = l.Cfg.Socket, true
+	err := wish.RenameSources(top, func(m wish.Mount) string {
+		if wish.EngineSocket(m.Source) {
+			m.Source, found = l.Cfg.Socket, true
 		}
-		return source
+		return m.Source
 	})
 	if err != nil || !found {
 		return body, err

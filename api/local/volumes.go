@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
@@ -37,7 +36,7 @@ func (m *mounts) anonymousVolumes() []string {
 }
 
 // checkVolumes returns an error if one of an inspected container's volumes belongs to another user than the owner of p by now.
-func (l *Local) checkVolumes(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
+func (l *Local) checkVolumes(ctx context.Context, p *ledger.Placement, has *mounts) (err error) {
 	var makers map[string]string
 	if names := has.anonymousVolumes(); len(names) > 0 && ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) bool { return lg.HasGiven(l.Cfg.Self) }) {
 		if makers, err = l.findMakers(ctx, names); err != nil {
@@ -47,7 +46,11 @@ func (l *Local) checkVolumes(ctx context.Context, p *ledger.Placement, shared *w
 	for _, name := range has.volumes() {
 		owner := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) string { return lg.VolumeOwner(l.Cfg.Self, name, makers[name]) })
 		owner = cmp.Or(l.findOwnerAway(ctx, name, p), owner)
-		if owner != "" && owner != p.Owner && !slices.Contains(shared.Volumes(), name) {
+		if owner == "" || owner == p.Owner {
+			continue
+		}
+		given := l.OptionVolumes(p.Owner)
+		if !ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) bool { return given.Shares(lg, name) }) {
 			return refuseOthers(ledger.Volume, name, owner)
 		}
 	}
@@ -69,16 +72,15 @@ func (l *Local) findOwnerAway(ctx context.Context, name string, p *ledger.Placem
 
 // admitVolumes is checkVolumes for the containers whose volumes the owner of p, which may be nil, is about to reach.
 func (l *Local) admitVolumes(ctx context.Context, p *ledger.Placement, containers ...string) error {
-	g, shared, err := l.rulesFor(p)
-	if g == nil {
-		return err
+	if p == nil || l.gateFor(p.Owner) == nil {
+		return nil
 	}
 	for _, container := range containers {
 		var has mounts
 		if err := l.Inspect(ctx, url.PathEscape(container), &has); err != nil {
 			return err
 		}
-		if err := l.checkVolumes(ctx, p, shared, &has); err != nil {
+		if err := l.checkVolumes(ctx, p, &has); err != nil {
 			return err
 		}
 	}
@@ -148,9 +150,11 @@ func (l *Local) watchAnonymous(ctx context.Context, names []string) (keep func()
 	}
 }
 
-// watchVolumes is watchAnonymous for all volumes that only one container leads to. With remove, the user has asked that they
-// go with the container.
-func (l *Local) watchVolumes(ctx context.Context, container string, remove bool) (keep func() error) {
+// watchVolumes is watchAnonymous for all volumes that only one container leads to. Request is the container's removal. If one
+// of its anonymous volumes was given to another user, the request is changed to keep them.
+func (l *Local) watchVolumes(ctx context.Context, container string, request *url.URL) (keep func() error) {
+	query := request.Query()
+	remove := wire.ParseBool(query.Get("v"))
 	var t ledger.Target
 	displaced := false
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
@@ -162,6 +166,13 @@ func (l *Local) watchVolumes(ctx context.Context, container string, remove bool)
 		if err := l.Inspect(ctx, container, &has); err != nil {
 			return func() error { return err }
 		}
+	}
+	isOthers := func(name string) bool {
+		return ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) string { return lg.VolumeOwner(l.Cfg.Self, name, t.Owner()) }) != t.Owner()
+	}
+	if slices.ContainsFunc(has.anonymousVolumes(), isOthers) {
+		query.Del("v")
+		request.RawQuery = query.Encode()
 	}
 	keepAnonymous := func() error { return nil }
 	if names := has.anonymousVolumes(); len(names) > 0 {

@@ -213,11 +213,16 @@ func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	var ref, restore string
-	var isLost, lacksVolume, keeps bool
+	var isLost, lacksVolume, keeps, savesOthers bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		ref, restore = l.CopyRef(p), l.AdviseRestore(p)
 		isLost, lacksVolume, keeps = l.Placement(p.ID) == nil, l.HasLastCopyOfVolume(p), l.KeepsLastCopies()
+		savesOthers = lacksVolume && len(l.OwnVolumesIn(p, l.CopyOf(p))) < len(l.CopyOf(p).Volumes)
 	})
+	if savesOthers && (c.Expects.IsSet() || !a.Who(c).Admin()) {
+		wire.FailWith(w, conflict(`the backup of %s stays, because it may be the last copy of another user's volume: an admin can give both to one user with "ddocker chown"`, ref))
+		return
+	}
 	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
 	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
 		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(

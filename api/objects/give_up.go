@@ -19,7 +19,7 @@ import (
 // giveUpObject removes a network or volume that its engine cannot remove, and reports whether it has answered.
 func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (answered bool) {
 	ctx, o := c.Context(), f.Object
-	if o == nil || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayGiveUp(l, o) }) {
+	if o == nil || c.Expects.IsSet() || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayGiveUp(l, o) }) {
 		return false
 	}
 	if !a.MayGiveUpOn(ctx, f.Node) && !a.isOnlyLeftMounted(ctx, f) {

@@ -2,20 +2,24 @@ package objects
 
 import (
 	"context"
-	"encoding/json"
+	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
 
 // ResolveVolume returns the engines' name of the volume that a request names.
 func (a *Objects) ResolveVolume(c *fleet.Call, name ledger.VolumeName) (string, error) {
-	if c.Method != wire.Get {
-		a.ReadSoon(c.Context()) // the name may just have passed to another volume
+	// The name may have passed to another volume, also while this host was cut off.
+	if c.Method != wire.Get && a.OwnerOfObject(ledger.Volume, a.FindVolume(c, name)) != "" {
+		if err := a.Cfg.Log.Read(c.Context()); err != nil {
+			return "", err
+		}
+	} else if c.Method != wire.Get {
+		a.ReadSoon(c.Context())
 	}
 	if volume := a.FindVolume(c, name); volume != "" {
 		return volume, nil
@@ -32,7 +36,7 @@ func (a *Objects) VolumeToCreate(ctx context.Context, who fleet.Caller, name led
 	}
 	isAnonymous := engine.AnonymousName.MatchString(plain) // a user who names it wants its files: better a refusal than an empty volume
 	mayBeAnyones := who.Admin() || isAnonymous
-	isUnmanaged := !mayBeAnyones && a.isUnmanaged(ctx, name)
+	isTaken := !mayBeAnyones && (a.isUnmanaged(ctx, name) || slices.Contains(a.Local.OptionVolumes(who.Name).Lab, name))
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
 		volume := l.FindVolume(who.VolumeNames(l), name)
 		o := l.VolumeNamed(volume)
@@ -40,11 +44,30 @@ func (a *Objects) VolumeToCreate(ctx context.Context, who fleet.Caller, name led
 		case volume == "":
 		case mayBeAnyones, o != nil && o.Owner == who.Name:
 			return volume
-		case o == nil && !isUnmanaged && l.FindVolume(l.AdminVolumeNames(), name) == plain:
+		case o == nil && !isTaken && l.FindVolume(l.AdminVolumeNames(), name) == plain:
 			return volume
 		}
 		return findPrivateName(l, who.Name, name)
 	})
+}
+
+// OptionVolume is [Objects.VolumeToCreate] for a name in additional_options. The name of a lab's volume means what it means to
+// administrators. A personal name means the user's own volume, unless an administrator had prepared one before.
+func (a *Objects) OptionVolume(ctx context.Context, user string, name ledger.VolumeName) (volume string, isLabs bool) {
+	forAdmins := a.VolumeToCreate(ctx, fleet.Caller{Name: ledger.LabOwner, Role: ledger.Admin}, name)
+	if !slices.Contains(a.Local.OptionVolumes(user).Personal, name) {
+		return forAdmins, true
+	}
+	isPrepared := a.isUnmanaged(ctx, name)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if o, own := l.VolumeNamed(forAdmins), l.OwnVolume(user, name); o != nil {
+			isPrepared = fleet.Common(l, o.Owner) && (own == nil || o.Index < own.Index)
+		}
+	})
+	if isPrepared {
+		return forAdmins, false
+	}
+	return a.VolumeToCreate(ctx, fleet.Caller{Name: user, Role: ledger.Member}, name), false
 }
 
 // isUnmanaged reports whether a host has a volume of the name that the ledger does not know.
@@ -64,9 +87,4 @@ func findPrivateName(l *ledger.Ledger, owner string, name ledger.VolumeName) str
 			return private
 		}
 	}
-}
-
-// UseClusterVolumeNames replaces the volume names in the body of a container's create by the cluster's names.
-func (a *Objects) UseClusterVolumeNames(c *fleet.Call, body map[string]json.RawMessage) error {
-	return wish.RenameSources(body, func(source string) string { return a.VolumeToCreate(c.Context(), a.Who(c), ledger.VolumeName(source)) })
 }

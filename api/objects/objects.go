@@ -315,6 +315,7 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 	f, err := a.FindObject(c.Context(), kind, c.Ref)
 	if lost := a.lostVolume(kind, c.Ref); lost != nil && (a.Who(c).Admin() || lost.Object.Owner == a.Who(c).Name) {
 		if a.ProposeOrReply(w, c, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: c.Ref, Owner: lost.Object.Owner}}) {
+			wire.Warn(w.Header(), "no files were deleted: the volume is listed again if it comes back on host "+lost.Host)
 			w.WriteHeader(http.StatusNoContent)
 		}
 		return
@@ -323,7 +324,7 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		return
 	}
 	if err == nil {
-		err = a.CallVolumes(c).InRefusal(a.checkUnneededAway(c.Context(), f.Object))
+		err = a.checkUnneededAway(c.Context(), f.Object)
 	}
 	if err == nil { // without those users, a volume on a host that is down can be given up
 		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
@@ -334,6 +335,9 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {
 		w.WriteHeader(http.StatusNoContent)
 		return
+	}
+	if err != nil && kind == ledger.Volume {
+		err = a.CallVolumes(c).InError(err)
 	}
 	if err != nil {
 		wire.FailWith(w, err)

@@ -27,7 +27,7 @@ func (a *Objects) IdentifyObject(ctx context.Context, kind ledger.Kind, ref stri
 	t := fleet.Thing{Name: string(kind) + " " + ref, Unknown: &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, ref)}}
 	t.Free = kind == ledger.Network && f.Object == nil && slices.Contains(wire.Predefined, ref)
 	if f.Object != nil {
-		t.Name, t.Owners = string(kind)+" "+f.Object.Name, []string{f.Object.Owner}
+		t.Name, t.Owners, t.Identity = string(kind)+" "+f.Object.Name, []string{f.Object.Owner}, f.Object.Identity()
 	} else if kind == ledger.Volume {
 		var owner string
 		owner, err = a.ownerOfVolume(ctx, f)

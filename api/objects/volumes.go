@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/docker/docker/api/types/filters"
+
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -37,9 +39,10 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 			return
 		}
 	}
-	if own := a.VolumeToCreate(c.Context(), a.Who(c), ledger.VolumeName(name)); own != name {
-		name, body["Name"] = own, wire.Raw(own)
-	}
+	a.ReadSoon(c.Context())
+	called := ledger.VolumeName(name)
+	name = a.VolumeToCreate(c.Context(), a.Who(c), called)
+	body["Name"] = wire.Raw(name)
 	if err := a.CheckObjectUse(c, ledger.Volume, name); err != nil {
 		wire.FailWith(w, err)
 		return
@@ -58,6 +61,9 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 		answer, err := a.Request(c.Context(), wire.Post, f.Node, c.EnginePath(""), c.URL.Query(), wire.Raw(body))
 		a.answerVolume(w, c, answer, err)
 		return
+	}
+	if warning := a.WarnOfEmpty(c, called, name); warning != "" {
+		wire.Warn(w.Header(), warning)
 	}
 	answer, err := a.createObject(c, ledger.Volume, name, wire.Raw(body))
 	a.answerVolume(w, c, answer, err)
@@ -129,6 +135,7 @@ func NewID() string {
 func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 	names := a.CallVolumes(c)
 	c, owners := takeOwnerFilter(c)
+	c, hasName := takeNameFilter(c)
 	rows, warnings, err := a.askVolumes(c)
 	if err != nil {
 		wire.FailWith(w, err)
@@ -146,7 +153,26 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": append(rows, lost...), "Warnings": append(warnings, told...)})
+	rows = slices.DeleteFunc(append(rows, lost...), func(r wire.Row) bool { return !hasName(r) })
+	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": rows, "Warnings": append(warnings, told...)})
+}
+
+// takeNameFilter returns the call of a list without the filter "name", and that filter. Engines do not know the caller's names.
+func takeNameFilter(c *fleet.Call) (*fleet.Call, func(wire.Row) bool) {
+	query := c.URL.Query()
+	f, _ := wire.ParseFilters(query.Get("filters")) // engines refuse what cannot be read
+	names := filters.NewArgs()
+	for _, pattern := range f["name"] {
+		names.Add("name", pattern)
+	}
+	if names.Len() > 0 {
+		delete(f, "name")
+		query.Set("filters", f.String())
+	}
+	return c.WithQuery(query), func(r wire.Row) bool {
+		name, _ := wire.StringField(r, "Name")
+		return names.Match("name", name)
+	}
 }
 
 // askVolumes returns the rows and warnings of all hosts.

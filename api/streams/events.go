@@ -132,6 +132,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	}
 	s.nodes = append(f.TakeLabel(protocol.LabelNode), f["node"]...)
 	delete(f, "node")
+	a.TranslateVolumeFilter(c, f)
 	s.owners, s.accounts = f.TakeOwner(), f.TakeAccount()
 	s.filters, s.compose = f.String(), f.NamesCompose()
 	s.wants, err = filters.FromJSON(s.filters)

@@ -43,17 +43,6 @@ func (w *Wish) Volumes() (names []string) {
 	return slices.Compact(names)
 }
 
-// Writes reports whether a mount of the volume is not read-only.
-func (w *Wish) Writes(volume string) bool {
-	for _, b := range w.HostConfig.Binds {
-		parts := strings.Split(b, ":")
-		if isReadOnly := len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro"); parts[0] == volume && !isReadOnly {
-			return true
-		}
-	}
-	return slices.ContainsFunc(w.HostConfig.Mounts, func(m mountRequest) bool { return m.Source == volume && !m.ReadOnly })
-}
-
 // VolumeWish is a volume that a container mounts. Name is empty for a new anonymous one. Driver and Options are those with
 // which the container would create the volume.
 type VolumeWish struct {

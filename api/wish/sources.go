@@ -10,9 +10,30 @@ import (
 	"ddocker/api/wire"
 )
 
+// Mount is a path of the host or a named volume that a container mounts.
+type Mount struct {
+	Source, Target string
+	ReadOnly       bool
+}
+
+// IsVolume reports whether Source is the name of a volume.
+func (m Mount) IsVolume() bool { return m.Source != "" && !path.IsAbs(m.Source) }
+
+// ListMounts returns the mounts in the body of a create.
+func ListMounts(body map[string]json.RawMessage) (list []Mount, err error) {
+	err = RenameSources(body, func(m Mount) string {
+		list = append(list, m)
+		return m.Source
+	})
+	return list, err
+}
+
+// IsReadOnly reports whether the options behind a mount, such as "ro,z", forbid writing.
+func IsReadOnly(mode string) bool { return slices.Contains(strings.Split(mode, ","), "ro") }
+
 // RenameSources changes what the body of a create mounts of its host. It calls rename for each path
 // and each name of a volume.
-func RenameSources(body map[string]json.RawMessage, rename func(source string) string) error {
+func RenameSources(body map[string]json.RawMessage, rename func(Mount) string) error {
 	var host map[string]json.RawMessage
 	var binds []string
 	var mounts []map[string]json.RawMessage
@@ -26,16 +47,19 @@ func RenameSources(body map[string]json.RawMessage, rename func(source string) s
 	changed := false
 	for i, b := range binds {
 		if source, rest, ok := strings.Cut(b, ":"); ok {
-			if renamed := rename(source); renamed != source {
+			target, mode, _ := strings.Cut(rest, ":")
+			if renamed := rename(Mount{source, target, IsReadOnly(mode)}); renamed != source {
 				binds[i], changed = renamed+":"+rest, true
 			}
 		}
 	}
 	for _, m := range mounts {
-		if source, err := wire.StringField(m, "Source"); err == nil && source != "" {
-			if renamed := rename(source); renamed != source {
-				m["Source"], changed = wire.Raw(renamed), true
-			}
+		var is mountRequest
+		if json.Unmarshal(wire.Raw(m), &is) != nil || is.Source == "" || is.Type == wire.UsageImages {
+			continue
+		}
+		if renamed := rename(Mount{is.Source, is.Target, is.ReadOnly}); renamed != is.Source {
+			m["Source"], changed = wire.Raw(renamed), true
 		}
 	}
 	if !changed {

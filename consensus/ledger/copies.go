@@ -293,7 +293,7 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 		return protocol.OmitMoved
 	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
 		return protocol.OmitOthers
-	case len(l.UsersInService(o)) > 1:
+	case len(l.LastingUsers(o)) > 1:
 		return protocol.OmitShared
 	}
 	return ""

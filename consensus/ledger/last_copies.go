@@ -80,7 +80,7 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 			continue
 		}
 		if slices.ContainsFunc(c.Volumes, func(v MountedVolume) bool { return v.Name == name }) {
-			return fmt.Sprintf("; the backup of container %s has the files of volume %s, and %s", p.Name, o.Called(), l.AdviseRestore(p))
+			return fmt.Sprintf("; the backup of container %s has the files of volume %s, and %s", p.Name, o.Name, l.AdviseRestore(p))
 		}
 	}
 	return ""

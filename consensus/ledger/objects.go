@@ -104,6 +104,14 @@ type objectKey struct {
 
 func (o *Object) key() objectKey { return objectKey{o.Kind, o.Name} }
 
+// Identity tells the object, which may be nil, from all others that have or get its name.
+func (o *Object) Identity() string {
+	if o == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s@%d", o.Name, o.Index)
+}
+
 // Instance returns the object's instance on a node, or false if there is none.
 func (o *Object) Instance(node string) (i Instance, ok bool) {
 	at := slices.IndexFunc(o.On, func(i Instance) bool { return i.Node == node })

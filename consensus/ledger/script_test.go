@@ -145,7 +145,7 @@ func (s *script) run(words []string) string {
 		var things []string
 		for _, b := range s.ledger.Belongings(a.word(0)) {
 			thing := string(b.Kind) + " " + b.Name
-			if called := s.ledger.VolumeNames(b.Owner)[b.Name]; called != "" && b.Kind == Volume {
+			if called := string(s.ledger.VolumeNames(b.Owner)[b.Name]); called != "" && b.Kind == Volume {
 				thing += " as " + called
 			}
 			things = append(things, thing)

@@ -2,6 +2,9 @@ package ledger
 
 import "slices"
 
+// LabOwner owns the volumes that additional_options create for all users.
+const LabOwner = rootName
+
 // VolumeOwner returns the user for whom a volume of a node's engine takes room. The ledger does not have
 // anonymous volumes, nor those made outside the cluster: these count for mounter, the owner of a container
 // that mounts the volume.

@@ -1,0 +1,112 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/volume"
+
+	"ddocker/protocol"
+)
+
+// purge sends the requests of "user rm --purge", and returns the names of the deleted volumes and of all things that are refused.
+func (s *saved) purge(user string) (deleted, refused []string) {
+	s.t.Helper()
+	var has protocol.Things
+	s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathUserThings, user), &has))
+	for _, t := range has.Things {
+		query := url.Values{protocol.QueryOwner: {user}, protocol.QueryIdentity: {t.Identity}, "force": {fmt.Sprint(t.Kind == "container")}}
+		if err := s.entry.ask(http.MethodDelete, "/"+t.Kind+"s/"+t.Ref+"?"+query.Encode(), nil); err != nil {
+			refused = append(refused, t.Name)
+		} else if t.Kind == "volume" && !t.Lost {
+			deleted = append(deleted, t.Name)
+		}
+	}
+	return deleted, refused
+}
+
+func TestAPurgeSparesADownHostAndTheRestoredVolumeThatWasGivenAway(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		if _, refused := s.purge("kim"); fmt.Sprint(refused) != "[nb twin home]" {
+			t.Fatalf("while the host is down, the purge leaves %v", refused)
+		}
+		offer := s.restoreHome()
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		s.entry.mustPost(protocol.PathChown + "?to=bob&from=kim&kind=volume&names=home")
+		for _, query := range []string{protocol.QueryOwner + "=kim", protocol.QueryIdentity + "=home@1"} {
+			s.wantError(s.entry.ask(http.MethodDelete, "/volumes/home?"+query, nil), "volume home was not deleted")
+		}
+		if deleted, refused := s.purge("kim"); fmt.Sprint(deleted, refused) != "[home-on-n3] []" {
+			t.Errorf("the purge deletes %v, and leaves %v", deleted, refused)
+		}
+		_, err := s.entry.dockerOf("bob").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home:/home"}}, nil, nil, "bobs")
+		s.must(err)
+		s.wantThesis(s.thesis(s.named(offer.To), "bobs"), "first")
+	})
+}
+
+func TestOptionsAndFiltersMeanTheRestoredVolume(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.must(s.entry.configure(s.soon(), `{"additional_options": ["-v home:/home"]}`))
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		offer := s.restoreHome()
+		for _, user := range []string{"kim", "bob"} {
+			config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelPorts: "0"}}
+			_, err := s.entry.dockerOf(user).ContainerCreate(s.soon(), config, nil, nil, nil, user)
+			s.must(err)
+			s.must(s.entry.dockerOf(user).ContainerStart(s.soon(), user, container.StartOptions{}))
+			s.wantThesis(s.thesis(s.named(offer.To), user), "first")
+		}
+		list, err := s.entry.dockerOf("kim").VolumeList(s.soon(), volume.ListOptions{Filters: filters.NewArgs(filters.Arg("name", "^home$"))})
+		if s.must(err); len(list.Volumes) != 1 || list.Volumes[0].Name != "home" {
+			t.Errorf("the filter finds %+v", list.Volumes)
+		}
+	})
+}
+
+func TestARestoredVolumeGetsTheNameThoughAnotherContainerMountsTheOriginal(t *testing.T) {
+	for name, labels := range map[string]map[string]string{"compose run": {protocol.LabelOneOff: "True"}, "sidecar": nil} {
+		t.Run(name, func(t *testing.T) {
+			withBackup(t, func(t *testing.T, s *saved) {
+				keeper := s.keeper()
+				s.write(s.far, s.createWith("kim", "other", "data", s.far, labels), "before the outage")
+				s.split(s.far)
+				_, err := s.revive()
+				s.must(err)
+				s.write(keeper, s.entry.placement("nb").Container, "after the restore")
+				s.net.Heal()
+				time.Sleep(sweptWithin)
+				s.wantInVolume("data", keeper, "after the restore")
+				s.wantInVolume("data-on-n4", s.far, "before the outage")
+			})
+		})
+	}
+}
+
+func TestANewVolumeNamesTheBackupOfAnEarlierOne(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.removeUsersOfHome()
+		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
+		time.Sleep(sweptWithin)
+		made, err := s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home:/home"}}, nil, nil, "empty")
+		s.must(err)
+		_, advice, _ := strings.Cut(fmt.Sprint(made.Warnings), `"ddocker volume restore `)
+		id, _, _ := strings.Cut(advice, `"`)
+		var offer protocol.Revival
+		path := protocol.FillPath(protocol.PathVolumeRestore, id)
+		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer))
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
+		s.must(s.runAtHome("nb", "", "off"))
+		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
+	})
+}

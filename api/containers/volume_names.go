@@ -1,0 +1,57 @@
+package containers
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"ddocker/api/fleet"
+	"ddocker/api/options"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+)
+
+// resolveVolumes gives the body of a create the engines' names of its volumes, and checks the caller's right to them. Typed are
+// the mounts that the client has sent; additional_options have added the others.
+func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessage, typed []wish.Mount, overlay *options.Overlay, o *Order) error {
+	if all, err := wish.ListMounts(top); !slices.ContainsFunc(all, wish.Mount.IsVolume) {
+		return err
+	}
+	ctx, who := c.Context(), a.Who(c)
+	a.ReadSoon(ctx) // a name may just have passed to a restored volume
+	var refused error
+	err := wish.RenameSources(top, func(m wish.Mount) (volume string) {
+		name := ledger.VolumeName(m.Source)
+		switch {
+		case !m.IsVolume() || refused != nil:
+			return m.Source
+		case !slices.Contains(typed, m), o.origin != "" && a.isCopiedOption(who, m, overlay):
+			var isLabs bool
+			if volume, isLabs = a.objects.OptionVolume(ctx, who.Name, name); isLabs {
+				return volume
+			}
+		case who.Admin():
+			volume = a.objects.VolumeToCreate(ctx, who, name)
+			if !m.ReadOnly {
+				refused = a.checkAccountWrites(o.Reserve.Account, volume, "")
+			}
+		default:
+			volume = a.objects.VolumeToCreate(ctx, who, name)
+			refused = a.objects.CheckObjectUse(c, ledger.Volume, volume)
+		}
+		if warning := a.objects.WarnOfEmpty(c, name, volume); warning != "" && !slices.Contains(o.warnings, warning) {
+			o.warnings = append(o.warnings, warning)
+		}
+		return volume
+	})
+	return cmp.Or(err, refused)
+}
+
+// isCopiedOption reports whether a mount that a client has copied from an inspection came from additional_options.
+func (a *Containers) isCopiedOption(who fleet.Caller, m wish.Mount, overlay *options.Overlay) bool {
+	body := map[string]json.RawMessage{}
+	overlay.Apply(body) // only a body can be invalid
+	given, _ := wish.ListMounts(body)
+	own := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(who.Name, ledger.VolumeName(m.Source)) })
+	return own == nil && slices.Contains(given, m)
+}

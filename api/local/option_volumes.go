@@ -1,0 +1,69 @@
+package local
+
+import (
+	"slices"
+
+	"ddocker/api/options"
+	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+)
+
+// OptionVolumes has the names of the volumes that additional_options give to one user.
+type OptionVolumes struct {
+	// Personal names depend on the user, as home-$USER does. Other users get the Lab's volumes, too.
+	Personal, Lab []ledger.VolumeName
+}
+
+// OptionVolumes returns those of a user. Options that cannot be read give none, and refuse every create.
+func (l *Local) OptionVolumes(user string) (found OptionVolumes) {
+	lines := ledger.See(l.Cfg.Log, (*ledger.Ledger).Settings).Options
+	listVolumes := func(identitySuffix string) []string {
+		overlay, err := options.ParseFor(lines, func(name string, _ bool) (string, bool) {
+			value, isKnown := l.UserVariable(user, name)
+			switch {
+			case !isKnown:
+				return "0", true
+			case name == "GID":
+				return value, true
+			}
+			return value + identitySuffix, true
+		})
+		if err != nil {
+			return nil
+		}
+		w, err := wish.FromOptions(overlay)
+		if err != nil {
+			return nil
+		}
+		return w.Volumes()
+	}
+	own := listVolumes("")
+	if len(own) == 0 {
+		return found
+	}
+	colleagues := listVolumes("0")
+	for _, name := range own {
+		if slices.Contains(colleagues, name) {
+			found.Lab = append(found.Lab, ledger.VolumeName(name))
+		} else {
+			found.Personal = append(found.Personal, ledger.VolumeName(name))
+		}
+	}
+	return found
+}
+
+// Shares reports whether the options let the user mount a volume of another owner: the lab's, or a personal one that an
+// administrator has prepared. Containers from before a restore keep the old volume.
+func (v OptionVolumes) Shares(l *ledger.Ledger, volume string) bool {
+	o, names := l.VolumeNamed(volume), v.Lab
+	if o == nil {
+		return false
+	}
+	if l.RoleOf(o.Owner) == ledger.Admin {
+		names = slices.Concat(names, v.Personal)
+	}
+	return slices.ContainsFunc(names, func(name ledger.VolumeName) bool {
+		hadName := o.Public && o.Formerly == name
+		return hadName || l.FindVolume(l.AdminVolumeNames(), name) == volume
+	})
+}

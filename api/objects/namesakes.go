@@ -1,0 +1,76 @@
+package objects
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
+)
+
+// WarnOfEmpty returns a warning if a name gives the caller a new volume, although the caller may see other files under that name.
+// Volume is the engines' name. It counts as new until its first container, because compose shows no warning before that.
+func (a *Objects) WarnOfEmpty(c *fleet.Call, name ledger.VolumeName, volume string) string {
+	who, sees := a.Who(c), a.Sight(c)
+	isNew, other := false, ""
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		o := l.VolumeNamed(volume)
+		isCache := slices.Contains(l.Settings().CacheVolumes(), string(name))
+		if isNew = !isCache && (o == nil || l.Anchor(o) == ""); isNew {
+			other = cmp.Or(describeLastCopy(l, who.Name, name), describeNamesake(l, who, sees, name, volume))
+		}
+	})
+	if !isNew {
+		return ""
+	}
+	isUnmanaged := a.isUnmanaged(c.Context(), name)
+	switch {
+	case isUnmanaged && volume == string(name):
+		return ""
+	case volume != string(name) && !who.Admin() && slices.Contains(a.Local.OptionVolumes(who.Name).Lab, name):
+		other = `only the lab's additional_options mount the shared volume of that name, see "ddocker config show"`
+	case isUnmanaged && sees(""):
+		other = fmt.Sprintf(`the other volume of that name was made outside the cluster, and has no owner. An admin can give it to you with "ddocker chown --rename %s volume %s"`, who.Name, name)
+	case other == "":
+		return ""
+	}
+	return fmt.Sprintf("volume %s is new and empty: %s", name, other)
+}
+
+// describeLastCopy names the backup that is left of an owner's earlier volume, or returns "".
+func describeLastCopy(l *ledger.Ledger, owner string, name ledger.VolumeName) string {
+	hadName := func(o *ledger.Object) bool { return o.Owner == owner && cmp.Or(o.Formerly, o.Called()) == name }
+	for _, lost := range l.LastVolumeCopies() {
+		if o := &lost.Object; hadName(o) {
+			return fmt.Sprintf(`your earlier volume of that name has a backup, which "ddocker volume restore %s" restores`, ledger.Short(o.Backup.Copy.ID()))
+		}
+	}
+	for _, lost := range l.LastCopies() {
+		p := &lost.Placement
+		isIt := func(v ledger.MountedVolume) bool { return hadName(&ledger.Object{Name: v.Name, Owner: p.Owner}) }
+		if c := l.CopyOf(p); c != nil && slices.ContainsFunc(l.OwnVolumesIn(p, c), isIt) {
+			return fmt.Sprintf("the backup of container %s has your earlier volume of that name, and %s", p.Name, l.AdviseRestore(p))
+		}
+	}
+	return ""
+}
+
+// describeNamesake names another volume that has or had the name, or returns "". The caller's own come first.
+func describeNamesake(l *ledger.Ledger, who fleet.Caller, sees func(owner string) bool, name ledger.VolumeName, volume string) (words string) {
+	volumes := l.Objects(ledger.Volume)
+	for _, lost := range l.LostVolumes() {
+		volumes = append(volumes, &lost.Object)
+	}
+	for _, o := range volumes {
+		isNamesake := o.Name == string(name) || o.Called() == name
+		switch {
+		case o.Name == volume, !sees(o.Owner):
+		case o.Owner == who.Name && (isNamesake || o.Formerly == name):
+			return fmt.Sprintf("your earlier volume of that name is now called %s", who.VolumeNames(l).Of(o.Name))
+		case isNamesake && words == "":
+			words = fmt.Sprintf(`the other volume of that name belongs to %s, and each user has their own volumes, see "ddocker volume ls"`, cmp.Or(o.Owner, "no user"))
+		}
+	}
+	return words
+}

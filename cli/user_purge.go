@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"ddocker/protocol"
+)
+
+// purgeThings deletes a user's things, and returns those that are left. It keeps what all users' containers get.
+func (a *app) purgeThings(ctx context.Context, cluster *connection, user string, all []protocol.Thing) (left []protocol.Thing, failed error) {
+	var deleted, absent, lost []protocol.Thing
+	for _, t := range all { // containers come first
+		if t.Shared {
+			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" uses it for the containers of all users", t.Kind, t.Name))
+			left = append(left, t)
+			continue
+		}
+		err := purgeThing(ctx, cluster, user, t)
+		refusal, isRefused := errors.AsType[*apiError](err)
+		isAbsent := isRefused && refusal.status == http.StatusNotFound
+		switch {
+		case t.Lost && (err == nil || isAbsent):
+			lost = append(lost, t)
+		case err == nil:
+			deleted = append(deleted, t)
+		case isAbsent:
+			absent = append(absent, t)
+		case ctx.Err() != nil:
+			left, failed = append(left, t), err
+		default:
+			a.complain(err)
+			left, failed = append(left, t), exitError{code: 1}
+		}
+	}
+	a.printThings("Deleted:", deleted)
+	a.printThings("Gone with their containers, or removed meanwhile:", absent)
+	a.printThings("Not deleted, because they are missing from their hosts; if they come back, run this command again:", lost)
+	return left, failed
+}
+
+func purgeThing(ctx context.Context, cluster *connection, user string, t protocol.Thing) error {
+	ref, query := t.Ref, url.Values{protocol.QueryOwner: {user}, protocol.QueryIdentity: {t.Identity}}
+	switch t.Kind {
+	case "volume":
+		ref = t.Name
+	case "container":
+		query.Set("force", "1")
+		query.Set("v", "1")
+	}
+	if t.Backup && t.Lost { // an older cluster refuses the removal otherwise
+		if err := purgeBackup(ctx, cluster, user, protocol.PathBackup, ref); err != nil {
+			return err
+		}
+	}
+	return cluster.delete(ctx, "/"+t.Kind+"s/"+ref, query)
+}
+
+func purgeBackup(ctx context.Context, cluster *connection, user, path, id string) error {
+	return cluster.delete(ctx, protocol.FillPath(path, id), url.Values{"force": {"1"}, protocol.QueryOwner: {user}})
+}
+
+// purgeBackups deletes the backups that have outlived a user's containers and volumes. What is left keeps its backup.
+func (a *app) purgeBackups(ctx context.Context, cluster *connection, user string, left []protocol.Thing) (failed error) {
+	var deleted []protocol.Thing
+	for _, route := range []struct{ kind, list, one string }{
+		{"container", protocol.PathBackups, protocol.PathBackup},
+		{"volume", protocol.PathVolumeBackups, protocol.PathVolumeBackup},
+	} {
+		var list []protocol.ListedBackup
+		if err := cluster.get(ctx, route.list, nil, &list); err != nil && refusalKind(err) != protocol.KindNoRoute {
+			failed = fmt.Errorf("list the backups of %ss: %w", route.kind, err)
+		}
+		for _, b := range list {
+			isLastCopy := b.State == protocol.BackupRemoved && b.ID != ""
+			isLeft := slices.ContainsFunc(left, func(t protocol.Thing) bool { return t.Kind == route.kind && t.Name == b.Name })
+			if b.Owner != user || !isLastCopy || isLeft {
+				continue
+			}
+			err := purgeBackup(ctx, cluster, user, route.one, b.ID)
+			if err == nil {
+				deleted = append(deleted, protocol.Thing{Kind: route.kind, Name: b.Name})
+			}
+			failed = cmp.Or(failed, err)
+		}
+	}
+	a.printThings("Deleted the backups of:", deleted)
+	return failed
+}
