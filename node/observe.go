@@ -165,7 +165,7 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 func outsider(c *engine.Container, cards []sched.Card) ledger.Outsider {
 	g := sched.Grant{Cores: sched.CPUs(c.Cores...), Memory: c.Memory}
 	if c.Running || c.Fresh {
-		g.GPUs = MatchGPUs(c.GPUs, cards)
+		g.GPUs = create.MatchGPUs(c.GPUs, cards)
 		g.Of = sched.ParentGPUs(cards, g.GPUs)
 	}
 	if g.IsUnpinned() {
@@ -176,37 +176,6 @@ func outsider(c *engine.Container, cards []sched.Card) ledger.Outsider {
 		g.Ports = append(g.Ports, b)
 	}
 	return ledger.Outsider{ID: c.ID, Name: c.Name, Image: c.Image, Created: c.Created.UTC(), Grant: g}
-}
-
-// MatchGPUs returns the UUIDs of this host's cards that are asked for. It accepts what Docker and
-// NVIDIA's toolkit accept: indices, prefixes of UUIDs, and "all". The index or UUID of a GPU also
-// means all its MIG devices.
-func MatchGPUs(asked []string, cards []sched.Card) []string {
-	var out []string
-	for _, c := range cards {
-		if slices.ContainsFunc(asked, func(a string) bool { return matchesCard(a, &c) }) {
-			out = append(out, c.UUID)
-		}
-	}
-	return out
-}
-
-// matchesCard reports whether one word of such a request means the card.
-func matchesCard(asked string, c *sched.Card) bool {
-	const kind = len("GPU-") // or "MIG-"
-	whole, _, _ := strings.Cut(c.Index, ":")
-	begins := func(uuid string) bool {
-		return len(asked) > kind && len(asked) <= len(uuid) && strings.EqualFold(asked, uuid[:len(asked)])
-	}
-	switch {
-	case asked == "":
-		return false
-	case strings.Trim(asked, "0123456789:") == "":
-		return asked == c.Index || asked == whole
-	case len(asked) >= kind && (strings.EqualFold(asked[:kind], "GPU-") || strings.EqualFold(asked[:kind], "MIG-")):
-		return begins(c.UUID) || begins(c.Of)
-	}
-	return true // "all", or a name from the host's CDI specification, which may mean any card
 }
 
 // HasLostMount reports whether the machine certainly has no network file system at a mount point now.

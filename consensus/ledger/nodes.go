@@ -200,3 +200,18 @@ func byName(a, b *sched.Host) int { return cmp.Compare(a.Name, b.Name) }
 
 // Zone returns the node's label "zone". Nodes of one zone are expected to fail together.
 func (n *Node) Zone() string { return n.Labels["zone"] }
+
+// GPUsOfOthers returns the cards of a node that other users' placements hold, wholly or in part, also for a move.
+func (l *Ledger) GPUsOfOthers(node, user string) (uuids []string) {
+	for _, p := range l.Placed(node) {
+		if p.Owner != user {
+			uuids = append(uuids, p.Grant.GPUs...)
+		}
+	}
+	for _, p := range l.listOtherSides(node) {
+		if other := &p.Migration.Other; other.Holds && p.Owner != user {
+			uuids = append(uuids, other.Place.GPUs...)
+		}
+	}
+	return uuids
+}

@@ -13,7 +13,6 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
-	"ddocker/node"
 	"ddocker/node/cards"
 	"ddocker/node/create"
 	"ddocker/node/host"
@@ -489,7 +488,7 @@ func TestWhatDockerLetsPeopleWriteOfGPUsMeansCards(t *testing.T) {
 		"0,1":     "GPU-0a1 GPU-0b2",
 		"front":   "GPU-0a1 GPU-0b2 MIG-c MIG-d GPU-lost", // a name that only a CDI specification knows
 	} {
-		if got := strings.Join(node.MatchGPUs(strings.Split(asked, ","), cards), " "); got != want {
+		if got := strings.Join(create.MatchGPUs(strings.Split(asked, ","), cards), " "); got != want {
 			t.Errorf("%q means %q, want %q", asked, got, want)
 		}
 	}

@@ -160,14 +160,21 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 	if err := admit(); err != nil {
 		return "", false, err
 	}
+	var outsideGPUs []string
 	if p != nil {
-		if container, err = n.readyForUser(ctx, r, p, behind); err != nil {
-			return "", false, err
-		}
+		container, err = n.readyForUser(ctx, r, p, behind)
+	} else {
+		outsideGPUs, err = n.admitOutsider(ctx, container, restart)
+	}
+	if err != nil {
+		return "", false, err
 	}
 	n.remember(r, func(m *Memory) { m.Restarting, m.StopAsked = restart, false })
 	defer n.remember(r, func(m *Memory) { m.Restarting = false })
 	send(container)
+	if len(outsideGPUs) > 0 {
+		n.reportOutsider(container, outsideGPUs)
+	}
 	return container, false, nil
 }
 

@@ -1,0 +1,81 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/node/create"
+	"ddocker/sched"
+)
+
+// A container that was made without the cluster has no placement, and its GPUs are free while it is stopped. It cannot get
+// other GPUs, so it starts only if no other user holds those that it names.
+
+// admitOutsider returns the GPUs that a container without a placement takes with its start, or an error if another user holds one.
+func (n *Runners) admitOutsider(ctx context.Context, container string, restart bool) (gpus []string, err error) {
+	has, err := n.Cfg.Engine.Details(ctx, container)
+	switch {
+	case engine.IsNotFound(err): // the engine words the refusal
+		return nil, nil
+	case err != nil, len(has.GPUs) == 0, has.Running && !restart:
+		return nil, err
+	}
+	c, err := n.container(container)
+	if err != nil {
+		return nil, err
+	}
+	if p := n.Placement(c.Placement); p != nil && p.Name == c.Name { // only its confirmation is missing
+		return nil, nil
+	}
+	if stray, err := n.isStray(ctx, container); stray || err != nil { // see readyStray
+		return nil, err
+	}
+	n.FreePlaces(ctx)
+	soon, cancel := context.WithTimeout(ctx, leaderPatience)
+	defer cancel()
+	n.Cfg.Log.Read(soon) // without a leader, the engine still shows who runs on a GPU
+	running, err := n.Cfg.Engine.Running(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cards, _ := n.Cards.Registered()
+	files := n.Cards.Files()
+	match := func(asked []string) []string { return create.MatchGPUs(create.ReplaceGPUFiles(asked, files), cards) }
+	var taken []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		owner := l.OutsiderOwners()[container]
+		taken = l.GPUsOfOthers(n.Cfg.ID, owner)
+		for _, other := range running {
+			if t, _ := l.Resolve(other.ID); other.ID != container && t.Owner() != owner {
+				taken = append(taken, match(other.GPUs)...)
+			}
+		}
+	})
+	gpus = match(has.GPUs)
+	for _, card := range cards {
+		if slices.Contains(gpus, card.UUID) && slices.Contains(taken, card.UUID) {
+			return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+				`container %s cannot start: it was created without ddocker for GPU %s of host %s, which another user holds. `+
+					`Try again when "ddocker gpus" shows that GPU as free, or save the container with "ddocker commit" and run that image with --gpus`, has.Name, card.Index, n.Cfg.Name)}
+		}
+	}
+	return gpus, nil
+}
+
+// reportOutsider records the GPUs of such a container after its start, so that the next create does not get them. A reconciliation
+// follows, which corrects the record if the start or this report has failed.
+func (n *Runners) reportOutsider(container string, gpus []string) {
+	defer n.Kick()
+	ctx, cancel := context.WithTimeout(n.Life, leaderPatience)
+	defer cancel()
+	cards, _ := n.Cards.Registered()
+	n.AmendObservation(ctx, func(o *ledger.Observe) {
+		if at := slices.IndexFunc(o.Containers, func(c ledger.Outsider) bool { return c.ID == container }); at >= 0 {
+			o.Containers = slices.Clone(o.Containers)
+			o.Containers[at].Grant.GPUs, o.Containers[at].Grant.Of = gpus, sched.ParentGPUs(cards, gpus)
+		}
+	})
+}
