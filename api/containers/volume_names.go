@@ -39,7 +39,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 			volume = a.objects.VolumeToCreate(ctx, who, name)
 			refused = a.objects.CheckObjectUse(c, ledger.Volume, volume)
 		}
-		if warning := a.objects.WarnOfEmpty(c, name, volume); warning != "" && !slices.Contains(o.warnings, warning) {
+		if warning := a.objects.WarnOfNamesake(c, name, volume); warning != "" && !slices.Contains(o.warnings, warning) {
 			o.warnings = append(o.warnings, warning)
 		}
 		return volume

@@ -9,9 +9,12 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// WarnOfEmpty returns a warning if a name gives the caller a new volume, although the caller may see other files under that name.
-// Volume is the engines' name. It counts as new until its first container, because compose shows no warning before that.
-func (a *Objects) WarnOfEmpty(c *fleet.Call, name ledger.VolumeName, volume string) string {
+// WarnOfNamesake returns a warning if the caller has probably meant other files than those of the volume to which a name leads.
+// A volume counts as new until its first container, because compose shows no warning before that.
+func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume string) string {
+	if old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.LeftVolume(volume) }); old != nil && string(name) == volume {
+		return fmt.Sprintf(`volume %s was replaced or given up, and its owner now calls it %s: see "ddocker volume ls"`, name, old.Called())
+	}
 	who, sees := a.Who(c), a.Sight(c)
 	isNew, other := false, ""
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

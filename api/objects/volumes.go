@@ -62,7 +62,7 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 		a.answerVolume(w, c, answer, err)
 		return
 	}
-	if warning := a.WarnOfEmpty(c, called, name); warning != "" {
+	if warning := a.WarnOfNamesake(c, called, name); warning != "" {
 		wire.Warn(w.Header(), warning)
 	}
 	answer, err := a.createObject(c, ledger.Volume, name, wire.Raw(body))

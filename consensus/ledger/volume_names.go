@@ -96,21 +96,6 @@ func (o *Object) wantedName(suffix string) VolumeName {
 	return VolumeName(name)
 }
 
-// nameVolumes returns what an owner calls these volumes, by the engines' names, where the two differ. Of two
-// that want one name, the older one gets it.
-func nameVolumes(owner string, volumes []*Object) VolumeNames {
-	suffix, taken, names := volumeSuffix(owner), map[VolumeName]bool{}, VolumeNames{}
-	for _, o := range volumes {
-		taken[VolumeName(o.Name)] = !o.hasAlias()
-	}
-	for _, o := range slices.SortedFunc(slices.Values(volumes), compareAge) {
-		if name := o.wantedName(suffix); string(name) != o.Name && !taken[name] {
-			names[o.Name], taken[name] = name, true
-		}
-	}
-	return names
-}
-
 func (o *Object) hasAlias() bool { return o.Alias != "" && string(o.Alias) != o.Name }
 
 func compareAge(a, b *Object) int {
@@ -132,9 +117,30 @@ func (l *Ledger) volumesOf(owner string) (list []*Object) {
 	return list
 }
 
-// VolumeNames returns what the owner calls its volumes, by the engines' names, where the two differ.
+// VolumeNames returns what an owner calls the owner's volumes. Of two that want one name, the older one gets it.
 func (l *Ledger) VolumeNames(owner string) VolumeNames {
-	return nameVolumes(owner, l.volumesOf(owner))
+	volumes := slices.SortedFunc(slices.Values(l.volumesOf(owner)), compareAge)
+	suffix, taken, names := volumeSuffix(owner), map[VolumeName]bool{}, VolumeNames{}
+	for _, o := range volumes {
+		plain := VolumeName(o.Name)
+		taken[plain] = o.wantedName(suffix) == plain || l.level < level24 && !o.hasAlias()
+	}
+	for _, o := range volumes {
+		name, plain := o.wantedName(suffix), VolumeName(o.Name)
+		if name == plain || taken[name] && l.level < level24 {
+			continue
+		}
+		if taken[name] {
+			name = plain
+		}
+		for try := 1; taken[name]; try++ {
+			name = VolumeName(PrivateVolume(plain, owner, try))
+		}
+		if taken[name] = true; name != plain {
+			names[o.Name] = name
+		}
+	}
+	return names
 }
 
 // AdminVolumeNames is [Ledger.VolumeNames] for admins, who reach the volumes of all users. Of two volumes that want one
