@@ -23,7 +23,8 @@ func newJobsRetry(a *app) *cobra.Command {
 		return a.retry(ctx, cluster, job, o)
 	})
 	c.Long = c.Short + ". Each member restarts with the files that it has written. NAME is a job, or one of its members.\n\n" +
-		"With --code, these members and the queued ones get the directory as it is now. Running and done members keep their code."
+		"With --code, these members and the queued ones get the directory as it is now. " +
+		"So do queued jobs from the same directory that run after this job. Running and done members keep their code."
 	c.PreRunE = func(c *cobra.Command, names []string) error {
 		if !c.Flags().Changed("code") {
 			return nil
@@ -58,6 +59,7 @@ func (a *app) retry(ctx context.Context, cluster *connection, job *protocol.Job,
 			return missed
 		}
 		a.tellNewCode(job, len(given))
+		a.passCodeOn(ctx, cluster, job, sent)
 		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(given, name) })
 		if a.tellHidden(ctx, cluster, listStarted(job, given), sent.tree) {
 			return errors.Join(missed, refuseHidden(job, len(names) > 0, o.stopped))

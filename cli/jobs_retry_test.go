@@ -80,3 +80,24 @@ func TestAMemberThatHidesNewCodeIsNotQueued(t *testing.T) {
 		t.Errorf("it did %q: %+v", got, r)
 	}
 }
+
+func TestNewCodeReachesQueuedDependentsFromTheSameDirectory(t *testing.T) {
+	t.Chdir(writeCode(t, map[string]int64{"lib.py": 1}))
+	g := newAgent(t)
+	g.answers("GET /ddocker/jobs/fit", http.StatusOK, `{"Name":"fit","Code":"old","Failed":1,"AwaitedBy":["other","report"],"Members":[{"Name":"fit","State":"failed"}]}`)
+	for name, later := range map[string][]string{"other": {"plot"}, "report": {"plot"}, "plot": nil} {
+		job := protocol.Job{Name: name, Code: "old", Waits: 1, AwaitedBy: later, Members: []protocol.Member{{Name: name, State: protocol.JobWaits}}}
+		g.answers("GET /ddocker/jobs/"+name, http.StatusOK, asJSON(job))
+	}
+	g.answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Labels":{"`+protocol.LabelJobDirHash+`":"here"}}}`)
+	g.answers("GET /containers/other/json", http.StatusOK, `{"Config":{"Labels":{"`+protocol.LabelJobDirHash+`":"elsewhere"}}}`)
+	g.answers("GET /containers/fit/changes", http.StatusOK, `[]`)
+	g.answers("GET "+protocol.PathCode, http.StatusOK, `{"Name":"new"}`)
+	g.answers("POST /ddocker/queue/{name}/{verb}", http.StatusNoContent, "")
+
+	g.runs(t, "", "jobs", "retry", "--code", "fit").wants(t, 0, "fit\n", "job other runs after fit, and keeps old code")
+	want := []string{"POST /ddocker/queue/fit/code?image=new", "POST /ddocker/queue/report/code?image=new", "POST /ddocker/queue/plot/code?image=new", "POST /ddocker/queue/fit/join"}
+	if got := g.changes(); !slices.Equal(got, want) {
+		t.Errorf("it did %q", got)
+	}
+}

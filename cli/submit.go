@@ -152,6 +152,7 @@ func (a *app) submit(ctx context.Context, o *submitOptions) error {
 	a.warnOfLauncher(o, tree)
 	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job
 		o.request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
+		o.request.Config.Labels[protocol.LabelJobDirHash] = hashShort(tree.Root)
 	}
 	if o.dryRun {
 		return a.rehearse(ctx, o, points, tree)

@@ -115,6 +115,10 @@ func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 	all := g.members("")
 	got := all[protocol.MemberName("lr", 252)]
 	delete(got.Labels, protocol.LabelSubmit)
+	if got.Labels[protocol.LabelJobDirHash] == "" {
+		t.Error("the directory has no hash")
+	}
+	delete(got.Labels, protocol.LabelJobDirHash)
 	want := container.Config{
 		Image: got.Image, Cmd: []string{"train", "2"}, Env: []string{"KEY={lr}", "LR=b", "PYTHONUNBUFFERED=1"}, WorkingDir: "/workspace/src", Volumes: got.Volumes,
 		Labels: map[string]string{protocol.LabelJob: "lr", protocol.LabelJobIndex: "252", protocol.LabelJobValues: "lr=b seed=2", protocol.LabelJobAfter: "prep",

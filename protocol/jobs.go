@@ -18,6 +18,7 @@ const (
 	LabelJobRetries  = "ddocker.job.retries"   // how often it is started again after a failure
 	LabelJobParallel = "ddocker.job.parallel"  // how many members of the job may run at once
 	LabelJobDir      = "ddocker.job.dir"       // the last part of the path of the directory that was submitted
+	LabelJobDirHash  = "ddocker.job.dir-hash"  // a hash of that whole path
 	// LabelJobTimeLimit is how long the member may run until it is stopped and has failed, such as 12h.
 	LabelJobTimeLimit = "ddocker.job.time-limit"
 	// LabelJobNodes is the number of members of a job that run together, each on a host of its own. The index of a
