@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,6 +70,7 @@ type app struct {
 	onlyShows    bool   // a command of docker's draws no conclusions from an inspection: see acceptUnreachable
 
 	dialed   *atomic.Bool                  // the command has turned to an agent
+	lingers  *atomic.Bool                  // the command has work to do after a signal: see exitIfStuck
 	router   *router                       // for a login through ssh
 	warnings io.Writer                     // takes warnings instead of Stderr, unless it is nil
 	reached  *atomic.Pointer[reachedAgent] // the last one
@@ -77,20 +79,24 @@ type app struct {
 
 // Execute runs the command that env.Args name and returns the exit code for the process. It blocks
 // until the command is done. The first SIGINT or SIGTERM cancels the command's context; a second
-// one kills the process.
+// one kills the process, as does the first if the command is stuck.
 func Execute(ctx context.Context, env Env) (exitCode int) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 
 	platform.ForgetParentSSH()
 	env.Stdout, env.Stderr = newEscaper(env.Stdout, env.Args), newEscaper(env.Stderr, nil)
-	a := &app{Env: env, dialed: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
+	a := &app{Env: env, dialed: new(atomic.Bool), lingers: new(atomic.Bool), router: newRouter(), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
 	defer a.router.close()
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, env.Args...))
 	if c, _, err := root.Find(env.Args); err == nil {
 		a.command = c.Name()
+		a.lingers.Store(a.handlesSignals(c))
 	}
+	done := make(chan struct{})
+	defer close(done)
+	go exitIfStuck(ctx, done, a.lingers, os.Exit)
 	a.awaitUpgrade(ctx, root)
 	ran, err := root.ExecuteContextC(ctx)
 	if errors.Is(err, pflag.ErrHelp) { // -h before the name of a command

@@ -61,6 +61,7 @@ func (c checkedClient) ContainerCreate(ctx context.Context, request client.Conta
 	if c.a.mayShareFiles() {
 		request.HostConfig, local = requireLocalPaths(*request.HostConfig)
 	}
+	c.a.lingers.Store(true) // the container may have to be removed, or get the signal
 	created, err := c.APIClient.ContainerCreate(ctx, request)
 	if err != nil {
 		err = adviseOnLocalPaths(err, local)

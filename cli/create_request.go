@@ -39,6 +39,9 @@ func (a *app) addCreateFlags(c *cobra.Command, o *createOptions) {
 // readFlags completes o from docker's flags. It does not ask the cluster.
 func (a *app) readFlags(ctx context.Context, o *createOptions) (err error) {
 	d := o.docker
+	if err := checkExpansions(d.create.Flags()); err != nil {
+		return err
+	}
 	if err := errors.Join(o.checkPorts(), a.setSecrets(d.create.Flags(), o.secrets)); err != nil {
 		return err
 	}

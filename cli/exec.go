@@ -119,6 +119,9 @@ func (a *app) environment(files, settings []string) ([]string, error) {
 		value := a.Getenv(name)
 		return value, value != ""
 	}
+	if err := checkListFiles(files); err != nil {
+		return nil, err
+	}
 	var env []string
 	for _, file := range files {
 		lines, err := kvfile.Parse(file, lookup)

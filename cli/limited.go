@@ -6,6 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/opts"
+	"github.com/spf13/pflag"
 )
 
 var errTooLarge = errors.New("has more than")
@@ -27,6 +32,36 @@ func (a *app) readLimited(file string, most int64) ([]byte, error) {
 		err = fmt.Errorf("%s %w %d bytes", file, err, most)
 	}
 	return text, err
+}
+
+// requestLimit is the size of the largest request that agents take, in bytes.
+const requestLimit = 4 << 20
+
+// checkListFiles refuses files of variables or labels that are too large for a request. Docker's parser has no limit.
+func checkListFiles(files []string) error {
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil && info.Size() > requestLimit { // the parser reports other errors
+			return fmt.Errorf("%s %w %d bytes, which is too much for variables or labels: mount the file with -v", file, errTooLarge, requestLimit)
+		}
+	}
+	return nil
+}
+
+// checkExpansions refuses docker's flags for a create if they would expand to more than a request can hold.
+func checkExpansions(flags *pflag.FlagSet) error {
+	list := func(name string) []string { return flags.Lookup(name).Value.(*opts.ListOpts).GetSlice() }
+	const allPorts = 3 << 16 // of TCP, UDP and SCTP
+	ports := 0
+	for _, spec := range slices.Concat(list("publish"), list("expose")) {
+		var first, last uint16
+		if _, err := fmt.Sscanf(spec[strings.LastIndex(spec, ":")+1:], "%d-%d", &first, &last); err == nil && first <= last {
+			ports += int(last-first) + 1
+		}
+	}
+	if ports > allPorts {
+		return fmt.Errorf("the ranges of --publish and --expose have %d ports, which is more than a container has: name fewer", ports)
+	}
+	return checkListFiles(slices.Concat(list("env-file"), list("label-file")))
 }
 
 // readAtMost reads to the end, or fails with errTooLarge. Before that it holds no more than most bytes and one.

@@ -63,6 +63,9 @@ func (p *prompt) line(ctx context.Context) (string, error) {
 	return strings.TrimSpace(text), err
 }
 
+// maxAnswer is the longest line that answers a question, in bytes.
+const maxAnswer = 128 << 10
+
 // rawLine is like line, but removes only the end of the line.
 func (p *prompt) rawLine(ctx context.Context) (string, error) {
 	type result struct {
@@ -71,7 +74,15 @@ func (p *prompt) rawLine(ctx context.Context) (string, error) {
 	}
 	read := make(chan result, 1)
 	go func() {
-		text, err := p.in.ReadString('\n')
+		text, err := "", bufio.ErrBufferFull
+		for err == bufio.ErrBufferFull && len(text) <= maxAnswer {
+			var part []byte
+			part, err = p.in.ReadSlice('\n')
+			text += string(part)
+		}
+		if len(text) > maxAnswer {
+			text, err = "", fmt.Errorf("the answer %w %d bytes", errTooLarge, maxAnswer)
+		}
 		if err == io.EOF && text != "" {
 			err = nil // the last line may end without a newline
 		}

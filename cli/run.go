@@ -44,7 +44,7 @@ type codeKey struct{}
 // prepareRun turns the cluster's flags into docker's.
 func (a *app) prepareRun(c *cobra.Command, o *createOptions) error {
 	flags := c.Flags()
-	if err := errors.Join(o.checkPorts(), a.setSecrets(flags, o.secrets)); err != nil {
+	if err := errors.Join(o.checkPorts(), checkExpansions(flags), a.setSecrets(flags, o.secrets)); err != nil {
 		return err
 	}
 	if err := a.checkNames(c, o); err != nil {

@@ -76,6 +76,7 @@ func (a *app) setup(ctx context.Context, o setup.Options, yes, piped bool) error
 	if o.Hosts, warnings, err = a.ReadHosts(o.File, o.Text); err != nil {
 		return err
 	}
+	a.lingers.Store(true) // its steps on the hosts end in order
 	for _, warning := range warnings {
 		fmt.Fprintln(a.Stderr, "Warning: "+warning)
 	}

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
 )
 
 // interruption is the cause of a context that a signal ended.
@@ -41,6 +46,34 @@ func interrupted(ctx context.Context) int {
 		return 128 + int(by.signal)
 	}
 	return 0
+}
+
+// signalGrace is how long a command may take to end by itself after a signal.
+const signalGrace = 2 * time.Second
+
+// handlesSignals reports whether a command passes signals on, or has work to finish or undo after a signal.
+func (a *app) handlesSignals(c *cobra.Command) bool {
+	ofAgent := slices.Concat(append(slices.Collect(maps.Values(a.Offline)), a.Extra)...)
+	if slices.Contains(ofAgent, c) || slices.Contains(ofAgent, c.Parent()) {
+		return true
+	}
+	return slices.Contains([]string{"attach", "start", "debug", "move", "web"}, c.Name())
+}
+
+// exitIfStuck calls exit if the command is not done soon after a signal, unless the command lingers on purpose. A command cannot
+// watch its context while it computes, or blocks on a pipe or a file.
+func exitIfStuck(ctx context.Context, done <-chan struct{}, lingers *atomic.Bool, exit func(code int)) {
+	<-ctx.Done()
+	if interrupted(ctx) == 0 {
+		return
+	}
+	select {
+	case <-done:
+	case <-time.After(signalGrace):
+		if !lingers.Load() {
+			exit(interrupted(ctx))
+		}
+	}
 }
 
 // exitOnThirdSignal ends the program at the third signal, like docker's main does. An attached run

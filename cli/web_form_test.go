@@ -17,7 +17,7 @@ func sendForm(t *testing.T, f web.Form) (*agent, error) {
 	g := seedCluster(t)
 	environment := homeWithSecrets(t, g)
 	t.Setenv("A", environment["A"])
-	a := &app{Env: Env{Getenv: func(name string) string { return environment[name] }},
+	a := &app{lingers: new(atomic.Bool), Env: Env{Getenv: func(name string) string { return environment[name] }},
 		dialed: new(atomic.Bool), reached: new(atomic.Pointer[reachedAgent]), joined: new(atomic.Pointer[string])}
 	cluster, err := a.connect()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,10 +98,10 @@ func WriteCSV(w io.Writer, groups []string, rows []Row) error {
 	return csv.NewWriter(w).WriteAll(records)
 }
 
+// formulaStart matches the start of a formula, also in a spreadsheet that splits lines at semicolons or tabs and so ignores our quotes.
+var formulaStart = regexp.MustCompile(`(^|[;\t])([\s\pZ"]*[=+@-])`)
+
 // asText keeps a spreadsheet from taking a name for a formula.
 func asText(name string) string {
-	if strings.IndexAny(strings.TrimSpace(name), "=+-@") == 0 {
-		return "'" + name
-	}
-	return name
+	return formulaStart.ReplaceAllString(name, "$1'$2")
 }

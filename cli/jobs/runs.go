@@ -17,6 +17,9 @@ import (
 // MaxRunsFile is the size of the largest file of runs, in bytes.
 const MaxRunsFile = 4 << 20
 
+// maxColumns is how many values fit into a run.
+const maxColumns = protocol.MaxValues / len("a=1 ")
+
 // row is a run as its file has it, or the names of the columns.
 type row struct {
 	line  int
@@ -26,6 +29,8 @@ type row struct {
 var (
 	// workbook matches the start of the files that spreadsheets save for themselves.
 	workbook = [][]byte{[]byte("PK\x03\x04"), []byte("\xd0\xcf\x11\xe0")}
+	// wordMarks removes what may stand between the words of a name.
+	wordMarks = strings.NewReplacer(" ", "", "_", "", "-", "")
 	// jsonStart matches a file with JSON objects, also after comments.
 	jsonStart = regexp.MustCompile(`^(\s*(#|//).*\n)*[\s\[]*\{\s*["'}]`)
 	// markdown matches the lines around a text that was copied from a chat, and the line below the header of a table.
@@ -84,9 +89,6 @@ func hasControl(value string) bool { return strings.ContainsFunc(value, unicode.
 
 // nameColumns returns the names by which the command knows the columns.
 func nameColumns(header row, wanted []string) (names []string, err error) {
-	if len(header.cells) > protocol.MaxValues/len("a=1 ") {
-		return nil, fmt.Errorf("line %d has %d columns, and the values of a run can have %d bytes: put them into files", header.line, len(header.cells), protocol.MaxValues)
-	}
 	for _, title := range header.cells {
 		name := cmp.Or(findWanted(title, wanted), strings.Join(strings.Fields(title), "_"))
 		if !valueName.MatchString(name) {
@@ -105,9 +107,12 @@ func findWanted(title string, wanted []string) string {
 	if slices.Contains(wanted, title) {
 		return title
 	}
-	fold := strings.NewReplacer(" ", "", "_", "", "-", "").Replace
+	if title == "" || len(title) > protocol.MaxValues {
+		return ""
+	}
+	title = wordMarks.Replace(title)
 	for _, name := range wanted {
-		if strings.EqualFold(fold(name), fold(title)) {
+		if strings.EqualFold(wordMarks.Replace(name), title) {
 			return name
 		}
 	}

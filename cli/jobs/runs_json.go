@@ -61,6 +61,9 @@ func readObject(in *json.Decoder) (keys []string, values map[string]string, err 
 		return nil, nil, errors.New(`a run must be a JSON object with values, such as {"lr": 0.001, "seed": 1}`)
 	}
 	for in.More() {
+		if len(keys) == maxColumns {
+			return nil, nil, fmt.Errorf("the run has more than %d keys, and its values can have %d bytes: put them into files", maxColumns, protocol.MaxValues)
+		}
 		token, _ := in.Token()
 		key := fmt.Sprint(token)
 		var raw json.RawMessage

@@ -16,6 +16,9 @@ import (
 // maxTitle is how many lines with text may stand above the names of the columns.
 const maxTitle = 16
 
+// maxSheetColumns is the width of a spreadsheet, which may save all its empty columns.
+const maxSheetColumns = 1 << 14
+
 var (
 	// separatorLine matches the first line by which Excel learns the separator.
 	separatorLine = regexp.MustCompile(`^"?sep=(.)"?\n`)
@@ -81,6 +84,12 @@ func splitTable(text string, separator rune, wanted []string) table {
 		}
 		for i := range cells {
 			cells[i] = strings.TrimSpace(cells[i])
+		}
+		if len(cells) > maxSheetColumns || countFilled(cells) > maxColumns {
+			line, _ := in.FieldPos(0)
+			t.broken = fmt.Errorf("line %d has %d columns, and the values of a run can have %d bytes: put them into files", line, len(cells), protocol.MaxValues)
+			t.rows = append(t.rows, row{line, cells[:maxColumns]}) // enough to rate the separator
+			break
 		}
 		// In a file with one column, Python and pandas write an empty value as "".
 		isEmptyValue := len(t.rows) > 0 && len(cells) == 1 && strings.HasSuffix(strings.TrimSuffix(text[:in.InputOffset()], "\n"), "\n\"\"")

@@ -94,6 +94,8 @@ func TestAmbiguousRunsAreRefused(t *testing.T) {
 		"lr" + strings.Repeat("\n1", 5000): "at most 500",
 		strings.Repeat(`{"lr":1}`, 5000):   "at most 500",
 		strings.Repeat("a,", 5000) + "b\n" + strings.Repeat("1,", 5000) + "1": "5001 columns",
+		strings.Repeat("b,", 1e5) + "lr\n1\n":                                 "line 1 has 100001 columns",
+		"lr,a\n" + strings.Repeat(",", 1e5):                                   "line 2 has 100001 columns",
 		strings.Repeat("\n", MaxRunsFile+1):                                   "larger than",
 	} {
 		if _, _, err := ReadRuns([]byte(file), wantedNames); err == nil || !strings.Contains(err.Error(), want) {

@@ -33,6 +33,9 @@ var (
 // Expand returns all combinations of the runs of a file, which may be nil, and the arguments of --each, such as
 // "lr=1e-3,3e-4" and "seed=1..3". The values of the last argument change fastest. Without any values there is one point.
 func Expand(runs []Point, arguments []string) ([]Point, error) {
+	if len(arguments) > maxColumns {
+		return nil, fmt.Errorf("--each is given %d times, and the values of a member can have %d bytes: put them into files", len(arguments), protocol.MaxValues)
+	}
 	points := runs
 	if runs == nil {
 		points = []Point{{}}
