@@ -142,6 +142,7 @@ func (c *connection) send(ctx context.Context, method, path string, query url.Va
 
 // do is send for a request that the caller has made.
 func (c *connection) do(request *http.Request) (*http.Response, error) {
+	limitPrune(request)
 	request.Header.Set("User-Agent", c.name)
 	if c.variables != "" {
 		request.Header.Set(protocol.HeaderVariables, c.variables)

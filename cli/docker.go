@@ -83,6 +83,11 @@ func (a *app) addDocker(root *cobra.Command) {
 	a.extendLogout(all["logout"])
 	a.extendTop(all["top"])
 	a.extendVolume(docker, all["volume"], all["cp"])
+	for _, group := range []string{"system", "container", "network", "volume", "image", "builder"} {
+		if prune, _, err := all[group].Find([]string{"prune"}); err == nil {
+			a.extendPrune(docker, prune)
+		}
+	}
 	a.addListFormats(root)
 	a.addListFormats(all["container"])
 	if df, _, err := all["system"].Find([]string{"df"}); err == nil {

@@ -58,8 +58,9 @@ func TestWhatTheEnginesAreTooOldForIsRefused(t *testing.T) {
 
 func TestAQuestionThatIsAnsweredWithNoIsNoFailure(t *testing.T) {
 	g := newAgent(t)
+	g.lacksDryRuns()
 	g.runs(t, "n\n", "volume", "prune").wants(t, 0, "WARNING! This will remove anonymous local volumes not used by at least one container.\n"+
-		"Are you sure you want to continue? [y/N] ")
+		"Are you sure you want to continue? [y/N] ", "too old to list")
 	if changes := g.changes(); len(changes) > 0 {
 		t.Errorf("it did %q", changes)
 	}

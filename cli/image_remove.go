@@ -119,6 +119,7 @@ func (a *app) prune(ctx context.Context, o *pruneOptions) error {
 		fmt.Fprintln(a.Stdout)
 	}
 	fmt.Fprintln(a.Stdout, "Total reclaimed space:", units.HumanSize(float64(report.SpaceReclaimed)))
+	a.passWarning(report.header)
 	for _, away := range report.Ddocker.Away {
 		fmt.Fprintf(a.Stderr, "WARNING: host %s does not answer and was skipped: see \"ddocker nodes\"\n", away)
 	}
@@ -142,6 +143,7 @@ func (a *app) confirmPrune(ctx context.Context, o *pruneOptions) (bool, error) {
 type pruneReport struct {
 	image.PruneReport
 	Ddocker protocol.PruneExtra
+	header  http.Header
 }
 
 // pruneImages sends the request itself because docker's client drops the field for the hosts.
@@ -157,6 +159,7 @@ func (c *connection) pruneImages(ctx context.Context, conditions filters.Args) (
 		return report, err
 	}
 	defer answer.Body.Close()
+	report.header = answer.Header
 	if err := json.NewDecoder(answer.Body).Decode(&report); err != nil {
 		return report, fmt.Errorf("read what was pruned: %w", err)
 	}

@@ -122,6 +122,7 @@ func TestRmiIsPlainAboutWhatIsMissing(t *testing.T) {
 
 func TestPruneAsksFirst(t *testing.T) {
 	g := newAgent(t)
+	g.lacksDryRuns()
 	g.answers("POST /images/prune", http.StatusOK,
 		`{"ImagesDeleted":[{"Untagged":"a:1"},{"Deleted":"sha256:01"}],"SpaceReclaimed":1500}`)
 	const question = "Are you sure you want to continue? [y/N] "
@@ -258,6 +259,7 @@ func TestEveryRequestSaysThatACommandLineAsks(t *testing.T) {
 func TestAnInterruptedPruneDidNothing(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	g := newAgent(t)
+	g.lacksDryRuns()
 	question := &watcher{text: "[y/N]", found: interrupt}
 	code := Execute(ctx, Env{Args: []string{"image", "prune"}, Stdin: never{}, Stdout: question, Stderr: question,
 		Getenv: func(string) string { return g.socket }})

@@ -137,7 +137,7 @@ func (c *connection) removeJob(ctx context.Context, job *protocol.Job, o *rmOpti
 }
 
 func newJobsPrune(a *app) *cobra.Command {
-	older, force := "", false
+	older, force, dryRun := "", false, false
 	c := &cobra.Command{
 		Use:               "prune [OPTIONS]",
 		Short:             "Remove your ended jobs, with their logs and files",
@@ -150,16 +150,17 @@ func newJobsPrune(a *app) *cobra.Command {
 			if c.Flags().Changed("older") && !isValid {
 				return exitError{125, fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
 			}
-			return a.pruneJobs(c.Context(), age, force)
+			return a.pruneJobs(c.Context(), age, force, dryRun)
 		},
 	}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "Only list what would be removed")
 	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
 	c.Flags().BoolVarP(&force, "force", "f", false, "Do not prompt for confirmation")
 	return c
 }
 
 // pruneJobs removes only the caller's jobs, also for an administrator.
-func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) error {
+func (a *app) pruneJobs(ctx context.Context, age time.Duration, force, dryRun bool) error {
 	cluster, err := a.connect()
 	if err != nil {
 		return err
@@ -185,6 +186,10 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool) erro
 	}
 	if len(names) == 0 {
 		fmt.Fprintln(a.Stderr, "You have no ended jobs to remove.")
+		return nil
+	}
+	if dryRun {
+		fmt.Fprintln(a.Stdout, strings.Join(names, "\n"))
 		return nil
 	}
 	if !force {

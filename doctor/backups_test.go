@@ -8,6 +8,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 // backedUp is a ledger in which kim has containers on gpu1, whose backups go to gpu2.
@@ -59,7 +60,7 @@ func (l *backedUp) judge() []complaint { return l.check().Complaints }
 
 func (l *backedUp) check() protocol.Checks {
 	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: FindBackupFaults(l.Ledger, l.now)["gpu1"]}
-	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true})
+	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true, Settings: settings.Settings{AdminPrune: settings.PruneOwn}})
 }
 
 func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {

@@ -46,6 +46,7 @@ var checks = []check{
 	{"engine-tcp", openEngine, nil},
 	{"user-rights", nil, riskySettings},
 	{"run-options", nil, optionsWithoutRun},
+	{"admin-prune", nil, unconfinedPrunes},
 	{"leader", nil, noLeader},
 	{"versions", nil, mixedVersions},
 	{"zones", nil, votersInOneZone},

@@ -14,6 +14,7 @@ import (
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 // expect compares complaints with a pattern that has a line "HOST CHECK: PROBLEM $ COMMAND" for each. In
@@ -149,7 +150,7 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 
 // healthy returns a cluster of h0 to h3. Path i of a host leads to host i.
 func healthy() *Cluster {
-	c := &Cluster{Leader: true}
+	c := &Cluster{Leader: true, Settings: settings.Settings{AdminPrune: settings.PruneOwn}}
 	for i := range 4 {
 		name, r := fmt.Sprint("h", i), &Report{Uptime: time.Hour, Age: time.Minute}
 		r.Traits = Traits{Users: map[string]int{"bob": 1000}, Mounts: nfs("/home", "nas:/home"), Interface: "eth0", MTU: 1500}

@@ -106,6 +106,8 @@ var all = []any{
 	protocol.Activity{},
 	protocol.Leaver{},
 	protocol.Notice{},
+	protocol.Prune{},
+	protocol.PrunePlan{},
 	protocol.Prospect{},
 	protocol.Standing{},
 	protocol.Stop{},

@@ -41,6 +41,7 @@ const (
 	NoticeFailedOver  NoticeEvent = "failed-over"
 	NoticeUnprotected NoticeEvent = "unprotected"     // it runs, and would not fail over
 	NoticeNoFailover  NoticeEvent = "not-failed-over" // its machine has been silent for the delay
+	NoticeRemoved     NoticeEvent = "removed"         // a container or volume has gone without its owner's command
 	NoticeHostDown    NoticeEvent = "host-down"
 	NoticeDoctor      NoticeEvent = "doctor"
 )

@@ -94,6 +94,20 @@ func (s Settings) Roots(user string) (roots []string) {
 	return roots
 }
 
+// The values of [Settings.AdminPrune].
+const (
+	PruneOwn = "own" // also things without an owner
+	PruneAll = "all"
+)
+
+func (r *reader) adminPrune(c cursor) string {
+	v := c.string()
+	if v != PruneOwn && v != PruneAll {
+		c.fail("must be %q or %q", PruneOwn, PruneAll)
+	}
+	return v
+}
+
 func (r *reader) visibility(c cursor) string {
 	switch v := c.string(); v {
 	case VisibleAll, "":

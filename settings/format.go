@@ -54,6 +54,9 @@ func (s Settings) Format() []byte {
 	if len(s.Notify) > 0 {
 		block(&b, `"notify": [`, "]", quoteAll(s.Notify))
 	}
+	if s.AdminPrune != "" {
+		fmt.Fprintf(&b, "  \"admin_prune\": %q,\n\n", s.AdminPrune)
+	}
 	if s.OptionsForRun != nil {
 		fmt.Fprintf(&b, "  \"options_for_run\": %t,\n\n", *s.OptionsForRun)
 	}

@@ -117,6 +117,7 @@ func (r *reader) file(c cursor, f *File) {
 		field{"options_for_run", func(c cursor) { f.OptionsForRun = new(c.bool()) }},
 		field{"image_replicas", func(c cursor) { f.ImageReplicas = int(c.whole(1, maxReplicas)) }},
 		field{"image_disk_percent", func(c cursor) { f.ImageDisk = int(c.whole(1, 100)) }},
+		field{"admin_prune", func(c cursor) { f.AdminPrune = r.adminPrune(c) }},
 		field{"visibility", func(c cursor) { f.Visibility = r.visibility(c) }},
 		field{"bind_roots", func(c cursor) {
 			c.elements(func(_ int, c cursor) { f.BindRoots = append(f.BindRoots, r.root(c)) })

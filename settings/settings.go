@@ -41,6 +41,9 @@ type Settings struct {
 	ImageDisk int
 	// Visibility says whether users see other users' objects: "all" or "own"; empty: all.
 	Visibility string `json:",omitempty"`
+	// AdminPrune says whose things an administrator's prune takes unless it asks for all: PruneOwn or PruneAll. Empty means
+	// that the file does not say, which counts as PruneAll.
+	AdminPrune string `json:",omitempty"`
 	// BindRoots are the directories of the hosts below which users may mount. "{user}" stands for
 	// the user's name.
 	BindRoots []string `json:",omitempty"`

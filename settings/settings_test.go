@@ -39,6 +39,7 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		ImageReplicas: 2,
 		ImageDisk:     85,
 		OptionsForRun: new(true),
+		AdminPrune:    settings.PruneOwn,
 		Stopped:       settings.StoppedRests,
 		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2.0), HardGPUs: new(2.0), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
 	}

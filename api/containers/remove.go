@@ -32,6 +32,11 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 	if lost := a.FindLost(c); lost != nil {
 		c.Lost = lost.Placement.ID
 	}
+	done, ok := a.AnnounceOrReply(w, c, ledger.KindContainer, a.findRemovalKey(c))
+	if !ok {
+		return
+	}
+	defer done()
 	if c.Lost == "" {
 		a.Cfg.Crash.At(crash.RemoveAsked)
 		var was ledger.Target
@@ -65,6 +70,20 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 	} else {
 		a.forgetLost(w, c)
 	}
+}
+
+// findRemovalKey returns the key of [ledger.Belonging] for the container of a call, or "" if the ledger does not know it.
+func (a *Containers) findRemovalKey(c *fleet.Call) string {
+	if c.Lost != "" {
+		return c.Lost
+	}
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
+		t, _ := fleet.ResolveListed(l, c.Ref)
+		if t.Placement != nil {
+			return t.Placement.ID
+		}
+		return t.Container
+	})
 }
 
 // findInheritedVolumes returns the anonymous volumes that a container has taken over when it was made anew. It mounts them by

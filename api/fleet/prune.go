@@ -2,7 +2,8 @@ package fleet
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,7 +15,7 @@ import (
 	timestamp "github.com/docker/docker/api/types/time"
 
 	"ddocker/api/wire"
-	"ddocker/machine/engine"
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -24,60 +25,6 @@ const (
 	NetworksDeleted   = "NetworksDeleted"
 	VolumesDeleted    = "VolumesDeleted"
 )
-
-// PruneEach makes every host that answers prune, and merges the lists of what they deleted under
-// the key deleted. For each entry it calls include, which reports whether the client is told of it.
-// If skip is not nil, it selects hosts that are left out.
-func (a *Fleet) PruneEach(w http.ResponseWriter, c *Call, deleted string, skip func(Host) bool, include func(node, what string) bool) {
-	query := c.URL.Query()
-	f, err := wire.ParseFilters(query.Get("filters"))
-	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
-		return
-	}
-	nodes := f.TakeLabel(protocol.LabelNode)
-	if deleted == ContainersDeleted && len(f["label!"]) == 0 { // with two, an engine spares only what has both labels
-		f["label!"] = []string{engine.LabelStarts}
-	}
-	query.Set("filters", f.String())
-	total, gone := uint64(0), []json.RawMessage{}
-	hosts := slices.DeleteFunc(a.Hosts.All(), func(one Host) bool {
-		return len(nodes) > 0 && !slices.Contains(nodes, one.Name) || skip != nil && skip(one)
-	})
-	for _, one := range a.Hosts.Take(c, query, hosts) {
-		if wire.IsEngineError(one.Err) {
-			wire.FailWith(w, one.Err) // all engines judge the filters alike
-			return
-		}
-		if one.Err != nil {
-			a.Log.Warn("cannot prune host", "host", one.Name, "err", one.Err)
-			continue
-		}
-		var done map[string]json.RawMessage
-		var list []json.RawMessage
-		var space uint64
-		json.Unmarshal(one.Body, &done)
-		json.Unmarshal(done[deleted], &list)
-		json.Unmarshal(done["SpaceReclaimed"], &space)
-		for _, what := range list {
-			var name string
-			if json.Unmarshal(what, &name) != nil || include(one.ID, name) {
-				gone = append(gone, what)
-			}
-		}
-		total += space
-	}
-	slices.SortFunc(gone, slices.Compare[json.RawMessage])
-	gone = slices.CompactFunc(gone, slices.Equal[json.RawMessage]) // a network may be on several hosts
-	answer := map[string]any{deleted: gone, "SpaceReclaimed": total}
-	if deleted == NetworksDeleted {
-		delete(answer, "SpaceReclaimed") // networks take no space
-	}
-	if len(gone) == 0 {
-		answer[deleted] = nil // as engines do
-	}
-	wire.Reply(w, http.StatusOK, answer)
-}
 
 // Take sends the call to each of the hosts that answers, and returns one answer for each host, in their
 // order. It is for calls that may take their time on a host.
@@ -134,78 +81,114 @@ func PruneUntil(wanted []string) (int64, error) {
 	return until, nil
 }
 
-// PrunesByOwner reports whether a prune depends on owners, so that it needs [Fleet.PruneOwn].
-func (a *Fleet) PrunesByOwner(c *Call) bool {
-	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
-	return !a.Who(c).Admin() || f.NamesOwner()
-}
-
-// OwnPrune is a prune that removes only the caller's things; all things count as an admin's. An engine's
-// own prune does not know owners, so the things are removed one by one.
-type OwnPrune struct {
+// Pruner prunes containers, networks or volumes. An engine's own prune knows neither owners nor the queue, so
+// things are removed one by one.
+type Pruner struct {
 	Deleted string   // Docker's key for the list of what was removed
 	Filters []string // the keys of filters that engines accept here
-	// List returns the caller's things that seem to be unused.
-	List func(c *Call) []OwnThing
-	// Remove returns an error if something uses the thing by then. freed is in bytes.
-	Remove func(ctx context.Context, one *OwnThing) (freed int64, err error)
+	// List returns the unused things of all users.
+	List func(s *PruneScope) []Unused
 }
 
-// OwnThing is one of the caller's containers, networks or volumes, and its host.
-type OwnThing struct {
-	Host
-	Ref     string            // the engine's name or ID for it
-	Labels  map[string]string // see wire.WithOwner
-	Created time.Time
+// Unused is a container, network or volume that a prune may remove.
+type Unused struct {
+	Host             Host
+	Key, Name, Owner string // as in protocol.Prunable
+	Reported         string // what stands for it in Docker's answer
+	Labels           map[string]string
+	Created          time.Time
+	HasBackup        bool
+	// Remove returns a refusal if something uses the thing by then. Freed is in bytes.
+	Remove func(ctx context.Context) (freed int64, err error)
 }
 
-// PruneOwn carries out the prune.
-func (a *Fleet) PruneOwn(w http.ResponseWriter, c *Call, p OwnPrune) {
-	f, err := wire.ParseFilters(c.URL.Query().Get("filters"))
+// Prune carries out a prune, or answers with its plan.
+func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) {
+	s, err := a.ReadPrune(w, c)
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
+		wire.FailWith(w, err)
 		return
 	}
-	nodes := f.TakeLabel(protocol.LabelNode)
-	for key := range f {
+	s.TakeNodeLabel()
+	for key := range s.Filters {
 		if !slices.Contains(p.Filters, key) {
 			wire.Fail(w, http.StatusBadRequest, "invalid filter '%s'", key)
 			return
 		}
 	}
-	until, err := PruneUntil(f["until"])
+	until, err := PruneUntil(s.Filters["until"])
 	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
-	gone, freed := []string{}, int64(0)
-	names := a.CallVolumes(c) // before the volumes are removed
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), takeTimeout)
-	defer cancel()
-	for _, one := range p.List(c) {
+	canKeepBackups := p.Deleted != ContainersDeleted || ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDeletions)
+	chosen, held := map[string][]Unused{}, 0
+	for _, one := range p.List(s) {
+		isOwn := one.Owner == "" || one.Owner == a.Who(c).Name
+		thing := protocol.Prunable{Key: one.Key, Name: one.Name, Owner: one.Owner, Hosts: []string{one.Host.Name}}
+		thing.KeepsBackup, thing.LosesBackup = one.HasBackup && !isOwn, one.HasBackup && isOwn
 		switch {
-		case len(nodes) > 0 && !slices.Contains(nodes, one.Name), one.Created.Unix() >= until, !f.Prunes(one.Labels):
-			continue
-		}
-		n, err := p.Remove(ctx, &one)
-		if err != nil {
-			a.Log.Debug("cannot prune a user's object", "what", one.Ref, "host", one.Name, "err", err)
-			continue
-		}
-		gone, freed = append(gone, one.Ref), freed+n
-	}
-	slices.Sort(gone)
-	if p.Deleted == VolumesDeleted {
-		for i := range gone {
-			gone[i] = names.Of(gone[i])
+		case one.Created.Unix() >= until, !s.Filters.Prunes(wire.WithOwner(one.Labels, one.Owner)):
+		case thing.KeepsBackup && !canKeepBackups:
+			held++
+		case s.Choose(thing):
+			chosen[one.Host.ID] = append(chosen[one.Host.ID], one)
 		}
 	}
+	if s.DryRun {
+		s.ReplyPlan(w)
+		return
+	}
+	gone, freed := a.removeUnused(w, c, chosen)
+	if held > 0 && a.Who(c).Admin() {
+		wire.Warn(w.Header(), `other users' containers with backups are not pruned until all hosts are upgraded: see "ddocker nodes"`)
+	}
+	s.WarnOfUnpruned(w)
 	answer := map[string]any{p.Deleted: gone, "SpaceReclaimed": freed}
 	if p.Deleted == NetworksDeleted {
-		delete(answer, "SpaceReclaimed") // as in PruneEach
-	}
-	if len(gone) == 0 {
-		answer[p.Deleted] = nil
+		delete(answer, "SpaceReclaimed") // networks take no space
 	}
 	wire.Reply(w, http.StatusOK, answer)
+}
+
+// removeUnused works on all hosts at once, until the client leaves. It warns of each host's last failure.
+func (a *Fleet) removeUnused(w http.ResponseWriter, c *Call, byHost map[string][]Unused) (gone []string, freed int64) {
+	var mu sync.Mutex
+	var removing sync.WaitGroup
+	for node, things := range byHost {
+		removing.Go(func() {
+			var failure error
+			for _, one := range things {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), takeTimeout)
+				size, err := one.Remove(ctx)
+				isStuck := err != nil && (ctx.Err() != nil || !a.Hosts.Answers(node))
+				cancel()
+				if err == nil {
+					mu.Lock()
+					gone, freed = append(gone, one.Reported), freed+size
+					mu.Unlock()
+				} else if isStuck || !IsDeclined(err) {
+					failure = fmt.Errorf("%s: %w", one.Name, err)
+				}
+				if isStuck || c.Context().Err() != nil {
+					break
+				}
+			}
+			if failure != nil {
+				a.Log.Warn("a prune is incomplete", "host", a.Hosts.Name(node), "err", failure)
+				mu.Lock()
+				defer mu.Unlock()
+				wire.Warn(w.Header(), fmt.Sprintf(`the prune is incomplete on host %s (%s): see "ddocker nodes", and try again`, a.Hosts.Name(node), failure))
+			}
+		})
+	}
+	removing.Wait()
+	slices.Sort(gone)
+	return gone, freed
+}
+
+// IsDeclined reports whether an error proves that a request was not carried out.
+func IsDeclined(err error) bool {
+	refused, ok := errors.AsType[*wire.StatusError](err)
+	return ok && refused.Status < http.StatusInternalServerError || ledger.RefusalIn(err) != nil
 }

@@ -3,6 +3,7 @@ package images
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,6 +24,7 @@ type Pruned struct {
 
 // prunable selects the images that a prune removes.
 type prunable struct {
+	*fleet.PruneScope
 	labels  wire.Filters
 	until   int64           // in seconds since 1970: only images made before
 	without map[string]bool // IDs of images that a "label!" filter keeps
@@ -33,27 +35,33 @@ type prunable struct {
 // unused images, it also removes the names of images that no container uses. Users who are not admins
 // remove only names that belong to them: an image without a name has no owner.
 func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) {
-	which, err := a.prunable(c)
+	which, err := a.prunable(w, c)
 	done := Pruned{ImagesDeleted: fleet.Steps{}}
 	if err == nil && which.named {
 		err = a.pruneNames(c, which, &done)
 	}
-	if err == nil && a.Who(c).Admin() {
+	if err == nil && which.DryRun {
+		a.planDangling(c.Context(), which)
+		which.ReplyPlan(w)
+		return
+	}
+	if err == nil && which.TakesOwnerless() {
 		err = a.pruneDangling(c.Context(), which, &done)
 	}
 	if err != nil {
 		wire.FailWith(w, err)
 		return
 	}
+	which.WarnOfUnpruned(w)
 	wire.Reply(w, http.StatusOK, done)
 }
 
 // prunable reads the request's filters.
-func (a *Images) prunable(c *fleet.Call) (which prunable, err error) {
-	f, err := wire.ParseFilters(c.URL.Query().Get("filters"))
-	if err != nil {
-		return which, wire.Invalid("invalid filter: %s", err)
+func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable, err error) {
+	if which.PruneScope, err = a.ReadPrune(w, c); err != nil {
+		return which, err
 	}
+	f := which.Filters
 	for key := range f {
 		if !slices.Contains([]string{"dangling", "label", "label!", "until"}, key) {
 			return which, wire.Invalid("invalid filter '%s'", key)
@@ -84,17 +92,21 @@ func (a *Images) pruneNames(c *fleet.Call, which prunable, done *Pruned) error {
 	}
 	sizes, users := a.layerSizes(), ledger.See(a.Cfg.Log, findLayerUsers)
 	for _, i := range images {
-		var names []string
+		var names, hosts []string
+		for _, node := range a.Holders(i.ID) { // a name goes from all hosts at once
+			hosts = append(hosts, a.Hosts.Name(node))
+		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if l.ImageUser(i.ID) == "" {
-				names = l.ImageNames(i.ID)
+			if !which.has(i.ID, i.created) || l.IsImageUsed(i.ID, which.Without) {
+				return
 			}
-			names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-				is := l.Image(name)
-				return !a.Who(c).Admin() && (is == nil || is.Owner != a.Who(c).Name)
-			})
+			for _, name := range l.ImageNames(i.ID) {
+				if which.Choose(protocol.Prunable{Key: name + " " + i.ID, Name: name, Owner: l.Image(name).Owner, Hosts: hosts}) {
+					names = append(names, name)
+				}
+			}
 		})
-		if len(names) > 0 && which.has(i.ID, i.created) {
+		if len(names) > 0 && !which.DryRun {
 			a.pruneImage(c.Context(), i.ID, names, sizes, users, done)
 		}
 	}
@@ -158,12 +170,40 @@ func (a *Images) labelled(c *fleet.Call, labels []string) (map[string]bool, erro
 	return ids, nil
 }
 
-// pruneBuilds empties the build caches of all hosts that answer. The caches have no owners, so for
-// users who are not admins it removes nothing.
+// pruneBuilds empties the build caches of all hosts that answer. The caches have no owners.
 func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) {
-	if !a.Who(c).Admin() {
-		wire.Reply(w, http.StatusOK, map[string]any{"CachesDeleted": nil, "SpaceReclaimed": 0})
+	s, err := a.ReadPrune(w, c)
+	if err != nil {
+		wire.FailWith(w, err)
 		return
 	}
-	a.PruneEach(w, c, "CachesDeleted", nil, func(string, string) bool { return true })
+	s.TakeNodeLabel()
+	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
+		return !a.Hosts.Answers(h.ID) || !s.Choose(protocol.Prunable{Key: h.ID, Name: "unused entries", Hosts: []string{h.Name}})
+	})
+	if s.DryRun {
+		s.ReplyPlan(w)
+		return
+	}
+	type report struct {
+		CachesDeleted  []string
+		SpaceReclaimed uint64
+	}
+	var all report
+	query, toEngines := c.URL.Query(), *c
+	query.Set("filters", s.Filters.String())
+	toEngines.Row = &fleet.Route{Path: "/build/prune"}
+	for _, one := range a.Hosts.Take(&toEngines, query, hosts) {
+		if wire.IsEngineError(one.Err) {
+			wire.FailWith(w, one.Err) // all engines judge the filters alike
+			return
+		}
+		var done report
+		if one.Err != nil || json.Unmarshal(one.Body, &done) != nil {
+			a.Log.Warn("cannot prune host", "host", one.Name, "err", one.Err)
+		}
+		all = report{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
+	}
+	slices.Sort(all.CachesDeleted)
+	wire.Reply(w, http.StatusOK, all)
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 // ClaimSlack is how much the clocks of a host and the leader may differ when an image's age is
@@ -39,6 +41,9 @@ func (a *Images) pruneDangling(ctx context.Context, which prunable, done *Pruned
 	var failed error
 	var pruning sync.WaitGroup
 	for _, one := range a.Hosts.Each(ctx, "/_ping", nil) {
+		if which.Excludes(one.Name) {
+			continue
+		}
 		if one.Err != nil {
 			mu.Lock()
 			done.Ddocker.Away = append(done.Ddocker.Away, one.Name)
@@ -63,6 +68,21 @@ func (a *Images) pruneDangling(ctx context.Context, which prunable, done *Pruned
 	return failed
 }
 
+// planDangling is the dry run of pruneDangling.
+func (a *Images) planDangling(ctx context.Context, which prunable) {
+	for _, one := range a.Hosts.Each(ctx, "/images/json", url.Values{"filters": {which.labels.String()}}) {
+		var list []danglingImage
+		if !which.Read(one, &list) {
+			continue
+		}
+		for _, i := range a.dangling(one.Host, list, which.Without) {
+			if which.has(i.ID, i.Created) {
+				which.Choose(protocol.Prunable{Key: one.ID + " " + i.ID, Name: ledger.Short(strings.TrimPrefix(i.ID, "sha256:")), Hosts: []string{one.Name}})
+			}
+		}
+	}
+}
+
 // pruneHost removes one host's images without names, one by one. The engine's own prune would also
 // remove images that have a name only in the cluster. An image's parents appear in the list only
 // after the image is gone, so it repeats until nothing is left.
@@ -85,8 +105,8 @@ func (a *Images) pruneLeaves(ctx context.Context, on fleet.Host, which prunable,
 	if err != nil {
 		return err
 	}
-	for _, i := range a.dangling(on, list) {
-		if !which.has(i.ID, i.Created) {
+	for _, i := range a.dangling(on, list, nil) {
+		if !which.has(i.ID, i.Created) || !which.Approves(on.ID+" "+i.ID) {
 			continue
 		}
 		space, err := a.pruneCopy(ctx, on, i, sizes, &done.ImagesDeleted)
@@ -112,10 +132,11 @@ func (a *Images) tagged(node, id string, names []string) (tagged bool) {
 
 // dangling returns the images of a host's list that have no name, neither on the host nor in the
 // cluster, and that no container needs. It keeps images that may be about to get the name of a claim.
-func (a *Images) dangling(on fleet.Host, list []danglingImage) []danglingImage {
+func (a *Images) dangling(on fleet.Host, list []danglingImage, without map[string]bool) []danglingImage {
 	keep := map[string]bool{}
 	for _, i := range list {
-		keep[i.ID] = keep[i.ID] || a.tagged(on.ID, i.ID, i.RepoTags) || a.wanted(i.ID)
+		isWanted := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.ImageNames(i.ID)) > 0 || l.IsImageUsed(i.ID, without) })
+		keep[i.ID] = keep[i.ID] || a.tagged(on.ID, i.ID, i.RepoTags) || isWanted
 	}
 	claimed := int64(1<<63 - 1) // the time of the host's oldest claim
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

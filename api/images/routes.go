@@ -26,6 +26,7 @@ func (a *Images) Routes() []fleet.Route {
 		{Method: wire.Post, Path: wire.PathBuild, May: fleet.Open, Verb: a.onBuilder(a.build)},
 		{Method: wire.Post, Path: "/build/cancel", May: fleet.Open, Verb: a.onBuilder(a.hereAwake)},
 		{Method: wire.Post, Path: "/build/prune", May: fleet.Lists, Verb: a.pruneBuilds},
+		{Method: wire.Post, Path: protocol.PathPruneBuilds, May: fleet.Lists, Verb: a.pruneBuilds},
 		{Method: wire.Post, Path: "/session", May: fleet.Open, Verb: a.onBuilder(a.session)},
 		{Method: wire.Post, Path: fleet.PathGRPC, May: fleet.Open, Verb: a.onBuilder(a.grpc)},
 
@@ -33,6 +34,7 @@ func (a *Images) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/images/create", May: fleet.Open, Verb: a.createOnWorkingEngine},
 		{Method: wire.Post, Path: "/images/load", May: fleet.Open, Verb: a.onWorkingEngine(a.load)},
 		{Method: wire.Post, Path: "/images/prune", May: fleet.Lists, Verb: a.pruneImages},
+		{Method: wire.Post, Path: protocol.PathPruneImages, May: fleet.Lists, Verb: a.pruneImages},
 		{Method: wire.Get, Path: "/images/search", May: fleet.Open, Verb: a.SendToAny},
 		{Method: wire.Get, Path: "/images/{}/json", May: fleet.SeeImage, Verb: a.describeImage},
 		{Method: wire.Get, Path: "/images/{}/history", May: fleet.SeeImage, Verb: a.describeImage},

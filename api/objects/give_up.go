@@ -30,7 +30,7 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 	if o.Kind == ledger.Volume {
 		_, err = a.Decide(ctx, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: o.Name, Owner: o.Owner, Present: true}})
 	} else if err = a.checkRemoteUsers(f, a.findIdleHosts(ctx, f)); err == nil {
-		err = a.undefine(context.WithoutCancel(ctx), f)
+		err = a.undefine(context.WithoutCancel(ctx), c, f)
 	}
 	if err != nil {
 		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))

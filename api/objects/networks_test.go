@@ -324,11 +324,12 @@ func TestAPruneTakesWhatNoContainerUsesOnAllHosts(t *testing.T) {
 		w.Hosts[0].Network("idle")
 		w.Hosts[0].Create("web", `{"Image":"busybox","HostConfig":{"NetworkMode":"used","Binds":["data:/d"]}}`)
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"spare"}`)
+		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/web/start", "")
 		got := w.Hosts[1].Want(http.StatusOK, "", wire.Post, "/networks/prune", "")
 		if !strings.Contains(got.Body, `["idle"]`) {
 			t.Errorf("pruned %s", got.Body)
 		}
-		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Post, "/volumes/prune", ""); !strings.Contains(got.Body, `["spare"]`) {
+		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Post, "/v1.41/volumes/prune", ""); !strings.Contains(got.Body, `["spare"]`) {
 			t.Errorf("pruned %s", got.Body)
 		}
 		apitest.WantList(t, "networks", w.Hosts[2].Networks(), "bridge", "host", "none", "used")

@@ -313,6 +313,11 @@ func (a *Objects) homeFor(r *sched.Request, body []byte, refused []string) (node
 // removeObject removes a network or volume from its host, and then from the ledger. A lost volume is given up.
 func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger.Kind) {
 	f, err := a.FindObject(c.Context(), kind, c.Ref)
+	done, ok := a.AnnounceOrReply(w, c, kind, c.Ref)
+	if !ok {
+		return
+	}
+	defer done()
 	if lost := a.lostVolume(kind, c.Ref); lost != nil && (a.Who(c).Admin() || lost.Object.Owner == a.Who(c).Name) {
 		if a.ProposeOrReply(w, c, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: c.Ref, Owner: lost.Object.Owner}}) {
 			wire.Warn(w.Header(), "no files were deleted: the volume is listed again if it comes back on host "+lost.Host)
@@ -367,7 +372,7 @@ func (a *Objects) dropObject(ctx context.Context, c *fleet.Call, kind ledger.Kin
 	answer, err := a.Request(ctx, wire.Del, f.Node, c.VersionedPath(pathOf(kind, f.ID)), query, nil)
 	if err == nil && f.Object != nil && (answer.Status/100 == 2 || answer.Status == http.StatusNotFound) {
 		f.IsMissing = answer.Status == http.StatusNotFound
-		if err = a.undefine(ctx, f); f.IsMissing {
+		if err = a.undefine(ctx, c, f); f.IsMissing {
 			answer.Status = http.StatusNoContent
 			answer.Body.Reset()
 		}
@@ -392,9 +397,10 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 
 // undefine deletes an object from the ledger after its home's engine has removed it. It is no error
 // if that has already happened.
-func (a *Objects) undefine(ctx context.Context, f Found) error {
+func (a *Objects) undefine(ctx context.Context, c *fleet.Call, f Found) error {
 	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Done: []string{f.Node}}
-	gone.Missing = f.IsMissing && f.Object.Backup != nil
+	isAnothers := f.Object.Owner != "" && f.Object.Owner != a.Who(c).Name
+	gone.Missing = (f.IsMissing || isAnothers) && f.Object.Backup != nil
 	_, err := a.Decide(ctx, ledger.Command{Undefine: &gone})
 	if b := f.Object.Backup; wire.IsUnknown(err) && !gone.Missing && b != nil && b.Copy != nil {
 		// Its host has reported the removal first, which keeps the backup as after plain docker.
@@ -423,17 +429,6 @@ func (a *Objects) checkRemoteUsers(f Found, idle []string) (err error) {
 		}
 	})
 	return err
-}
-
-// forgetPruned deletes an object from the ledger after its home's engine has pruned it.
-func (a *Objects) forgetPruned(ctx context.Context, kind ledger.Kind, name, node string) {
-	f, err := a.lookUp(kind, name)
-	if err != nil || f.Object == nil || f.Node != node {
-		return // a further instance: its node reports that it is gone
-	}
-	if err := a.undefine(ctx, f); err != nil {
-		a.Log.Debug("pruned object stays in the ledger for now", "kind", kind, "name", name, "err", err)
-	}
 }
 
 // indexQuery returns the query that makes another node wait for this index of the log.

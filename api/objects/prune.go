@@ -3,11 +3,14 @@ package objects
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/docker/docker/api/types/versions"
@@ -17,48 +20,191 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
-	"ddocker/protocol"
 )
 
-// pruneNetworks removes unused networks from all hosts that answer. Users who are not admins prune
-// only their own. Those of containers in line or away from their home stay, although some engines see no use.
+// pruneNetworks removes unused networks from all hosts that answer.
 func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) {
+	a.Prune(w, c, fleet.Pruner{
+		Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"},
+		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedNetworks(c, s) },
+	})
+}
+
+// pruneVolumes does the same for volumes.
+func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
+	a.Prune(w, c, fleet.Pruner{
+		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
+		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedVolumes(c, s) },
+	})
+}
+
+// hostUse is what the containers of a host use, by name.
+type hostUse struct {
+	networks, volumes map[string]bool
+	// heirs has the users who get anonymous volumes when the containers of a dry run are removed.
+	heirs map[string]string
+}
+
+// findUse returns what is in use on the hosts that answer, by node.
+func (a *Objects) findUse(ctx context.Context, s *fleet.PruneScope) map[string]*hostUse {
+	all := map[string]*hostUse{}
+	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, url.Values{"all": {"1"}}) {
+		var list []struct {
+			ID, State       string
+			Mounts          []struct{ Name string }
+			NetworkSettings struct{ Networks map[string]struct{} }
+		}
+		if !s.Read(one, &list) {
+			continue
+		}
+		use := &hostUse{map[string]bool{}, map[string]bool{}, map[string]string{}}
+		for _, r := range list {
+			for name := range r.NetworkSettings.Networks {
+				use.networks[name] = use.networks[name] || r.State == "running" || r.State == "paused"
+			}
+			for _, m := range r.Mounts {
+				if !s.Without[r.ID] {
+					use.volumes[m.Name] = true
+				} else if engine.AnonymousName.MatchString(m.Name) {
+					use.heirs[m.Name] = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
+						if t, _ := l.Resolve(r.ID); l.RoleOf(t.Owner()) != ledger.Admin {
+							return t.Owner()
+						}
+						return ""
+					})
+				}
+			}
+		}
+		all[one.ID] = use
+	}
+	return all
+}
+
+// isNeededElsewhere reports whether an object, which may be nil, is moving or has users that its home's engine does not see.
+// A cache goes from all hosts at once, so it is also needed on a host that the prune leaves alone.
+func (a *Objects) isNeededElsewhere(o *ledger.Object, s *fleet.PruneScope) bool {
+	if o == nil {
+		return false
+	}
+	users := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.UsersOf(o) })
+	isRemote := func(p *ledger.Placement) bool { return p.Node != o.Home && !s.Without[p.Container] }
+	isExcluded := func(i ledger.Instance) bool { return s.Excludes(a.Hosts.Name(i.Node)) }
+	return o.Transfer != nil || slices.ContainsFunc(users, isRemote) || o.Cache && slices.ContainsFunc(o.On, isExcluded)
+}
+
+// findListed returns a network or volume of a host's list, and its owner.
+func (a *Objects) findListed(kind ledger.Kind, name, id, node string) (f Found, owner string) {
+	f = Found{Node: node, ID: id, Object: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(kind, name) })}
+	if f.Object != nil {
+		owner = f.Object.Owner
+	}
+	return f, owner
+}
+
+// listUnusedNetworks leaves out the networks of queued containers, although engines see no use.
+func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
 	needed := map[string]bool{}
-	a.ReadSoon(c.Context())
 	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished) {
 		for _, name := range p.Networks {
 			needed[name] = true
 		}
 	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, o := range l.Objects(ledger.Network) {
-			if slices.ContainsFunc(l.HostsOf(o), func(node string) bool { return node != o.Home }) {
-				needed[o.Name] = true
-			}
+	uses := a.findUse(c.Context(), s)
+	for _, one := range a.Hosts.Each(c.Context(), "/networks", nil) {
+		var list []struct {
+			ID, Name            string
+			Created             time.Time
+			Labels              map[string]string
+			ConfigOnly, Ingress bool
 		}
-	})
-	if a.PrunesByOwner(c) || len(needed) > 0 {
-		a.PruneOwn(w, c, a.prunesNetworks(c, needed))
-		return
+		if uses[one.ID] == nil || !s.Read(one, &list) {
+			continue
+		}
+		for _, n := range list {
+			f, owner := a.findListed(ledger.Network, n.Name, n.ID, one.ID)
+			isPermanent := n.ConfigOnly || n.Ingress || slices.Contains(wire.Predefined, n.Name)
+			isUsed := needed[n.Name] || uses[one.ID].networks[n.Name] || a.isNeededElsewhere(f.Object, s)
+			if isPermanent || isUsed || a.hidden(ledger.Network, n.Name, one.ID) {
+				continue
+			}
+			unused = append(unused, fleet.Unused{
+				Host: one.Host, Key: n.ID, Name: n.Name, Owner: owner, Reported: n.Name, Labels: n.Labels, Created: n.Created,
+				Remove: func(ctx context.Context) (int64, error) { return 0, a.pruneObject(ctx, c, ledger.Network, n.Name, f) },
+			})
+		}
 	}
-	a.pruneObjects(w, c, ledger.Network, fleet.NetworksDeleted, nil)
+	return unused
 }
 
-// pruneVolumes does the same for volumes. An engine that lacks containers cannot tell which are unused.
-func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
-	if a.ReadSoon(c.Context()); a.PrunesByOwner(c) {
-		a.PruneOwn(w, c, a.prunesVolumes(c))
-		return
+// listUnusedVolumes leaves out the volumes whose files are not the engine's own, as Docker does.
+func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
+	uses, takes, old, names := a.findUse(c.Context(), s), selectPrunable(c), a.findOldVolumes(), a.CallVolumes(c)
+	for _, one := range a.Hosts.Each(c.Context(), "/volumes", nil) {
+		var list volume.ListResponse
+		if uses[one.ID] == nil || !s.Read(one, &list) {
+			continue
+		}
+		isUnsure := a.lacksContainers(one.Host) || a.awaitsContainer(one.Host) // only the ledger knows what those mount
+		sizes := sync.OnceValue(func() map[string]int64 { return a.volumeSizes(c.Context(), one.ID) })
+		for _, v := range list.Volumes {
+			f, owner := a.findListed(ledger.Volume, v.Name, v.Name, one.ID)
+			switch {
+			case !takes(v.Name, v.Labels), v.Driver != "local", len(v.Options) > 0:
+			case uses[one.ID].volumes[v.Name], a.isNeededElsewhere(f.Object, s):
+			case isUnsure && a.Who(c).Admin(), a.checkLostUsers(ledger.Volume, f) != nil:
+			case slices.Contains(old[one.ID], v.Name), a.hidden(ledger.Volume, v.Name, one.ID):
+			default:
+				if f.Object == nil {
+					owner = uses[one.ID].heirs[v.Name]
+				}
+				name := names.Of(v.Name)
+				unused = append(unused, fleet.Unused{
+					Host: one.Host, Key: identifyVolume(f, v), Name: name, Owner: owner, Reported: name, Labels: v.Labels,
+					HasBackup: f.Object != nil && len(f.Object.Backup.Recorded()) > 0,
+					Remove: func(ctx context.Context) (int64, error) {
+						size := sizes()[v.Name]
+						return size, a.pruneObject(ctx, c, ledger.Volume, v.Name, f)
+					},
+				})
+			}
+		}
 	}
-	isUnsure := func(h fleet.Host) bool { return a.lacksContainers(h) || a.awaitsContainer(h) }
-	mayHavePlaceholders := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool { return o.Filled })
-	})
-	if old := a.findOldVolumes(); len(old) > 0 || mayHavePlaceholders || hasNewerPrompt(c) {
-		a.PruneOwn(w, c, a.prunesAround(c, old, isUnsure))
-		return
+	return unused
+}
+
+// identifyVolume returns a key that no later volume of the name has. The name of an anonymous volume is enough.
+func identifyVolume(f Found, v *volume.Volume) string {
+	birth := v.CreatedAt
+	if engine.AnonymousName.MatchString(v.Name) {
+		birth = ""
+	} else if f.Object != nil {
+		birth = fmt.Sprint(f.Object.Index, " ", f.Object.Owner)
 	}
-	a.pruneObjects(w, c, ledger.Volume, fleet.VolumesDeleted, isUnsure)
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.Node+" "+v.Name+" "+birth)))
+}
+
+// pruneObject removes a network or volume if it is still the listed one, and is not in use.
+func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Kind, name string, listed Found) error {
+	f, _ := a.findListed(kind, name, listed.ID, listed.Node)
+	was, is := cmp.Or(listed.Object, &ledger.Object{}), cmp.Or(f.Object, &ledger.Object{})
+	if isSame := was.Index == is.Index && was.Owner == is.Owner && was.Home == is.Home; !isSame || is.IsLeft() {
+		return &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, name)}
+	}
+	if err := cmp.Or(a.checkRemoteUsers(f, nil), a.checkLostUsers(kind, f), a.checkUnneededAway(ctx, f.Object)); err != nil {
+		return err
+	}
+	withdraw, err := a.AnnounceRemoval(c, kind, name)
+	if err != nil {
+		return err
+	}
+	answer, err := a.dropObject(ctx, c, kind, f, nil)
+	if err == nil && answer.Status/100 != 2 {
+		err = &wire.StatusError{Status: answer.Status, Message: answer.Body.String()}
+	}
+	if fleet.IsDeclined(err) {
+		withdraw()
+	}
+	return err
 }
 
 // findOldVolumes returns the names of the volumes that were left on hosts, and that their engines' prunes may delete, by node.
@@ -80,70 +226,8 @@ func (a *Objects) findOldVolumes() map[string][]string {
 	return old
 }
 
-// prunesAround describes how to remove one by one what the engines would prune, except the old volumes and the skipped hosts.
-func (a *Objects) prunesAround(c *fleet.Call, old map[string][]string, skip func(fleet.Host) bool) fleet.OwnPrune {
-	p, takes := a.prunesVolumes(c), selectPrunable(c)
-	p.List = func(c *fleet.Call) (unused []fleet.OwnThing) {
-		for _, one := range a.Hosts.Each(c.Context(), "/volumes", url.Values{"filters": {wire.Filters{"dangling": {"true"}}.String()}}) {
-			var list volume.ListResponse
-			if one.Err != nil || skip(one.Host) || json.Unmarshal(one.Body, &list) != nil {
-				continue
-			}
-			for _, v := range list.Volumes {
-				isPrunable := takes(v.Name, v.Labels) && v.Driver == "local" && len(v.Options) == 0
-				if isPrunable && !slices.Contains(old[one.ID], v.Name) && !a.hidden(ledger.Volume, v.Name, one.ID) {
-					unused = append(unused, fleet.OwnThing{Host: one.Host, Ref: v.Name, Labels: v.Labels})
-				}
-			}
-		}
-		return unused
-	}
-	sizeOf := a.measureVolumes()
-	p.Remove = func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
-		size := sizeOf(ctx, one)
-		if f, _ := a.lookUp(ledger.Volume, one.Ref); f.Object != nil && f.Object.Filled {
-			one.Labels = wire.WithOwner(one.Labels, f.Object.Owner)
-			return size, a.pruneObject(ctx, c, ledger.Volume, one)
-		}
-		_, err := a.Hosts.Do(ctx, wire.Del, one.ID, "/volumes/"+one.Ref, nil)
-		if err == nil {
-			a.forgetPruned(ctx, ledger.Volume, one.Ref, one.ID)
-		}
-		return size, err
-	}
-	return p
-}
-
-// pruneObjects lets every engine prune and deletes what is gone from the ledger. Deleted is
-// Docker's key for the removed objects in the answer. For skip, see [fleet.Fleet.PruneEach].
-func (a *Objects) pruneObjects(w http.ResponseWriter, c *fleet.Call, kind ledger.Kind, deleted string, skip func(fleet.Host) bool) {
-	ctx := context.WithoutCancel(c.Context())
-	a.PruneEach(w, c, deleted, skip, func(node, name string) bool {
-		if a.hidden(kind, name, node) { // a spare instance of an object whose home is elsewhere
-			return false
-		}
-		a.forgetPruned(ctx, kind, name, node)
-		return true
-	})
-}
-
 // labelAnonymous is the label by which engines mark volumes that were created without a name.
 const labelAnonymous = "com.docker.volume.anonymous"
-
-// prunesNetworks describes how to prune the caller's own networks, except the needed ones.
-func (a *Objects) prunesNetworks(c *fleet.Call, needed map[string]bool) fleet.OwnPrune {
-	return fleet.OwnPrune{
-		Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"},
-		List: func(c *fleet.Call) []fleet.OwnThing {
-			return slices.DeleteFunc(a.ownObjects(c, ledger.Network), func(one fleet.OwnThing) bool {
-				return needed[one.Ref] || slices.Contains(wire.Predefined, one.Ref)
-			})
-		},
-		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
-			return 0, a.pruneObject(ctx, c, ledger.Network, one)
-		},
-	}
-}
 
 // hasOldPrune reports whether the call's API version is from before engines told anonymous volumes from named ones.
 func hasOldPrune(c *fleet.Call) bool { return c.Version != "" && versions.LessThan(c.Version, "1.42") }
@@ -167,78 +251,10 @@ func selectPrunable(c *fleet.Call) func(name string, labels map[string]string) b
 	}
 }
 
-// prunesVolumes describes how to prune the caller's own volumes.
-func (a *Objects) prunesVolumes(c *fleet.Call) fleet.OwnPrune {
-	takes, sizeOf := selectPrunable(c), a.measureVolumes()
-	return fleet.OwnPrune{
-		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
-		List: func(c *fleet.Call) []fleet.OwnThing {
-			return slices.DeleteFunc(a.ownObjects(c, ledger.Volume), func(one fleet.OwnThing) bool {
-				return !takes(one.Ref, one.Labels) || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Object(ledger.Volume, one.Ref).IsLeft() })
-			})
-		},
-		Remove: func(ctx context.Context, one *fleet.OwnThing) (int64, error) {
-			return sizeOf(ctx, one), a.pruneObject(ctx, c, ledger.Volume, one)
-		},
-	}
-}
-
-// measureVolumes returns a function that tells the size of a volume, and asks each host once.
-func (a *Objects) measureVolumes() func(context.Context, *fleet.OwnThing) int64 {
-	sizes := map[string]map[string]int64{}
-	return func(ctx context.Context, one *fleet.OwnThing) int64 {
-		if sizes[one.ID] == nil {
-			sizes[one.ID] = a.volumeSizes(ctx, one.ID)
-		}
-		return sizes[one.ID][one.Ref]
-	}
-}
-
-// ownObjects lists the caller's own networks or volumes on their homes.
-func (a *Objects) ownObjects(c *fleet.Call, kind ledger.Kind) (own []fleet.OwnThing) {
-	for _, one := range a.Hosts.Each(c.Context(), "/"+string(kind)+"s", nil) {
-		type object struct {
-			Name    string
-			Created time.Time
-			Labels  map[string]string
-		}
-		var list []object
-		var volumes struct{ Volumes []object }
-		if one.Err != nil || json.Unmarshal(one.Body, &list) != nil && json.Unmarshal(one.Body, &volumes) != nil {
-			continue
-		}
-		for _, o := range append(list, volumes.Volumes...) {
-			if owner := a.OwnerOfObject(kind, o.Name); !a.hidden(kind, o.Name, one.ID) && (owner == a.Who(c).Name || a.Who(c).Admin()) {
-				own = append(own, fleet.OwnThing{Host: one.Host, Ref: o.Name, Labels: wire.WithOwner(o.Labels, owner), Created: o.Created})
-			}
-		}
-	}
-	return own
-}
-
-// pruneObject removes a network or volume if it still has the same owner and is not in use.
-func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Kind, one *fleet.OwnThing) error {
-	f, err := a.lookUp(kind, one.Ref)
-	if err == nil && f.Object == nil && kind == ledger.Network && one.Labels[protocol.LabelOwner] == "" && a.Who(c).Admin() {
-		f.Node, f.ID = one.ID, one.Ref // it was made with plain docker
-	} else if err == nil && (f.Object == nil || f.Object.Owner != one.Labels[protocol.LabelOwner] || f.Object.Name != one.Ref) {
-		err = &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, one.Ref)}
-	}
-	if err == nil {
-		err = cmp.Or(a.checkRemoteUsers(f, nil), a.checkLostUsers(kind, f), a.checkUnneededAway(ctx, f.Object))
-	}
-	if err != nil {
-		return err
-	}
-	answer, err := a.dropObject(ctx, c, kind, f, nil)
-	if err == nil && answer.Status/100 != 2 {
-		err = &wire.StatusError{Status: answer.Status, Message: answer.Body.String()}
-	}
-	return err
-}
-
 // volumeSizes returns the sizes of a host's volumes in bytes, as far as the engine knows them.
 func (a *Objects) volumeSizes(ctx context.Context, node string) map[string]int64 {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // the removal needs time, too
+	defer cancel()
 	sizes := map[string]int64{}
 	var usage struct {
 		Volumes []struct {

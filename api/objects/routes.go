@@ -3,6 +3,7 @@ package objects
 import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 // Objects serves requests about networks and volumes.
@@ -14,6 +15,7 @@ func (a *Objects) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/networks", May: fleet.Lists, Verb: a.listNetworks},
 		{Method: wire.Post, Path: "/networks/create", May: fleet.Open, Verb: a.createNetwork},
 		{Method: wire.Post, Path: "/networks/prune", May: fleet.Lists, Verb: a.pruneNetworks},
+		{Method: wire.Post, Path: protocol.PathPruneNetworks, May: fleet.Lists, Verb: a.pruneNetworks},
 		{Method: wire.Get, Path: fleet.PathNetwork, May: fleet.SeeNetwork, Verb: a.inspectNetwork},
 		{Method: wire.Del, Path: fleet.PathNetwork, May: fleet.OwnNetwork, Verb: a.removeNetwork},
 		{Method: wire.Post, Path: "/networks/{}/connect", May: fleet.OwnNetwork, Verb: a.connect},
@@ -22,6 +24,7 @@ func (a *Objects) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/volumes", May: fleet.Lists, Verb: a.listVolumes},
 		{Method: wire.Post, Path: "/volumes/create", May: fleet.Open, Verb: a.createVolume},
 		{Method: wire.Post, Path: "/volumes/prune", May: fleet.Lists, Verb: a.pruneVolumes},
+		{Method: wire.Post, Path: protocol.PathPruneVolumes, May: fleet.Lists, Verb: a.pruneVolumes},
 		{Method: wire.Get, Path: "/volumes/{}", May: fleet.SeeVolume, Verb: a.inspectVolume},
 		{Method: wire.Del, Path: "/volumes/{}", May: fleet.OwnVolume, Verb: a.removeVolume},
 	}

@@ -17,7 +17,7 @@ func namesOwner(filter string) bool {
 	return key == protocol.LabelOwner || key == protocol.LabelAccount
 }
 
-// NamesOwner reports whether the filters of a prune depend on owners or accounts.
+// NamesOwner reports whether the filters depend on owners or accounts.
 func (f Filters) NamesOwner() bool {
 	return slices.ContainsFunc(f["label"], namesOwner) || slices.ContainsFunc(f["label!"], namesOwner)
 }

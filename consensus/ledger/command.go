@@ -115,6 +115,8 @@ type Command struct {
 	Rotate     *Rotate     `json:"rotate,omitempty"`
 	Advance    *Advance    `json:"advance,omitempty"`
 
+	Announce *Announce `json:"announce,omitempty"`
+
 	Inherit *Inherit `json:"inherit,omitempty"`
 }
 
@@ -133,7 +135,7 @@ func (c *Command) Overrides() bool {
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
-		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil ||
+		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil || c.Announce != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 

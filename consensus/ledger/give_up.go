@@ -106,14 +106,20 @@ func (l *Ledger) leaveContainer(lost Lost, volumes bool) {
 	if !l.keepsCopy(&lost) {
 		return
 	}
-	for _, name := range p.Networks {
-		if o := l.Object(Network, name); o != nil && !o.Stays {
-			lost.Networks = append(lost.Networks, *o)
-		}
-	}
+	lost.Networks = append(lost.Networks, l.copyNetworks(p)...)
 	p.markStopped()
 	p.Turn, lost.Quiet, lost.At = nil, true, l.at.UTC()
 	l.addLost(lost)
+}
+
+// copyNetworks returns the networks that a restore of the placement may have to create again.
+func (l *Ledger) copyNetworks(p *Placement) (list []Object) {
+	for _, name := range p.Networks {
+		if o := l.Object(Network, name); o != nil && !o.Stays {
+			list = append(list, *o)
+		}
+	}
+	return list
 }
 
 // ServiceOf returns what tells a compose service's container from all others of its owner, or "" if the labels are not such a

@@ -72,6 +72,8 @@ type Ledger struct {
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
+	announced, deletions []Deletion // oldest first; replaced, never modified
+
 	jobsChanged bool // by the entry; not part of the replicated state
 
 	given        map[string]string // see OutsiderOwners; replaced, never modified
@@ -285,7 +287,11 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 		return l.recall(m)
 	}
 	l.touched, l.jobsChanged = nil, false
+	endangered := l.listEndangered(&c)
 	result := l.apply(&c, at)
+	if result.Refusal == nil {
+		l.settleDeletions(&c, endangered)
+	}
 	l.settleGangs(&result)
 	if l.jobsChanged && l.KeepsJobRepairs() {
 		l.settleBlocked(&result)
@@ -322,6 +328,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.confirmAll(*c.Confirms)
 	case c.Release != nil:
 		return l.releaseReported(c.Release)
+	case c.Announce != nil:
+		return l.announce(c.Announce)
 	case c.Rest != nil:
 		return l.rest(c.Rest)
 	case c.Wake != nil:

@@ -196,6 +196,8 @@ func since(c *Command) int {
 		return max(c.Raise.To, firstLevel+1)
 	case c.ofLags():
 		return level24
+	case c.Announce != nil, c.Configure != nil && c.Configure.AdminPrune != "":
+		return level24
 	case c.ofLevel23():
 		return level23
 	case c.ofLevel22():

@@ -72,6 +72,9 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
 		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.Turn, removed.Placement.Migration = nil, nil
+		if l.KeepsDeletions() { // a prune takes them next
+			removed.Networks = l.copyNetworks(p)
+		}
 		defer l.addLost(removed)
 	default:
 		l.passBackupOn(p)
@@ -86,7 +89,8 @@ func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
 	}
 	next := l.Successor(p)
 	isPassedOn := next != nil && next.isRecreated(p)
-	return l.HasLastCopyOfVolume(p) || (c.Unasked && l.CopyOf(p) != nil && !isPassedOn)
+	isUnwanted := c.Unasked || l.isTakenFromOwner(p)
+	return l.HasLastCopyOfVolume(p) || (isUnwanted && l.CopyOf(p) != nil && !isPassedOn)
 }
 
 // addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten.

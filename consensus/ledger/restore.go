@@ -75,6 +75,7 @@ func (l *Ledger) readHead(h *head) error {
 	if l.rotations, l.spilled = h.Rotations, h.Spilled; l.tangled() {
 		return errors.New("two rotations of one secret are in progress")
 	}
+	l.announced, l.deletions = h.Announced, h.Deletions
 	l.given, l.remnants, l.displaced, l.outgrown = h.Given, h.Remnants, h.Displaced, h.Outgrown
 	for _, u := range h.Users {
 		if u == nil || u.Name == "" || l.users[u.Name] != nil {

@@ -62,6 +62,7 @@ var rights = []struct {
 	{"its copy is to start", Command{Revive: &Revive{Placement: "p"}}, true, true},
 	{"a has stopped the old one", Command{Shelve: &Shelve{Node: "a"}}, true, false},
 	{"a user stops a container", Command{Stop: &Stop{Placement: "p"}}, true, true},
+	{"a removal is announced", Command{Announce: &Announce{}}, true, true},
 	{"a container of a is above its share", Command{Outgrow: &Outgrow{Node: "a"}}, true, false},
 	{"a has given a restart policy back", Command{Policy: &Policy{Node: "a"}}, true, false},
 	{"a has a stray", Command{Enlist: &Enlist{Node: "a"}}, true, false},

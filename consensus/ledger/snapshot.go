@@ -50,6 +50,8 @@ type head struct {
 	Remnants    []Remnant    `json:"remnants,omitempty"`
 	Displaced   []Displaced  `json:"displaced,omitempty"`
 	Outgrown    []Excess     `json:"outgrown,omitempty"`
+	Announced   []Deletion   `json:"announced,omitempty"`
+	Deletions   []Deletion   `json:"deletions,omitempty"`
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
 }
@@ -88,7 +90,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Objects: len(s.objects), Leftovers: l.leftovers,
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
 		Given: l.given, Remnants: l.remnants, Displaced: l.displaced, Outgrown: l.outgrown,
-		LostObjects: l.lostObjects, LostImages: l.lostImages,
+		LostObjects: l.lostObjects, LostImages: l.lostImages, Announced: l.announced, Deletions: l.deletions,
 	}
 	return s
 }

@@ -114,6 +114,16 @@ func (p *Placement) UsesImage(id string) bool {
 	return p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
 }
 
+// IsImageUsed reports whether the image has a user other than the containers with these IDs.
+func (l *Ledger) IsImageUsed(id string, ignored map[string]bool) bool {
+	for _, n := range l.nodes {
+		if name, _ := l.firstUser(n, id, ignored); name != "" {
+			return true
+		}
+	}
+	return false
+}
+
 func (l *Ledger) imageUserOn(n *Node, id string) string {
 	if name, _ := l.firstUser(n, id, nil); name != "" {
 		return name + " on host " + n.Name

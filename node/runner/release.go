@@ -67,6 +67,11 @@ func (n *Runners) unseenPlacement(container string) *ledger.Placement {
 			return p
 		}
 	}
+	for _, d := range ledger.See(n.Cfg.Log, (*ledger.Ledger).Deletions) { // the release takes the owner's notice back
+		if d.Container == container && d.Key != container && d.By == "" {
+			return &ledger.Placement{ID: d.Key, Name: d.Name}
+		}
+	}
 	return nil
 }
 

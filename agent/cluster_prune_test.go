@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+
+	"ddocker/protocol"
+)
+
+// pruneAll is an administrator's prune of all containers, networks and volumes.
+func (s *saved) pruneAll() {
+	s.t.Helper()
+	admin := s.entry.dockerOf("")
+	s.world.must(admin.ContainersPrune(s.soon(), filters.NewArgs()))
+	s.world.must(admin.NetworksPrune(s.soon(), filters.NewArgs()))
+	s.world.must(admin.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true"))))
+	time.Sleep(sweptWithin)
+}
+
+func (s *saved) wantRemovalsTold(words ...string) {
+	s.t.Helper()
+	told := s.notices("kim", protocol.NoticeRemoved)
+	for _, want := range words {
+		if !strings.Contains(told, want) {
+			s.t.Errorf("kim's notices lack %q:\n%s", want, told)
+		}
+	}
+}
+
+func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		kim, keeper := s.entry.dockerOf("kim"), s.keeper()
+		s.must(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}))
+		s.pruneAll()
+		s.wantRemovalsTold("container nb on n4 was removed by", `"ddocker start --from-backup nb"`, "The backup of container nb has its files", "There is no backup of it")
+		s.world.must(s.revive())
+		s.eventually("nb runs", func() bool { return s.start() == nil })
+		s.wantFiles(keeper, "nb", "first")
+
+		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		time.Sleep(sweptWithin)
+		s.wantStages()
+		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "container nb") {
+			t.Errorf("after her own removal kim is told: %s", told)
+		}
+	})
+}
+
+func TestAVolumeIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.removeUsersOfHome()
+		s.pruneAll()
+		s.wantRemovalsTold("volume home on n3 was removed by", `"ddocker volume restore home"`)
+		offer := s.restoreHome()
+		s.must(s.runAtHome("nb", "", "off"))
+		s.wantThesis(s.thesis(s.named(offer.To), "nb"), "first")
+		if told := s.notices("kim", protocol.NoticeRemoved); told != "" {
+			t.Errorf("kim is still told: %s", told)
+		}
+	})
+}
+
+func TestAnOwnerIsToldOfRemovalsWithAHostsOwnDocker(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		for _, name := range []string{"nb", "twin"} {
+			s.must(s.far.engine().ContainerRemove(s.soon(), name, container.RemoveOptions{Force: true}))
+		}
+		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
+		time.Sleep(sweptWithin)
+		s.wantRemovalsTold("container nb on n3 was removed, probably with the host's own Docker. There is no backup", "volume home on n3 was removed", `"ddocker volume restore home"`)
+	})
+}
+
+func TestAnOwnerIsToldWhatAnAdministratorHasGivenUp(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.split(s.far)
+		time.Sleep(20 * time.Second) // until the machine counts as silent
+		admin := s.entry.dockerOf("")
+		for _, name := range []string{"nb", "twin"} {
+			s.must(admin.ContainerRemove(s.soon(), name, container.RemoveOptions{Force: true}))
+		}
+		s.must(admin.VolumeRemove(s.soon(), "home", false))
+		s.wantRemovalsTold("lists it as nb-on-n3", `"ddocker volume restore home"`)
+		s.must(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &protocol.Revival{}))
+	})
+}

@@ -1,0 +1,60 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+// announceTimeout limits how long a removal waits for a leader.
+const announceTimeout = 3 * time.Second
+
+// AnnounceRemoval precedes the removal of a container or volume, with the key of [ledger.Belonging]. If the thing is another
+// user's, that user gets a notice, and a container's backup stays. The caller must call withdraw if the removal is refused.
+// Without a leader, only what is another user's and has a backup is refused: a full disk must still be cleared.
+func (a *Fleet) AnnounceRemoval(c *Call, kind ledger.Kind, key string) (withdraw func(), err error) {
+	by, nothing := a.Who(c).Name, func() {}
+	d := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Deletion {
+		if p := l.Placement(key); !l.KeepsDeletions() || kind == ledger.Network || kind == ledger.KindContainer && p != nil && p.Owner == by {
+			return nil
+		}
+		return l.DescribeDeletion(kind, key)
+	})
+	if d == nil {
+		return nothing, nil
+	}
+	propose := func(withdraw bool) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), announceTimeout)
+		defer cancel()
+		_, err := a.Decide(ctx, ledger.Command{Announce: &ledger.Announce{Kind: kind, Key: key, By: by, Withdraw: withdraw}})
+		return err
+	}
+	switch err := propose(false); {
+	case err == nil:
+		return func() { propose(true) }, nil // after an error it expires
+	case d.Owner != by && d.Stage != "":
+		return nothing, fmt.Errorf("%s %s of %s was not removed, because the cluster has not confirmed that its backup stays: %w", kind, d.Name, d.Owner, err)
+	}
+	return nothing, nil
+}
+
+// AnnounceOrReply is [Fleet.AnnounceRemoval] for a request that removes one thing. If that fails, it answers the client.
+// Otherwise the caller must call done after its answer.
+func (a *Fleet) AnnounceOrReply(w http.ResponseWriter, c *Call, kind ledger.Kind, key string) (done func(), ok bool) {
+	withdraw, err := a.AnnounceRemoval(c, kind, key)
+	if err != nil {
+		wire.FailWith(w, err)
+	}
+	return func() {
+		c.Audit.mu.Lock()
+		isRefused := c.Audit.entry.Status/100 == 4
+		c.Audit.mu.Unlock()
+		if isRefused {
+			withdraw()
+		}
+	}, err == nil
+}

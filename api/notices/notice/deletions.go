@@ -1,0 +1,195 @@
+package notice
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+const (
+	// unaskedTime is how long a host may take to find that a container was removed at its owner's request after all.
+	unaskedTime = 3 * time.Second
+	// burstGap is the longest pause between deletions that are told together.
+	burstGap = time.Minute
+	// maxSingle is how many such deletions get a notice each, and maxNames how many are named in a notice for more.
+	maxSingle, maxNames = 3, 5
+)
+
+// remains says what is left of a container or volume.
+type remains uint8
+
+const (
+	nothingRemains remains = iota
+	ownBackup
+	containersBackup // of a volume
+	filesOnHost
+)
+
+// loss is a deletion, or a container or volume that is listed as lost, with the way back.
+type loss struct {
+	ledger.Deletion
+	isLost  bool
+	remains remains
+	advice  Text
+}
+
+// listDeletions tells owners of the containers and volumes that have gone without their command.
+func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
+	type likeness struct {
+		owner, by string
+		kind      ledger.Kind
+		isLost    bool
+		remains   remains
+	}
+	alike := map[likeness][]loss{}
+	for _, one := range findLosses(l, r, now) {
+		one.remains, one.advice = findWayBack(l, &one)
+		if one.Stage != "" && one.remains != ownBackup && hasHeir(l, &one) {
+			continue
+		}
+		key := likeness{one.Owner, one.By, one.Kind, one.isLost, one.remains}
+		alike[key] = append(alike[key], one)
+	}
+	for _, rest := range alike {
+		for len(rest) > 0 {
+			n := 1
+			for n < len(rest) && rest[n].At.Sub(rest[n-1].At) <= burstGap {
+				n++
+			}
+			if n <= maxSingle {
+				n = 1
+			}
+			list, rest = append(list, tellLosses(rest[:n], len(l.Deletions()) == ledger.MaxDeletions)), rest[n:]
+		}
+	}
+	return list
+}
+
+func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
+	for _, d := range l.Deletions() {
+		isCertain := d.By != "" || now.Sub(d.At) >= unaskedTime
+		if r.Gets(d.Owner) && isCertain && !l.IsListed(&d) {
+			list = append(list, loss{Deletion: d})
+		}
+	}
+	addLost := func(thing ledger.Belonging, at time.Time) {
+		if !r.Gets(thing.Owner) || now.Sub(at) > MaxAge {
+			return
+		}
+		if d := l.DescribeDeletion(thing.Kind, thing.Key); d != nil {
+			d.At = at
+			list = append(list, loss{Deletion: *d, isLost: true})
+		}
+	}
+	for _, lost := range l.LostPlacements() {
+		addLost(lost.Placement.Thing(), lost.At)
+	}
+	for _, lost := range l.LostVolumes() {
+		addLost(lost.Object.Thing(), lost.At)
+	}
+	return list
+}
+
+// hasHeir reports whether a volume has been restored, or compose has recreated a container, which passes its backup on.
+func hasHeir(l *ledger.Ledger, d *loss) bool {
+	if d.Kind == ledger.Volume {
+		return slices.ContainsFunc(l.BackedUpVolumes(), func(o *ledger.Object) bool { return o.Restored && o.Owner == d.Owner && string(o.Called()) == d.Name })
+	}
+	t, _ := l.Resolve(d.Name) // an unknown container has no owner
+	return t.Owner() == d.Owner && l.CopyOf(t.Placement) != nil
+}
+
+func findWayBack(l *ledger.Ledger, d *loss) (remains, Text) {
+	if d.Kind == ledger.Volume && d.Stage != "" {
+		volumes := l.BackedUpVolumes() // with those that were given up
+		for _, lost := range l.LastVolumeCopies() {
+			volumes = append(volumes, &lost.Object)
+		}
+		for _, o := range volumes {
+			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsReviving() && o.Owner == d.Owner {
+				ref := d.Name
+				isNamesake := func(other *ledger.Object) bool {
+					return other != o && other.Owner == o.Owner && string(other.Called()) == d.Name
+				}
+				if slices.ContainsFunc(slices.Concat(volumes, l.Objects(ledger.Volume)), isNamesake) {
+					ref = ledger.Short(c.ID())
+				}
+				return ownBackup, say("Its backup is kept: restore it with %s, or read it with %s",
+					command("ddocker volume restore "+ref), command("ddocker volume cp --from-backup "+ref+":/PATH ."))
+			}
+		}
+	}
+	for _, lost := range l.LastCopies() {
+		p, c := &lost.Placement, l.CopyOf(&lost.Placement)
+		if c == nil || p.Owner != d.Owner {
+			continue
+		}
+		isOwn := d.Kind == ledger.KindContainer && p.ID == d.Key
+		hasVolume := d.Kind == ledger.Volume && c.Index > d.Index && slices.ContainsFunc(c.Volumes, func(v ledger.MountedVolume) bool { return v.Name == d.Key })
+		if !isOwn && !hasVolume {
+			continue
+		}
+		ways := say("read it with %s", command("ddocker cp --from-backup "+l.CopyRef(p)+":PATH ."))
+		if !p.IsDoneJob() {
+			ways = say("restore it with %s, or %s", command("ddocker start --from-backup "+l.CopyRef(p)), ways)
+		}
+		if isOwn {
+			return ownBackup, say("Its backup is kept: %s", ways)
+		}
+		return containersBackup, say("The backup of container %s has its files: %s", p.Name, ways)
+	}
+	const kept = "It has no backup, but no files were deleted: when the host is up, %s lists it as %s"
+	if old := l.DisplacedAs(d.Container); old != nil && old.Shelved.IsZero() {
+		return filesOnHost, say(kept, command("ddocker ps -a"), ledger.NameWithHost(old.Name, old.Host))
+	}
+	if old := l.LeftVolume(d.Key); d.Kind == ledger.Volume && old != nil && old.Index == d.Index {
+		return filesOnHost, say(kept, command("ddocker volume ls"), string(old.Called()))
+	}
+	return nothingRemains, say("There is no backup of it")
+}
+
+// tellLosses returns one notice for losses that are alike. MayBeMore says that the ledger may have forgotten some.
+func tellLosses(all []loss, mayBeMore bool) Notice {
+	first, last := &all[0], &all[len(all)-1]
+	n := Notice{Topic: string(protocol.NoticeRemoved) + "/" + string(first.Kind) + "/" + first.Key, Event: protocol.NoticeRemoved, At: last.At, User: first.Owner}
+	var names, hosts []string
+	for i := range all {
+		names, hosts = append(names, all[i].Name), append(hosts, all[i].Host)
+	}
+	on := sayNames(slices.Compact(slices.Sorted(slices.Values(hosts))))
+	what, advice := say("%s %s on %s was", first.Kind, first.Name, on), first.advice
+	if len(all) > 1 {
+		what = say("%d of your %ss on %s (%s) were", len(all), first.Kind, on, sayNames(names))
+		if mayBeMore {
+			what = say("at least %s", what)
+		}
+		advice = map[remains]Text{
+			nothingRemains:   say("There is no backup of them"),
+			ownBackup:        say("%s lists their backups. For example, %s: %s", command(ledger.BackupCommand(first.Kind)), first.Name, advice),
+			containersBackup: say("%s lists the backups with their files. For example, %s: %s", command("ddocker backup"), first.Name, advice),
+			filesOnHost:      say("Their hosts keep them. For example, %s: %s", first.Name, advice),
+		}[first.remains]
+	} else if first.Kind == ledger.KindContainer {
+		n.Container = first.Name
+	}
+	switch {
+	case first.isLost:
+		n.Text = say("%s lost with the host or its Docker data, and may come back with that. %s", what, advice)
+	case first.By == "":
+		n.At = n.At.Add(unaskedTime) // when it became news
+		n.Text = say("%s removed, probably with the host's own Docker. %s", what, advice)
+	default:
+		n.Text = say("%s removed by %s. %s", what, first.By, advice)
+	}
+	return n
+}
+
+func sayNames(names []string) Text {
+	if more := len(names) - maxNames; more > 0 {
+		return say("%s and %d more", strings.Join(names[:maxNames], ", "), more)
+	}
+	return say("%s", strings.Join(names, ", "))
+}

@@ -1,0 +1,62 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"ddocker/settings"
+)
+
+func TestADeletionIsRecordedUnlessTheOwnerHasAskedForIt(t *testing.T) {
+	announce := Command{Announce: &Announce{Kind: KindContainer, Key: "nb", By: "root"}}
+	withdraw := Command{Announce: &Announce{Kind: KindContainer, Key: "nb", By: "root", Withdraw: true}}
+	asked := Command{Release: &Release{Placement: "nb", Node: "n1"}}
+	event := Command{Release: &Release{Placement: "nb", Node: "n1", Unasked: true}}
+	for name, c := range map[string]struct {
+		commands          []Command
+		autoRemove, isOld bool
+		by                []string
+	}{
+		"her own":               {commands: []Command{asked, event}},
+		"her own, event first":  {commands: []Command{event, asked}},
+		"her --rm":              {commands: []Command{event}, autoRemove: true},
+		"plain docker":          {commands: []Command{event}, by: []string{""}},
+		"without an agent":      {commands: []Command{{Release: &Release{Placement: "nb", Node: "n1", Unseen: true}}}, by: []string{""}},
+		"an older log":          {commands: []Command{event}, isOld: true},
+		"root's":                {commands: []Command{announce, asked, event}, by: []string{"root"}},
+		"root's, event first":   {commands: []Command{announce, event, asked}, autoRemove: true, by: []string{"root"}},
+		"hers after a refusal":  {commands: []Command{announce, withdraw, asked}},
+		"one of two is refused": {commands: []Command{announce, announce, withdraw, asked}, by: []string{"root"}},
+	} {
+		l, r := sharing(t, settings.Limit{}, 1), share("nb", 2, "n1")
+		if l.level = level24; c.isOld {
+			l.level = level23
+		}
+		r.Owner, r.AutoRemove = "kim", c.autoRemove
+		must(t, l, Command{Reserve: r})
+		must(t, l, Command{Confirm: &Confirm{Placement: "nb", Node: "n1", Container: "c"}})
+		for _, command := range c.commands {
+			must(t, l, command)
+			l = restored(t, l)
+		}
+		var by []string
+		for _, d := range l.Deletions() {
+			by = append(by, d.By)
+		}
+		if !slices.Equal(by, c.by) || len(l.announced) > 0 {
+			t.Errorf("%s: deleted are %+v, and announced %+v", name, l.Deletions(), l.announced)
+		}
+	}
+}
+
+func TestManyDeletionsOfOneUserHideNoneOfAnother(t *testing.T) {
+	l := New()
+	l.addDeletion(Deletion{Key: "thesis", Owner: "kim"})
+	for i := range MaxDeletions {
+		l.addDeletion(Deletion{Key: fmt.Sprint(i), Owner: "bob"})
+	}
+	if list := l.Deletions(); len(list) != MaxDeletions || list[0].Key != "thesis" || list[1].Key != "1" {
+		t.Errorf("%d are remembered, first %+v", len(list), list[:2])
+	}
+}
