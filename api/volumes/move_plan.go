@@ -102,7 +102,8 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 	case v.Stay == fleet.StayUnreachable:
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: why + `: see "ddocker nodes"` + a.CallVolumes(c).InText(a.Objects.AdviseVolume(o.Name))}
 	case v.Stay == fleet.StayRunning, isPinnedBy(ledger.PinUser):
-		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return refuseInUse(l, o, v, host, a.Sight(c)) })
+		sees := a.Sight(c) // takes the ledger's lock itself
+		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return refuseInUse(l, o, v, host, sees) })
 	}
 	return &ledger.Refusal{Code: ledger.Conflict, Message: v.Why + ": try again later"}
 }
