@@ -103,10 +103,9 @@ func TestABackupFromBeforeAMoveIsRestoredAsTheVolumeThatHasMoved(t *testing.T) {
 }
 
 func TestAContainerThatAnOlderReleaseHasRestoredIsBackedUpToItsOldHostAndMovesBack(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
+	apitest.InWorldAt(t, 19, 2, func(w *apitest.World) {
 		o := &owned{World: w}
 		s := &shop{owned: o, h: w.Hosts[0]}
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 19}})
 		w.Led.Store(true)
 		w.RunAs("carol", "diary", `{"Image":"busybox","Env":["constraint:node==n2"],"HostConfig":{"Binds":["pages:/data"]}}`)
 		w.CopyFile("diary", "/data")

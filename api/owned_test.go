@@ -112,10 +112,9 @@ func onN2(host string) string {
 
 func withOwned(t *testing.T, level int, maker string, play func(o *owned)) {
 	root := t.TempDir()
-	apitest.InWorld(t, 2, func(w *apitest.World) {
+	apitest.InWorldAt(t, level, 2, func(w *apitest.World) {
 		o := &owned{World: w, name: "diary", dir: filepath.Join(root, "d")}
 		o.must(os.Mkdir(o.dir, 0o755))
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: level}})
 		s := settings.Default()
 		s.ImageReplicas, s.Stopped, s.BindRoots = 1, settings.StoppedRests, []string{root}
 		w.Configure(s)

@@ -25,6 +25,7 @@ func TestGossipKeyIsReplacedBeforeItsNoncesRepeat(t *testing.T) {
 						t.Fatal(res.Refusal)
 					}
 				}
+				apply(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 				for i := range nodes {
 					apply(ledger.Command{Register: &ledger.Register{Node: fmt.Sprint("n", i), Name: fmt.Sprint("h", i)}})
 				}

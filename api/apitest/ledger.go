@@ -14,7 +14,7 @@ func (w *World) Propose(c ledger.Command) {
 	}
 }
 
-// Raise lets the ledger take all commands of this version.
+// Raise ends the upgrade of a world from [InWorldAt]: the ledger goes to the newest level.
 func (w *World) Raise() {
 	w.Helper()
 	if _, _, err := w.Log.Replica().Propose(w.Context(), ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
@@ -74,9 +74,6 @@ func (w *World) AllowBinds(dir string, options ...string) {
 func (w *World) SetVisibility(visibility string) {
 	w.Helper()
 	r := w.Hosts[0].Replica
-	if _, _, err := r.Propose(w.Context(), ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
-		w.Fatal(err)
-	}
 	var command ledger.Command
 	r.View(func(l *ledger.Ledger) {
 		s := l.Settings()

@@ -17,7 +17,6 @@ import (
 // SetLimits plugs the GPUs of [World.PlugGPUs], and gives everybody this limit.
 func (w *World) SetLimits(limit settings.Limit) {
 	w.Helper()
-	w.Raise()
 	s := settings.Default()
 	s.ImageReplicas, s.Stopped, s.Limits = 1, settings.StoppedRests, settings.Limits{settings.Everybody: limit}
 	w.Configure(s)

@@ -232,8 +232,7 @@ func TestAnUnconfirmedRowOfASilentMachineIsRemovedByItsID(t *testing.T) {
 }
 
 func TestFailoverAndGivingUpNeedAllHostsUpgraded(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 19}})
+	apitest.InWorldAt(t, 19, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Start("web", "n2")
 		var needs atomic.Int64 // a real log refuses a command that some host cannot read

@@ -26,7 +26,7 @@ func byLabel(label string) string {
 }
 
 func TestOnlyAdministratorsSetAccounts(t *testing.T) {
-	apitest.InWorld(t, 1, func(w *apitest.World) {
+	apitest.InWorldAt(t, 22, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusConflict, "need this version of ddocker on all hosts", wire.Post, "/containers/create", forAccount("kim"))

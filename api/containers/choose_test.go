@@ -46,11 +46,8 @@ func TestAffinitiesKnowOnlyWhatTheCallerSees(t *testing.T) {
 }
 
 func TestAnAntiAffinityCountsContainersThatTheLogCannotMatch(t *testing.T) {
-	for _, newest := range []bool{false, true} {
-		apitest.InWorld(t, 2, func(w *apitest.World) {
-			if newest {
-				w.Newest()
-			}
+	for _, level := range []int{19, ledger.Version} {
+		apitest.InWorldAt(t, level, 2, func(w *apitest.World) {
 			h := w.Hosts[0]
 			h.CreateOutside("outside")
 			w.Hosts[1].Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2","role":"db1"}}`)

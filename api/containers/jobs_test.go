@@ -20,7 +20,7 @@ func member(job, labels, fields string) string {
 }
 
 func TestAJobThatCannotBeIsRefusedWithTheReason(t *testing.T) {
-	apitest.InWorld(t, 1, func(w *apitest.World) {
+	apitest.InWorldAt(t, 11, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Want(http.StatusConflict, "jobs need this version", wire.Post, "/containers/create", member("a", "", ""))
 		w.Newest()
@@ -97,9 +97,8 @@ func rank(job, labels, fields string) string {
 }
 
 func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
-	apitest.InWorld(t, 1, func(w *apitest.World) {
+	apitest.InWorldAt(t, 12, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 12}})
 		h.Want(http.StatusConflict, "jobs with --nodes need this version", wire.Post, "/containers/create", rank("g", "", ""))
 		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 21}})
 		h.Want(http.StatusConflict, "jobs with --end-with-rank0 need this version", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rank0":""`, ""))

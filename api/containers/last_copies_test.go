@@ -41,8 +41,7 @@ func TestRefusalsAboutWhatIsLostNameTheBackupFirst(t *testing.T) {
 }
 
 func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 15}})
+	apitest.InWorldAt(t, 15, 2, func(w *apitest.World) {
 		loseWithCopy(w)
 		h := w.Hosts[0]
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/web?force=1", "")

@@ -79,7 +79,7 @@ func TestAProjectGoesToTheVolumeThatAnotherUses(t *testing.T) {
 				next := service("blog", `,"Binds":["data:/data"]`)
 				if runs {
 					w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/posts/start", "")
-					w.Hosts[0].Want(http.StatusBadRequest, "project blog is on host n2, volume data is on host n1", wire.Post, "/containers/create?name=blog", next)
+					w.Hosts[0].Want(http.StatusServiceUnavailable, "project blog is on host n2, volume data is on host n1", wire.Post, "/containers/create?name=blog", next)
 					return
 				}
 				w.Hosts[0].Create("blog", next)

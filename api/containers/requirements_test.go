@@ -53,7 +53,7 @@ func TestADryRunSaysWhichHostsCannotRunTheImage(t *testing.T) {
 }
 
 func TestUpgradedHostsAreRuledOutBeforeTheLogCanKeepRequirements(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
+	apitest.InWorldAt(t, 11, 2, func(w *apitest.World) {
 		installDrivers(w)
 		const on = `{"Image":"busybox","Labels":{"ddocker.node":"n1"},` + needsCUDA + `,"HostConfig":{` + oneGPU + `}}`
 		w.Hosts[0].Want(http.StatusServiceUnavailable, tooOld, wire.Post, "/containers/create?name=here", on)

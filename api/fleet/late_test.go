@@ -91,21 +91,21 @@ func TestAListWaitsForABusyEngineAndNotForAStuckOne(t *testing.T) {
 
 func TestAStopIsWaitedForAsLongAsItTakes(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		for _, word := range []string{"stop?t=1500", "restart?t=1500"} {
+		for _, word := range []string{"stop", "restart"} {
 			h := w.Hosts[0]
-			name := "on-" + word[:4]
+			name := "on-" + word
 			h.Start(name, "n2")
 			path := ""
 			h.API.Cfg.Peer = func(id string) http.RoundTripper {
 				return apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
-					if strings.Contains(r.URL.String(), word) {
+					if strings.HasSuffix(r.URL.Path, "/"+word) && r.URL.Query().Get("t") == "1500" {
 						time.Sleep(25 * time.Minute)
 						path = r.URL.Path
 					}
 					return w.Peer(id).RoundTrip(r)
 				})
 			}
-			h.Ask(wire.Post, "/containers/"+name+"/"+word, "")
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/"+name+"/"+word+"?t=1500", "")
 			if path == "" {
 				t.Errorf("%s was given up", word)
 			}

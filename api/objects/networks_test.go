@@ -137,7 +137,7 @@ func TestConnectStaysOnTheContainersHost(t *testing.T) {
 		w.Hosts[0].Create("two", `{"Image":"busybox","HostConfig":{"Binds":["/srv:/srv"]}}`)
 		w.Hosts[1].Create("three", `{"Image":"busybox","HostConfig":{"Binds":["/srv:/srv"]}}`)
 		w.Hosts[1].Want(http.StatusOK, "", wire.Post, "/networks/shop/connect", `{"container":"two"}`)
-		w.Hosts[1].Want(http.StatusConflict, "does not reach", wire.Post, "/networks/shop/connect", `{"Container":"three"}`)
+		w.Hosts[1].Want(http.StatusConflict, "container three is on host n2, and network shop on host n1", wire.Post, "/networks/shop/connect", `{"Container":"three"}`)
 		apitest.WantList(t, "hosts with the network", w.HostsWithObject("shop"), "id-n1")
 		w.Hosts[1].Want(http.StatusNotFound, "network nowhere not found", wire.Post, "/networks/nowhere/connect", `{"Container":"one"}`)
 		w.Hosts[1].Want(http.StatusNotFound, "No such container: nobody", wire.Post, "/networks/shop/connect", `{"Container":"nobody"}`)
@@ -297,8 +297,10 @@ func TestNetworksOfAHostThatIsDownStayListed(t *testing.T) {
 		holder.Fail()
 		apitest.WantList(t, "networks", asked.Networks(), "bridge", "host", "none", "shop")
 		asked.Want(http.StatusConflict, "already exists on host", wire.Post, "/networks/create", `{"Name":"shop"}`)
-		asked.Want(http.StatusServiceUnavailable, "does not answer", wire.Get, "/networks/shop", "")
+		asked.Want(http.StatusOK, `{"Name":"web"}`, wire.Get, "/networks/shop", "")
 		asked.Want(http.StatusServiceUnavailable, "network shop is on host", wire.Post, "/containers/create?name=more", withNetwork("shop"))
+		holder.StopAgent() // the machine is up, so the ledger does not answer for its engine
+		asked.Want(http.StatusServiceUnavailable, "does not answer", wire.Get, "/networks/shop", "")
 	})
 }
 

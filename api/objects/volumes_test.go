@@ -13,7 +13,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-func TestDataStaysWhereItIs(t *testing.T) {
+func TestDataStaysWhereItIsUnlessAnotherHostIsNamed(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.Hosts[0].Create("writer", apitest.BodyWithVolume("data"))
 		node := w.Placement("writer").Node
@@ -27,7 +27,7 @@ func TestDataStaysWhereItIs(t *testing.T) {
 		}
 		apitest.WantList(t, "hosts with the volume", w.HostsWithObject("data"), node)
 		other := map[bool]string{true: "n2", false: "n1"}[node == "id-n1"]
-		w.Hosts[0].Want(http.StatusServiceUnavailable, "volume data is on host", wire.Post, "/containers/create?name=astray",
+		w.Hosts[0].Want(http.StatusCreated, "volume data moves from host", wire.Post, "/containers/create?name=astray",
 			`{"Image":"busybox","Labels":{"ddocker.node":"`+other+`"},"HostConfig":{"Binds":["data:/d"]}}`)
 	})
 }
@@ -153,14 +153,24 @@ func TestAVolumeWithFilesOfItsHostDrawsItsFirstContainerThere(t *testing.T) {
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"data"}`)
 		home := w.HostsWithObject("data")[0]
 		w.Host(home).FillVolume("data")
-		other := map[bool]string{true: "n2", false: "n1"}[home == "id-n1"]
-		w.Hosts[0].Want(http.StatusBadRequest, "volume data has files there", wire.Post, "/containers/create?name=astray",
-			`{"Image":"busybox","Labels":{"ddocker.node":"`+other+`"},"HostConfig":{"Binds":["data:/d"]}}`)
 		w.CreatePinned("busy", home[len("id-"):], 2)
 		w.Hosts[0].Create("db", apitest.BodyWithVolume("data"))
 		if got := w.Placement("db").Node; got != home {
 			t.Errorf("the files are on %s, their reader on %s", home, got)
 		}
+	})
+}
+
+func TestAFirstContainerOnAnotherHostNeverLeavesTheFilesOfItsVolumeBehind(t *testing.T) {
+	apitest.InWorldAt(t, 20, 2, func(w *apitest.World) {
+		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"data"}`)
+		home := w.HostsWithObject("data")[0]
+		w.Host(home).FillVolume("data")
+		other := map[bool]string{true: "n2", false: "n1"}[home == "id-n1"]
+		body := `{"Image":"busybox","Labels":{"ddocker.node":"` + other + `"},"HostConfig":{"Binds":["data:/d"]}}`
+		w.Hosts[0].Want(http.StatusBadRequest, "volume data has files there", wire.Post, "/containers/create", body)
+		w.Raise()
+		w.Hosts[0].Want(http.StatusCreated, "volume data (1B) moves from host", wire.Post, "/containers/create", body)
 	})
 }
 

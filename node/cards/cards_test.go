@@ -326,6 +326,9 @@ func TestAUsersMistakeClosesNoCardWhateverItsWords(t *testing.T) {
 			if c.Observe != nil && len(c.Observe.Cards) > 0 {
 				t.Errorf("closed were %v", c.Observe.Cards)
 			}
+			if c.Amend != nil && len(c.Amend.Cards.Put) > 0 {
+				t.Errorf("closed were %v", c.Amend.Cards.Put)
+			}
 		}
 	}, "GPU-a")
 }

@@ -203,7 +203,7 @@ func TestImageWhoseNameGoesWhileItComesIsNotKept(t *testing.T) {
 		h := w.Hosts[1]
 		var once sync.Once
 		h.Replica.Before(func(c ledger.Command) {
-			if c.Observe != nil {
+			if c.Observe != nil || c.Amend != nil {
 				once.Do(func() { w.Unname("web:1", false) })
 			}
 		})
@@ -246,7 +246,7 @@ func TestHostThatToldOfAnImageTooEarlyLooksAgain(t *testing.T) {
 		id := w.Hosts[0].Publish("web:1", "code")
 		h := w.Hosts[1]
 		h.Replica.Before(func(c ledger.Command) {
-			if c.Observe != nil {
+			if c.Observe != nil || c.Amend != nil {
 				h.Docker.RemoveImage(w.Context(), id, true)
 			}
 		})

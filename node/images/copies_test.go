@@ -43,7 +43,7 @@ func TestPlanOfCopies(t *testing.T) {
 		{name: "a host whose engine is silent is not asked", ledger: slices.Concat(only, []ledger.Command{silent}), want: "web:1 to id-there"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l, lately := history(t, c.ledger...), images.NewCopies()
+			l, lately := history(t, ledger.Version, c.ledger...), images.NewCopies()
 			for _, node := range c.failed {
 				lately.Begin(images.Replica{ID: "a", Target: node})
 				lately.End(images.Replica{ID: "a", Target: node})

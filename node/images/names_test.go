@@ -1,6 +1,7 @@
 package images_test
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -12,14 +13,14 @@ import (
 // here is the node for which names are planned, there is another one.
 const here, there = "id-here", "id-there"
 
-// history returns a ledger that has carried out these commands.
-func history(t *testing.T, commands ...ledger.Command) *ledger.Ledger {
+// history returns a ledger of the level that has carried out these commands.
+func history(t *testing.T, level int, commands ...ledger.Command) *ledger.Ledger {
 	t.Helper()
 	l := ledger.New()
 	register := func(node string) ledger.Command {
 		return ledger.Command{Register: &ledger.Register{Node: node, Name: node[len("id-"):]}}
 	}
-	for i, c := range append([]ledger.Command{register(here), register(there)}, commands...) {
+	for i, c := range append([]ledger.Command{{Raise: &ledger.Raise{To: level}}, register(here), register(there)}, commands...) {
 		data, err := ledger.Encode(c)
 		if err != nil {
 			t.Fatal(err)
@@ -78,6 +79,7 @@ func said(steps []images.NameStep) []string {
 // plan is a case: the ledger, the images here and the steps that PlanNames must return.
 type plan struct {
 	name                  string
+	level                 int // of the ledger; 0 for the newest
 	ledger                []ledger.Command
 	images                []ledger.Holding // here
 	used, making, overdue map[string]bool
@@ -87,7 +89,7 @@ type plan struct {
 func judgePlans(t *testing.T, plans []plan) {
 	for _, c := range plans {
 		t.Run(c.name, func(t *testing.T) {
-			l := history(t, c.ledger...)
+			l := history(t, cmp.Or(c.level, ledger.Version), c.ledger...)
 			steps := images.PlanNames(l, images.LocalNames{Node: here, Images: c.images, Used: c.used, Making: c.making, Overdue: c.overdue})
 			nodetest.WantList(t, "steps", said(steps), c.want...)
 		})
@@ -181,28 +183,28 @@ func TestRemovalsArePlanned(t *testing.T) {
 }
 
 func TestWhatLostItsNameToAnotherImageStays(t *testing.T) {
-	raised := ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}
 	moved := ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "web:1", ID: "b", Node: there}, Was: "a"}}
 	judgePlans(t, []plan{
 		{
 			name:   "with the name where the other is not yet",
-			ledger: []ledger.Command{raised, calls("web:1", "a"), has(here, img("a", "web:1")), moved},
+			ledger: []ledger.Command{calls("web:1", "a"), has(here, img("a", "web:1")), moved},
 			images: []ledger.Holding{img("a", "web:1")},
 		},
 		{
 			name:   "without it where the other is",
-			ledger: []ledger.Command{raised, calls("web:1", "a"), has(here, img("a", "web:1")), moved},
+			ledger: []ledger.Command{calls("web:1", "a"), has(here, img("a", "web:1")), moved},
 			images: []ledger.Holding{img("a", "web:1"), img("b")},
 			want:   []string{"tag web:1=b"},
 		},
 		{
 			name:   "until another of its names is taken away",
-			ledger: []ledger.Command{raised, calls("web:1", "a"), calls("web:2", "a"), has(here, img("a", "web:1", "web:2")), moved, uncalls("web:2", "a")},
+			ledger: []ledger.Command{calls("web:1", "a"), calls("web:2", "a"), has(here, img("a", "web:1", "web:2")), moved, uncalls("web:2", "a")},
 			images: []ledger.Holding{img("a", "web:1", "web:2")},
 			want:   []string{"untag web:1=a", "untag web:2=a", "drop=a"},
 		},
 		{
 			name:   "but not while nodes with an older ddocker take part",
+			level:  6,
 			ledger: []ledger.Command{calls("web:1", "a"), has(here, img("a", "web:1")), moved},
 			images: []ledger.Holding{img("a", "web:1")},
 			want:   []string{"untag web:1=a", "drop=a"},

@@ -45,6 +45,7 @@ func TestNamesEndTenSecondsAfterTheirContainer(t *testing.T) {
 func TestASurveyLeavesOutWhatTheClusterChoseAndKeepsTheLargestRoutes(t *testing.T) {
 	l := ledger.New()
 	for i, c := range []ledger.Command{
+		{Raise: &ledger.Raise{To: ledger.Version}},
 		{Register: &ledger.Register{Node: "n1", Name: "gpu1"}}, {Survey: &ledger.Survey{Node: "n1"}},
 		{Define: &ledger.Define{Kind: ledger.Network, Name: "shop", Home: "n1", Subnets: []ledger.Subnet{ledger.AnySubnet(ledger.SubnetBits)}}},
 	} {

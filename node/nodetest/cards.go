@@ -23,7 +23,12 @@ func GPUs(n int) sched.Request { return sched.Request{GPUs: make([]sched.GPUWish
 
 // WithCards runs play with one host, which runs and has registered these cards.
 func WithCards(t *testing.T, play func(h *Host), uuids ...string) {
-	InWorld(t, 1, func(w *World) {
+	WithCardsAt(t, ledger.Version, play, uuids...)
+}
+
+// WithCardsAt is WithCards with a ledger at the level.
+func WithCardsAt(t *testing.T, level int, play func(h *Host), uuids ...string) {
+	InWorldAt(t, level, 1, func(w *World) {
 		h := w.Hosts[0]
 		h.Twin.SetGPUs(uuids...)
 		h.Plug(uuids...)

@@ -28,8 +28,18 @@ type entry struct {
 	data []byte
 }
 
-// NewLog returns an empty Log.
-func NewLog() *Log { return &Log{newest: ledger.New()} }
+// NewLog returns the Log of a new cluster, which is at the newest level.
+func NewLog() *Log { return NewLogAt(ledger.Version) }
+
+// NewLogAt returns the Log of a cluster in which an older host reads only entries up to the level.
+// A test ends that upgrade by proposing [ledger.Raise].
+func NewLogAt(level int) *Log {
+	l := &Log{newest: ledger.New()}
+	if _, _, err := l.Unread().Propose(context.Background(), ledger.Command{Raise: &ledger.Raise{To: level}}); err != nil {
+		panic(err)
+	}
+	return l
+}
 
 // Len returns the number of entries.
 func (l *Log) Len() int {
@@ -106,11 +116,8 @@ func (r *Replica) Before(do func(ledger.Command)) {
 }
 
 // Propose carries out the command. It fails if the replica is cut off or the ledger refuses.
+// Like the real log, it drops the optional parts that are above the level, and refuses a command that needs a higher level.
 func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, uint64, error) {
-	data, err := ledger.Encode(c)
-	if err != nil {
-		return ledger.Result{}, 0, err
-	}
 	r.log.mu.Lock()
 	hook := r.hook
 	r.log.mu.Unlock()
@@ -123,6 +130,16 @@ func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, u
 		return ledger.Result{}, 0, ErrCut
 	}
 	l := r.log
+	level := l.newest.Level()
+	reduced := c.At(level)
+	if c.Raise == nil && reduced.Since() > level {
+		refusal := &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("this needs a newer ddocker on all hosts (log version %d)", c.Since())}
+		return ledger.Result{Refusal: refusal}, 0, refusal
+	}
+	data, err := ledger.Encode(reduced)
+	if err != nil {
+		return ledger.Result{}, 0, err
+	}
 	l.entries = append(l.entries, entry{time.Now().Add(l.skew), data})
 	index := len(l.entries)
 	result := l.newest.Apply(uint64(index), l.entries[index-1].at, data)

@@ -62,7 +62,7 @@ func TestAReplicaThatKnowsNothingStartsNoWaitingContainer(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		_, id := waiting(h)
 		h.End()
-		h.Replica = nodetest.NewLog().Replica()
+		h.Replica = h.W.Log.Unread()
 		h.Replica.Cut(true)
 		h.Live()
 		if _, err := begin(h, id); err == nil {

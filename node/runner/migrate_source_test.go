@@ -148,7 +148,7 @@ func TestTheStopOfAJobForAMoveIsNoEnd(t *testing.T) {
 func TestAnAgentThatHearsNoLeaderStartsNoContainerThatMayHaveMoved(t *testing.T) {
 	withFrozen(t, nil, nodetest.Plain, func(h *nodetest.Host, p *ledger.Placement) {
 		h.End()
-		h.Replica = nodetest.NewLog().Replica()
+		h.Replica = h.W.Log.Unread()
 		h.Replica.Cut(true)
 		h.Live()
 		if _, err := begin(h, p.Container); err == nil {
