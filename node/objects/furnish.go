@@ -211,6 +211,47 @@ type objectHere struct {
 	awaitedElsewhere bool
 }
 
+// isAbandoned reports whether the cluster has made the object on this host, and the object has since followed its containers
+// to another host.
+func (n *Objects) isAbandoned(o objectHere) bool {
+	here, known := o.Instance(n.Cfg.ID)
+	isMade := known && !here.Found
+	return isMade && o.Home != n.Cfg.ID && !o.used
+}
+
+// listAbandoned returns this host's instances of the volumes that are abandoned, or left over from deleted ones.
+func (n *Objects) listAbandoned(volumes []ledger.MountedVolume) []ledger.Leftover {
+	mine, list := n.objectsHere()
+	for _, o := range mine {
+		if here, _ := o.Instance(n.Cfg.ID); n.isAbandoned(o) && !o.Transfer.Involves(n.Cfg.ID) {
+			list = append(list, ledger.Leftover{Kind: o.Kind, Name: o.Name, Instance: here})
+		}
+	}
+	return slices.DeleteFunc(list, func(f ledger.Leftover) bool {
+		return f.Kind != ledger.Volume || !slices.ContainsFunc(volumes, func(v ledger.MountedVolume) bool { return v.Name == f.Name })
+	})
+}
+
+// discardAbandoned removes the empty instances of listAbandoned. A reconciliation would come too late for a move to this
+// host, and leaves the volumes of a moving container alone.
+func (n *Objects) discardAbandoned(volumes []ledger.MountedVolume) error {
+	if len(n.listAbandoned(volumes)) == 0 { // a failover must not wait for the lock without need
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(n.Life, furnishTimeout)
+	defer cancel()
+	if err := n.Furnishing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.Furnishing.Release()
+	for _, f := range n.listAbandoned(volumes) {
+		if err := n.discard(ctx, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (n *Objects) objectsHere() (mine []objectHere, leftovers []ledger.Leftover) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		leftovers = l.Leftovers(n.Cfg.ID)
@@ -275,8 +316,7 @@ func (n *Objects) settleObject(ctx context.Context, o objectHere, id string) err
 		return n.missVolume(o.Name)
 	case known && id == "" || known && o.Kind == ledger.Network && id != here.ID:
 		return n.recordUnmade(ctx, o.Kind, o.Name, here.ID)
-	case known && o.Home != n.Cfg.ID && !o.used && !o.arriving && !here.Found:
-		// It moved to another host with its containers before any of them ran here.
+	case n.isAbandoned(o) && !o.arriving:
 		if err := n.discard(ctx, ledger.Leftover{Kind: o.Kind, Name: o.Name, Instance: here}); err != nil {
 			n.Log.Debug("unused object not removed yet", "kind", o.Kind, "name", o.Name, "err", err)
 		}
@@ -287,6 +327,11 @@ func (n *Objects) settleObject(ctx context.Context, o objectHere, id string) err
 	case known:
 		return nil
 	case id != "":
+		if now := n.Object(o.Kind, o.Name); now != nil {
+			if _, isRecorded := now.Instance(n.Cfg.ID); isRecorded { // by its create, while the engine was asked
+				return nil
+			}
+		}
 		_, err := n.recordFound(ctx, o.Object, id)
 		return err
 	}
@@ -382,7 +427,7 @@ func (n *Objects) NoteLeftVolumes(p *ledger.Placement) {
 func (n *Objects) ObjectsUnsettled() bool {
 	mine, leftovers := n.objectsHere()
 	for _, o := range mine {
-		if i, here := o.Instance(n.Cfg.ID); here && o.Home != n.Cfg.ID && !o.used && !o.arriving && !i.Found {
+		if n.isAbandoned(o) && !o.arriving {
 			return true
 		}
 	}

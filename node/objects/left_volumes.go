@@ -157,10 +157,18 @@ func (n *Objects) refuseNamesake(name string) error {
 }
 
 // CheckNoNamesakes returns an error if this engine lists a volume with one of these names, other than a placeholder.
-// Certain says that its list is complete.
+// It first removes the empty ones that the cluster has abandoned here. Certain says that the list is complete.
 func (n *Objects) CheckNoNamesakes(volumes []ledger.MountedVolume) (certain bool, err error) {
 	if len(volumes) == 0 {
 		return true, nil
+	}
+	for _, v := range volumes {
+		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasRemnantOf(v.Name, n.Cfg.ID) }) {
+			return false, fmt.Errorf("host %s has not finished cleaning up after an earlier move", n.Cfg.Name)
+		}
+	}
+	if err := n.discardAbandoned(volumes); err != nil {
+		return false, err
 	}
 	has, certain, err := n.Cfg.Engine.ListVolumes(n.Life)
 	for _, v := range volumes {

@@ -121,8 +121,6 @@ func prepareClass(t *testing.T) *class {
 func (c *class) deploy(t *testing.T) {
 	c.want(t, strings.NewReplacer("IMAGE", "notebook", "unix:///run/ddocker/ddocker.sock", c.Host(1).Agent()).Replace(c.blocks["sh"][0]), "")
 	if c.findHost(t, "class-hub") != "h3" {
-		// Compose may have made the hub's volume on h3 first. A move is refused until h3 has removed that empty volume.
-		c.await(t, "docker -H unix://"+c.Dir+"/h3/docker.sock volume ls -q", "^$")
 		c.want(t, "ddocker move class-hub-1 h3", "")
 	}
 	c.ann, c.ben, c.zoe = c.logIn(t, "ann"), c.logIn(t, "ben"), c.logIn(t, "zoe.li@example.edu")
