@@ -106,6 +106,7 @@ var all = []any{
 	protocol.Activity{},
 	protocol.Leaver{},
 	protocol.Notice{},
+	protocol.Prunable{},
 	protocol.Prune{},
 	protocol.PrunePlan{},
 	protocol.Prospect{},
