@@ -104,7 +104,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	})
 	setApart(config)
 	setSize(config, t.Placement, size)
-	top["HostConfig"] = wire.Raw(config)
+	top["HostConfig"] = pinMounts(wire.Raw(config), t.Placement)
 	o, err := a.order(c, top)
 	if err != nil {
 		return nil, err

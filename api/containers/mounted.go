@@ -1,13 +1,17 @@
 package containers
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 
 	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -18,14 +22,17 @@ const mountsImages = "1.48"
 // mountImages adds the images that the container mounts to the reservation. They count as used
 // from then on. The chosen host fetches them, and its engine must be able to mount images. A
 // missing image is refused here, because docker would take the engine's refusal for one of the
-// container's own image, and pull that.
+// container's own image, and pull that. All members of a job get the version that the first one got.
 func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 	refs := w.MountedImages()
 	if len(refs) == 0 {
 		return nil
 	}
+	job := ledger.JobKey{Name: w.Labels[protocol.LabelJob], Owner: o.Reserve.Owner}
+	isRecorded := ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsImageMounts)
 	for _, ref := range refs {
-		found, err := a.images.FindPublished(c.Context(), ref)
+		submitted := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.ImageMountedByJob(job, ref) })
+		found, err := a.images.FindPublished(c.Context(), cmp.Or(submitted, ref))
 		if err == nil {
 			_, err = a.images.Copies(c.Context(), found, ref)
 		}
@@ -33,6 +40,11 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 			return noMount(ref, err)
 		}
 		o.Reserve.Mounted = append(o.Reserve.Mounted, found.ID)
+		for _, m := range w.HostConfig.Mounts {
+			if isRecorded && m.Type == wire.UsageImages && m.Source == ref {
+				o.Reserve.ImageMounts = append(o.Reserve.ImageMounts, ledger.ImageMount{Source: ref, Target: m.Target, ID: found.ID})
+			}
+		}
 	}
 	able := a.FindMounters(c.Context(), refs[0])
 	if len(able.Hosts) == 0 {
@@ -42,6 +54,17 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 		o.Reserve.Request.Only = append(o.Reserve.Request.Only, able)
 	}
 	return nil
+}
+
+// pinMounts makes the mounts of a HostConfig name the images that a placement, which may be nil, has recorded.
+func pinMounts(config []byte, p *ledger.Placement) []byte {
+	return wire.Edit(config, "Mounts/*", func(text []byte) []byte {
+		var m wish.MountWish
+		if json.Unmarshal(text, &m) != nil || m.Type != wire.UsageImages {
+			return text
+		}
+		return wire.Set(text, "Source", cmp.Or(p.ImageAt(m.Target), m.Source))
+	})
 }
 
 // findCreatePath returns the path of an order's create on its engine. A client that mounts an image may speak too old a

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func mounting(image string, more string) string {
@@ -58,5 +60,34 @@ func TestAnImageThatCannotBeMountedIsNamed(t *testing.T) {
 		w.Hosts[1].Fail()
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", mounting("busybox", ""))
+	})
+}
+
+func TestAJobKeepsTheVersionOfAMountedImage(t *testing.T) {
+	apitest.InWorldOf(t, 2, map[string][2]string{"n1": {"1.24", "1.51"}, "n2": {"1.24", "1.51"}}, func(w *apitest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		w.Led.Store(true)
+		h := w.Hosts[0]
+		h.Load(w.Archive(map[string]string{"data:1": "old"}))
+		w.Settle()
+		old := `"Source":"sha256:` + ledger.Short(h.ImageID("data:1"))
+		submit := func(index string) {
+			h.Create("sw-"+index, mounting("data:1", `,"Labels":{"ddocker.job":"sw","ddocker.job.index":"`+index+`","ddocker.node":"n`+index+`"}`))
+			time.Sleep(time.Second)
+		}
+		submit("1")
+		h.Create("plain", mounting("data:1", `,"Labels":{"ddocker.node":"=~n1"}`))
+		h.Load(w.Archive(map[string]string{"data:1": "new"}))
+		w.Settle()
+		h.Want(http.StatusOK, "", wire.Post, "/images/prune", "")
+		submit("2")
+		h.Want(http.StatusCreated, "", wire.Post, protocol.FillPath(protocol.PathDebug, "plain")+"?name=copy", "{}")
+		moved := h.Ask(wire.Post, protocol.FillPath(protocol.PathMove, "plain"), `{"host":"n2"}`)
+		if time.Sleep(5 * time.Second); w.Placement("plain").Node != w.Placement("sw-2").Node {
+			t.Errorf("plain has not moved: %+v", moved)
+		}
+		for _, name := range []string{"sw-1", "sw-2", "copy", "plain"} {
+			h.Want(http.StatusOK, old, wire.Get, "/containers/"+name+"/json", "")
+		}
 	})
 }

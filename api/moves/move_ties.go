@@ -206,13 +206,13 @@ func (m *planner) isMeant(ref string) bool {
 	})
 }
 
-// examineImages finds the mounted images that the target would not get, because it asks for them by their names. It restricts the
+// examineImages finds the mounted images that the target would not get, because only their names are recorded. It restricts the
 // move to the hosts that can mount images.
 func (m *planner) examineImages(ctx context.Context) {
 	refs := m.wish.MountedImages()
 	for _, ref := range refs {
 		var found ledger.FoundImage
-		if m.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(ref) }); !slices.Contains(m.p.Mounted, found.ID) {
+		if m.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(ref) }); len(m.p.ImageMounts) == 0 && !slices.Contains(m.p.Mounted, found.ID) {
 			m.addTie("it mounts image %s, and that name means a different image on other hosts (recreate the container there)", ref)
 		}
 	}

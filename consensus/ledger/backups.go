@@ -162,8 +162,10 @@ func (l *Ledger) KeptOn(node string) []*Placement {
 // CopyOnImage returns a placement whose copy on the node needs the image, or nil.
 func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
 	for p := range l.CopiedOrLost() {
+		isMounted := slices.ContainsFunc(p.ImageMounts, func(m ImageMount) bool { return m.ID == image })
 		for _, c := range l.KeptCopies(p) {
-			if c.Node == node && c.Image == image && (first == nil || p.ID < first.ID) {
+			needsImage := c.Image == image || isMounted
+			if c.Node == node && needsImage && (first == nil || p.ID < first.ID) {
 				first = p
 			}
 		}

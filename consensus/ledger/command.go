@@ -287,6 +287,8 @@ type Reserve struct {
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 	// Mounted are the IDs of the images that the container mounts.
 	Mounted []string `json:"mounted,omitempty"`
+	// ImageMounts says which mount has which of them, from level 24 on.
+	ImageMounts []ImageMount `json:"imageMounts,omitempty"`
 	// Asked is the node that received the request. Published ports that the request names also
 	// answer on that node's address: see Answering.
 	Asked string `json:"asked,omitempty"`

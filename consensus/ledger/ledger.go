@@ -163,6 +163,8 @@ type Placement struct {
 	Was []Instance `json:"was,omitempty"`
 	// Mounted are the IDs of the images that it mounts.
 	Mounted []string `json:"mounted,omitempty"`
+	// ImageMounts says which mount has which of them, from level 24 on.
+	ImageMounts []ImageMount `json:"imageMounts,omitempty"`
 	// Labels are those of the Reserve.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Last is set while the placement rests: see Rest. It is the grant that it had, while Grant has

@@ -194,7 +194,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofLags():
+	case c.ofLags(), c.ofImageMounts():
 		return level24
 	case c.Announce != nil, c.Configure != nil && c.Configure.AdminPrune != "":
 		return level24

@@ -120,6 +120,9 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	for _, at := range []string{"Reserve.Avoids", "Move.Beside.Avoids"} {
 		later = append(later, fields(at, reflect.TypeFor[Avoid]())...) // see since; not stored
 	}
+	for _, at := range []string{"Reserve.ImageMounts", "Move.Beside.ImageMounts"} {
+		later = append(later, fields(at, reflect.TypeFor[ImageMount]())...) // see since
+	}
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored
 	}

@@ -2,18 +2,43 @@ package create
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/node/host"
 )
 
+var errUnreadMounts = errors.New("invalid mounts")
+
 // ProvideMounted makes sure that this engine has the images that the container mounts, and returns
 // the body with the names that they have here. Like Provide, it releases the placement if it fails.
 // An image that the ledger does not know is left for the engine to find.
 func (n *Creator) ProvideMounted(p *ledger.Placement, body []byte) ([]byte, error) {
+	body, err := editImageMounts(p, body, n.provideMount)
+	if errors.Is(err, errUnreadMounts) { // after other errors, Provide has released it
+		n.Release(p.ID)
+		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
+	}
+	return body, err
+}
+
+// KeepMounted is ProvideMounted for a container that is recreated on its own host. It never releases the placement.
+func (n *Creator) KeepMounted(p *ledger.Placement, body []byte) ([]byte, error) {
+	return editImageMounts(p, body, func(wanted *ledger.Placement) (string, error) {
+		if wanted.ImageID == "" {
+			return "", nil
+		}
+		return n.Images.ProvideFrom(n.Life, wanted, wanted.ImageID, n.Cfg.ID)
+	})
+}
+
+// editImageMounts calls provide for each mounted image, as if that were the placement's own, and writes the references that it
+// returns into the body. The ImageID is empty unless it is recorded.
+func editImageMounts(p *ledger.Placement, body []byte, provide func(*ledger.Placement) (ref string, err error)) ([]byte, error) {
 	if len(p.Mounted) == 0 && !bytes.Contains(body, []byte(`"Mounts"`)) { // the API writes keys in this way
 		return body, nil
 	}
@@ -27,16 +52,24 @@ func (n *Creator) ProvideMounted(p *ledger.Placement, body []byte) ([]byte, erro
 		err = h.Get("Mounts", &mounts)
 	}
 	if err != nil {
-		n.Release(p.ID)
-		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}
+		return nil, fmt.Errorf("%w: %w", errUnreadMounts, err)
 	}
 	changed := false
 	for _, m := range mounts {
-		ref, err := n.provideMount(p, m)
+		var kind, source, target string
+		if errors.Join(m.Get("Type", &kind), m.Get("Source", &source), m.Get("Target", &target)) != nil || kind != "image" {
+			continue // the engine refuses what cannot be read
+		}
+		wanted := *p
+		wanted.Image, wanted.ImageID = source, p.ImageAt(target)
+		if p.Job != nil && len(p.ImageMounts) > 0 { // the name could change until the engine reads it
+			wanted.Image = cmp.Or(wanted.ImageID, source)
+		}
+		ref, err := provide(&wanted)
 		if err != nil {
 			return nil, err
 		}
-		if ref != "" {
+		if ref = shortenID(cmp.Or(ref, wanted.Image)); ref != source {
 			m.Set("Source", ref)
 			changed = true
 		}
@@ -49,20 +82,25 @@ func (n *Creator) ProvideMounted(p *ledger.Placement, body []byte) ([]byte, erro
 	return json.Marshal(top)
 }
 
-// provideMount does what Provide does, for the image of one mount. It ignores other mounts.
-func (n *Creator) provideMount(p *ledger.Placement, m host.Object) (ref string, err error) {
-	var kind, source string
-	if m.Get("Type", &kind) != nil || m.Get("Source", &source) != nil || kind != "image" {
-		return "", nil // the engine refuses what cannot be read
+// shortenID abbreviates a reference that is an ID. Some engines put a mount's source into the name of a file, where a whole ID does not fit.
+func shortenID(ref string) string {
+	if strings.HasPrefix(ref, "sha256:") {
+		return "sha256:" + ledger.Short(ref)
 	}
-	var found ledger.FoundImage
-	n.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(source) })
-	wanted := *p
-	wanted.Image, wanted.ImageID = source, found.ID
-	ref, err = n.Images.Provide(&wanted)
+	return ref
+}
+
+// provideMount does what Provide does, for the image of one mount.
+func (n *Creator) provideMount(wanted *ledger.Placement) (ref string, err error) {
+	if wanted.ImageID == "" {
+		var found ledger.FoundImage
+		n.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(wanted.Image) })
+		wanted.ImageID = found.ID
+	}
+	ref, err = n.Images.Provide(wanted)
 	if refusal, ok := errors.AsType[*ledger.Refusal](err); ok && refusal.Code == ledger.Unknown {
 		// On Unknown, docker would pull the container's own image.
-		err = &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf("image %s cannot be mounted: %s", source, refusal.Message)}
+		err = &ledger.Refusal{Code: ledger.Invalid, Message: fmt.Sprintf("image %s cannot be mounted: %s", wanted.Image, refusal.Message)}
 	}
 	return ref, err
 }

@@ -232,6 +232,8 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	}
 	if err == nil && p.Source() != n.Cfg.ID { // after a failure it releases the placement, which then goes back
 		body, err = n.Creator.ProvideMounted(p, body)
+	} else if err == nil {
+		body, err = n.Creator.KeepMounted(p, body)
 	}
 	if err != nil {
 		return nil, err

@@ -139,6 +139,9 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 		return nil, err
 	}
 	body, err := create.RebuildBody(inspection, p, true)
+	if err == nil {
+		body, err = n.Creator.KeepMounted(p, body)
+	}
 	if err != nil {
 		return nil, err
 	}
