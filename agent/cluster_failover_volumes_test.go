@@ -35,3 +35,21 @@ func TestContainersFailOverWithANetworkVolumeThatTheyShare(t *testing.T) {
 		}
 	})
 }
+
+func TestAContainerOfComposeRunDoesNotSwitchAFailoverOff(t *testing.T) {
+	withMortal(t, false, func(t *testing.T, o *mortal) {
+		create := func(name string, labels map[string]string) {
+			labels[protocol.LabelNode] = "=~" + o.doomed.name
+			_, err := o.entry.docker().ContainerCreate(o.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"rows:/data"}}, nil, nil, name)
+			o.check(err)
+		}
+		create("once", map[string]string{protocol.LabelOneOff: "True"})
+		create("db", map[string]string{protocol.LabelFailover: "10s", protocol.LabelBackup: "1h"})
+		o.startProtected("db")
+		o.split(o.doomed)
+		o.wantSuccessor(backWithin, "db")
+		if in, err := o.entry.docker().ContainerInspect(o.soon(), "db"); err != nil || in.Mounts[0].Name != "rows" {
+			t.Errorf("db mounts %+v: %v", in.Mounts, err)
+		}
+	})
+}

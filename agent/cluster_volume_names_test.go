@@ -54,6 +54,19 @@ func TestAPurgeSparesADownHostAndTheRestoredVolumeThatWasGivenAway(t *testing.T)
 	})
 }
 
+func TestAHostThatIsCutOffDeletesNoVolumeUnderItsFormerName(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		old := s.thesis(s.far, "nb")
+		s.removeUsersOfHome()
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		s.restoreHome()
+		s.wantError(s.far.dockerOf("kim").VolumeRemove(s.soon(), "home", true), "leader")
+		s.must(s.far.send(s.soon(), "kim", http.MethodPost, "/v1.41/volumes/prune", nil, nil))
+		s.wantThesis(old, "first")
+	})
+}
+
 func TestOptionsAndFiltersMeanTheRestoredVolume(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		s.must(s.entry.configure(s.soon(), `{"additional_options": ["-v home:/home"]}`))

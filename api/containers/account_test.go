@@ -72,6 +72,10 @@ func TestAnAccountWritesToNoVolumeOfAnotherUser(t *testing.T) {
 		h.Create("first", mounting("kim", "new"))
 		h.Create("second", mounting("kim", "new"))
 		h.Create("plain", apitest.BodyWithVolume("home-kim"))
+		const borrower = `{"Image":"busybox","Labels":{"ddocker.account":"kim"},"HostConfig":{"VolumesFrom":[%q]}}`
+		h.Want(http.StatusForbidden, "volume home-kim belongs to bob", wire.Post, "/containers/create", fmt.Sprintf(borrower, "plain"))
+		h.Create("reads", fmt.Sprintf(borrower, "plain:ro"))
+		h.Create("writes", fmt.Sprintf(borrower, "first"))
 	})
 }
 

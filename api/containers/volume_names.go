@@ -28,6 +28,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 		case !slices.Contains(typed, m), o.origin != "" && a.isCopiedOption(who, m, overlay):
 			var isLabs bool
 			if volume, isLabs = a.objects.OptionVolume(ctx, who.Name, name); isLabs {
+				o.Reserve.LabVolumes = append(o.Reserve.LabVolumes, volume)
 				return volume
 			}
 		case who.Admin():

@@ -398,7 +398,7 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 // undefine deletes an object from the ledger after its home's engine has removed it. It is no error
 // if that has already happened.
 func (a *Objects) undefine(ctx context.Context, c *fleet.Call, f Found) error {
-	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Done: []string{f.Node}}
+	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Index: f.Object.Index, Done: []string{f.Node}}
 	isAnothers := f.Object.Owner != "" && f.Object.Owner != a.Who(c).Name
 	gone.Missing = (f.IsMissing || isAnothers) && f.Object.Backup != nil
 	_, err := a.Decide(ctx, ledger.Command{Undefine: &gone})

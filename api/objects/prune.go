@@ -185,6 +185,11 @@ func identifyVolume(f Found, v *volume.Volume) string {
 
 // pruneObject removes a network or volume if it is still the listed one, and is not in use.
 func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Kind, name string, listed Found) error {
+	if kind == ledger.Volume && listed.Object != nil { // as in ResolveVolume
+		if err := a.Cfg.Log.Read(ctx); err != nil {
+			return err
+		}
+	}
 	f, _ := a.findListed(kind, name, listed.ID, listed.Node)
 	was, is := cmp.Or(listed.Object, &ledger.Object{}), cmp.Or(f.Object, &ledger.Object{})
 	if isSame := was.Index == is.Index && was.Owner == is.Owner && was.Home == is.Home; !isSame || is.IsLeft() {

@@ -263,6 +263,8 @@ type Reserve struct {
 	// Caches are those of Volumes that may have an instance on each host, because tools fetch
 	// their contents again.
 	Caches []string `json:"caches,omitempty"`
+	// LabVolumes are those of Volumes that additional_options give to all users. New ones belong to [LabOwner].
+	LabVolumes []string `json:"labVolumes,omitempty"`
 	// Follow are those of Volumes that may move to the container's host.
 	Follow []string `json:"follow,omitempty"`
 	// InUse says that a container runs on one of them, which the ledger may not know. So this one waits, until [AllowFollow].

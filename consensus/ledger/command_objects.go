@@ -44,6 +44,8 @@ type Undefine struct {
 	Name string   `json:"name"`
 	ID   string   `json:"id"`             // the object's ID, so that a newer object with the same name is not deleted
 	Done []string `json:"done,omitempty"` // nodes whose engines no longer have it
+	// Index is that of the object, unless it is 0. All volumes of one name have the same ID.
+	Index uint64 `json:"index,omitempty"`
 	// Missing says that its home has lacked the volume already, or that another user removes it, so that its backup stays.
 	Missing bool `json:"missing,omitempty"`
 }

@@ -198,6 +198,8 @@ func since(c *Command) int {
 		return level24
 	case c.Announce != nil, c.Configure != nil && c.Configure.AdminPrune != "":
 		return level24
+	case c.Reserve != nil && len(c.Reserve.LabVolumes) > 0, c.Undefine != nil && c.Undefine.Index != 0:
+		return level24
 	case c.ofLevel23():
 		return level23
 	case c.ofLevel22():
@@ -294,6 +296,16 @@ func (c Command) At(level int) Command {
 		r.VolumeBackups = maps.Clone(r.VolumeBackups)
 		maps.DeleteFunc(r.VolumeBackups, func(_ string, every time.Duration) bool { return every == 0 })
 		c.Reserve = &r
+	}
+	if c.Reserve != nil && level < level24 {
+		r := *c.Reserve
+		r.LabVolumes = nil
+		c.Reserve = &r
+	}
+	if c.Undefine != nil && level < level24 {
+		u := *c.Undefine
+		u.Index = 0
+		c.Undefine = &u
 	}
 	if c.Define != nil && level < level13 {
 		d := *c.Define

@@ -78,15 +78,18 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Register.Capacity.Cards.Traits.Driver",    // see since
 		"Register.Capacity.Cards.Traits.Unchecked", // see since
 
-		"Register.About",  // see since
-		"Register.Key",    // see Command.At
-		"Register.Speaks", // see Behind
-		"Release.Unseen",  // see since and Command.At
-		"Release.Unasked", // see since
-		"Reserve.Asked",   // see Command.At
-		"Reserve.Caches",  // likewise
-		"Reserve.Labels",  // likewise
-		"Reserve.Mounted", // see since and Command.At
+		"Register.About",         // see since
+		"Register.Key",           // see Command.At
+		"Register.Speaks",        // see Behind
+		"Release.Unseen",         // see since and Command.At
+		"Release.Unasked",        // see since
+		"Reserve.Asked",          // see Command.At
+		"Reserve.LabVolumes",     // likewise
+		"Undefine.Index",         // likewise
+		"Move.Beside.LabVolumes", // not stored
+		"Reserve.Caches",         // likewise
+		"Reserve.Labels",         // likewise
+		"Reserve.Mounted",        // see since and Command.At
 		"Reserve.Request.Ports.End",
 		"Reserve.Wait",      // see since
 		"Reserve.Time",      // see Command.At

@@ -213,7 +213,7 @@ func (l *Ledger) unmade(c *Unmade) Result {
 func (l *Ledger) undefine(c *Undefine) Result {
 	key := objectKey{c.Kind, c.Name}
 	o := l.objects[key]
-	if o == nil || o.ID != c.ID {
+	if o == nil || o.ID != c.ID || o.Index != cmp.Or(c.Index, o.Index) {
 		return refuse(Unknown, "No such %s: %s", c.Kind, c.Name)
 	}
 	if l.isOfJob(c.Kind, c.Name) {

@@ -33,7 +33,11 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled
 	}
 	for _, key := range p.objectKeys() {
-		l.addUse(key, n.Node, c.Owner, c.caches(key))
+		owner := c.Owner
+		if slices.Contains(c.LabVolumes, key.name) {
+			owner = LabOwner
+		}
+		l.addUse(key, n.Node, owner, c.caches(key))
 	}
 	l.settleMountedBackups(c)
 	l.giveBlocks(p)

@@ -63,7 +63,7 @@ func (n *Objects) RemoveOldVolume(ctx context.Context, name string) error {
 	if !removed || !hasFiles || o.Backup == nil {
 		return err
 	}
-	_, err = n.Record(ledger.Command{Undefine: &ledger.Undefine{Kind: ledger.Volume, Name: name, ID: o.ID, Done: []string{n.Cfg.ID}}})
+	_, err = n.Record(ledger.Command{Undefine: &ledger.Undefine{Kind: ledger.Volume, Name: name, ID: o.ID, Index: o.Index, Done: []string{n.Cfg.ID}}})
 	return ledger.ExceptRefusal(err)
 }
 
