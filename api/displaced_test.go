@@ -151,7 +151,6 @@ func TestOnlyAContainerOfPlainDockerKeepsItsMountsWhenItIsGivenAway(t *testing.T
 func withAnonymous(t *testing.T, play func(o *owned, volume string)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		o := &owned{World: w}
-		w.Raise()
 		w.Accounts = []string{"bob"}
 		w.RunAs("carol", "db", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"Volumes":{"/data":{}}}`)
 		w.CopyFile("db", "/data")

@@ -43,7 +43,6 @@ func (s *shop) service(host, more string) string {
 func withShop(t *testing.T, volume string, play func(s *shop)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		s := &shop{owned: &owned{World: w, name: "db"}, h: w.Hosts[0], far: w.Hosts[1], volume: volume}
-		w.Raise()
 		w.Led.Store(true)
 		w.As("carol", ledger.Member)
 		s.do(wire.Post, "/networks/create", `{"Name":"front","Labels":{`+ofShop+`}}`)
@@ -469,7 +468,6 @@ func (r votedBy) Status() consensus.Status { return consensus.Status{Voters: r.v
 
 func TestAQueuedContainerThatLeavesASilentMachineIsListedOnce(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		w.Led.Store(true)
 		h := w.Hosts[0]
 		for _, host := range []string{"n2", "n3"} {

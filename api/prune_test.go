@@ -18,7 +18,6 @@ import (
 // withPrunables runs a test as the administrator alice, who has things on n1. Bob has his on n2.
 func withPrunables(t *testing.T, adminPrune string, test func(w *apitest.World, h *apitest.Host)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		s := ledger.See(w.Hosts[0].API.Cfg.Log, (*ledger.Ledger).Settings)
 		s.AdminPrune = adminPrune
 		w.Configure(s)

@@ -33,7 +33,6 @@ type stage struct {
 func onStage(t *testing.T, play func(s *stage)) {
 	t.Helper()
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		rests := settings.Default()
 		rests.ImageReplicas, rests.Stopped = 1, settings.StoppedRests
 		w.Configure(rests)

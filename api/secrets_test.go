@@ -55,7 +55,6 @@ func askEverything(w *apitest.World, things []string, each func(row *fleet.Route
 
 func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		w.Configure(settings.Settings{StartPort: 25000, ImageReplicas: 1, Stopped: settings.StoppedRests})
 		h := w.Hosts[0]
 		w.CreatePinned("busy2", "n2", 1)

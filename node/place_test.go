@@ -28,7 +28,6 @@ func TestPlaceSpreadsOverTheEmptiestHosts(t *testing.T) {
 
 func TestAShareStaysOnTheHostOfItsOldContainerRatherThanJoinOthers(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		for _, h := range w.Hosts {
 			card := nodetest.Card("GPU-"+h.ID, 0)
 			card.Memory = 12 << 30

@@ -35,7 +35,6 @@ func TestNameTakenAwayGoesOnEveryHostAlsoOneThatWasAway(t *testing.T) {
 func TestANameThatWentToAnotherImageIsWaitedForInPeace(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		h := w.Hosts[1]
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		old := h.Publish("web:1", "code")
 		w.Hosts[0].Publish("web:2", "newer code")
 		w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "web:1", ID: w.Named("web:2"), Node: "id-n1"}, Was: old}})

@@ -12,7 +12,6 @@ import (
 
 func TestWhatFillsADiskHasTheLedgersOwner(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		w.As("bob", ledger.Member)
 		id := w.Hosts[0].Create("job", apitest.BodyWithVolume("data"))
 		w.Propose(ledger.Command{Inherit: &ledger.Inherit{Things: ledger.Things{Given: map[string]string{"given": "carol"}}}})

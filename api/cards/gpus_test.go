@@ -282,7 +282,6 @@ func TestBusyCardsComeThroughAHeader(t *testing.T) {
 
 func TestNodesSayWhichCardsAreFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		w.Hosts[0].Create("web", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
 		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))

@@ -21,7 +21,6 @@ import (
 func withUsers(t *testing.T, play func(w *apitest.World, n1, n2 *apitest.Host)) {
 	t.Helper()
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.Accounts = []string{"bob", "carol", `LAB\lee`}
 		play(w, w.Hosts[0], w.Hosts[1])
 	})
@@ -292,7 +291,6 @@ func TestASharedVolumeIsMarkedThoughTheCallerLacksAVariable(t *testing.T) {
 
 func TestChownTakesAWholeJobAndWarnsOfASplit(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		w.RunAs("bob", "bobs", apitest.Busybox)
 		w.As("alice", ledger.Admin)

@@ -34,7 +34,6 @@ func answerLogs(w *apitest.World, answer func(node string, w http.ResponseWriter
 
 func TestBytesCountOnceForTheirOwner(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h, ids := w.Hosts[0], map[string]string{}
 		for _, user := range []string{"bob", "carol"} {
 			w.As(user, ledger.Member)

@@ -59,7 +59,6 @@ func TestPingTellsOfBuildersAndSwarmWhatTheOwnEngineDoes(t *testing.T) {
 
 func TestInfoCountsWhatTheCallerSees(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		w.As("kim", ledger.Member)
 		h.Create("kims", apitest.Busybox)

@@ -29,7 +29,6 @@ func (l leaver) Leave(_ context.Context, by string, force bool) error {
 
 func TestOnlyAdminsHaveHostsLeave(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=web", apitest.BodyOn("n2"))
 		asked := ""
@@ -67,7 +66,6 @@ func TestOnlyAdminsHaveHostsLeave(t *testing.T) {
 
 func TestADeadHostIsRemovedBeforeGossipKnowsIt(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Want(http.StatusOK, "", wire.Get, "/containers/json?all=1", "") // n2 has answered just now
 		h.API.Cfg.Peer = func(string) http.RoundTripper { return apitest.Unplugged{} }

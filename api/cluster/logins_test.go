@@ -16,7 +16,6 @@ import (
 
 func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		as := func(name string, role ledger.Role, proof fleet.Proof) {
 			w.Mu.Lock()

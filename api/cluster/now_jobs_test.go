@@ -56,7 +56,6 @@ func formatJobs(now protocol.Now) (rows []string) {
 
 func TestNowShowsASweepAsOneRow(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		w.PlugGPUs()
 		w.As("carol", ledger.Member)
 		submit(w, "diary", 1, 5)
@@ -93,7 +92,6 @@ func TestNowShowsASweepAsOneRow(t *testing.T) {
 
 func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		w.PlugGPUs()
 		submit(w, "old", 1, 3)
 		submit(w, "single", 0, 0)

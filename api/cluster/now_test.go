@@ -32,7 +32,6 @@ func lookAt(w *apitest.World, query string) protocol.Now {
 
 // runOnA100 runs the container "diary" of carol on the one card of n2.
 func runOnA100(w *apitest.World) {
-	w.Newest()
 	w.PlugGPUs()
 	w.As("carol", ledger.Member)
 	w.Hosts[0].Create("diary", wantsA100)
@@ -183,7 +182,6 @@ func TestNowNamesHostsThatAreOldHungOrDown(t *testing.T) {
 
 func TestNoAnswerNamesWhoUsesACardUnderVisibilityOwn(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		w.PlugGPUs()
 		card := apitest.Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
 		card.Processes = []gpu.Process{{PID: 312, User: "carol", Command: "diary"}}

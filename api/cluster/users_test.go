@@ -186,7 +186,6 @@ func (olderHosts) Propose(context.Context, ledger.Command) (ledger.Result, uint6
 
 func TestOnlyAUserWhoExistsIsAConflict(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		h.Want(http.StatusCreated, "", wire.Post, "/ddocker/users?name=kim&role=user", "")
 		h.Want(http.StatusConflict, "kim", wire.Post, "/ddocker/users?name=kim&role=user", "")

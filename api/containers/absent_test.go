@@ -34,7 +34,6 @@ const (
 // withBackend plays with a container named web that runs on n2.
 func withBackend(t *testing.T, play func(w *apitest.World, asked, holder *apitest.Host)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.Hosts[0].Create("web", backend)
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Post, "/containers/web/start", "")
 		w.Settle()
@@ -192,7 +191,6 @@ func TestComposeFollowsTheOtherLogsWhenAHostFails(t *testing.T) {
 
 func TestTheQueueSaysThatAHostIsDown(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		h := w.Hosts[0]
 		h.Create("train", apitest.BodyWithGPUs(2, "", ""))
@@ -219,7 +217,6 @@ func TestAListForACleanupHasNoContainerThatMayServe(t *testing.T) {
 
 func TestAnUnconfirmedRowOfASilentMachineIsRemovedByItsID(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h, far := w.Hosts[0], w.Hosts[1]
 		defer w.Settle()
 		defer far.PauseAt(crash.CreateMade)()

@@ -13,7 +13,6 @@ import (
 
 func TestAffinitiesKnowOnlyWhatTheCallerSees(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		h.CreateOutside("outside")
 		rulesOf := map[string][]string{}
@@ -60,7 +59,6 @@ func TestAnAntiAffinityCountsContainersThatTheLogCannotMatch(t *testing.T) {
 
 func TestAQueuedContainerNamesTheAntiAffinityThatItWaitsFor(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		w.Led.Store(true)
 		const body = `{"Image":"busybox","Labels":{"role":"web","ddocker.wait":""},"Env":["affinity:role!=web"]}`
@@ -80,7 +78,6 @@ func TestAQueuedContainerNamesTheAntiAffinityThatItWaitsFor(t *testing.T) {
 
 func TestRefusalsOfAComposeNetworkSayWhatHelps(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusForbidden, "leave out --driver", wire.Post, "/networks/create", `{"Name":"shop_default","Driver":"overlay"}`)

@@ -222,7 +222,6 @@ func TestSharedMemorySuitsTheMemory(t *testing.T) {
 
 func TestTheHostsNetworkIsThatOfTheAskedHostOrComesWithAWarning(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		create := func(h *apitest.Host, name, labels, more string) string {
 			answer := h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name="+name,
 				`{"Image":"busybox","Labels":{`+labels+`},"HostConfig":{"NetworkMode":"host"`+more+`}}`)

@@ -16,7 +16,6 @@ func failingOver(labels, host string) string {
 
 func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		const backup = `,"ddocker.backup":"1h"`
 		h.Create("other", `{"Image":"busybox","HostConfig":{"Binds":["used:/d"]}}`)
@@ -54,7 +53,6 @@ func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.
 
 func TestAnInspectionHasTheLabelOfFailoverOnlyIfThatIsOn(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("on", failingOver("", ""))
 		h.Create("off", failingOver(`,"com.docker.compose.oneoff":"True"`, ""))

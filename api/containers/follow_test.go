@@ -43,7 +43,6 @@ func leaveVolume(w *apitest.World, name, host string, size int) {
 // withDataOnN3 runs play where n1 and n2 have GPUs, and n3 has the volume data of 1000 bytes.
 func withDataOnN3(t *testing.T, play func(w *apitest.World, h *apitest.Host)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		w.PlugGPUs()
 		leaveVolume(w, "data", "n3", 1000)
 		play(w, w.Hosts[0])

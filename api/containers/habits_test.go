@@ -39,7 +39,6 @@ func createFrom(w *apitest.World, h *apitest.Host, machine, name, fields string)
 
 func TestOnlyDdockersRunGetsTheOptionsAndOnlyByTheSetting(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		for name, c := range map[string]struct {
 			setting *bool
@@ -67,7 +66,6 @@ func TestOnlyDdockersRunGetsTheOptionsAndOnlyByTheSetting(t *testing.T) {
 func TestHostGatewayPrefersTheHostWhereItWasTyped(t *testing.T) {
 	here, _ := os.Hostname()
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.Caller.Proof = fleet.ByAccount
 		const gateway = `"HostConfig":{"ExtraHosts":["llm:host-gateway"]`
 		n1, n2 := w.Hosts[0], w.Hosts[1]

@@ -36,7 +36,6 @@ func withHomes(t *testing.T, play func(w *apitest.World, root string)) {
 		}
 	}
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		for i, h := range w.Hosts {
 			mounts := []ledger.Mount{{Path: root + "/nfs", Source: "nas:/home"}, {Path: root + "/nfs/disk"}}
 			if i != 1 {

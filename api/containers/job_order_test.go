@@ -14,7 +14,6 @@ import (
 
 func TestMembersGetTheirPlacesInTheirOrder(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		create := func(index int) {
 			labels := fmt.Sprintf(`,"ddocker.job.index":"%d","ddocker.job.parallel":"2","ddocker.submit":"1"`, index)
 			w.Hosts[0].Create(protocol.MemberName("lr", index), member("lr", labels, ""))
@@ -36,7 +35,6 @@ func TestMembersGetTheirPlacesInTheirOrder(t *testing.T) {
 
 func TestACheckRefusesWhatTheCreateWould(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("taken", member("taken", "", ""))
 		for _, c := range []struct {

@@ -23,7 +23,7 @@ func TestAJobThatCannotBeIsRefusedWithTheReason(t *testing.T) {
 	apitest.InWorldAt(t, 11, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Want(http.StatusConflict, "jobs need this version", wire.Post, "/containers/create", member("a", "", ""))
-		w.Newest()
+		w.Raise()
 		for body, reason := range map[string]string{
 			member("a b", "", ""):                                                "is not a name for a job",
 			member("a", `,"ddocker.job.retries":"many"`, ""):                     "takes a number from 0 to 100",
@@ -40,7 +40,6 @@ func TestAJobThatCannotBeIsRefusedWithTheReason(t *testing.T) {
 
 func TestTheLedgerKeepsNoBodyThatMayHaveASecret(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("first", member("first", "", ""))
 		for name, c := range map[string]struct{ labels, variable string }{
@@ -56,7 +55,6 @@ func TestTheLedgerKeepsNoBodyThatMayHaveASecret(t *testing.T) {
 
 func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		for index, name := range []string{"done", "failed", "runs"} {
 			h.Create(name, member("lr", fmt.Sprintf(`,"ddocker.job.index":"%d"`, index+1), ""))
@@ -79,7 +77,6 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 
 func TestAPruneLeavesTheUnconfirmedContainerOfAMembersNextAttempt(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("fit", member("fit", "", ""))
 		time.Sleep(time.Second)
@@ -102,7 +99,7 @@ func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
 		h.Want(http.StatusConflict, "jobs with --nodes need this version", wire.Post, "/containers/create", rank("g", "", ""))
 		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 21}})
 		h.Want(http.StatusConflict, "jobs with --end-with-rank0 need this version", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rank0":""`, ""))
-		w.Newest()
+		w.Raise()
 		w.As("bob", "member")
 		h.Want(http.StatusForbidden, "rdma", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))
 		h.Want(http.StatusForbidden, "host-network", wire.Post, "/containers/create", rank("g", "", `,"HostConfig":{"NetworkMode":"host"}`))
@@ -119,7 +116,6 @@ func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
 
 func TestTheNameOfAGangComesBeforeTheStartOfAnID(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		name := h.Create("other", apitest.Busybox)[:12]
 		h.Create("member", rank(name, "", ""))

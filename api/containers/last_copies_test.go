@@ -27,7 +27,6 @@ func loseWithCopy(w *apitest.World) {
 
 func TestRefusalsAboutWhatIsLostNameTheBackupFirst(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		loseWithCopy(w)
 		h := w.Hosts[0]
 		h.Want(http.StatusNotFound, "UTC; \\\"ddocker start --from-backup db", wire.Post, "/containers/db/start", "")
@@ -55,7 +54,6 @@ func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
 func TestTheStartOfAContainerWithoutItsVolumeNamesTheBackup(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Raise()
 		h.Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"Binds":["rows:/data"]}}`)
 		h.Want(http.StatusOK, `"Host":"n1"`, wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
 		n2 := ledger.See(h.Replica, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed("n2") })

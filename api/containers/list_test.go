@@ -271,7 +271,6 @@ func TestContainersAreFoundByTheirImage(t *testing.T) {
 // cannot be reached.
 func TestContainersOfADeadHostAreFoundByTheirLabels(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.Hosts[0].Create("shop-web-1", `{"Image":"busybox","Labels":{"ddocker.node":"n2","com.docker.compose.project":"shop","com.docker.compose.service":"web"}}`)
 		w.Hosts[1].Fail()
 		for filter, want := range map[string]int{

@@ -58,7 +58,6 @@ func TestThingsGoWhereWhatTheyNeedIs(t *testing.T) {
 
 func TestADirectoryOfASharedServerTiesToAllHostsThatHaveIt(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		nas := ledger.Mount{Path: "/data", Source: "nas:/export", Address: "10.0.0.5:/export"}
 		byAddress := nas
 		byAddress.Source = nas.Address

@@ -72,7 +72,6 @@ func TestAContainerMadeAnewIsRefusedRatherThanPartedFromItsFiles(t *testing.T) {
 
 func TestAContainerMadeAnewMayGoWhereItsNetworkDirectoryIs(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		for _, h := range w.Hosts[1:] {
 			h.Machine.Mount(ledger.Mount{Path: "/srv", Source: "nas:/srv"})
 		}

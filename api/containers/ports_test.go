@@ -18,7 +18,6 @@ func publishing(at string) string {
 
 func TestAPortAtAnAddressGoesToTheHostThatHasIt(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		w.Hosts[1].Machine.Address("192.0.2.2", "192.0.2.9")
 		w.Hosts[2].Machine.Address("192.0.2.9")
 		time.Sleep(time.Minute) // the hosts report their addresses
@@ -47,7 +46,6 @@ func TestAPortAtAnAddressGoesToTheHostThatHasIt(t *testing.T) {
 
 func TestContainersShareARangeOfPorts(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		const some = `{"HostPort":"8000-8001"}`
 		var got []uint16
 		for i := range 4 {

@@ -14,7 +14,6 @@ import (
 // withFullHost plays a test while both GPUs of n1 are taken.
 func withFullHost(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		w.Hosts[1].Create("train", apitest.BodyWithGPUs(2, inLine, ""))
 		play(w)

@@ -26,7 +26,6 @@ func composeDB(labels, volume string) string {
 func withDB(t *testing.T, labels string, play func(w *apitest.World, h *apitest.Host, recreate, volume string)) {
 	t.Helper()
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[2]
 		id := h.Create("db", composeDB(`,"ddocker.node":"n2"`+labels, ""))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/db/start", "")
@@ -165,7 +164,6 @@ func TestAnAdminsRecreateDoesNotSwapAUsersVolumeForItsNamesake(t *testing.T) {
 	const db = `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"Binds":["rows:/data"]}}`
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Raise()
 		w.As("bob", ledger.Member)
 		h.Create("other", `{"Image":"busybox","HostConfig":{"Binds":["rows:/data"]}}`)
 		w.As("carol", ledger.Member)

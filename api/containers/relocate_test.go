@@ -100,7 +100,6 @@ func TestAMoveToAHostThatCannotBeReachedLosesNothing(t *testing.T) {
 // If the move fails, the container is started on its old host, so it needs its resources there.
 func TestWhatMovesHoldsItsOldPlaceUntilItIsGoneFromThere(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
-		w.Newest()
 		w.Hosts[0].Create("db", service("shop", twoCores))
 		p := w.Placement("db")
 		w.Propose(ledger.Command{Move: &ledger.Move{Placements: []string{p.ID}, Candidates: []string{"id-n3"}}})
@@ -144,7 +143,6 @@ func (p promising) RoundTrip(r *http.Request) (*http.Response, error) {
 // removed from the cluster now, nobody would find the container, so the old one has to stay.
 func TestWhatMovesIsRemovedWhenTheNewOneIsConfirmed(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
-		w.Newest()
 		w.Hosts[0].Create("db", service("shop", ``))
 		w.MakeRoom()
 		peers := w.Hosts[0].API.Cfg.Peer
@@ -287,7 +285,6 @@ func TestACopyThatComesWhileItsContainerMovesIsNotLost(t *testing.T) {
 	for name, late := range map[string]bool{"just before the move": false, "just after": true} {
 		t.Run(name, func(t *testing.T) {
 			inShop(t, func(w *apitest.World) {
-				w.Newest()
 				old := w.Hosts[0].Create("db", service("shop", `,"Binds":["data:/srv"]`))
 				w.MakeRoom()
 				copied := 0
@@ -323,7 +320,6 @@ func TestAStartThatComesWhileItsContainerMovesLeavesItInTheCluster(t *testing.T)
 	for name, late := range map[string]bool{"just before the move": false, "just after": true} {
 		t.Run(name, func(t *testing.T) {
 			inShop(t, func(w *apitest.World) {
-				w.Newest()
 				old := w.Hosts[0].Create("db", service("shop", ""))
 				w.MakeRoom()
 				started := httptest.NewRecorder()

@@ -30,7 +30,6 @@ func installDrivers(w *apitest.World) {
 
 func TestAProjectMovesToADriverThatCanRunItsNextContainer(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		installDrivers(w)
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/networks/create", `{"Name":"shop_default"}`)
 		w.Hosts[0].Create("db", service("shop", ``))
@@ -44,7 +43,6 @@ func TestAProjectMovesToADriverThatCanRunItsNextContainer(t *testing.T) {
 
 func TestADryRunSaysWhichHostsCannotRunTheImage(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		installDrivers(w)
 		said := w.Hosts[0].Want(http.StatusOK, "It would run now, on host n2.", wire.Post, "/ddocker/why", `{"Image":"busybox",`+needsCUDA+`,"HostConfig":{`+oneGPU+`}}`)
 		w.WantWords(said.Body, tooOld[len("n1 "):], "Its image cannot run on n1", "NVIDIA_DISABLE_REQUIRE=1")
@@ -70,7 +68,6 @@ func TestUpgradedHostsAreRuledOutBeforeTheLogCanKeepRequirements(t *testing.T) {
 
 func TestADryRunAnswersForAHiddenImageAsForOneThatDoesNotExist(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		installDrivers(w)
 		w.SetVisibility("own")
 		h := w.Hosts[0]

@@ -14,7 +14,6 @@ import (
 
 func TestAHostThatIsBehindAndHearsNoLeaderStillStopsAContainer(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		holder, asked := w.Hosts[0], w.Hosts[1]
 		holder.Start("nb", "n1")
 		w.Settle()
@@ -29,7 +28,6 @@ func TestAHostThatIsBehindAndHearsNoLeaderStillStopsAContainer(t *testing.T) {
 
 func TestASignalRightAfterTheStartOfAJobIsNoStop(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		time.AfterFunc(time.Minute, h.PauseAt(crash.TurnStarted))
 		id := h.Create("job", member("job", "", ""))

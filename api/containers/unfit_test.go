@@ -12,7 +12,6 @@ import (
 
 func TestACreateWithMorePortsThanAreLeftCannotStandInLine(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.LeaveSixPorts()
 		h := w.Hosts[0]
 		wantUnfit := func(ports int) {

@@ -18,7 +18,6 @@ const path = "/ddocker/nodes/n1/evacuation"
 // withDrain plays with two hosts, and then orders that all containers leave n1 now.
 func withDrain(t *testing.T, before func(w *apitest.World), play func(w *apitest.World, show func() protocol.Evacuation)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		before(w)
 		w.Hosts[1].Want(http.StatusOK, "", wire.Post, path+"?by="+time.Now().UTC().Format(time.RFC3339), "")
 		play(w, func() protocol.Evacuation {

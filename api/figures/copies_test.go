@@ -17,7 +17,6 @@ import (
 // counting runs the meters of n hosts, of which n1 and n2 have a free card. Stop ends that of n1.
 func counting(t *testing.T, n int, play func(w *apitest.World, stop func())) {
 	apitest.InWorld(t, n, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		var meters sync.WaitGroup
 		w.Cleanup(meters.Wait)

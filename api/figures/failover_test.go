@@ -10,7 +10,6 @@ import (
 
 func TestMetricsCountTheContainersWithFailover(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("web", `{"Image":"busybox","Labels":{"ddocker.failover":"true","ddocker.node":"=~n1"}}`)
 		h.Want(http.StatusOK, `ddocker_failover_containers{host="n1",state="idle"} 1`, wire.Get, "/metrics", "")

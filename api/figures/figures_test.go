@@ -21,7 +21,6 @@ import (
 // carol has waited for one of them. Only one of the two reports its utilization.
 func afterTenMinutes(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		read := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
 		read.Utilization, read.Power, read.Used = 80, 250500, 1024

@@ -14,7 +14,6 @@ import (
 
 func TestAShareCountsAsItsFractionAndByItsOwnActivity(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		h, card := w.Hosts[0], apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
 		card.Utilization = 80

@@ -90,7 +90,6 @@ func TestABuildTakesNobodysName(t *testing.T) {
 // The steps of a build can reach the containers on its network, so the build runs on their host.
 func TestABuildGoesToItsNetwork(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		h.Want(http.StatusCreated, "", wire.Post, "/networks/create", `{"Name":"shop"}`)
 		h.Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"NetworkMode":"shop"}}`)

@@ -36,7 +36,6 @@ func addCode(w *apitest.World, h *apitest.Host, base, layer string) string {
 // withBase plays as the user bob, with an image base:1 of an admin that only n2 has.
 func withBase(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		w.Hosts[1].Load(w.Archive(map[string]string{"base:1": "base"}))
 		w.Settle()
 		w.As("bob", ledger.Member)
@@ -195,7 +194,6 @@ func TestCodeHasItsCommitInALabel(t *testing.T) {
 
 func TestTheNewOwnerOfAJobCanGiveItNewCode(t *testing.T) {
 	withBase(t, func(w *apitest.World) {
-		w.Newest()
 		w.SetVisibility("own")
 		h := w.Hosts[0]
 		bobs := addCode(w, h, "base:1", "files")

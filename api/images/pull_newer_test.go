@@ -19,7 +19,6 @@ import (
 func inRegistry(t *testing.T, play func(w *apitest.World, first string)) {
 	t.Helper()
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		first := w.Registry.Publish("reg:5000/app:1", []byte("first"))
 		if text := w.Hosts[0].Pull("reg:5000/app:1", ""); !strings.Contains(text, "Downloaded newer image") {
 			t.Fatal(text)
@@ -92,7 +91,6 @@ func TestALimitOfPullsIsNoMatterOfCredentials(t *testing.T) {
 
 func TestAStrangersImageReplacesNoneThatWasMadeHere(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		for name, do := range map[string]func(){
 			"committed:1": func() {
 				w.Hosts[0].Create("web", apitest.BodyOn("n2"))
@@ -116,7 +114,6 @@ func TestAStrangersImageReplacesNoneThatWasMadeHere(t *testing.T) {
 
 func TestWhatWasPushedIsAskedFor(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		h.Load(w.Archive(map[string]string{"reg:5000/mine:1": "mine"}))
 		w.Drain(h.CLI(apitest.DockerCLI).ImagePush(w.Context(), "reg:5000/mine:1", image.PushOptions{RegistryAuth: "e30="}))
@@ -157,7 +154,6 @@ func TestOnesOwnNamesMove(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			apitest.InWorld(t, 3, func(w *apitest.World) {
-				w.Raise()
 				w.Hosts[0].Load(w.Archive(map[string]string{"app:1": "one"}))
 				first := w.ImageNamed("app:1").ID
 				w.Hosts[0].Create("old", `{"Image":"app:1","Labels":{"ddocker.node":"n3"}}`) // so that n3 has the image

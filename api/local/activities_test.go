@@ -28,7 +28,6 @@ type notebook struct {
 
 func withNotebook(t *testing.T, play func(n notebook)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		n := notebook{World: w, on: w.Hosts[0]}
 		n.on.Machine.SetUtilization("GPU-n1", 0)

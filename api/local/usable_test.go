@@ -132,7 +132,6 @@ func TestAStartIsRefusedInTimeWhileTheFileServerIsOff(t *testing.T) {
 					<-back
 				}
 			}
-			w.Raise()
 			h.Machine.Mount(ledger.Mount{Path: root, Source: "nas:/home"})
 			time.Sleep(2 * time.Minute)
 			w.AllowBinds(root)

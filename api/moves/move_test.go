@@ -26,7 +26,6 @@ const movePath = "/ddocker/containers/nb/move"
 func withMoves(t *testing.T, play func(w *apitest.World, h *apitest.Host)) {
 	t.Helper()
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Raise()
 		play(w, w.Hosts[2])
 	})
 }
@@ -631,7 +630,6 @@ func TestARefusalNamesTheContainerThatHasThePort(t *testing.T) {
 
 func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 	apitest.InWorldOf(t, 3, map[string][2]string{"n1": {"1.24", "1.51"}, "n2": {"1.24", "1.51"}}, func(w *apitest.World) {
-		w.Raise()
 		w.Hosts[0].Twin.AddLayered("model:1", []byte("weights"))
 		w.Settle()
 		h, id := w.Hosts[0], w.Hosts[0].ImageID("model:1")

@@ -20,7 +20,6 @@ import (
 
 func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		list := func(h *apitest.Host, path string) []protocol.Notice {
 			return apitest.Read[[]protocol.Notice](w, h.Want(http.StatusOK, "", http.MethodGet, path, ""))
 		}
@@ -56,7 +55,6 @@ func TestUsersHaveTheirOwnNoticesAndSeeThemOnce(t *testing.T) {
 
 func TestOnlyAdministratorsReadTheAddresses(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Want(http.StatusBadRequest, "", http.MethodPost, protocol.PathSettings, `{"notify": ["http://chat.invalid/hush"]}`)
 		h.Want(http.StatusOK, "", http.MethodPost, protocol.PathSettings, `{"notify": ["https://chat.invalid/hush"]}`)
@@ -85,7 +83,6 @@ func (c *chat) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h, checks := w.Hosts[0], 0
 		cfg := h.API.Cfg
 		cfg.NoticesFile = filepath.Join(t.TempDir(), "notices.json")

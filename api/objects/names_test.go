@@ -15,7 +15,6 @@ import (
 
 func TestNamesOfVolumesAreTheirOwners(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		w.As("kim", ledger.Member)
 		h.Create("kims", apitest.BodyWithVolume("ollama"))
@@ -43,7 +42,6 @@ func TestNamesOfVolumesAreTheirOwners(t *testing.T) {
 
 func TestRefusalsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		body := func(host, cores string) string {
 			return `{"Image":"busybox","Labels":{"ddocker.node":"` + host + `"},"HostConfig":{"Binds":["ollama:/data"],"NanoCpus":` + cores + `000000000}}`
@@ -70,7 +68,6 @@ func TestRefusalsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 
 func TestEventsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		w.As("kim", ledger.Member)
 		h.Create("kims", apitest.BodyWithVolume("ollama"))
@@ -90,7 +87,6 @@ func TestEventsCallVolumesAsTheirOwnerDoes(t *testing.T) {
 
 func TestACacheIsOnEachHostThatWantsIt(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		for i, h := range w.Hosts {
 			name := []string{"n1", "n2"}[i]
 			body := `{"Image":"busybox","Labels":{"ddocker.node":"` + name + `"},"HostConfig":{"Mounts":[{"Type":"volume","Source":"VOLUME","Target":"/x"}]}}`

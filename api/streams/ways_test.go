@@ -76,7 +76,6 @@ func TestAWayThatCannotOpenSaysWhy(t *testing.T) {
 func TestAWayIsRefusedWhereItWouldNotBeSafe(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Raise()
 		h.Create("web", apitest.BodyOn("n1"))
 		w.Propose(ledger.Command{Configure: &settings.Settings{Allow: []string{"cap-add=SYS_PTRACE"}}})
 		for way, words := range map[string]string{"dial?port=80&owner=eve": "now belongs to", "listen?path=/tmp/agent": "SYS_PTRACE"} {

@@ -18,7 +18,6 @@ func withTraining(t *testing.T, play func(t *testing.T, w *apitest.World, near, 
 	for kind, nodes := range map[string]string{"sweep": "", "multi-node": `,"ddocker.job.nodes":"2"`} {
 		t.Run(kind, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
-				w.Newest()
 				w.Led.Store(true)
 				h, on := w.Hosts[0], map[string]string{}
 				var names []string
@@ -74,7 +73,6 @@ func TestAJobEndsWhenItsMemberOnASilentMachineIsGivenUp(t *testing.T) {
 
 func TestASweepSucceedsOnlyWhenTheMemberThatWasGivenUpHasRunAgain(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Newest()
 		w.Led.Store(true)
 		h := w.Hosts[0]
 		submit := func(index int, host string) {

@@ -26,7 +26,6 @@ func rank(job, labels, fields string) string {
 
 func TestJobsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		w.SetVisibility("own")
 		h := w.Hosts[0]
 		w.As("bob", "member")
@@ -62,7 +61,6 @@ func TestWhySaysHowAContainerHasFailedAlsoIfItKeepsItsPlace(t *testing.T) {
 
 func TestGangsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		w.SetVisibility("own")
 		h := w.Hosts[0]
 		w.As("bob", "member")
@@ -84,7 +82,6 @@ func TestGangsOfOthersAreHiddenWhereVisibilityIsOwn(t *testing.T) {
 
 func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		w.As("bob", "member")
 		h.Create("eval", member("eval", `,"`+protocol.LabelSubmit+`":"cafe1234"`, ""))
@@ -104,7 +101,6 @@ func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
 
 func TestAJobSaysWhichMemberItRunsAfterAndHow(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Newest()
 		h := w.Hosts[0]
 		h.Create("sw-1", member("sw", `,"ddocker.job.index":"1"`, ""))
 		h.Create("sw-2", member("sw", `,"ddocker.job.index":"2"`, ""))
@@ -118,7 +114,6 @@ func TestAJobSaysWhichMemberItRunsAfterAndHow(t *testing.T) {
 
 func TestARetriedJobOnADeadHostSaysSoAndNamesTheWayOut(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		w.Newest()
 		w.Led.Store(true)
 		h := w.Hosts[0]
 		h.Create("fit", member("fit", `,"ddocker.node":"n2"`, ""))

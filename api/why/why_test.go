@@ -25,7 +25,6 @@ func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
-				w.Raise()
 				w.PlugGPUs()
 				w.LeaveSixPorts()
 				c.shut(w)
@@ -44,7 +43,6 @@ func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
 
 func TestAStoppedContainerOnADrainedHostCanStartButNotStandInLine(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		rests := settings.Default()
 		rests.ImageReplicas, rests.Stopped = 1, settings.StoppedRests
 		w.Configure(rests)
@@ -66,7 +64,6 @@ func TestAStoppedContainerOnADrainedHostCanStartButNotStandInLine(t *testing.T) 
 
 func TestWhySaysThatNoHostCanHoldAWaitingContainerAnyMore(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		for _, name := range []string{"one", "two", "late"} {
 			h.Create(name, `{"Image":"busybox","Labels":{"ddocker.wait":""},"HostConfig":{"Memory":10000000000}}`)
@@ -97,7 +94,6 @@ func asksGPUs(n int) string {
 
 func TestWhoWaitsIsToldWhy(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		h := w.Hosts[1]
 		w.As("bob", "member")
@@ -127,7 +123,6 @@ func TestWhoWaitsIsToldWhy(t *testing.T) {
 
 func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		h := w.Hosts[1]
 		h.Create("old", strings.Replace(waits(""), `"Count":1`, `"Count":2`, 1))
@@ -138,7 +133,6 @@ func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
 
 func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Raise()
 		w.PlugGPUs()
 		h := w.Hosts[0]
 		h.Create("train", waits(""))
@@ -155,7 +149,6 @@ func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
 
 func TestWhyCountsTheContainersThatItDoesNotName(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		w.Raise()
 		h := w.Hosts[0]
 		for _, name := range []string{"aa", "bb", "cc", "dd"} {
 			h.Create(name, `{"Image":"busybox","HostConfig":{"NanoCpus":500000000}}`)

@@ -15,7 +15,6 @@ func TestSimultaneousCreatesShareTheirConfirmationButNotARefusal(t *testing.T) {
 	for _, c := range []struct{ released, entries int }{{-1, 2}, {1, 6}, {3, 6}} {
 		nodetest.InWorld(t, 1, func(w *nodetest.World) {
 			h, entries := w.Hosts[0], make(chan bool, 99)
-			w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 			h.Replica.Before(func(c ledger.Command) {
 				if c.Confirm != nil || c.Confirms != nil {
 					entries <- true

@@ -20,7 +20,6 @@ import (
 // The twin has no cgroup v2, so it stands for the hosts that cannot enforce. "make test-shares" has one that can.
 func TestSharesAreWatchedWhereTheyCannotBeEnforced(t *testing.T) {
 	nodetest.WithCards(t, func(h *nodetest.Host) {
-		h.W.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		h.Machine.Plug(
 			gpu.Card{UUID: "GPU-a", Index: "0", Model: "L4", Memory: 24 << 30, TakesLimits: true},
 			gpu.Card{UUID: "GPU-b", Index: "1", Model: "L4", Memory: 24 << 30, Exclusive: true},

@@ -13,7 +13,6 @@ import (
 func TestAVolumeThatWasGivenUpCostsNoInventoryUntilItIsBack(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		h.Look()
 		var lists atomic.Int32
 		h.Twin.RefuseIf(func(r *http.Request) string {

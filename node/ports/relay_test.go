@@ -129,7 +129,6 @@ func TestWhatAHostAnswersOnForOthers(t *testing.T) {
 			if got := relayedBy(r); got != "" {
 				t.Errorf("before it knows itself: %s", got)
 			}
-			propose(t, r, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 			for i, node := range []string{"n1", "n2", "n3"} {
 				at := c.at[node]
 				if at == "" {

@@ -105,7 +105,6 @@ func runs(h *nodetest.Host, id string) bool {
 func TestAnUnconfirmedCopyOfAWaitingContainerIsRemoved(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		home, h := w.Hosts[0], w.Hosts[1]
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		all := sched.Request{MilliCPU: 3 * sched.Core}
 		for _, name := range []string{"train", "waiter"} {
 			w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: name, Name: name, Candidates: []string{home.ID}, Request: all, Wait: true}})

@@ -59,7 +59,6 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.InWorld(t, 2, func(w *nodetest.World) {
 				home, h := &former{Host: w.Hosts[0]}, w.Hosts[1]
-				w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 				all := sched.Request{MilliCPU: 3 * sched.Core}
 				home.Create("train", all)
 				w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "waiter", Name: "waiter", Image: "busybox:latest", Candidates: []string{home.ID}, Request: all, Wait: true}})

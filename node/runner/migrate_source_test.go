@@ -112,7 +112,6 @@ func (d *fullDisk) FreeBallast(context.Context) bool { return !d.room.Swap(true)
 func TestAContainerIsFrozenOnAFullDisk(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		h, target, disk := w.Hosts[0], w.Hosts[1], &fullDisk{}
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		h.Cfg.Files = disk
 		h.RunBackground()
 		p, id := h.Create("nb", sched.Request{})

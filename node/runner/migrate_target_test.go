@@ -83,7 +83,6 @@ func TestAContainerRunsOnceAfterItsMoveWhateverItsTargetSays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.InWorld(t, 1, func(w *nodetest.World) {
 				h := w.Hosts[0]
-				w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 				f := &noFiles{h: h, install: func() error { return nil }}
 				h.Cfg.Files = f
 				c.trouble(h, f)

@@ -17,7 +17,6 @@ func TestANewLifeOfTheAgentRepeatsNeitherSignalNorAudit(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		s := ledger.See(h.Replica, (*ledger.Ledger).Settings)
 		s.Limits = settings.Limits{settings.Everybody: {Grace: 5 * time.Second}}
-		h.W.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		h.W.Propose(ledger.Command{Configure: &s})
 		var signals, audits atomic.Int32
 		h.Twin.HandleTerm(func(enginetest.Term) { signals.Add(1) })

@@ -26,7 +26,6 @@ import (
 // resting runs play with one host that runs, has these cards, and frees what ended containers held.
 func resting(t *testing.T, play func(h *nodetest.Host), uuids ...string) {
 	nodetest.WithCards(t, func(h *nodetest.Host) {
-		h.W.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		h.W.Propose(ledger.Command{Configure: &settings.Settings{Stopped: settings.StoppedRests}})
 		play(h)
 	}, uuids...)
@@ -155,7 +154,6 @@ func TestContainerThatWasNeverStartedKeepsItsPlaceForAWhile(t *testing.T) {
 
 func TestNothingRestsUntilTheSettingSaysSo(t *testing.T) {
 	nodetest.WithCards(t, func(h *nodetest.Host) {
-		h.W.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		p, id := h.Create("train", whole(2, 1))
 		begun(h, id)
 		stop(h, id)

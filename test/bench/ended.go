@@ -24,9 +24,6 @@ func (b *bench) ended(ctx context.Context) error {
 		return err
 	}
 	defer f.stop()
-	if err := f.propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
-		return err
-	}
 	var jobs, ps [2]sample
 	has, members := 0, [2]int{b.size(500, perSweep), b.size(5000, 10*perSweep)}
 	for side, n := range members {

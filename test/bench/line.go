@@ -55,9 +55,6 @@ func (b *bench) line(ctx context.Context) error {
 
 // enqueue puts containers of ten users into the queue for GPUs. Only the ledger knows them, so lists of containers do not grow.
 func (f *mockedFleet) enqueue(ctx context.Context, count int) error {
-	if err := f.propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
-		return err
-	}
 	for i := range count {
 		name, host := fmt.Sprint("waits-", i), f.hosts[i%len(f.hosts)].id
 		wait := &ledger.Reserve{

@@ -41,9 +41,6 @@ func (b *bench) page(ctx context.Context) error {
 		return err
 	}
 	defer f.stop()
-	if err := f.propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
-		return err
-	}
 	f.behindAgents()
 	for _, s := range f.hosts {
 		if err := s.prepareReadings(); err != nil {

@@ -52,7 +52,6 @@ func newSpanning(ctx context.Context, docker *engine.Engine, dir string, hosts i
 			Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 1 << 40},
 		}})
 	}
-	propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	for i := range hosts {
 		propose(ledger.Command{Survey: &ledger.Survey{Node: spanHost(i), Key: spanHost(i)}})
 	}
