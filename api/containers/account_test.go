@@ -56,7 +56,6 @@ func TestOnlyAdministratorsSetAccounts(t *testing.T) {
 func TestAnAccountWritesToNoVolumeOfAnotherUser(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Raise()
 		mounting := func(account, volume string) string {
 			return `{"Image":"busybox","Labels":{"ddocker.account":"` + account + `"},"HostConfig":{"Binds":["` + volume + `:/home"]}}`
 		}
@@ -82,7 +81,6 @@ func TestAnAccountWritesToNoVolumeOfAnotherUser(t *testing.T) {
 func TestListsFindAnAccountUntilItsContainerIsGivenAway(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		w.Raise()
 		w.As("alice", ledger.Admin)
 		events := h.Watch(byLabel("ddocker.account=kim"))
 		defer events.Close()

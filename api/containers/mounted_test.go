@@ -65,7 +65,6 @@ func TestAnImageThatCannotBeMountedIsNamed(t *testing.T) {
 
 func TestAJobKeepsTheVersionOfAMountedImage(t *testing.T) {
 	apitest.InWorldOf(t, 2, map[string][2]string{"n1": {"1.24", "1.51"}, "n2": {"1.24", "1.51"}}, func(w *apitest.World) {
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 		w.Led.Store(true)
 		h := w.Hosts[0]
 		h.Load(w.Archive(map[string]string{"data:1": "old"}))
