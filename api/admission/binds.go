@@ -58,6 +58,10 @@ func mountSource(g *Gate, name string, value json.RawMessage) error {
 
 // below admits a path of the host if it is below the user's roots as it is written.
 func (g *Gate) below(source string) error {
+	if g.asked != nil {
+		g.asked.Paths = append(g.asked.Paths, path.Clean(source))
+		return nil
+	}
 	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && wish.BelowAny(source, g.Settings.Roots(g.User)) {
 		return nil
 	}

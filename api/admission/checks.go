@@ -22,7 +22,7 @@ const (
 // empty values.
 func with(word string) Admission {
 	return Admission{Check: func(g *Gate, name string, value json.RawMessage) error {
-		if empty(value) || g.Settings.Allows(word) {
+		if empty(value) || g.permits(word) {
 			return nil
 		}
 		return Refused(name, "", word)
@@ -33,7 +33,7 @@ func with(word string) Admission {
 // empty.
 func nullWith(word string) Admission {
 	return Admission{Check: func(g *Gate, name string, value json.RawMessage) error {
-		if string(value) == "null" || g.Settings.Allows(word) {
+		if string(value) == "null" || g.permits(word) {
 			return nil
 		}
 		return Refused(name, "", word)
@@ -67,7 +67,7 @@ func (g *Gate) named(name, what, word string) error {
 	if word != "" {
 		word += "=" + what
 	}
-	if word != "" && g.Settings.Allows(word) {
+	if word != "" && g.permits(word) {
 		return nil
 	}
 	return Refused(name, what, word)
@@ -88,7 +88,7 @@ func checkNumber(of func(g *Gate, name string, n int64) error) Admission {
 // the word.
 func between(low, high int64, word string) Admission {
 	return checkNumber(func(g *Gate, name string, n int64) error {
-		if n >= low && n <= high || g.Settings.Allows(word) {
+		if n >= low && n <= high || g.permits(word) {
 			return nil
 		}
 		return Refused(name, "", word)
@@ -104,7 +104,7 @@ func keysOf(all, word string, keys ...string) Admission {
 		if json.Unmarshal(value, &members) != nil {
 			return WrongType(name)
 		}
-		if all != "" && g.Settings.Allows(all) {
+		if all != "" && g.permits(all) {
 			return nil
 		}
 		for _, key := range slices.Sorted(maps.Keys(members)) {
@@ -128,25 +128,20 @@ func list(each Admission) Admission { return Admission{each: &each} }
 // capability admits the capabilities that engines give every container, and those that the settings
 // allow.
 func capability(g *Gate, name, text string) error {
-	plain := func(text string) string { return strings.TrimPrefix(strings.ToUpper(text), "CAP_") }
 	standard := []string{
 		"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "NET_RAW", "SETFCAP",
 		"SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
 	}
-	if slices.Contains(standard, plain(text)) {
+	plain := settings.PlainCapability(text)
+	if slices.Contains(standard, plain) {
 		return nil
 	}
-	for _, word := range g.Settings.Allowed() {
-		if allowed, ok := strings.CutPrefix(word, settings.AllowCapability+"="); ok && plain(allowed) == plain(text) {
-			return nil
-		}
-	}
-	return Refused(name, plain(text), settings.AllowCapability+"="+plain(text))
+	return g.named(name, plain, settings.AllowCapability)
 }
 
 // device admits a device of the host if the settings allow its path.
 func device(g *Gate, name, text string) error {
-	if text == "" || g.Settings.Allows(settings.AllowDevices) {
+	if text == "" {
 		return nil
 	}
 	refusal := g.named(name, path.Clean(text), settings.AllowDevice)
@@ -193,7 +188,7 @@ func refusedAnyway(name string, why error) error {
 // securityOpt admits options that take rights away, and others that the settings allow.
 func securityOpt(g *Gate, name, text string) error {
 	less := []string{"no-new-privileges", "no-new-privileges:true", "no-new-privileges=true"}
-	if slices.Contains(less, text) || g.Settings.Allows(settings.AllowSecurityOpts) {
+	if slices.Contains(less, text) {
 		return nil
 	}
 	what, _, _ := strings.Cut(text, "\n")
@@ -203,7 +198,7 @@ func securityOpt(g *Gate, name, text string) error {
 // ulimit admits limits that give a container no advantage over others.
 func ulimit(g *Gate, name, text string) error {
 	own := []string{"core", "cpu", "data", "fsize", "locks", "memlock", "msgqueue", "nofile", "nproc", "rss", "sigpending", "stack"}
-	if slices.Contains(own, strings.ToLower(text)) || g.Settings.Allows(settings.AllowPriority) {
+	if slices.Contains(own, strings.ToLower(text)) || g.permits(settings.AllowPriority) {
 		return nil
 	}
 	return Refused(name, text, settings.AllowPriority)
@@ -220,7 +215,7 @@ func namespace(word string, own ...string) Admission {
 			return nil
 		case joins && slices.Contains(own, ModeContainer):
 			return nil
-		case text == modeHost && g.Settings.Allows(word):
+		case text == modeHost && g.permits(word):
 			return nil
 		case text == modeHost:
 			return Refused(name, text, word)
@@ -235,7 +230,7 @@ func Swap(g *Gate, name string, value json.RawMessage) error {
 	if json.Unmarshal(value, &r) != nil {
 		return WrongType(name)
 	}
-	if r.MemorySwap == 0 || r.MemorySwap > 0 && r.MemorySwap-r.Memory <= r.Memory || g.Settings.Allows(settings.AllowSwap) {
+	if r.MemorySwap == 0 || r.MemorySwap > 0 && r.MemorySwap-r.Memory <= r.Memory || g.permits(settings.AllowSwap) {
 		return nil
 	}
 	return Refused(under(name, "MemorySwap"), "beyond twice the memory", settings.AllowSwap)
@@ -262,7 +257,7 @@ func logging(g *Gate, name string, value json.RawMessage) error {
 // NetworkMode admits every network but the host's, which the settings must allow. Whether the user
 // may use the network is checked later.
 func NetworkMode(g *Gate, name, text string) error {
-	if text == modeHost && !g.Settings.Allows(settings.AllowHostNetwork) {
+	if text == modeHost && !g.permits(settings.AllowHostNetwork) {
 		return Refused(name, text, settings.AllowHostNetwork)
 	}
 	return nil

@@ -60,7 +60,7 @@ func HostRules() map[string]Admission {
 		"Privileged":    with(settings.AllowPrivileged),
 		"SecurityOpt":   list(checkText(securityOpt)),
 		"StorageOpt":    keysOf("", "", "size"),
-		"Sysctls":       keysOf(settings.AllowSysctls, settings.AllowSysctl),
+		"Sysctls":       keysOf("", settings.AllowSysctl),
 		"Runtime":       oneOf(settings.AllowRuntime, "runc", "io.containerd.runc.v2", "nvidia", "nvidia-cdi", "nvidia-legacy"),
 		"Isolation":     oneOf("", "default"),
 		"Mounts":        list(Admission{Check: mountSource, Fields: mountRules()}),

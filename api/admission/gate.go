@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/settings"
 )
 
@@ -16,6 +17,28 @@ import (
 type Gate struct {
 	User     string
 	Settings settings.Settings
+	// asked is set in a gate that refuses nothing, and collects what a body needs of the settings.
+	asked *ledger.Privileges
+}
+
+// ListPrivileges returns what the body of a create needs of the settings, whoever sends it.
+func ListPrivileges(body map[string]json.RawMessage) (asked ledger.Privileges) {
+	g, rules := Gate{asked: &asked}, CreateRules()
+	for key, value := range body {
+		g.Admit(rules[key], key, value) // a value of the wrong type is refused later
+	}
+	slices.Sort(asked.Words)
+	slices.Sort(asked.Paths)
+	return ledger.Privileges{Words: slices.Compact(asked.Words), Paths: slices.Compact(asked.Paths)}
+}
+
+// permits reports whether the settings have a word that the body needs.
+func (g *Gate) permits(word string) bool {
+	if g.asked == nil {
+		return g.Settings.Permits(word)
+	}
+	g.asked.Words = append(g.asked.Words, word)
+	return true
 }
 
 // check refuses a value, or returns nil. The name is the value's place in the body, such as
@@ -62,7 +85,7 @@ func (g *Gate) AdmitFields(rules map[string]Admission, name string, value json.R
 		return WrongType(name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
-		if err := g.Admit(rules[key], under(name, key), fields[key]); err != nil {
+		if err := g.Admit(rules[key], under(name, key), fields[key]); err != nil && g.asked == nil {
 			return err
 		}
 	}
@@ -75,7 +98,7 @@ func (g *Gate) admitEach(rule Admission, name string, value json.RawMessage) err
 		return WrongType(name)
 	}
 	for _, element := range list {
-		if err := g.Admit(rule, name, element); err != nil {
+		if err := g.Admit(rule, name, element); err != nil && g.asked == nil {
 			return err
 		}
 	}

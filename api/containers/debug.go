@@ -42,6 +42,10 @@ func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) {
 		wire.Fail(w, http.StatusConflict, `container %[1]s is running: open a shell in it with "ddocker exec %[1]s"`, t.Name)
 		return
 	}
+	if err := a.Local.CheckPrivileges(t.Placement); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
 	// The cleanup needs the outcome of each step, also if the client has gone.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), createTimeout)
 	defer cancel()
@@ -50,7 +54,8 @@ func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) {
 		wire.FailWith(w, err)
 		return
 	}
-	order, err := a.orderCopy(c, t, a.showInspection(c, t, inspection), image, &size)
+	asked := editInspection(inspection, t.Placement, a.objects.ClientNetworkIDs(t.Node), nil) // volumes keep the engine's names
+	order, err := a.orderCopy(c, t, addOrigin(asked, a.Hosts.Name(t.Node)), image, &size)
 	if err == nil {
 		a.createOrdered(w, c, order)
 	} else {
@@ -85,7 +90,7 @@ func (a *Containers) saveFiles(ctx context.Context, t ledger.Target) (image stri
 }
 
 // orderCopy returns the order for a copy of the inspected container. Its fields are not admitted again: they include what
-// additional_options and the engine have added, and the caller may start the original with them. The holder checks the mounts.
+// additional_options and the engine have added. The holder checks the copy as it would check the original.
 func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte, image string, size *protocol.Size) (*Order, error) {
 	body, err := engine.Rebuild(inspection, "", true)
 	if err != nil {
@@ -109,6 +114,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	if err != nil {
 		return nil, err
 	}
+	a.inheritRules(&o.Reserve, t)
 	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the cards that it had last
 		r.GPUs, r.AllGPUs = p.Request.GPUs, p.Request.AllGPUs
 	}
@@ -123,6 +129,22 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	}
 	o.body = wire.Set(o.body, "Labels", blank)
 	return o, nil
+}
+
+// inheritRules puts a copy under the rules of its original. An administrator's copy of a user's container runs that user's
+// programs, so it belongs to the user, and only counts for the administrator.
+func (a *Containers) inheritRules(r *ledger.Reserve, original ledger.Target) {
+	if original.Placement != nil {
+		r.Privileges = original.Placement.Privileges
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if owner := original.Owner(); owner != r.Owner && !fleet.Common(l, owner) {
+			if l.KeepsShares() {
+				r.Account = r.Owner
+			}
+			r.Owner = owner
+		}
+	})
 }
 
 func setFields(object wire.Row, values map[string]any) {

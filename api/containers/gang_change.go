@@ -3,6 +3,7 @@ package containers
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -97,7 +98,7 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 	if _, err := a.TakeTerms(c, t.Placement); err != nil {
 		return err
 	}
-	if err := a.checkHostsOpen(t.Placement); err != nil && (c.Row.Path != fleet.PathStart || t.Placement.State() == ledger.StateResting) {
+	if err := cmp.Or(a.checkHostsOpen(t.Placement), a.Local.CheckPrivileges(t.Placement)); err != nil && (c.Row.Path != fleet.PathStart || t.Placement.State() == ledger.StateResting) {
 		return err
 	}
 	t, due, err := a.TakeStart(c.Context(), t)

@@ -38,7 +38,11 @@ func (a *Containers) gatherOrder(c *fleet.Call, body map[string]json.RawMessage)
 		if err := admit(&fresh, top); err != nil {
 			return nil, err
 		}
-		return a.order(&fresh, top)
+		o, err := a.order(&fresh, top)
+		if err != nil {
+			return nil, err
+		}
+		return o, a.recordPrivileges(c, o, body)
 	}
 	order, err := read(a.AdmitCreate)
 	apart, ok := errors.AsType[*scattered](err)

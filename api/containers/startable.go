@@ -39,9 +39,12 @@ type containerFiles interface {
 	read(name string) ([]byte, error)
 }
 
-// WhyUnstartable returns why the start of a placement's container, which has never run, is bound to fail. It returns ""
+// WhyUnstartable returns why the start of a placement's container is bound to fail. It returns ""
 // if that is not so, or is not known when ctx ends.
 func (a *Containers) WhyUnstartable(ctx context.Context, p *ledger.Placement) string {
+	if err := a.Local.CheckPrivileges(p); err != nil {
+		return err.Error()
+	}
 	if !a.Hosts.Answers(p.Node) {
 		return ""
 	}

@@ -9,11 +9,15 @@ import (
 	"ddocker/api/options"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // resolveVolumes gives the body of a create the engines' names of its volumes, and checks the caller's right to them. Typed are
 // the mounts that the client has sent; additional_options have added the others.
 func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessage, typed []wish.Mount, overlay *options.Overlay, o *Order) error {
+	if c.Row != nil && c.Row.Path == protocol.PathDebug { // a copy has its original's volumes, which the holder checks
+		return nil
+	}
 	if all, err := wish.ListMounts(top); !slices.ContainsFunc(all, wish.Mount.IsVolume) {
 		return err
 	}

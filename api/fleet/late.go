@@ -18,11 +18,11 @@ import (
 const LateFor = time.Minute
 
 // IsLate reports whether a placement, which may be nil, has left the line before its client's start has arrived.
-func IsLate(p *ledger.Placement) bool { return p != nil && p.Start == ledger.StartDue && !p.HasTurn() }
+func IsLate(p *ledger.Placement) bool { return p.IsStartDue() && !p.HasTurn() }
 
 // TakeStart records that a start has arrived, and reports whether it was due. It returns the container as it is then.
 func (a *Fleet) TakeStart(ctx context.Context, t ledger.Target) (now ledger.Target, due bool, err error) {
-	if t.Placement == nil || t.Placement.Start != ledger.StartDue {
+	if !t.Placement.IsStartDue() {
 		return t, false, nil
 	}
 	p, err := a.change(ctx, ledger.Command{TakeStart: &ledger.TakeStart{Placement: t.Placement.ID}})
@@ -30,6 +30,29 @@ func (a *Fleet) TakeStart(ctx context.Context, t ledger.Target) (now ledger.Targ
 		return t, false, err
 	}
 	return targetOf(p), true, nil
+}
+
+// countTimeout bounds the proposal of a [ledger.CountClient].
+const countTimeout = 10 * time.Second
+
+// AwaitTurnToStart is [Fleet.AwaitTurn] for a client that sends its start when it has the answer.
+func (a *Fleet) AwaitTurnToStart(ctx context.Context, t ledger.Target) (ledger.Target, error) {
+	if !t.Placement.HoldsClientsBack() || !ledger.See(a.Cfg.Log, (*ledger.Ledger).CountsClients) {
+		return a.AwaitTurn(ctx, t)
+	}
+	count := func(gone bool) (counted bool) { // the client goes on waiting without a leader
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), countTimeout)
+		defer cancel()
+		_, err := a.change(ctx, ledger.Command{CountClient: &ledger.CountClient{Placement: t.Placement.ID, Gone: gone}})
+		return err == nil
+	}
+	counted := count(false)
+	now, err := a.AwaitTurn(ctx, t)
+	hasGone := ctx.Err() != nil || err != nil && a.Refresh(t).Placement.Waits()
+	if counted && hasGone {
+		count(true)
+	}
+	return now, err
 }
 
 // CheckLate returns an error unless a container that has left the line runs, or has ended a moment ago.

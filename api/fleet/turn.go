@@ -39,11 +39,14 @@ func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start led
 	if start == ledger.StartArrived && t.Placement.HasTurn() {
 		return a.AwaitStart(ctx, t)
 	}
-	return a.AwaitTurn(ctx, t)
+	return a.AwaitTurnToStart(ctx, t)
 }
 
 // JoinLine puts a resting container in line.
 func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
+	if err := a.Local.CheckPrivileges(p); err != nil {
+		return targetOf(p), err
+	}
 	status, failure := a.readState(ctx, p)
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: status == "created", Start: start}
 	hasFailed := p.Job != nil && p.Why != "" || len(p.Volumes) > 0 && failure != ""
@@ -249,7 +252,7 @@ func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, 
 			t = targetOf(p)
 		case p == nil || p.State() == ledger.StateResting:
 			err = leftLine(t.Name, p)
-		case p.Called() && p.IsMade() && !p.IsMigrating():
+		case p.Called() && !p.HoldsClientsBack():
 			t, err = a.Readied(ctx, p)
 		default:
 			return false, a.RefuseBlocked(p)

@@ -171,7 +171,15 @@ func (l *Local) AdmitClusterStart(ctx context.Context, container string) (done f
 
 // ready makes a container ready to start: see PathReady.
 func (l *Local) ready(w http.ResponseWriter, r *http.Request) {
-	id, err := l.Cfg.Node.ReadyContainer(r.Context(), r.URL.Query().Get("container"))
+	container := r.URL.Query().Get("container")
+	// A start that will be refused takes no resources, and does not recreate a job's member, which would lose its exit code.
+	if ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) bool { return lg.PlacementOf(container).State() == ledger.StateResting }) {
+		if err := l.AdmitStart(r.Context(), container); err != nil {
+			wire.FailWith(w, err)
+			return
+		}
+	}
+	id, err := l.Cfg.Node.ReadyContainer(r.Context(), container)
 	if err != nil {
 		wire.FailWith(w, err)
 		return

@@ -108,14 +108,28 @@ func (l *Local) AdmitCreate(ctx context.Context, p *ledger.Placement, body []byt
 	if err := l.admitVolumes(ctx, p, lenders...); err != nil {
 		return nil, err
 	}
-	found, err := l.admitMounts(ctx, p, &create.HostConfig.mounts)
-	if err == nil {
-		err = l.checkServers(ctx, found)
-	}
-	return body, err
+	return body, l.admitContainer(ctx, p, &create.HostConfig.mounts, true)
 }
 
-// AdmitStart returns an error if the mounts or networks of a container that is about to start are not allowed, or cannot be used.
+// admitContainer is the check of what the owner of a placement, which may be nil, may do now. Every create and every start on this
+// host passes it. Runs is false for a copy of files, which needs only the mounts.
+func (l *Local) admitContainer(ctx context.Context, p *ledger.Placement, has *mounts, runs bool) error {
+	found, err := l.admitMounts(ctx, p, has)
+	if err == nil && runs {
+		err = l.CheckPrivileges(p)
+	}
+	if err != nil {
+		return err
+	}
+	return l.checkServers(ctx, found)
+}
+
+// CheckPrivileges is the part of that check that any node can make, before work that a refusal would waste.
+func (l *Local) CheckPrivileges(p *ledger.Placement) error {
+	return ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) error { return lg.CheckPrivileges(p) })
+}
+
+// AdmitStart returns an error if the privileges, mounts or networks of a container that is about to start are not allowed, or cannot be used.
 func (l *Local) AdmitStart(ctx context.Context, container string) error {
 	return l.admitUse(ctx, container, true)
 }
@@ -131,7 +145,7 @@ func (l *Local) admitUse(ctx context.Context, container string, starts bool) err
 		HostConfig      struct{ NetworkMode string }
 		NetworkSettings struct{ Networks map[string]struct{} }
 	}
-	if err := l.Inspect(ctx, container, &has); err != nil && p != nil && l.gateFor(p.Owner) != nil {
+	if err := l.Inspect(ctx, container, &has); err != nil && p != nil && l.gateFor(p.RulesUser()) != nil {
 		return err
 	}
 	if starts && p != nil { // the engine joins networks by name, and that of a removed one may be another user's by now
@@ -142,11 +156,7 @@ func (l *Local) admitUse(ctx context.Context, container string, starts bool) err
 		}
 		p = &joining
 	}
-	found, err := l.admitMounts(ctx, p, &has.mounts)
-	if err != nil {
-		return err
-	}
-	return l.checkServers(ctx, found)
+	return l.admitContainer(ctx, p, &has.mounts, starts)
 }
 
 // checkServers returns the first refusal of checkServer.
@@ -253,12 +263,12 @@ func (l *Local) gateFor(owner string) *admission.Gate {
 // containers. The gate is nil if there is nothing to check, and with an error.
 func (l *Local) rulesFor(p *ledger.Placement) (g *admission.Gate, shared *wish.Wish, err error) {
 	if p != nil {
-		g = l.gateFor(p.Owner)
+		g = l.gateFor(p.RulesUser())
 	}
 	if g == nil {
 		return nil, nil, nil
 	}
-	if shared, err = l.SharedWish(g.Settings, p.Owner); err != nil {
+	if shared, err = l.SharedWish(g.Settings, g.User); err != nil {
 		return nil, nil, err
 	}
 	return g, shared, nil
@@ -327,6 +337,9 @@ func (l *Local) sharedPaths(shared *wish.Wish) []wish.MountWish {
 // checkObjects returns an error if a network or a volume of the container belongs to another user
 // by now.
 func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
+	if l.gateFor(p.Owner) == nil {
+		return nil
+	}
 	given := l.OptionVolumes(p.Owner)
 	l.Cfg.Log.View(func(l *ledger.Ledger) {
 		for kind, names := range map[ledger.Kind][]string{ledger.Network: p.Networks, ledger.Volume: p.Volumes} {

@@ -283,13 +283,16 @@ func TestAMoveNamesNothingOfOtherUsers(t *testing.T) {
 		w.As("carol", ledger.Member)
 		h.Want(http.StatusForbidden, "belongs to bob", wire.Post, movePath, `{}`)
 		h.Want(http.StatusForbidden, "belongs to bob", wire.Del, movePath, "")
-		w.Allow()
 		w.SetVisibility("own")
 		h.Want(http.StatusNotFound, "No such container", wire.Get, movePath, "")
 		w.As("bob", ledger.Member)
-		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too", "only an admin can move it, because Privileged is not allowed for ordinary users")
+		wantRefusal(w, protocol.KindTied, `{}`, ledger.HiddenContainer+" uses volume work, too")
+		w.Allow()
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/diary?force=1", "")
+		wantRefusal(w, protocol.KindTied, `{}`, "which is not in the setting")
+		w.Allow(settings.AllowPrivileged)
+		w.SetVisibility("own")
 		askMove(w, `{}`)
 		w.As("bob", ledger.Member)
 		if m := finishMove(w); m.Stage != protocol.MoveDone || m.By != "" {
@@ -759,6 +762,22 @@ func TestAMoveWarnsOfALogThatItCannotCopy(t *testing.T) {
 		runNotebook(h, `"LogConfig":{"Type":"journald"}`)
 		for _, move := range []string{`"host":"n2"`, `"nanoCpus":1000000000`} {
 			w.WantWords(strings.Join(askMove(w, `{"dryRun":true,`+move+`}`).Warnings, "\n"), "the log of nb is not copied", "journald")
+		}
+	})
+}
+
+func TestOnlyAnAdminMovesRightsThatAnAdminHasGiven(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		w.As("bob", ledger.Member)
+		h.Create("own", apitest.Busybox)
+		w.As("alice", ledger.Admin)
+		runNotebook(h, `"Privileged":true`)
+		h.Want(http.StatusOK, "", wire.Post, protocol.PathChown+"?to=bob&kind=container&names=nb", "")
+		w.As("bob", ledger.Member)
+		wantRefusal(w, protocol.KindTied, `{}`, "only an admin can move it, because Privileged is not allowed for ordinary users")
+		w.As("alice", ledger.Admin)
+		if askMove(w, `{}`); !finishMove(w).Runs {
+			t.Error("the container does not run after its move")
 		}
 	})
 }

@@ -65,6 +65,9 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 		m.addBar(`it was given up or replaced (save its files with "ddocker cp %s:PATH .")`, m.Name)
 		return nil
 	}
+	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyForbidden(m.p) }); why != "" {
+		m.addBar(`%s (an admin can change that setting, or take the container over with "ddocker chown")`, why)
+	}
 	neighbours, err := m.listNeighbours(ctx)
 	if err != nil {
 		return err

@@ -142,8 +142,12 @@ func (a *Moves) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) erro
 	return nil
 }
 
-// checkRestoredRights refuses to take powers over a host to another one, if the caller could not give them to a new container.
+// checkRestoredRights refuses to take powers over a host to another one, if the owner has lost them, or the caller could not give
+// them to a new container.
 func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) error {
+	if why := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyForbidden(&plan.Before.Placement) }); why != "" {
+		return wire.Forbidden(`container %s cannot be restored, because %s: an admin can change that setting, and "ddocker cp --from-backup" reads its files`, plan.Before.Placement.Name, why)
+	}
 	if a.Who(c).Admin() {
 		return nil
 	}

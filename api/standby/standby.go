@@ -88,6 +88,8 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 		return preparing, "its standby host " + standby + " has no copy of it yet"
 	case ledger.GapOutdated:
 		return preparing, "the copy on its standby host " + standby + " is from before its last change"
+	case ledger.GapForbidden:
+		return unprotected, is.Detail
 	case ledger.GapTooOften:
 		return unprotected, fmt.Sprintf("it has failed over or was restarted %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
 	case ledger.GapFailed:

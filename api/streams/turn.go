@@ -35,10 +35,14 @@ func (a *Streams) followForWait(c *fleet.Call, t ledger.Target) (*fleet.Call, le
 	case !p.HasTurn() && (!fleet.IsLate(p) || time.Since(p.Woke) > fleet.LateFor):
 		return c, t, nil
 	case !p.HasTurn(): // the exit that it means may be over
-	case until == "" || until == "not-running", until == "next-exit" && p.Job != nil && p.Start != ledger.StartDue:
+	case until == "" || until == "not-running", until == "next-exit" && p.Job != nil && !p.IsStartDue():
 		t, err = a.AwaitStart(c.Context(), t) // to its engine, it has ended with the code 0 until then
 	default: // the client sends its start when it has the headers of the answer
-		if t, err = a.AwaitTurn(c.Context(), t); t.Placement.HasTurn() {
+		await := a.AwaitTurnToStart
+		if p.Start != ledger.StartDue || p.Clients > 0 { // the client that starts the container is another one, if there is any
+			await = a.AwaitTurn
+		}
+		if t, err = await(c.Context(), t); t.Placement.HasTurn() {
 			return c, t, err
 		}
 	}

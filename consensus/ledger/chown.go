@@ -209,6 +209,7 @@ func (l *Ledger) chown(c *Chown, at time.Time) Result {
 			given[b.Key] = c.To
 		default:
 			p := *l.placements[b.Key]
+			p.Privileges = l.privilegesAfterChown(&p)
 			p.Owner, p.Account, p.Given = c.To, "", at.UTC()
 			l.replace(&p)
 		}
@@ -231,6 +232,7 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 	l.lost, l.lostObjects, l.lostImages = slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages)
 	for i := range l.lost {
 		if p := &l.lost[i].Placement; given(KindContainer, p.ID, p.Owner) {
+			p.Privileges = l.privilegesAfterChown(p)
 			p.Owner, p.Account, p.Given = c.To, "", at.UTC()
 		}
 		networks := slices.Clone(l.lost[i].Networks)

@@ -74,6 +74,7 @@ type Command struct {
 	Mute      *Mute              `json:"mute,omitempty"`
 
 	Unblock     *Unblock     `json:"unblock,omitempty"`
+	CountClient *CountClient `json:"countClient,omitempty"`
 	ExpectStart *ExpectStart `json:"expectStart,omitempty"`
 
 	StartTransfer   *StartTransfer   `json:"startTransfer,omitempty"`
@@ -135,7 +136,7 @@ func (c *Command) Overrides() bool {
 		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
 		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
 		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
-		c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil || c.Announce != nil ||
+		c.CountClient != nil || c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil || c.Announce != nil ||
 		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
 }
 
@@ -281,6 +282,8 @@ type Reserve struct {
 	// Apart says that the user chose the host by name. The networks may then have their home on
 	// another host.
 	Apart bool `json:"apart,omitempty"`
+	// Privileges are as in Placement.
+	Privileges Privileges `json:"privileges,omitzero"`
 	// Avoids are as in Placement.
 	Avoids []Avoid `json:"avoids,omitempty"`
 	// Spread lets its networks spread to another host, if they can.

@@ -92,6 +92,7 @@ const (
 	GapUnstarted Gap = "unstarted" // this container has never run
 	GapEnded     Gap = "ended"
 	GapPaused    Gap = "paused"
+	GapForbidden Gap = "forbidden"  // see [Ledger.WhyForbidden]
 	GapTooOften  Gap = "too-often"  // see MaxFailovers
 	GapFailed    Gap = "failed"     // it has no usable copy, and the last try to make one has failed
 	GapNoStandby Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
@@ -114,7 +115,7 @@ type Protection struct {
 	Copy *Copy
 	// Volumes would get their files from it, under these names. They are set without a Gap.
 	Volumes []MountedVolume
-	// Detail is the path in the container for GapVolume. For GapFailed, GapTied, GapUnfit and GapNoRoom it has the reason in words.
+	// Detail is the path in the container for GapVolume. For GapForbidden, GapFailed, GapTied, GapUnfit and GapNoRoom it has the reason in words.
 	Detail string
 	// Until is when GapTooOften ends.
 	Until time.Time
@@ -140,6 +141,9 @@ func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Pro
 	is := Protection{Gap: l.GapOfState(p)}
 	if is.Gap != GapNone {
 		return is, nil
+	}
+	if why := l.WhyForbidden(p); why != "" {
+		return Protection{Gap: GapForbidden, Detail: why}, nil
 	}
 	b := cmp.Or(p.Copying(), &Backup{})
 	is.Standby, is.Copy = b.Keeper.Node, l.StandbyCopy(p)

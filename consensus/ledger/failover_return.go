@@ -57,7 +57,7 @@ func (l *Ledger) resume(d Displaced, node string) {
 		return
 	}
 	now, p := l.placements[d.Placement], *d.Former
-	p.Owner, p.Account, p.Given = now.Owner, now.Account, now.Given
+	p.Owner, p.Account, p.Given, p.Privileges = now.Owner, now.Account, now.Given, now.Privileges
 	p.Time, p.Spare, p.Muted = now.Time, now.Spare, now.Muted
 	p.Run, p.Endpoints, p.Bare, p.Preemption = now.Run, now.Endpoints, nil, nil
 	p.Failovers = except(p.Failovers, func(f *Failover) bool { return *f == p.LastFailover() })

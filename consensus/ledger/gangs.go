@@ -252,7 +252,7 @@ func (l *Ledger) halt(c *Halt) Result {
 	case c.Kind == OutcomeStopped:
 		l.changeGang(p.Job.Name, func(p *Placement, g *Gang) {
 			if p.Stopped = !p.Succeeded(); g.IsLaunched() {
-				p.Start = "" // the next start is a new one
+				p.Start, p.Clients = "", 0 // the next start is a new one
 			}
 		})
 	case g.Phase == "" || !c.IsOf(p):

@@ -58,6 +58,7 @@ func (l *Ledger) AllAsLost() Things {
 	}
 	for i := range t.Containers {
 		t.Containers[i].Placement.forgetMigrations()
+		t.Containers[i].Placement.Clients = 0
 		t.Containers[i].Placement.Run = 0 // the heir may have hosts that read no runs
 	}
 	for _, o := range l.allObjects() {

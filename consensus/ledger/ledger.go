@@ -132,6 +132,8 @@ type Placement struct {
 	Created   time.Time     `json:"created"` // the leader's time when it was reserved
 	// Account replaces the owner in quotas and usage. Only an administrator can set it: see [Placement.CountsFor].
 	Account string `json:"account,omitempty"`
+	// Privileges are checked again at every create and start: see [Ledger.CheckPrivileges].
+	Privileges Privileges `json:"privileges,omitzero"`
 	// Networks and Volumes are the names of the networks and volumes that it uses.
 	Networks []string `json:"networks,omitempty"`
 	Volumes  []string `json:"volumes,omitempty"`
@@ -205,6 +207,8 @@ type Placement struct {
 	StopOwed bool `json:"stopOwed,omitempty"`
 	// Start says whether the start of the client that has put it in line is still to come.
 	Start ClientStart `json:"start,omitempty"`
+	// Clients counts the clients that have waited for its place, and whose starts are still to come: see [CountClient].
+	Clients int `json:"clients,omitempty"`
 	// Tried are the hosts on which it could not be made when it was called there.
 	Tried []Try `json:"tried,omitempty"`
 	// Given is the leader's time when it last got another owner. The label of its container may name a former one.
@@ -356,6 +360,8 @@ func (l *Ledger) apply(c *Command, at time.Time) Result {
 		return l.putFirst(c.First)
 	case c.Terms != nil:
 		return l.setTerms(c.Terms)
+	case c.CountClient != nil:
+		return l.countClient(c.CountClient)
 	case c.TakeStart != nil:
 		return l.takeStart(c.TakeStart)
 	case c.Ready != nil:

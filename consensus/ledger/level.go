@@ -194,7 +194,7 @@ func since(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return max(c.Raise.To, firstLevel+1)
-	case c.ofLags(), c.ofImageMounts():
+	case c.ofLags(), c.hasPrivileges(), c.CountClient != nil, c.ofImageMounts():
 		return level24
 	case c.Announce != nil, c.Configure != nil && c.Configure.AdminPrune != "":
 		return level24

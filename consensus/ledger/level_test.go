@@ -114,9 +114,13 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.Barred", "Move.Beside.Barred")                                                                                             // not in the JSON
 	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see since
 	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.Cards.Sharing", "Configure.Types.Share")                        // see since
-	later = append(later, "Move.Beside.Account", "Move.Beside.Request.GPUs.Share")                                                                            // see since
-	later = append(later, "Observe.Containers.Grant.Share.Bytes", "Observe.Containers.Grant.Share.Total")                                                     // see since
-	later = append(later, "Register.Capacity.Cards.Reserved")                                                                                                 // not in the JSON
+	later = append(later, "Configure.AdminPrune")                                                                                                             // see since
+	for _, field := range []string{"Words", "Paths", "User"} {                                                                                                // see since
+		later = append(later, "Reserve.Privileges."+field, "Move.Beside.Privileges."+field)
+	}
+	later = append(later, "Move.Beside.Account", "Move.Beside.Request.GPUs.Share")                        // see since
+	later = append(later, "Observe.Containers.Grant.Share.Bytes", "Observe.Containers.Grant.Share.Total") // see since
+	later = append(later, "Register.Capacity.Cards.Reserved")                                             // not in the JSON
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
 	}

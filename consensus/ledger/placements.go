@@ -146,7 +146,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, ImageMounts: c.ImageMounts, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
-		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids,
+		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges,
 	}, nil
 }
 

@@ -379,7 +379,7 @@ func (l *Ledger) endPreempted(p *Placement) {
 		end := *p.End
 		end.Cause, p.End = CausePreempted, &end
 	}
-	if p.Start = ""; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
+	if p.Start, p.Clients = "", 0; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
 		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
 	}
 	l.returnIfInVain(p)

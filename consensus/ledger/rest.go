@@ -282,7 +282,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	}
 	p := *old
 	l.beginRun(&p)
-	if p.Why, p.Start = "", c.Start; p.Gang() == nil {
+	if p.Why, p.Start, p.Clients = "", c.Start, 0; p.Gang() == nil {
 		p.Stopped, p.Preemption = false, nil
 		p.changeJob((*Job).beginAnew)
 	}

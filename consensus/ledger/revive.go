@@ -299,7 +299,7 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
 	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
-	p.Name, p.Seen = plan.Name, Sighting{}
+	p.Name, p.Seen, p.Clients = plan.Name, Sighting{}, 0
 	p.Volumes = except(p.Volumes, func(name *string) bool {
 		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
 	})
@@ -347,6 +347,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	}
 	p := &before.Placement
 	p.Owner, p.Account, p.Given, p.Preemption = now.Owner, now.Account, now.Given, nil
+	p.Privileges = now.Privileges
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
 	if m.Revival.Failover {
 		p.changeLastFailover(func(f *Failover) { f.Why = why })

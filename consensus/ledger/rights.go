@@ -32,7 +32,7 @@ func withoutCommon(c Command) Command {
 	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
 	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
 	c.SetBackup, c.RestoreVolume, c.Stop, c.Announce = nil, nil, nil, nil
-	c.Unblock, c.ExpectStart, c.Recode = nil, nil, nil
+	c.Unblock, c.ExpectStart, c.Recode, c.CountClient = nil, nil, nil, nil
 	c.StartTransfer, c.AllowFollow, c.AllowRoam = nil, nil, nil
 	if c.AbortTransfer != nil && c.AbortTransfer.Node == "" {
 		c.AbortTransfer = nil

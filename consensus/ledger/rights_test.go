@@ -71,6 +71,7 @@ var rights = []struct {
 	{"it is unblocked", Command{Unblock: &Unblock{Placement: "p"}}, true, true},
 	{"it is about to restart", Command{ExpectStart: &ExpectStart{Placement: "p"}}, true, true},
 	{"it is first", Command{First: &First{Placement: "p"}}, true, true},
+	{"a client waits for it", Command{CountClient: &CountClient{Placement: "p"}}, true, true},
 	{"its start has arrived", Command{TakeStart: &TakeStart{Placement: "p"}}, true, true},
 	{"it waits no more", Command{Rest: &Rest{Placement: "p", Quit: true}}, true, true},
 	{"it is to wait", Command{Wake: &Wake{Placement: "p", Node: "a", Wait: true}}, true, true},

@@ -39,6 +39,9 @@ func (n *Runners) hasUnconfirmed(p *ledger.Placement) bool {
 // readyCalled does all that can fail before the start of a called container, and returns the container to start.
 func (n *Runners) readyCalled(r *runner, p *ledger.Placement) (id string, err error) {
 	n.Cfg.Crash.At(crash.TurnCalled)
+	if err := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckPrivileges(p) }); err != nil {
+		return "", err
+	}
 	if n.recall(r).Examined {
 		if err := n.KeepHere(n.Life, p.Container); err != nil {
 			return "", err

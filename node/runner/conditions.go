@@ -333,11 +333,11 @@ func (l *Look) wasStarted() bool {
 func (l *Look) clientAwaitedUntil() time.Time {
 	p := l.Placement
 	switch {
-	case p.Gang() != nil, p.Start == ledger.StartArrived:
+	case p.Gang() != nil, p.Start == ledger.StartArrived && !p.IsStartDue():
 		return time.Time{}
-	case p.Job != nil && p.Start != ledger.StartDue:
+	case p.Job != nil && !p.IsStartDue():
 		return time.Time{}
-	case !l.Container.Attended && !p.Turn.Stays: // "start --attach" leaves no sign in a container
+	case !l.Container.Attended && !p.Turn.Stays && p.Clients == 0: // "start --attach" leaves no sign in a container
 		return time.Time{}
 	}
 	return later(l.Memory.CalledAt, l.Memory.Readied).Add(attachWithin)

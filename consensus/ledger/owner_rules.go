@@ -1,0 +1,82 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Privileges are what a client has asked of the settings "allow" and "bind_roots" for a container. An inspection cannot tell them
+// from what additional_options, the cluster and the engine have added. They are not recorded below level 24.
+type Privileges struct {
+	// Words are the narrowest words of "allow" that admit the container.
+	Words []string `json:"words,omitempty"`
+	// Paths are the mounted paths of the host. Only the holder can check where their links lead.
+	Paths []string `json:"paths,omitempty"`
+	// User replaces the owner in both settings: an administrator has recreated that user's container.
+	User string `json:"user,omitempty"`
+}
+
+// IsZero reports whether nothing is recorded.
+func (p Privileges) IsZero() bool { return len(p.Words)+len(p.Paths) == 0 && p.User == "" }
+
+// KeepsPrivileges reports whether all nodes read Privileges.
+func (l *Ledger) KeepsPrivileges() bool { return l.level >= level24 }
+
+func (c *Command) hasPrivileges() bool {
+	switch {
+	case c.Reserve != nil:
+		return !c.Reserve.Privileges.IsZero()
+	case c.Move != nil:
+		return c.Move.Beside != nil && !c.Move.Beside.Privileges.IsZero()
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return !lost.Placement.Privileges.IsZero() })
+	}
+	return false
+}
+
+// RulesUser returns the user whose "allow" and "bind_roots" hold for the placement.
+func (p *Placement) RulesUser() string { return cmp.Or(p.Privileges.User, p.Owner) }
+
+// WhyForbidden says which privilege of a placement, which may be nil, its owner does not have now, or returns "".
+func (l *Ledger) WhyForbidden(p *Placement) string {
+	if p == nil || p.Owner == "" || l.RoleOf(p.RulesUser()) == Admin {
+		return ""
+	}
+	for _, word := range p.Privileges.Words {
+		if !l.settings.Permits(word) {
+			return fmt.Sprintf(`it needs %q, which is not in the setting "allow"`, word)
+		}
+	}
+	for _, path := range p.Privileges.Paths {
+		isBelow := func(root string) bool { return strings.HasPrefix(path+"/", root+"/") }
+		if !slices.ContainsFunc(l.settings.Roots(p.RulesUser()), isBelow) {
+			return fmt.Sprintf(`it mounts %s, which is not in the setting "bind_roots" for %s`, path, p.RulesUser())
+		}
+	}
+	return ""
+}
+
+// CheckPrivileges returns the refusal of every create and start for a placement that is forbidden, whoever asks. A move that
+// has stopped a container may start it again, because stricter settings end no run.
+func (l *Ledger) CheckPrivileges(p *Placement) error {
+	why := l.WhyForbidden(p)
+	if why == "" || p.IsPausedByMove() && !p.IsFrozen() {
+		return nil
+	}
+	return refuse(Conflict, `container %s may not run, because %s: an admin can change that setting (see "ddocker config show"), `+
+		`and "ddocker commit" saves the container's files for a new one`, p.Name, why).Refusal
+}
+
+// privilegesAfterChown returns the privileges of a placement that its owner is about to lose. An administrator who gives a
+// container away grants the words that users lack. Paths are never granted: the new owner may be able to change their links.
+func (l *Ledger) privilegesAfterChown(p *Placement) Privileges {
+	after := Privileges{Paths: p.Privileges.Paths}
+	for _, word := range p.Privileges.Words {
+		if l.RoleOf(p.RulesUser()) != Admin || l.settings.Permits(word) {
+			after.Words = append(after.Words, word)
+		}
+	}
+	return after
+}
