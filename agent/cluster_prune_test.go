@@ -41,6 +41,9 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		s.world.must(s.revive())
 		s.eventually("nb runs", func() bool { return s.start() == nil })
 		s.wantFiles(keeper, "nb", "first")
+		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "volume data") {
+			t.Errorf("after the restore kim is told: %s", told)
+		}
 
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		time.Sleep(sweptWithin)

@@ -39,11 +39,19 @@ type Deletion struct {
 	// Index and Left tell a volume from a newer volume of its name, and from itself once it is given up.
 	Index uint64 `json:"index,omitempty"`
 	Left  bool   `json:"left,omitempty"`
-	// Stage names its newest backup, if it had one.
-	Stage string `json:"stage,omitempty"`
+	// Stage names its newest backup, if it had one, and Volumes are the volumes in that backup.
+	Stage   string   `json:"stage,omitempty"`
+	Volumes []string `json:"volumes,omitempty"`
 }
 
 func (d *Deletion) isOf(kind Kind, key string) bool { return d.Kind == kind && d.Key == key }
+
+// IsVolumeIn reports whether a container's copy has the files of the deleted volume. The ledger learns of an anonymous
+// volume late, but its name is unique.
+func (d *Deletion) IsVolumeIn(c *Copy) bool {
+	existed := d.Index < c.Index || anonymous.MatchString(d.Key)
+	return d.Kind == Volume && existed && slices.ContainsFunc(c.Volumes, func(v MountedVolume) bool { return v.Name == d.Key })
+}
 
 // KeepsDeletions reports whether all nodes read [Announce].
 func (l *Ledger) KeepsDeletions() bool { return l.level >= level24 }
@@ -81,6 +89,9 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 	}
 	if backup != nil {
 		d.Stage = backup.Stage
+		for _, v := range backup.Volumes {
+			d.Volumes = append(d.Volumes, v.Name)
+		}
 	}
 	return &d
 }

@@ -50,6 +50,28 @@ func TestADeletionIsRecordedUnlessTheOwnerHasAskedForIt(t *testing.T) {
 	}
 }
 
+func TestTheDeletionOfAGivenContainerIsRecordedUnlessItsOwnerHasAnnouncedIt(t *testing.T) {
+	l := sharing(t, settings.Limit{}, 1)
+	l.level = level24
+	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{{ID: "a", Name: "own"}, {ID: "b", Name: "taken"}, {ID: "c", Name: "nobodys"}}}})
+	l.give("a", "kim")
+	l.give("b", "kim")
+	must(t, l, Command{Announce: &Announce{Kind: KindContainer, Key: "a", By: "kim"}})
+	must(t, l, Command{Observe: &Observe{Node: "n1"}})
+	if list := l.Deletions(); len(list) != 1 || list[0].Name != "taken" {
+		t.Errorf("deleted are %+v", list)
+	}
+}
+
+func TestAnEarlierCopyHasAnAnonymousVolumeButNoNewNamedOne(t *testing.T) {
+	for name, want := range map[string]bool{"data": false, fmt.Sprintf("%064d", 1): true} {
+		d := Deletion{Kind: Volume, Key: name, Index: 2}
+		if d.IsVolumeIn(&Copy{Index: 1, Volumes: []MountedVolume{{Name: name}}}) != want {
+			t.Errorf("%s: want %t", name, want)
+		}
+	}
+}
+
 func TestManyDeletionsOfOneUserHideNoneOfAnother(t *testing.T) {
 	l := New()
 	l.addDeletion(Deletion{Key: "thesis", Owner: "kim"})

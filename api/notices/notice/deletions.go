@@ -69,9 +69,13 @@ func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 }
 
 func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
+	var restored []string // volumes that have come back with their containers
 	for _, d := range l.Deletions() {
-		isCertain := d.By != "" || now.Sub(d.At) >= unaskedTime
-		if r.Gets(d.Owner) && isCertain && !l.IsListed(&d) {
+		switch {
+		case !r.Gets(d.Owner), d.By == "" && now.Sub(d.At) < unaskedTime:
+		case l.IsListed(&d):
+			restored = append(restored, d.Volumes...)
+		case d.Stage != "", !slices.Contains(restored, d.Key):
 			list = append(list, loss{Deletion: d})
 		}
 	}
@@ -128,8 +132,7 @@ func findWayBack(l *ledger.Ledger, d *loss) (remains, Text) {
 			continue
 		}
 		isOwn := d.Kind == ledger.KindContainer && p.ID == d.Key
-		hasVolume := d.Kind == ledger.Volume && c.Index > d.Index && slices.ContainsFunc(c.Volumes, func(v ledger.MountedVolume) bool { return v.Name == d.Key })
-		if !isOwn && !hasVolume {
+		if !isOwn && !d.IsVolumeIn(c) {
 			continue
 		}
 		ways := say("read it with %s", command("ddocker cp --from-backup "+l.CopyRef(p)+":PATH ."))
