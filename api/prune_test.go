@@ -42,7 +42,7 @@ func readRemovals(w *apitest.World, user string) (texts []string) {
 	w.Settle()
 	time.Sleep(5 * time.Second)
 	w.As(user, ledger.Member)
-	for _, n := range apitest.Read[[]protocol.Notice](w, w.Hosts[1].Want(http.StatusOK, "", wire.Get, protocol.PathNotices, "")) {
+	for _, n := range apitest.Read[[]protocol.Notice](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, protocol.PathNotices, "")) {
 		if n.Event == protocol.NoticeRemoved {
 			texts = append(texts, n.Text)
 		}
@@ -108,6 +108,13 @@ func TestAPruneRemovesNoMoreThanItsDryRunHasShown(t *testing.T) {
 		}
 		apitest.WantList(t, "bob's notices", readRemovals(w, "bob"))
 		apitest.WantList(t, "alice's notices", readRemovals(w, "alice"))
+	})
+}
+
+func TestAnOwnerIsToldOfWhatIsLostWithAHost(t *testing.T) {
+	withPrunables(t, "", func(w *apitest.World, _ *apitest.Host) {
+		w.Propose(ledger.Command{Remove: &ledger.Remove{Node: "id-n2"}})
+		w.WantWords(strings.Join(readRemovals(w, "bob"), "\n"), "container bob on n2 was lost with the host")
 	})
 }
 
