@@ -561,3 +561,17 @@ func TestAServiceThatHasInheritedAnAnonymousVolumeMovesAwayAndBack(t *testing.T)
 		}
 	})
 }
+
+func TestTheOwnerHearsOfTheVolumeThatAnAdministratorRemovesWithAnOldContainer(t *testing.T) {
+	withShop(t, "rows", func(s *shop) {
+		s.far.FailAndSettle()
+		s.down("")
+		s.do(wire.Del, "/volumes/rows", "")
+		s.comeBack()
+		s.As("alice", ledger.Admin)
+		s.do(wire.Del, "/containers/db-on-n2?v=1", "")
+		s.As("carol", ledger.Member)
+		s.Settle()
+		s.h.Want(http.StatusOK, "volume rows-on-n2 on n2 was removed by alice", wire.Get, protocol.PathNotices, "")
+	})
+}

@@ -14,14 +14,26 @@ import (
 
 // purgeThings deletes a user's things, and returns those that are left. It keeps what all users' containers get.
 func (a *app) purgeThings(ctx context.Context, cluster *connection, user string, all []protocol.Thing) (left []protocol.Thing, failed error) {
-	var deleted, absent, lost []protocol.Thing
-	for _, t := range all { // containers come first
+	var deleted, absent, lost, backups []protocol.Thing
+	nodes, _ := cluster.nodes(ctx) // only older agents need this check: they would give things up, and report a success
+	for _, t := range all {        // containers come first
 		if t.Shared {
 			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" uses it for the containers of all users", t.Kind, t.Name))
 			left = append(left, t)
 			continue
 		}
-		err := purgeThing(ctx, cluster, user, t)
+		var err error
+		switch isDown := func(n protocol.Node) bool { return n.Name == t.Host && n.State == "down" }; {
+		case t.Lost && t.Backup: // an older cluster refuses the removal otherwise
+			if err = purgeBackup(ctx, cluster, user, protocol.PathBackup, t.Ref); err == nil {
+				backups = append(backups, t)
+			}
+		case !t.Lost && slices.ContainsFunc(nodes, isDown):
+			err = fmt.Errorf(`%s %s was not deleted, because host %s is down: see "ddocker nodes"`, t.Kind, t.Name, t.Host)
+		}
+		if err == nil {
+			err = purgeThing(ctx, cluster, user, t)
+		}
 		refusal, isRefused := errors.AsType[*apiError](err)
 		isAbsent := isRefused && refusal.status == http.StatusNotFound
 		switch {
@@ -39,6 +51,7 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 		}
 	}
 	a.printThings("Deleted:", deleted)
+	a.printThings("Deleted the backups of:", backups)
 	a.printThings("Gone with their containers, or removed meanwhile:", absent)
 	a.printThings("Not deleted, because they are missing from their hosts; if they come back, run this command again:", lost)
 	return left, failed
@@ -52,11 +65,6 @@ func purgeThing(ctx context.Context, cluster *connection, user string, t protoco
 	case "container":
 		query.Set("force", "1")
 		query.Set("v", "1")
-	}
-	if t.Backup && t.Lost { // an older cluster refuses the removal otherwise
-		if err := purgeBackup(ctx, cluster, user, protocol.PathBackup, ref); err != nil {
-			return err
-		}
 	}
 	return cluster.delete(ctx, "/"+t.Kind+"s/"+ref, query)
 }

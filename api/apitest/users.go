@@ -29,7 +29,7 @@ func (w *World) directory() *accounts.Directory {
 		w.Mu.Lock()
 		defer w.Mu.Unlock()
 		if at := slices.IndexFunc(w.Accounts, func(a string) bool { return strings.EqualFold(a, name) }); at >= 0 {
-			return &user.User{Username: w.Accounts[at], Uid: strconv.Itoa(70000 + at)}, nil
+			return &user.User{Username: w.Accounts[at], Uid: strconv.Itoa(70000 + at), Gid: strconv.Itoa(70000 + at)}, nil
 		}
 		return user.Lookup(name)
 	}

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -64,6 +65,14 @@ func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
 		}
 	})
 	return err
+}
+
+// findLeftVolumes returns the volumes NAME-on-HOST that "rm -v" removes with a displaced container.
+func (a *Containers) findLeftVolumes(t ledger.Target) []string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		d := cmp.Or(l.RecordOf(t), &ledger.Displaced{})
+		return slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool { return !l.Object(ledger.Volume, name).IsLeft() })
+	})
 }
 
 // findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.

@@ -52,6 +52,14 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
 		var inherited []string
 		if withVolumes {
 			inherited = a.findInheritedVolumes(c.Context(), was)
+			for _, volume := range a.findLeftVolumes(was) {
+				withdraw, err := a.AnnounceRemoval(c, ledger.Volume, volume)
+				if err != nil {
+					wire.FailWith(w, err)
+					return
+				}
+				defer withdraw() // the holder records a removal before it answers
+			}
 		}
 		a.holder(&local.AfterSuccess{ResponseWriter: w, Then: func() error {
 			a.Cfg.Crash.At(crash.RemoveTold)

@@ -7,6 +7,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/options"
+	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -33,6 +34,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 			var isLabs bool
 			if volume, isLabs = a.objects.OptionVolume(ctx, who.Name, name); isLabs {
 				o.Reserve.LabVolumes = append(o.Reserve.LabVolumes, volume)
+				refused = a.checkLabVolume(who, name, volume)
 				return volume
 			}
 		case who.Admin():
@@ -50,6 +52,17 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 		return volume
 	})
 	return cmp.Or(err, refused)
+}
+
+// checkLabVolume refuses a volume such as group-$GID if an ordinary user outside that group has taken its name.
+func (a *Containers) checkLabVolume(who fleet.Caller, name ledger.VolumeName, volume string) error {
+	owner := a.OwnerOfObject(ledger.Volume, volume)
+	isCommon := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owner) })
+	gets := func(user string) bool { return slices.Contains(a.Local.OptionVolumes(user).Lab, name) }
+	if isCommon || gets(owner) || !gets(who.Name) {
+		return nil
+	}
+	return wire.Forbidden(`additional_options mount volume %s, which belongs to a user outside your group: an admin can make it the lab's with "ddocker chown root volume %[1]s"`, name)
 }
 
 // isCopiedOption reports whether a mount that a client has copied from an inspection came from additional_options.

@@ -36,6 +36,19 @@ func TestOptionsGiveNoVolumeThatAnotherUserHasCreatedFirst(t *testing.T) {
 	})
 }
 
+func TestOptionsGiveNeitherMoreThanTheirSubpathNorAStrangersGroupVolume(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Accounts = []string{"kim", "bob"}
+		w.Configure(settings.Settings{Options: []string{"-v group-$GID:/group", "--mount type=volume,src=homes,dst=/home,volume-subpath=$USER"}})
+		w.As("bob", ledger.Member)
+		h.Create("whole", `{"Image":"busybox","Labels":{"ddocker.origin":"n1"},"HostConfig":{"Binds":["homes:/home","group-70000:/g"]}}`)
+		apitest.WantList(t, "bob's volumes", w.Placement("whole").Volumes, "group-70000", "homes--bob")
+		w.As("kim", ledger.Member)
+		h.Want(http.StatusForbidden, "ddocker chown root volume group-70000", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.ports":"0"}}`)
+	})
+}
+
 func TestANewVolumeWarnsOfANamesakeThatItsUserMaySee(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -15,11 +16,13 @@ const announceTimeout = 3 * time.Second
 
 // AnnounceRemoval precedes the removal of a container or volume, with the key of [ledger.Belonging]. If the thing is another
 // user's, that user gets a notice, and a container's backup stays. The caller must call withdraw if the removal is refused.
-// Without a leader, only what is another user's and has a backup is refused: a full disk must still be cleared.
+// Without a leader, only what is another user's and has a backup is refused.
 func (a *Fleet) AnnounceRemoval(c *Call, kind ledger.Kind, key string) (withdraw func(), err error) {
 	by, nothing := a.Who(c).Name, func() {}
 	d := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Deletion {
-		if p := l.Placement(key); !l.KeepsDeletions() || kind == ledger.Network || kind == ledger.KindContainer && p != nil && p.Owner == by {
+		p := cmp.Or(l.Placement(key), &ledger.Placement{})
+		isOwn := p.Owner == by || p.AutoRemove && p.Account == by // the latter is the caller's copy for "ddocker debug"
+		if !l.KeepsDeletions() || kind == ledger.Network || kind == ledger.KindContainer && isOwn {
 			return nil
 		}
 		return l.DescribeDeletion(kind, key)

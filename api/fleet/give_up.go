@@ -89,7 +89,11 @@ func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) 
 	for _, name := range p.Volumes {
 		o := l.Object(ledger.Volume, name)
 		if c := l.CopyOf(o); c != nil && c.Node != p.Node && o.Home == p.Node && o.Owner == p.Owner {
-			words += fmt.Sprintf(`; if that host is dead, "ddocker volume restore %s" restores the volume from its backup`, o.Name)
+			ref := o.Name
+			if o.Alias != "" { // that name may mean another volume to the reader
+				ref = ledger.Short(o.Backup.Copy.ID())
+			}
+			words += fmt.Sprintf(`; if that host is dead, "ddocker volume restore %s" restores the volume from its backup`, ref)
 		}
 	}
 	return words

@@ -97,6 +97,9 @@ func (l *Local) AdmitCreate(ctx context.Context, p *ledger.Placement, body []byt
 	if err := json.Unmarshal(body, &create); err != nil {
 		return nil, wire.Invalid("read the request: %s", err)
 	}
+	if err := l.admitFailover(p, body); err != nil {
+		return nil, err
+	}
 	var lenders []string
 	for _, from := range create.HostConfig.VolumesFrom {
 		ref, _, _ := strings.Cut(from, ":")

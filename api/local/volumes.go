@@ -162,7 +162,7 @@ func (l *Local) watchVolumes(ctx context.Context, container string, request *url
 		displaced = lg.IsDisplaced(container)
 	})
 	var has mounts
-	if displaced || l.gateFor(t.Owner()) != nil {
+	if displaced || remove || l.gateFor(t.Owner()) != nil {
 		if err := l.Inspect(ctx, container, &has); err != nil {
 			return func() error { return err }
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"golang.org/x/sync/errgroup"
 
-	"ddocker/api/admission"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -370,16 +370,5 @@ func (a *Moves) findRefusedRights(by fleet.Caller, owner *fleet.Call, hostConfig
 	if err != nil {
 		return nil, err
 	}
-	body, given := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	if err := errors.Join(overlay.Apply(body), wish.DecodeField(body, "HostConfig", &given)); err != nil {
-		return nil, err
-	}
-	for _, key := range []string{"Privileged", "CapAdd", "Devices", "NetworkMode", "PidMode", "IpcMode", "UTSMode", "UsernsMode"} {
-		if has := hostConfig[key]; has != nil && given[key] == nil {
-			if err := a.Admits(&fleet.Call{Caller: by}, admission.HostRules(), map[string]json.RawMessage{key: has}); err != nil {
-				refused = append(refused, err)
-			}
-		}
-	}
-	return refused, nil
+	return local.FindRefusedRights(a.GateOf(&fleet.Call{Caller: by}), overlay, hostConfig)
 }

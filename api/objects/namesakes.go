@@ -34,7 +34,8 @@ func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume s
 	case volume != string(name) && !who.Admin() && slices.Contains(a.Local.OptionVolumes(who.Name).Lab, name):
 		other = `only the lab's additional_options mount the shared volume of that name, see "ddocker config show"`
 	case isUnmanaged && sees(""):
-		other = fmt.Sprintf(`the other volume of that name was made outside the cluster, and has no owner. An admin can give it to you with "ddocker chown --rename %s volume %s"`, who.Name, name)
+		other = fmt.Sprintf(`the other volume of that name was made outside the cluster, and has no owner. `+
+			`After an admin's "ddocker chown --rename %s volume %s", you can mount that volume as %[2]s--found`, who.Name, name)
 	case other == "":
 		return ""
 	}

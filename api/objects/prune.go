@@ -138,6 +138,7 @@ func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused
 
 // listUnusedVolumes leaves out the volumes whose files are not the engine's own, as Docker does.
 func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
+	outdated := a.Cfg.Log.Read(c.Context()) // as in ResolveVolume
 	uses, takes, old, names := a.findUse(c.Context(), s), selectPrunable(c), a.findOldVolumes(), a.CallVolumes(c)
 	for _, one := range a.Hosts.Each(c.Context(), "/volumes", nil) {
 		var list volume.ListResponse
@@ -162,6 +163,9 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 					Host: one.Host, Key: identifyVolume(f, v), Name: name, Owner: owner, Reported: name, Labels: v.Labels,
 					HasBackup: f.Object != nil && len(f.Object.Backup.Recorded()) > 0,
 					Remove: func(ctx context.Context) (int64, error) {
+						if outdated != nil && f.Object != nil {
+							return 0, outdated
+						}
 						size := sizes()[v.Name]
 						return size, a.pruneObject(ctx, c, ledger.Volume, v.Name, f)
 					},
@@ -185,11 +189,6 @@ func identifyVolume(f Found, v *volume.Volume) string {
 
 // pruneObject removes a network or volume if it is still the listed one, and is not in use.
 func (a *Objects) pruneObject(ctx context.Context, c *fleet.Call, kind ledger.Kind, name string, listed Found) error {
-	if kind == ledger.Volume && listed.Object != nil { // as in ResolveVolume
-		if err := a.Cfg.Log.Read(ctx); err != nil {
-			return err
-		}
-	}
 	f, _ := a.findListed(kind, name, listed.ID, listed.Node)
 	was, is := cmp.Or(listed.Object, &ledger.Object{}), cmp.Or(f.Object, &ledger.Object{})
 	if isSame := was.Index == is.Index && was.Owner == is.Owner && was.Home == is.Home; !isSame || is.IsLeft() {

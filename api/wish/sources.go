@@ -12,8 +12,8 @@ import (
 
 // Mount is a path of the host or a named volume that a container mounts.
 type Mount struct {
-	Source, Target string
-	ReadOnly       bool
+	Source, Subpath, Target string
+	ReadOnly                bool
 }
 
 // IsVolume reports whether Source is the name of a volume.
@@ -48,7 +48,7 @@ func RenameSources(body map[string]json.RawMessage, rename func(Mount) string) e
 	for i, b := range binds {
 		if source, rest, ok := strings.Cut(b, ":"); ok {
 			target, mode, _ := strings.Cut(rest, ":")
-			if renamed := rename(Mount{source, target, IsReadOnly(mode)}); renamed != source {
+			if renamed := rename(Mount{source, "", target, IsReadOnly(mode)}); renamed != source {
 				binds[i], changed = renamed+":"+rest, true
 			}
 		}
@@ -58,7 +58,7 @@ func RenameSources(body map[string]json.RawMessage, rename func(Mount) string) e
 		if json.Unmarshal(wire.Raw(m), &is) != nil || is.Source == "" || is.Type == wire.UsageImages {
 			continue
 		}
-		if renamed := rename(Mount{is.Source, is.Target, is.ReadOnly}); renamed != is.Source {
+		if renamed := rename(Mount{is.Source, is.VolumeOptions.Subpath, is.Target, is.ReadOnly}); renamed != is.Source {
 			m["Source"], changed = wire.Raw(renamed), true
 		}
 	}

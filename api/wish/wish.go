@@ -53,6 +53,7 @@ type mountRequest struct {
 	MountWish
 	ReadOnly      bool
 	VolumeOptions struct {
+		Subpath      string
 		Labels       map[string]string
 		DriverConfig struct {
 			Name    string

@@ -116,11 +116,11 @@ func (l *Ledger) announce(c *Announce) Result {
 
 // isTakenFromOwner reports whether another user is removing the placement's container, or has removed it.
 func (l *Ledger) isTakenFromOwner(p *Placement) bool {
-	byOther := func(d Deletion) bool { return d.isOf(KindContainer, p.ID) && d.By != "" && d.By != d.Owner }
-	if l.placements[p.ID] != nil {
-		return slices.ContainsFunc(l.announced, byOther)
-	}
-	return slices.ContainsFunc(l.announced, byOther) || slices.ContainsFunc(l.deletions, byOther)
+	return hasRemovalByOther(l.announced, KindContainer, p.ID) || l.placements[p.ID] == nil && hasRemovalByOther(l.deletions, KindContainer, p.ID)
+}
+
+func hasRemovalByOther(list []Deletion, kind Kind, key string) bool {
+	return slices.ContainsFunc(list, func(d Deletion) bool { return d.isOf(kind, key) && d.By != "" && d.By != d.Owner })
 }
 
 // listEndangered returns the records of what a command may take away: first the announced removals, newest first, and then

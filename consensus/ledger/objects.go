@@ -219,7 +219,7 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	if l.isOfJob(c.Kind, c.Name) {
 		return refuseJobNetwork(c.Name)
 	}
-	if c.Missing {
+	if c.Missing || hasRemovalByOther(l.announced, c.Kind, c.Name) {
 		l.keepLastCopy(o)
 	}
 	if o.Transfer != nil {

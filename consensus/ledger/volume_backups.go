@@ -143,7 +143,8 @@ func (l *Ledger) settleBackup(name string) {
 	json.Unmarshal(o.Spec, &spec) // as in WhyNoBackup
 	label, usual := spec.Labels[protocol.LabelBackup], l.settings.VolumeBackup
 	every, isPeriod := settings.ParseBackupPeriod(label)
-	if o.WhyNoBackup() != "" || o.IsLeft() {
+	isRetired := o.IsLeft() && (l.level < level24 || o.Backup == nil || len(l.UsersInService(o)) == 0)
+	if o.WhyNoBackup() != "" || isRetired {
 		isPeriod, usual = false, 0
 	} else if anonymous.MatchString(o.Name) {
 		usual = 0

@@ -60,7 +60,7 @@ func (n *Objects) RemoveOldVolume(ctx context.Context, name string) error {
 		return nil
 	}
 	removed, err := n.Cfg.Engine.RemoveVolume(ctx, name)
-	if !removed || !hasFiles || o.Backup == nil {
+	if !removed || !hasFiles {
 		return err
 	}
 	_, err = n.Record(ledger.Command{Undefine: &ledger.Undefine{Kind: ledger.Volume, Name: name, ID: o.ID, Index: o.Index, Done: []string{n.Cfg.ID}}})

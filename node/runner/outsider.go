@@ -59,7 +59,7 @@ func (n *Runners) admitOutsider(ctx context.Context, container string, restart b
 		if slices.Contains(gpus, card.UUID) && slices.Contains(taken, card.UUID) {
 			return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 				`container %s cannot start: it was created without ddocker for GPU %s of host %s, which another user holds. `+
-					`Try again when "ddocker gpus" shows that GPU as free, or save the container with "ddocker commit" and run that image with --gpus`, has.Name, card.Index, n.Cfg.Name)}
+					`Try again when "ddocker nvidia-smi" shows that GPU as free, or save the container with "ddocker commit" and run that image with --gpus`, has.Name, card.Index, n.Cfg.Name)}
 		}
 	}
 	return gpus, nil

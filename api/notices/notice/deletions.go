@@ -1,8 +1,10 @@
 package notice
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -44,10 +46,11 @@ func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 		isLost    bool
 		remains   remains
 	}
-	alike := map[likeness][]loss{}
+	alike, backups := map[likeness][]loss{}, sync.OnceValue(func() map[string]*ownersBackups { return listBackupsByOwner(l) })
 	for _, one := range findLosses(l, r, now) {
-		one.remains, one.advice = findWayBack(l, &one)
-		if one.Stage != "" && one.remains != ownBackup && hasHeir(l, &one) {
+		has := cmp.Or(backups()[one.Owner], &ownersBackups{})
+		one.remains, one.advice = findWayBack(l, &one, has)
+		if one.Stage != "" && one.remains != ownBackup && hasHeir(l, &one, has) {
 			continue
 		}
 		key := likeness{one.Owner, one.By, one.Kind, one.isLost, one.remains}
@@ -66,6 +69,33 @@ func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 		}
 	}
 	return list
+}
+
+// ownersBackups has one owner's volumes, also the removed ones with backups, and the removed containers with backups.
+type ownersBackups struct {
+	volumes    []*ledger.Object
+	containers []*ledger.Placement
+}
+
+func listBackupsByOwner(l *ledger.Ledger) map[string]*ownersBackups {
+	all := map[string]*ownersBackups{}
+	of := func(owner string) *ownersBackups {
+		all[owner] = cmp.Or(all[owner], &ownersBackups{})
+		return all[owner]
+	}
+	volumes := l.Objects(ledger.Volume)
+	for _, lost := range l.LastVolumeCopies() {
+		volumes = append(volumes, &lost.Object)
+	}
+	for _, o := range volumes {
+		has := of(o.Owner)
+		has.volumes = append(has.volumes, o)
+	}
+	for _, lost := range l.LastCopies() {
+		has := of(lost.Placement.Owner)
+		has.containers = append(has.containers, &lost.Placement)
+	}
+	return all
 }
 
 func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
@@ -98,27 +128,23 @@ func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
 }
 
 // hasHeir reports whether a volume has been restored, or compose has recreated a container, which passes its backup on.
-func hasHeir(l *ledger.Ledger, d *loss) bool {
+func hasHeir(l *ledger.Ledger, d *loss, has *ownersBackups) bool {
 	if d.Kind == ledger.Volume {
-		return slices.ContainsFunc(l.BackedUpVolumes(), func(o *ledger.Object) bool { return o.Restored && o.Owner == d.Owner && string(o.Called()) == d.Name })
+		return slices.ContainsFunc(has.volumes, func(o *ledger.Object) bool { return o.Restored && string(o.Called()) == d.Name })
 	}
 	t, _ := l.Resolve(d.Name) // an unknown container has no owner
 	return t.Owner() == d.Owner && l.CopyOf(t.Placement) != nil
 }
 
-func findWayBack(l *ledger.Ledger, d *loss) (remains, Text) {
+func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) {
 	if d.Kind == ledger.Volume && d.Stage != "" {
-		volumes := l.BackedUpVolumes() // with those that were given up
-		for _, lost := range l.LastVolumeCopies() {
-			volumes = append(volumes, &lost.Object)
-		}
-		for _, o := range volumes {
-			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsReviving() && o.Owner == d.Owner {
+		for _, o := range has.volumes {
+			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsReviving() {
 				ref := d.Name
 				isNamesake := func(other *ledger.Object) bool {
-					return other != o && other.Owner == o.Owner && string(other.Called()) == d.Name
+					return other != o && string(other.Called()) == d.Name
 				}
-				if slices.ContainsFunc(slices.Concat(volumes, l.Objects(ledger.Volume)), isNamesake) {
+				if slices.ContainsFunc(has.volumes, isNamesake) {
 					ref = ledger.Short(c.ID())
 				}
 				return ownBackup, say("Its backup is kept: restore it with %s, or read it with %s",
@@ -126,9 +152,9 @@ func findWayBack(l *ledger.Ledger, d *loss) (remains, Text) {
 			}
 		}
 	}
-	for _, lost := range l.LastCopies() {
-		p, c := &lost.Placement, l.CopyOf(&lost.Placement)
-		if c == nil || p.Owner != d.Owner {
+	for _, p := range has.containers {
+		c := l.CopyOf(p)
+		if c == nil {
 			continue
 		}
 		isOwn := d.Kind == ledger.KindContainer && p.ID == d.Key
@@ -138,6 +164,11 @@ func findWayBack(l *ledger.Ledger, d *loss) (remains, Text) {
 		ways := say("read it with %s", command("ddocker cp --from-backup "+l.CopyRef(p)+":PATH ."))
 		if !p.IsDoneJob() {
 			ways = say("restore it with %s, or %s", command("ddocker start --from-backup "+l.CopyRef(p)), ways)
+		}
+		for _, v := range c.Volumes {
+			if o := l.Object(ledger.Volume, v.Name); o != nil && o.Index < c.Index && !o.IsLeft() {
+				ways = say("%s. Volume %s still exists and may be newer than the backup: a new container can mount it as it is", ways, string(o.Called()))
+			}
 		}
 		if isOwn {
 			return ownBackup, say("Its backup is kept: %s", ways)
