@@ -648,7 +648,7 @@ func TestAMountedImageTravelsBeforeThePause(t *testing.T) {
 		}
 		h.Want(http.StatusOK, "", wire.Del, "/images/model:1?force=1", "")
 		w.Settle()
-		wantRefusal(w, protocol.KindTied, `{}`, "that name means a different image")
+		wantRefusal(w, protocol.KindTied, `{}`, "a version of image model:1 that no host has")
 	})
 }
 

@@ -209,9 +209,14 @@ func (m *planner) isMeant(ref string) bool {
 	})
 }
 
-// examineImages finds the mounted images that the target would not get, because only their names are recorded. It restricts the
-// move to the hosts that can mount images.
+// examineImages finds the mounted images that the target would not get, because they are deleted or only their names are
+// recorded. It restricts the move to the hosts that can mount images.
 func (m *planner) examineImages(ctx context.Context) {
+	for _, mount := range m.p.ImageMounts {
+		if len(m.Holders(mount.ID)) == 0 {
+			m.addTie("it mounts a version of image %s that no host has any more (load that version again, or recreate the container)", mount.Source)
+		}
+	}
 	refs := m.wish.MountedImages()
 	for _, ref := range refs {
 		var found ledger.FoundImage
