@@ -53,6 +53,9 @@ func askRow(w *apitest.World, row *fleet.Route, fault func(*apitest.World)) (sta
 		body = `{"Name":"new"}`
 	case "/networks/{}/connect", "/networks/{}/disconnect":
 		body = `{"Container":"web"}`
+	case "/ddocker/containers/{}/move": // it needs a target whose engine works
+		w.Add("n3")
+		w.Settle()
 	case "/containers/{}/rename":
 		query = "name=www"
 	case "/containers/{}/logs":

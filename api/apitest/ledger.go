@@ -22,12 +22,6 @@ func (w *World) Raise() {
 	}
 }
 
-// Newest is Raise, proposed by the first host.
-func (w *World) Newest() {
-	w.Helper()
-	w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
-}
-
 // VoteSetting returns what the ledger says of a node's vote.
 func (w *World) VoteSetting(id string) (wish ledger.Suffrage) {
 	w.Hosts[0].Replica.View(func(l *ledger.Ledger) { wish = l.Node(id).Vote })
