@@ -51,7 +51,7 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 		}
 	}
 	a.printThings("Deleted:", deleted)
-	a.printThings("Deleted the backups of:", backups)
+	a.printThings("Deleted the backups of "+user+":", backups)
 	a.printThings("Gone with their containers, or removed meanwhile:", absent)
 	a.printThings("Not deleted, because they are missing from their hosts; if they come back, run this command again:", lost)
 	return left, failed
@@ -97,6 +97,6 @@ func (a *app) purgeBackups(ctx context.Context, cluster *connection, user string
 			failed = cmp.Or(failed, err)
 		}
 	}
-	a.printThings("Deleted the backups of:", deleted)
+	a.printThings("Deleted the backups of "+user+":", deleted)
 	return failed
 }

@@ -210,7 +210,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 }
 
 // firstPeriod is the time after which a first copy is renewed.
-const firstPeriod = 10 * time.Minute
+const firstPeriod = time.Minute
 
 // periodAfter returns how long a subject's copy serves. The first copy is made before the work has begun, and must not stand for
 // a whole period. So the time starts short, and doubles.

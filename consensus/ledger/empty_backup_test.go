@@ -10,10 +10,10 @@ func TestTheFirstBackupOfANewVolumeIsRenewedEarly(t *testing.T) {
 		bytes     int64
 		age, want time.Duration // of the backup when the copy was made, and until the next copy
 	}{
-		{0, time.Second, 10 * time.Minute},
+		{0, time.Second, time.Minute},
 		{0, 3 * time.Hour, 3 * time.Hour},
 		{0, 1000 * time.Hour, 24 * time.Hour},
-		{1 << 30, time.Second, 10 * time.Minute},
+		{1 << 30, time.Second, time.Minute},
 		{1 << 30, 1000 * time.Hour, 24 * time.Hour},
 	} {
 		l := newBackedUpCluster(t)

@@ -81,7 +81,7 @@ func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 			continue
 		}
 		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", string(o.Called()), was.To).
-			then(". When the host of the old volume is up, %s lists that volume under a name that ends with its host's", command("ddocker volume ls"))
+			then(". If a host still has the old volume, %s lists that volume under a name that ends with its host's", command("ddocker volume ls"))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/volume/" + o.Name, Event: protocol.NoticeBoth, At: was.At, User: o.Owner, Text: text})
 	}
 	return list
