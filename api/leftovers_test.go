@@ -83,7 +83,9 @@ func TestACancelledMoveLeavesASharedVolumeAsItWas(t *testing.T) {
 func TestABackupFromBeforeAMoveIsRestoredAsTheVolumeThatHasMoved(t *testing.T) {
 	withShop(t, "rows", func(s *shop) {
 		s.takeBack()
-		s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
+		s.do(wire.Post, "/ddocker/containers/db/backup?every=24h", "")
+		time.Sleep(10 * time.Minute) // the copies of a new backup are renewed before the move has ended
+		s.do(wire.Post, "/ddocker/containers/db/backup?now=1", "")
 		kept := s.Placement("db").Backup.Copy
 		target, name := s.Hosts[2], "n3"
 		if kept.Node == target.ID {

@@ -15,7 +15,7 @@ import (
 // purgeThings deletes a user's things, and returns those that are left. It keeps what all users' containers get.
 func (a *app) purgeThings(ctx context.Context, cluster *connection, user string, all []protocol.Thing) (left []protocol.Thing, failed error) {
 	var deleted, absent, lost, backups []protocol.Thing
-	nodes, _ := cluster.nodes(ctx) // only older agents need this check: they would give things up, and report a success
+	nodes, _ := cluster.nodes(ctx) // after an error, the agent still refuses what is on a host that is down
 	for _, t := range all {        // containers come first
 		if t.Shared {
 			a.warn(fmt.Sprintf("%s %s is kept: \"additional_options\" uses it for the containers of all users", t.Kind, t.Name))
@@ -24,12 +24,12 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 		}
 		var err error
 		switch isDown := func(n protocol.Node) bool { return n.Name == t.Host && n.State == "down" }; {
+		case slices.ContainsFunc(nodes, isDown):
+			err = fmt.Errorf(`%s %s was not deleted, because host %s is down: see "ddocker nodes"`, t.Kind, t.Name, t.Host)
 		case t.Lost && t.Backup: // an older cluster refuses the removal otherwise
 			if err = purgeBackup(ctx, cluster, user, protocol.PathBackup, t.Ref); err == nil {
 				backups = append(backups, t)
 			}
-		case !t.Lost && slices.ContainsFunc(nodes, isDown):
-			err = fmt.Errorf(`%s %s was not deleted, because host %s is down: see "ddocker nodes"`, t.Kind, t.Name, t.Host)
 		}
 		if err == nil {
 			err = purgeThing(ctx, cluster, user, t)

@@ -2,7 +2,9 @@ package containers
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
@@ -23,6 +25,8 @@ func (a *Containers) recordPrivileges(c *fleet.Call, o *Order, body map[string]j
 		if err := gate.AdmitFields(admission.CreateRules(), "", wire.Raw(body)); err != nil {
 			return wire.Forbidden(`the rules for %s hold when you recreate that user's container, unless you take it over with "ddocker chown": %s`, asked.User, err)
 		}
+		_, name, _ := strings.Cut(r.Name, "_")
+		o.warnings = append(o.warnings, fmt.Sprintf(`the new container belongs to you: give it back with "ddocker chown %s container %s"`, asked.User, name))
 	}
 	if r.Job != nil && r.Job.Gang != nil && r.Job.Gang.RDMA {
 		asked.Words = append(asked.Words, settings.AllowRDMA)

@@ -96,7 +96,8 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 		is := wire.Facts{ID: lost.Object.ID, Name: lost.Object.Name, Used: true}
 		json.Unmarshal(r["Labels"], &is.Labels) // cannot fail: rowOf wrote them
 		json.Unmarshal(r["Driver"], &is.Driver)
-		if !sees(lost.Object.Owner) || !owners.Matches(lost.Object.Owner) || !f.MayMatch(&is) {
+		isSeen := sees(lost.Object.Owner) && !a.isForeignToCompose(c, lost.Object.Name)
+		if !isSeen || !owners.Matches(lost.Object.Owner) || !f.MayMatch(&is) {
 			continue
 		}
 		r["Labels"] = wire.Raw(wire.WithOwner(is.Labels, lost.Object.Owner))

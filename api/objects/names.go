@@ -18,10 +18,10 @@ func (a *Objects) ResolveVolume(c *fleet.Call, name ledger.VolumeName) (string, 
 		if err := a.Cfg.Log.Read(c.Context()); err != nil {
 			return "", err
 		}
-	} else if c.Method != wire.Get {
+	} else if c.Method != wire.Get || c.IsFromCompose() {
 		a.ReadSoon(c.Context())
 	}
-	if volume := a.FindVolume(c, name); volume != "" {
+	if volume := a.FindVolume(c, name); volume != "" && !a.isForeignToCompose(c, volume) {
 		return volume, nil
 	}
 	return "", &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, string(name))}

@@ -6,11 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/volume"
+
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
 	"ddocker/api/streams"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 func TestNamesOfVolumesAreTheirOwners(t *testing.T) {
@@ -104,5 +108,38 @@ func TestACacheIsOnEachHostThatWantsIt(t *testing.T) {
 		w.Hosts[1].Want(http.StatusNoContent, "", wire.Del, "/volumes/vscode", "")
 		w.Settle()
 		apitest.WantList(t, "hosts with the cache", w.HostsWithObject("vscode"))
+	})
+}
+
+func TestComposeDoesNotTakeAnotherUsersVolumeForItsProjects(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		compose := h.CLI("compose/v5")
+		for _, user := range []string{"kim", "lee"} {
+			w.As(user, ledger.Member)
+			if list, err := compose.VolumeList(w.Context(), volume.ListOptions{}); err != nil || len(list.Volumes) > 0 {
+				t.Errorf("the compose of %s lists %v: %v", user, list.Volumes, err)
+			}
+			if _, err := compose.VolumeInspect(w.Context(), "shop_db"); !errdefs.IsNotFound(err) {
+				t.Errorf("the compose of %s inspects with %v", user, err)
+			}
+			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"shop_db"}`)
+		}
+		w.As("root", ledger.Admin)
+		if err := compose.VolumeRemove(w.Context(), "shop_db", true); err == nil || !strings.Contains(err.Error(), "another volume to lee") {
+			t.Errorf("an administrator's compose removes with %v", err)
+		}
+		apitest.WantList(t, "volumes of the engine", h.ObjectNames(), "shop_db", "shop_db--lee")
+	})
+}
+
+func TestAPruneSparesTheLabsVolume(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Configure(settings.Settings{Options: []string{"-v lab:/lab"}})
+		for _, name := range []string{"lab", "other"} {
+			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+name+`"}`)
+		}
+		h.Want(http.StatusOK, `"VolumesDeleted":["other"]`, wire.Post, "/v1.41/volumes/prune", "")
 	})
 }

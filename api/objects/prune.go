@@ -136,9 +136,10 @@ func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused
 	return unused
 }
 
-// listUnusedVolumes leaves out the volumes whose files are not the engine's own, as Docker does.
+// listUnusedVolumes leaves out the volumes whose files are not the engine's own, as Docker does, and those of the whole lab.
 func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
 	outdated := a.Cfg.Log.Read(c.Context()) // as in ResolveVolume
+	labs := a.findLabVolumes(c)
 	uses, takes, old, names := a.findUse(c.Context(), s), selectPrunable(c), a.findOldVolumes(), a.CallVolumes(c)
 	for _, one := range a.Hosts.Each(c.Context(), "/volumes", nil) {
 		var list volume.ListResponse
@@ -151,7 +152,7 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 			f, owner := a.findListed(ledger.Volume, v.Name, v.Name, one.ID)
 			switch {
 			case !takes(v.Name, v.Labels), v.Driver != "local", len(v.Options) > 0:
-			case uses[one.ID].volumes[v.Name], a.isNeededElsewhere(f.Object, s):
+			case uses[one.ID].volumes[v.Name], labs[v.Name], a.isNeededElsewhere(f.Object, s):
 			case isUnsure && a.Who(c).Admin(), a.checkLostUsers(ledger.Volume, f) != nil:
 			case slices.Contains(old[one.ID], v.Name), a.hidden(ledger.Volume, v.Name, one.ID):
 			default:
@@ -174,6 +175,17 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 		}
 	}
 	return unused
+}
+
+// findLabVolumes returns the volumes that additional_options share among users, except caches.
+func (a *Objects) findLabVolumes(c *fleet.Call) map[string]bool {
+	names, volumes := a.Local.OptionVolumes(a.Who(c).Name).Lab, map[string]bool{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, name := range names {
+			volumes[l.FindVolume(l.AdminVolumeNames(), name)] = !slices.Contains(l.Settings().CacheVolumes(), string(name))
+		}
+	})
+	return volumes
 }
 
 // identifyVolume returns a key that no later volume of the name has. The name of an anonymous volume is enough.

@@ -142,7 +142,9 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 		return
 	}
 	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
-		return !a.MaySeeObject(c, ledger.Volume, r) || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
+		volume, _ := wire.StringField(r, "Name")
+		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isForeignToCompose(c, volume)
+		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
 	})
 	a.DescribeVolumes(c, rows)
 	for _, r := range rows {
@@ -232,5 +234,9 @@ func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) {
 }
 
 func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) {
+	if err := a.checkComposeRemoval(c); err != nil {
+		wire.FailWith(w, err)
+		return
+	}
 	a.removeObject(w, c, ledger.Volume)
 }

@@ -215,8 +215,12 @@ const firstPeriod = time.Minute
 // periodAfter returns how long a subject's copy serves. The first copy is made before the work has begun, and must not stand for
 // a whole period. So the time starts short, and doubles.
 func periodAfter(s Subject, c *Copy) time.Duration {
-	age := c.At.Sub(s.BackupBegan())
-	if p, _ := s.(*Placement); p.FailsOver() { // its start may come long after its create
+	age := c.At.Sub(s.Copying().Began)
+	p, _ := s.(*Placement)
+	if p != nil {
+		age = min(age, c.At.Sub(p.Created.Add(p.Waited)))
+	}
+	if p.FailsOver() { // its start may come long after its create
 		age = min(age, c.At.Sub(p.Woke))
 	}
 	return max(min(s.Copying().Every, max(firstPeriod, age)), 2*c.Took)
