@@ -87,7 +87,8 @@ const level22 = 22
 // The members of a gang make way for each other from this level on: see [completeMatch].
 const level23 = 23
 
-// level24 is the first level at which a restored volume always gets the name of the volume that it replaces.
+// level24 is the first level at which a restored volume always gets the name of the volume that it replaces, a failover
+// starts no stale copy, and the ledger records privileges, mounted images and removals by other users.
 const level24 = 24
 
 // KeepsShares reports whether the ledger is at level 23.
