@@ -137,7 +137,8 @@ func (c *connection) removeJob(ctx context.Context, job *protocol.Job, o *rmOpti
 }
 
 func newJobsPrune(a *app) *cobra.Command {
-	older, force, dryRun := "", false, false
+	older, force := "", false
+	var preview *prunePreview
 	c := &cobra.Command{
 		Use:               "prune [OPTIONS]",
 		Short:             "Remove your ended jobs, with their logs and files",
@@ -150,17 +151,20 @@ func newJobsPrune(a *app) *cobra.Command {
 			if c.Flags().Changed("older") && !isValid {
 				return exitError{125, fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
 			}
-			return a.pruneJobs(c.Context(), age, force, dryRun)
+			if err := preview.check(c); err != nil {
+				return err
+			}
+			return a.pruneJobs(c.Context(), age, force, preview)
 		},
 	}
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "Only list what would be removed")
+	preview = addPrunePreview(c)
 	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
 	c.Flags().BoolVarP(&force, "force", "f", false, "Do not prompt for confirmation")
 	return c
 }
 
 // pruneJobs removes only the caller's jobs, also for an administrator.
-func (a *app) pruneJobs(ctx context.Context, age time.Duration, force, dryRun bool) error {
+func (a *app) pruneJobs(ctx context.Context, age time.Duration, force bool, preview *prunePreview) error {
 	cluster, err := a.connect()
 	if err != nil {
 		return err
@@ -188,9 +192,12 @@ func (a *app) pruneJobs(ctx context.Context, age time.Duration, force, dryRun bo
 		fmt.Fprintln(a.Stderr, "You have no ended jobs to remove.")
 		return nil
 	}
-	if dryRun {
-		fmt.Fprintln(a.Stdout, strings.Join(names, "\n"))
-		return nil
+	if preview.isAsked {
+		rows := make([]struct{ Name string }, len(names))
+		for i, name := range names {
+			rows[i].Name = name
+		}
+		return write(a.Stdout, table{columns: "{{.Name}}"}, listing{format: cmp.Or(preview.format, "{{.Name}}")}, rows)
 	}
 	if !force {
 		fmt.Fprintf(a.Stderr, "WARNING! This will remove the logs and files of %s: %s.\n", count(len(names), "job"), strings.Join(names, ", "))

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/opts"
@@ -48,10 +47,30 @@ func listPruneSteps(c *cobra.Command) []pruneStep {
 	})
 }
 
+// prunePreview has the flags of a prune's dry run.
+type prunePreview struct {
+	listing
+	isAsked bool
+}
+
+func addPrunePreview(c *cobra.Command) *prunePreview {
+	p := &prunePreview{}
+	c.Flags().BoolVar(&p.isAsked, "dry-run", false, "Only list what would be removed")
+	p.formatFlag(c)
+	return p
+}
+
+func (p *prunePreview) check(c *cobra.Command) error {
+	if p.format != "" && !p.isAsked {
+		return usageError{c, 125, "--format needs --dry-run"}
+	}
+	return nil
+}
+
 // extendPrune makes a prune command ask with the result of a dry run, and then remove no more than that.
 func (a *app) extendPrune(docker *command.DockerCli, c *cobra.Command) {
 	var o protocol.Prune
-	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "Only list what would be removed")
+	preview := addPrunePreview(c)
 	c.Flags().StringArrayVar(&o.Nodes, "node", nil, "Only prune on this `host`")
 	c.RegisterFlagCompletionFunc("node", a.completeNames(0, nodeNames))
 	if c.Parent().Name() != "builder" { // build caches have no owners
@@ -60,6 +79,10 @@ func (a *app) extendPrune(docker *command.DockerCli, c *cobra.Command) {
 	}
 	run, isDockers := c.RunE, c.Parent().Name() != "image"
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := preview.check(c); err != nil {
+			return err
+		}
+		o.DryRun = preview.isAsked
 		force, _ := c.Flags().GetBool("force") // every prune has the flag
 		hasOwnFlags := o.DryRun || o.Mine || o.AllUsers || len(o.Nodes) > 0
 		if force && !hasOwnFlags {
@@ -77,7 +100,7 @@ func (a *app) extendPrune(docker *command.DockerCli, c *cobra.Command) {
 		}
 		a.warnOfUnpruned(steps)
 		if o.DryRun {
-			return writePrunePlan(a.Stdout, steps)
+			return writePrunePlan(a.Stdout, preview.listing, steps)
 		}
 		if summary := summarizePrune(steps); !force && summary != "" {
 			fmt.Fprintf(a.Stderr, "WARNING! This will remove:\n%s", summary)
@@ -221,15 +244,15 @@ func describeBackupFate(t protocol.Prunable) string {
 	return "-"
 }
 
-func writePrunePlan(w io.Writer, steps []pruneStep) error {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "KIND\tNAME\tOWNER\tHOST\tBACKUP")
+func writePrunePlan(w io.Writer, l listing, steps []pruneStep) error {
+	type row struct{ Kind, Name, Owner, Host, Backup string }
+	var rows []row
 	for _, step := range steps {
 		for _, t := range step.plan.Things {
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", step.group, oneLine(t.Name), cmp.Or(t.Owner, "-"), strings.Join(t.Hosts, ","), describeBackupFate(t))
+			rows = append(rows, row{step.group, oneLine(t.Name), dash(t.Owner), strings.Join(t.Hosts, ","), describeBackupFate(t)})
 		}
 	}
-	return table.Flush()
+	return write(w, table{columns: "{{.Kind}}\t{{.Name}}\t{{.Owner}}\t{{.Host}}\t{{.Backup}}"}, l, rows)
 }
 
 // summarizePrune returns a line for each kind of thing and each owner.

@@ -54,6 +54,8 @@ func TestAPruneAsksWithOwnersAndHostsAndRemovesOnlyThat(t *testing.T) {
 		t.Errorf("the dry run of images is %+v", plan)
 	}
 	g.runs(t, "y\n", "image", "prune", "-f", "--dry-run").wants(t, 0, "KIND    NAME   OWNER   HOST   BACKUP\nimage   abc    -       h2     -\n")
+	g.runs(t, "", "container", "prune", "--dry-run", "--format", "{{.Name}} {{.Backup}}").wants(t, 0, "nb kept\nfit -\n")
+	g.runs(t, "", "container", "prune", "-f", "--format", "json").wants(t, 125, "", "--format needs --dry-run")
 	if len(containers)+len(images) > 0 {
 		t.Fatal("it has pruned")
 	}
