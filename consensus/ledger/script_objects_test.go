@@ -11,7 +11,7 @@ func (a args) objectCommand(verb string, c *Command) {
 	case "unmade":
 		c.Unmade = &Unmade{Kind(a.word(0)), a.word(1), a.key("on"), a.word(2)}
 	case "undefine":
-		c.Undefine = &Undefine{Kind(a.word(0)), a.word(1), a.word(2), a.keys["done"], false}
+		c.Undefine = &Undefine{Kind(a.word(0)), a.word(1), a.word(2), a.keys["done"], 0, false}
 	case "attach":
 		c.Attach = &Attach{Placement: a.word(0), Network: a.word(1), Detach: a.has("detach")}
 		if a.has("addressed") {

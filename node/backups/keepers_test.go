@@ -50,7 +50,7 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 	}
 	wantKeeper(0, "c")
 	deposit(ledger.Deposit{Copy: &ledger.Copy{Image: "sha256:aa"}})
-	wantDue(10 * time.Minute)
+	wantDue(time.Minute)
 	do(ledger.Command{Observe: &ledger.Observe{Node: "c", Seen: l.Index()}}) // its image is gone
 	wantDue(15 * time.Minute)
 
