@@ -66,7 +66,7 @@ func TestAPurgeThroughAnOlderAgentUsesListedNamesAndSparesADownHost(t *testing.T
 	g.answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"gpu2","State":"down"}]`)
 	g.answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
 	g.answers("DELETE /volumes/data-on-gpu1", http.StatusNotFound, `{"message":"no such volume"}`)
-	g.runs(t, "", "user", "rm", "--purge", "kim").wants(t, 1, "kim\n", "removed meanwhile:\n  1 volume: data-on-gpu1", "leaves behind:\n  1 container: given-up on gpu2\n  1 volume: away")
+	g.runs(t, "", "user", "rm", "--purge", "kim").wants(t, 1, "kim\n", "with their containers:\n  1 volume: data-on-gpu1", "leaves behind:\n  1 container: given-up on gpu2\n  1 volume: away")
 	if len(g.changes()) != 2 || !g.received("DELETE /volumes/data-on-gpu1?expect-identity=&expect-owner=kim") {
 		t.Errorf("it has asked for %v", g.changes())
 	}

@@ -23,8 +23,9 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 			continue
 		}
 		var err error
-		switch isDown := func(n protocol.Node) bool { return n.Name == t.Host && n.State == "down" }; {
-		case slices.ContainsFunc(nodes, isDown):
+		host := slices.IndexFunc(nodes, func(n protocol.Node) bool { return n.Name == t.Host })
+		switch {
+		case host >= 0 && nodes[host].State == "down":
 			err = fmt.Errorf(`%s %s was not deleted, because host %s is down: see "ddocker nodes"`, t.Kind, t.Name, t.Host)
 		case t.Lost && t.Backup: // an older cluster refuses the removal otherwise
 			if err = purgeBackup(ctx, cluster, user, protocol.PathBackup, t.Ref); err == nil {
@@ -37,7 +38,7 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 		refusal, isRefused := errors.AsType[*apiError](err)
 		isAbsent := isRefused && refusal.status == http.StatusNotFound
 		switch {
-		case t.Lost && (err == nil || isAbsent):
+		case t.Lost && err == nil, t.Lost && isAbsent && host < 0:
 			lost = append(lost, t)
 		case err == nil:
 			deleted = append(deleted, t)
@@ -47,12 +48,12 @@ func (a *app) purgeThings(ctx context.Context, cluster *connection, user string,
 			left, failed = append(left, t), err
 		default:
 			a.complain(err)
-			left, failed = append(left, t), exitError{code: 1}
+			left, failed = append(left, t), fmt.Errorf("not all things of %s were deleted", user)
 		}
 	}
 	a.printThings("Deleted:", deleted)
 	a.printThings("Deleted the backups of "+user+":", backups)
-	a.printThings("Gone with their containers, or removed meanwhile:", absent)
+	a.printThings("Already gone, or deleted with their containers:", absent)
 	a.printThings("Not deleted, because they are missing from their hosts; if they come back, run this command again:", lost)
 	return left, failed
 }

@@ -29,7 +29,7 @@ func withNewVolume(t *testing.T, play func(v newVolume)) {
 		if w.HostsWithObject("work")[0] != v.first.ID {
 			v.first, v.second = v.second, v.first
 		}
-		w.Settle() // so that the volume's event causes no reconciliation later
+		w.Settle()                                                                   // so that the volume's event causes no reconciliation later
 		if err := v.first.Node.Objects.Furnishing.Acquire(w.Context()); err != nil { // and no regular one removes the volume yet
 			t.Fatal(err)
 		}

@@ -20,6 +20,16 @@ func (a *Objects) isForeignToCompose(c *fleet.Call, volume string) bool {
 	return a.OwnerOfObject(ledger.Volume, volume) != who.Name
 }
 
+// isUnlistedForCompose also covers an administrator's compose, which would take data--kim for a leftover of its project, and
+// remove it or advise that. O is nil for a volume from outside the cluster.
+func (a *Objects) isUnlistedForCompose(c *fleet.Call, volume string, o *ledger.Object, names fleet.VolumeNames) bool {
+	isOthers := o != nil && o.Owner != a.Who(c).Name
+	if c.IsFromCompose() && isOthers && names.Of(volume) != string(o.Called()) {
+		return true
+	}
+	return a.isForeignToCompose(c, volume)
+}
+
 // checkComposeRemoval refuses an administrator's "compose down -v" if the project's name of a volume means another volume to
 // some user. The containers that compose has just removed may have been that user's.
 func (a *Objects) checkComposeRemoval(c *fleet.Call) error {

@@ -96,7 +96,7 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 		is := wire.Facts{ID: lost.Object.ID, Name: lost.Object.Name, Used: true}
 		json.Unmarshal(r["Labels"], &is.Labels) // cannot fail: rowOf wrote them
 		json.Unmarshal(r["Driver"], &is.Driver)
-		isSeen := sees(lost.Object.Owner) && !a.isForeignToCompose(c, lost.Object.Name)
+		isSeen := sees(lost.Object.Owner) && !a.isUnlistedForCompose(c, lost.Object.Name, &lost.Object, names)
 		if !isSeen || !owners.Matches(lost.Object.Owner) || !f.MayMatch(&is) {
 			continue
 		}

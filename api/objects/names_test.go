@@ -126,6 +126,9 @@ func TestComposeDoesNotTakeAnotherUsersVolumeForItsProjects(t *testing.T) {
 			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"shop_db"}`)
 		}
 		w.As("root", ledger.Admin)
+		if list, err := compose.VolumeList(w.Context(), volume.ListOptions{}); err != nil || len(list.Volumes) != 1 {
+			t.Errorf("an administrator's compose lists %v: %v", list.Volumes, err)
+		}
 		if err := compose.VolumeRemove(w.Context(), "shop_db", true); err == nil || !strings.Contains(err.Error(), "another volume to lee") {
 			t.Errorf("an administrator's compose removes with %v", err)
 		}

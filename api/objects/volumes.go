@@ -143,7 +143,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 	}
 	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
 		volume, _ := wire.StringField(r, "Name")
-		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isForeignToCompose(c, volume)
+		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isUnlistedForCompose(c, volume, a.RowObject(ledger.Volume, r), names)
 		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
 	})
 	a.DescribeVolumes(c, rows)
