@@ -511,7 +511,11 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 		rows, _ := docker.ContainerList(c.soon(), container.ListOptions{All: true}) // the engines are asked below
 		for _, r := range rows {
 			if !stays(r.Names[0]) {
-				c.note(-1, "rm %s: %v", r.Names[0], docker.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true}))
+				by := docker
+				if owner := r.Labels[protocol.LabelOwner]; c.desks[owner] != nil { // another user's removal would keep the backup
+					by = c.machines[0].dockerOf(owner)
+				}
+				c.note(-1, "rm %s: %v", r.Names[0], by.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true}))
 			}
 		}
 		all := c.listCopies(nil)
