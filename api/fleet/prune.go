@@ -13,6 +13,7 @@ import (
 	"time"
 
 	timestamp "github.com/docker/docker/api/types/time"
+	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -112,7 +113,11 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) {
 	s.TakeNodeLabel()
 	for key := range s.Filters {
 		if !slices.Contains(p.Filters, key) {
-			wire.Fail(w, http.StatusBadRequest, "invalid filter '%s'", key)
+			if c.Version != "" && versions.LessThan(c.Version, "1.42") { // as Docker 20.10 spells it
+				wire.Fail(w, http.StatusBadRequest, "Invalid filter '%s'", key)
+			} else {
+				wire.Fail(w, http.StatusBadRequest, "invalid filter '%s'", key)
+			}
 			return
 		}
 	}
