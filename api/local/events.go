@@ -110,14 +110,23 @@ func (l *Local) tail(ctx context.Context, version string, query url.Values, begu
 	return lines.Err()
 }
 
-// isOfTrial reports whether an event tells of a trial container on its network. [wire.Trials] cannot know that if the
+// isOfTrial reports whether an event tells of a trial's network or image. [wire.Trials] cannot know that if the
 // client's filters or its start time leave out the container's own events.
 func (l *Local) isOfTrial(line []byte) bool {
 	var event struct {
 		Type  string
-		Actor struct{ Attributes struct{ Container string } }
+		Actor struct {
+			ID         string
+			Attributes struct{ Container string }
+		}
 	}
-	return json.Unmarshal(line, &event) == nil && event.Type == "network" && l.Cfg.Engine.WasTrial(event.Actor.Attributes.Container)
+	if json.Unmarshal(line, &event) != nil {
+		return false
+	}
+	if event.Type == "image" {
+		return l.Cfg.Engine.WasTrial(event.Actor.ID)
+	}
+	return event.Type == "network" && l.Cfg.Engine.WasTrial(event.Actor.Attributes.Container)
 }
 
 // fromEngineEvent replaces the engine's own IDs of images by the cluster's, also in events of

@@ -11,15 +11,15 @@ import (
 	"ddocker/api/wire"
 )
 
-func TestTheNetworkEventsOfATrialAreHiddenWithoutItsOtherEvents(t *testing.T) {
+func TestTheNetworkAndImageEventsOfATrialAreHiddenWithoutItsOtherEvents(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		var trial string
+		var trial, image string
 		ctx, leave := context.WithCancel(w.Context())
 		defer leave()
 		go h.API.Local.Watch(ctx, "", nil, func(line local.EventLine) error {
 			if line.Event != nil && string(wire.Field(line.Event, "Action")) == `"start"` {
-				trial = string(wire.Field(line.Event, "Actor/ID"))
+				trial, image = string(wire.Field(line.Event, "Actor/ID")), string(wire.Field(line.Event, "Actor/Attributes/image"))
 			}
 			return nil
 		})
@@ -30,7 +30,8 @@ func TestTheNetworkEventsOfATrialAreHiddenWithoutItsOtherEvents(t *testing.T) {
 		synctest.Wait()
 		const event = `{"Type":"network","Action":"disconnect","Actor":{"Attributes":{"container":%s,"name":"bridge"}}}`
 		other := fmt.Sprintf(event, `"other"`)
-		h.API.Local.Engine = apitest.OnePath{Path: "/events", Body: fmt.Sprintf(event, trial) + "\n" + other, Rest: h.API.Local.Engine}
+		hidden := fmt.Sprintf(event+"\n"+`{"Type":"image","Action":"delete","Actor":{"ID":%s}}`, trial, image)
+		h.API.Local.Engine = apitest.OnePath{Path: "/events", Body: hidden + "\n" + other, Rest: h.API.Local.Engine}
 		var got []string
 		h.API.Local.Watch(ctx, "", nil, func(line local.EventLine) error {
 			if line.Event != nil {

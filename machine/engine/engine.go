@@ -70,7 +70,7 @@ type Engine struct {
 	dataDir      string          // its data directory, likewise
 	cgroups      string          // its version of cgroups, likewise
 	cdiDirs      []string        // where it reads CDI specifications, likewise
-	trialIDs     []string        // of the latest trial containers of TryStart
+	trialIDs     []string        // see WasTrial
 	activeTrials map[string]bool // marks of trial containers that are in use
 	found        foundProcess
 }

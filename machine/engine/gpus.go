@@ -161,7 +161,7 @@ func (e *Engine) withTrialImage(ctx context.Context, trials func(ctx context.Con
 		defer context.AfterFunc(ctx, func() { clock.Sleep(after, dialTimeout); cancel() })()
 		err = errors.Join(err, e.sweep(after, c))
 	}()
-	from, err := emptyImage(ctx, c)
+	from, err := e.emptyImage(ctx, c)
 	if err != nil {
 		return fmt.Errorf("make an empty image: %w", err)
 	}
@@ -231,12 +231,12 @@ func unknownRuntime(said string) bool {
 }
 
 // emptyImage creates an image that has neither files nor a name.
-func emptyImage(ctx context.Context, c *client.Client) (id string, err error) {
+func (e *Engine) emptyImage(ctx context.Context, c *client.Client) (id string, err error) {
 	var files bytes.Buffer
 	if err := tar.NewWriter(&files).Close(); err != nil {
 		return "", err
 	}
-	return importImage(ctx, c, &files, image.ImportOptions{Changes: []string{"LABEL " + LabelTrial + "=" + rand.Text()}})
+	return e.importTrialImage(ctx, c, &files, rand.Text())
 }
 
 type trial struct {

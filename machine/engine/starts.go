@@ -144,7 +144,7 @@ func (e *Engine) startTrial(ctx context.Context, c *client.Client) error {
 	mark := rand.Text()
 	e.setActive(mark, true)
 	defer e.setActive(mark, false)
-	from, err := programImage(ctx, c, mark)
+	from, err := e.programImage(ctx, c, mark)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,10 @@ func (e *Engine) postTrial(ctx context.Context, path string, body []byte) error 
 	status, reply, err := e.change(ctx, TrialStep, "", path, body)
 	switch {
 	case err == nil && status == http.StatusCreated:
-		return e.rememberTrial(reply)
+		var made struct{ ID string }
+		err := json.Unmarshal(reply, &made)
+		e.rememberTrial(made.ID)
+		return err
 	case err != nil || status < http.StatusBadRequest:
 		return err
 	case status == http.StatusForbidden:
@@ -205,21 +208,17 @@ func (e *Engine) postTrial(ctx context.Context, path string, body []byte) error 
 	return errors.New(sentence(status, reply))
 }
 
-// maxTrialIDs is more than the number of trials that an engine's last 256 events can mention.
-const maxTrialIDs = 64
+// maxTrialIDs is the number of containers and images that an engine's last 256 events can create and remove.
+const maxTrialIDs = 128
 
-// rememberTrial takes the engine's answer to the create of a trial container.
-func (e *Engine) rememberTrial(reply []byte) error {
-	var made struct{ ID string }
-	err := json.Unmarshal(reply, &made)
+func (e *Engine) rememberTrial(id string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.trialIDs = append(e.trialIDs[max(0, len(e.trialIDs)-maxTrialIDs):], made.ID)
-	return err
+	e.trialIDs = append(e.trialIDs[max(0, len(e.trialIDs)-maxTrialIDs):], id)
 }
 
-// WasTrial reports whether [Engine.TryStart] has lately made the container with this ID. The events of its network show
-// nothing but the ID.
+// WasTrial reports whether a recent trial has started the container, or made the image, with this ID. The events of a
+// container's network and of an image's removal show nothing but the ID.
 func (e *Engine) WasTrial(id string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -227,7 +226,7 @@ func (e *Engine) WasTrial(id string) bool {
 }
 
 // programImage creates an image without a name that has only emptyProgram.
-func programImage(ctx context.Context, c *client.Client, mark string) (id string, err error) {
+func (e *Engine) programImage(ctx context.Context, c *client.Client, mark string) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, TrialStep)
 	defer cancel()
 	var files bytes.Buffer
@@ -235,9 +234,17 @@ func programImage(ctx context.Context, c *client.Client, mark string) (id string
 	if err := errors.Join(archive.WriteHeader(&tar.Header{Name: emptyProgram, Mode: 0o755}), archive.Close()); err != nil {
 		return "", err
 	}
-	id, err = importImage(ctx, c, &files, image.ImportOptions{Changes: []string{"LABEL " + LabelTrial + "=" + mark}})
+	id, err = e.importTrialImage(ctx, c, &files, mark)
 	if err != nil && ctx.Err() != nil {
 		return "", ctx.Err()
+	}
+	return id, err
+}
+
+func (e *Engine) importTrialImage(ctx context.Context, c *client.Client, files *bytes.Buffer, mark string) (id string, err error) {
+	id, err = importImage(ctx, c, files, image.ImportOptions{Changes: []string{"LABEL " + LabelTrial + "=" + mark}})
+	if err == nil {
+		e.rememberTrial(id)
 	}
 	return id, err
 }

@@ -180,7 +180,7 @@ func (e *Engine) added(ctx context.Context, c *client.Client, from string, place
 		return "", nil
 	}
 	if from == "" {
-		if t.Image, err = emptyImage(ctx, c); err != nil {
+		if t.Image, err = e.emptyImage(ctx, c); err != nil {
 			return "", fmt.Errorf("make an empty image: %w", err)
 		}
 		defer func() {
