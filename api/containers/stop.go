@@ -28,9 +28,18 @@ func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) {
 		a.stopLost(w, c, a.FindLost(c))
 		return
 	}
-	if t, ok := a.Lookup(w, c, c.Ref); ok {
-		a.stopTarget(w, c, t)
+	t, ok := a.Lookup(w, c, c.Ref)
+	if !ok {
+		return
 	}
+	if p := t.Placement; p != nil && p.AutoRemove {
+		done, ok := a.AnnounceOrReply(w, c, ledger.KindContainer, p.ID)
+		if !ok {
+			return
+		}
+		defer done()
+	}
+	a.stopTarget(w, c, t)
 }
 
 // stopLost answers the stop of a lost container, which may be nil. One on a removed host may still run, or fail over.

@@ -8,6 +8,7 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/settings"
 )
@@ -63,5 +64,29 @@ func TestAStopHoldsThatComesWhileAStartGetsItsPlace(t *testing.T) {
 			t.Errorf("it does not rest as stopped: %+v", p)
 		}
 		asked.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+	})
+}
+
+func TestAnAdministratorsStopOfAContainerWithRmIsARemoval(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		const body = `{"Image":"busybox","HostConfig":{"AutoRemove":true}}`
+		h := w.Hosts[0]
+		w.RunAs("bob", "stopped", body)
+		w.RunAs("bob", "killed", body)
+		h.Create("own", body)
+		w.As("alice", ledger.Admin)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/stopped/stop", "")
+		w.Settle()
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/killed/kill", "")
+		h.Want(http.StatusNotModified, "", wire.Post, "/containers/own/stop", "")
+		w.As("bob", ledger.Member)
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/own/start", "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/own/stop", "")
+		w.Settle()
+		var got []string
+		for _, d := range ledger.See(h.Replica, (*ledger.Ledger).Deletions) {
+			got = append(got, d.Name+" by "+d.By)
+		}
+		apitest.WantList(t, "deletions", got, "stopped by alice", "killed by alice")
 	})
 }

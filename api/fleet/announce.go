@@ -54,9 +54,9 @@ func (a *Fleet) AnnounceOrReply(w http.ResponseWriter, c *Call, kind ledger.Kind
 	}
 	return func() {
 		c.Audit.mu.Lock()
-		isRefused := c.Audit.entry.Status/100 == 4
+		status := c.Audit.entry.Status
 		c.Audit.mu.Unlock()
-		if isRefused {
+		if status/100 == 4 || status == http.StatusNotModified {
 			withdraw()
 		}
 	}, err == nil
