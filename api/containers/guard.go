@@ -29,7 +29,7 @@ type guard struct {
 }
 
 // CheckStarted checks a container that now runs on this node, and kills it if its owner may not use one of its
-// mounts, networks or volumes. The check of the start request is not enough: the engine may start the container
+// privileges, mounts, networks or volumes. The check of the start request is not enough: the engine may start the container
 // by itself, as its restart policy says, and a symbolic link may change during the start.
 func (a *Containers) CheckStarted(ctx context.Context, container string) {
 	if err := a.checkRun(ctx, container); err != nil && ctx.Err() == nil {

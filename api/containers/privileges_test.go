@@ -11,6 +11,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/node/nodetest"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -38,6 +39,31 @@ func TestAWithdrawnRightStopsNothingAndStartsNothing(t *testing.T) {
 		h.Want(http.StatusForbidden, "the rules for bob", wire.Post, "/containers/create?name="+ledger.Short(w.Placement("trace").Container)+"_trace", withPtrace)
 		w.Allow("cap-add=cap_sys_ptrace")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/trace/start", "")
+	})
+}
+
+func TestARestartPolicyDoesNotKeepAWithdrawnRight(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		restartByEngine := func() {
+			if err := nodetest.Post(w.Context(), h.Docker, "/containers/trace/restart"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantRunning := func(want string) {
+			t.Helper()
+			time.Sleep(6 * time.Minute) // a whole round of checks
+			h.Want(http.StatusOK, `"Running":`+want, wire.Get, "/containers/trace/json", "")
+		}
+		w.Allow("cap-add=SYS_PTRACE")
+		w.RunAs("bob", "trace", `{"Image":"busybox","HostConfig":{"CapAdd":["SYS_PTRACE"],"RestartPolicy":{"Name":"always"}}}`)
+		restartByEngine()
+		wantRunning("true")
+		w.Allow()
+		wantRunning("true")
+		restartByEngine()
+		wantRunning("false")
+		h.Want(http.StatusOK, "refuses its next start", wire.Get, protocol.FillPath(protocol.PathWhy, "trace"), "")
 	})
 }
 

@@ -24,7 +24,8 @@ var errNowhere = errors.New("the path does not exist")
 // runningContainer has the parts of an inspection that the check of a run needs.
 type runningContainer struct {
 	mounts
-	State struct {
+	HostConfig struct{ RestartPolicy struct{ Name string } }
+	State      struct {
 		Running   bool
 		Pid       int
 		StartedAt string
@@ -35,6 +36,12 @@ type runningContainer struct {
 func (run *runningContainer) beganAsStray(p *ledger.Placement) bool {
 	started, err := time.Parse(time.RFC3339Nano, run.State.StartedAt)
 	return err == nil && started.Before(p.Created)
+}
+
+// hasRestartPolicy reports whether the engine may have begun the run without a request to the cluster.
+func (run *runningContainer) hasRestartPolicy() bool {
+	name := run.HostConfig.RestartPolicy.Name
+	return name != "" && name != "no"
 }
 
 // isForbidden tells a refusal from the failure of a check.
@@ -74,6 +81,9 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 		if admitted.has(fileComplete, "") && !admitted.has(container, foundRunning+run.State.StartedAt) && !run.beganAsStray(p) {
 			if verdict = l.checkObjects(ctx, p, shared, &run.mounts); verdict != nil && !isForbidden(verdict) {
 				return nil, verdict
+			}
+			if verdict == nil && run.hasRestartPolicy() {
+				verdict = l.CheckPrivileges(p)
 			}
 		} else { // the settings of its start are not known, but a link never was a way out of the roots
 			roots := g.Settings.Roots(g.User)

@@ -245,11 +245,14 @@ func (a *Explainer) explainHost(c *fleet.Call, t ledger.Target) string {
 // explainRefusedStart returns more sentences for the owner and admins if the container's host would refuse to start
 // it, or "".
 func (a *Explainer) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
-	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) || !a.IsStartRefused(c.Context(), t.Node, t.Container) {
+	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) {
 		return ""
 	}
-	return fmt.Sprintf(` It has a mount, network or volume that its owner may not use, so host %s refuses its next start: `+
-		`"ddocker start %s" names the cause. After a reboot, the host kills such a container (exit code 137).`, a.Hosts.Name(t.Node), t.Placement.Name)
+	if a.Local.CheckPrivileges(t.Placement) == nil && !a.IsStartRefused(c.Context(), t.Node, t.Container) {
+		return ""
+	}
+	return fmt.Sprintf(` It has a privilege, mount, network or volume that its owner may not use, so host %s refuses its next start: `+
+		`"ddocker start %s" names the cause. If a restart policy starts such a container, the host kills it (exit code 137).`, a.Hosts.Name(t.Node), t.Placement.Name)
 }
 
 // reservationOf returns what a placement asks for, as a new container would.
