@@ -215,9 +215,9 @@ func (d *depot) playVolumes() {
 	opened := d.meanwhile(func() { first.open(v) })
 	for _, u := range []*keeper{first, second, other} {
 		d.meanwhile(func() {
-			headStart := time.After(between(u.rng, 0.1, 0.8))
-			if u == first || u == second && slices.Contains(stepsOf("freeze"), d.plan.Crash.Step) { // a pause needs a writer
-				headStart = nil
+			var headStart <-chan time.Time
+			if u == other || u == second && !slices.Contains(stepsOf("freeze"), d.plan.Crash.Step) { // a pause needs a writer
+				headStart = time.After(between(u.rng, 0.1, 0.8))
 			}
 			select {
 			case <-opened:

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ddocker/api/apitest"
@@ -35,6 +36,7 @@ func TestHostThatDoesNotAnswerCostsEveryRequestOneWait(t *testing.T) {
 		"slow": func(w *apitest.World) { w.Hosts[2].Twin.SetLatency(enginetest.Read, 5*time.Second) },
 		"dead": func(w *apitest.World) { w.Hosts[2].Fail() },
 		"cut off": func(w *apitest.World) {
+			synctest.Wait() // the handler of the last request may still read the field
 			w.Hosts[0].API.Cfg.Peer = func(id string) http.RoundTripper {
 				if id == "id-n3" {
 					return deaf
