@@ -62,8 +62,9 @@ except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/age
 gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress $$(go list -e $(2) | wc -l)
 # Go compiles a package once for each set of flags, so every target has the same. With -trimpath,
 # other clones and releases share the result, too. A compiler that collects less garbage and writes no
-# debug data needs a quarter less time. The programs under test keep the usual GOGC.
-export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
+# debug data needs a quarter less time. Linters and the tests of packages gain, too. The lab's agents keep the usual GOGC.
+LESS_GC := env GOGC=400
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=$(LESS_GC)'
 
 .PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
 
@@ -85,7 +86,7 @@ check: tools
 	@out=$$(gofmt -l .); [ -z "$$out" ] || { echo "gofmt would change: $$out"; exit 1; }
 	go vet -tags "$(TAGS)" ./...
 	go run ./test/crossvet darwin-arm64 windows-amd64 linux-arm64
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
+	$(LESS_GC) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
 	go test -count=1 -vet=off -run '^TestHouse' .
 
 # -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
@@ -98,14 +99,14 @@ quick:
 
 # Go does not repeat the tests of a package if nothing that they depend on has changed.
 test-packages:
-	@unset CI DDOCKER_TEST_ENGINES; $(call gotest,-cpu 1 -skip '$(STEPS)',$(call except,$(LABS)))
+	@unset CI DDOCKER_TEST_ENGINES; $(LESS_GC) $(call gotest,-cpu 1 -skip '$(STEPS)',$(call except,$(LABS)))
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
 test test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
 test: tools
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
+	@test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
 	@$(call gotest,-count=1 -run '$(MAIN)',./test/e2e)
 
 test-all:
