@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
+
 	"ddocker/api/admission"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -24,7 +26,7 @@ var errNowhere = errors.New("the path does not exist")
 // runningContainer has the parts of an inspection that the check of a run needs.
 type runningContainer struct {
 	mounts
-	HostConfig struct{ RestartPolicy struct{ Name string } }
+	HostConfig struct{ RestartPolicy container.RestartPolicy }
 	State      struct {
 		Running   bool
 		Pid       int
@@ -36,12 +38,6 @@ type runningContainer struct {
 func (run *runningContainer) beganAsStray(p *ledger.Placement) bool {
 	started, err := time.Parse(time.RFC3339Nano, run.State.StartedAt)
 	return err == nil && started.Before(p.Created)
-}
-
-// hasRestartPolicy reports whether the engine may have begun the run without a request to the cluster.
-func (run *runningContainer) hasRestartPolicy() bool {
-	name := run.HostConfig.RestartPolicy.Name
-	return name != "" && name != "no"
 }
 
 // isForbidden tells a refusal from the failure of a check.
@@ -82,7 +78,7 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 			if verdict = l.checkObjects(ctx, p, shared, &run.mounts); verdict != nil && !isForbidden(verdict) {
 				return nil, verdict
 			}
-			if verdict == nil && run.hasRestartPolicy() {
+			if verdict == nil && !run.HostConfig.RestartPolicy.IsNone() { // the engine may have begun the run by itself
 				verdict = l.CheckPrivileges(p)
 			}
 		} else { // the settings of its start are not known, but a link never was a way out of the roots
