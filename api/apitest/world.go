@@ -101,7 +101,7 @@ func InWorldOf(t *testing.T, n int, speaks map[string][2]string, play func(w *Wo
 func inWorld(t *testing.T, level, n int, speaks map[string][2]string, play func(w *World)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &World{T: t, Log: nodetest.NewLogAt(level), Raft: &fakeRaft{}, net: vnet.New(1), Down: map[string]bool{}, speaks: speaks, Caller: &fleet.Caller{Name: "alice", Role: ledger.Admin}}
+		w := &World{T: t, Log: nodetest.NewLogAt(level), Raft: &fakeRaft{Voters: []string{"id-n1"}}, net: vnet.New(1), Down: map[string]bool{}, speaks: speaks, Caller: &fleet.Caller{Name: "alice", Role: ledger.Admin}}
 		w.Machines = nodetest.NewMachines(gossiped{w}.Alive)
 		t.Cleanup(func() { time.Sleep(images.PublishTimeout + time.Second) }) // a build may try that long to name its image, and a save may wait half as long for its reader
 		alone := settings.Default()                                           // hosts copy no images unless a test asks for it
@@ -171,8 +171,9 @@ func (w *World) Add(name string) {
 		Admit: func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
 			return h.API.Local.AdmitCreate(ctx, p, body)
 		},
-		Leads:     func() bool { return name == "n1" && w.Led.Load() },
-		Preempted: func(*ledger.Placement) {}, Expired: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
+		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return h.API.Containers.WhyUnstartable(ctx, p) },
+		Leads:          func() bool { return name == "n1" && w.Led.Load() },
+		Preempted:      func(*ledger.Placement) {}, Expired: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
 		Peers: gossiped{w}, Formers: silentFormers{}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
@@ -282,11 +283,11 @@ func (g gossiped) HasImage(ctx context.Context, id, ref string) bool {
 	return g.w.Host("id-n1").API.HasImage(ctx, id, ref)
 }
 
-// fakeRaft is the raft of a single voter. It notes what it is asked to do.
-type fakeRaft struct{ Did []string }
+// fakeRaft is a raft that n1 leads. It notes what it is asked to do.
+type fakeRaft struct{ Voters, Did []string }
 
 func (r *fakeRaft) Status() consensus.Status {
-	return consensus.Status{ID: "id-n1", Leader: "id-n1", State: "Leader", Term: 3, Voters: []string{"id-n1"}}
+	return consensus.Status{ID: "id-n1", Leader: "id-n1", State: "Leader", Term: 3, Voters: r.Voters}
 }
 
 func (r *fakeRaft) Servers() []consensus.Server {
