@@ -6,36 +6,51 @@ import (
 	"ddocker/consensus/ledger"
 )
 
+// resolve sets the container or the volume of a call.
+func (a *API) resolve(c *fleet.Call) (err error) {
+	switch c.Row.May & fleet.OfWhat {
+	case fleet.OfContainer:
+		if c.Row.Path == fleet.PathCommit {
+			c.Ref = c.URL.Query().Get("container")
+		}
+		c.Ref = a.Containers.NameMember(c)
+		find := c.Row.Find
+		if find == nil {
+			find = a.FindPresent
+		}
+		c.Container, err = find(c)
+	case fleet.OfVolume:
+		if c.Ref, err = a.Objects.ResolveVolume(c, ledger.VolumeName(c.Ref)); err != nil {
+			return err
+		}
+		if c.Volume, err = a.Objects.FindVolumeRecord(c.Context(), c.Ref); err != nil {
+			return a.CallVolumes(c).InError(err)
+		}
+	}
+	return err
+}
+
 // subjects returns the things that the request is about.
 func (a *API) subjects(c *fleet.Call, what fleet.Right) ([]fleet.Thing, error) {
 	switch what {
 	case fleet.OfContainer:
-		ref := c.Ref
-		if c.Row.Path == fleet.PathCommit {
-			ref = c.URL.Query().Get("container")
-		}
-		t, err := a.FindContainer(c, ref)
-		return []fleet.Thing{t}, err
+		return []fleet.Thing{c.IdentifyContainer(c.Ref, c.Container)}, nil
 	case fleet.OfSession:
 		t, err := a.Streams.IdentifySession(c)
 		return []fleet.Thing{t}, err
-	case fleet.OfNetwork, fleet.OfVolume:
-		kind := ledger.Network
-		if what == fleet.OfVolume {
-			kind = ledger.Volume
-		}
-		t, err := a.Objects.IdentifyObject(c.Context(), kind, c.Ref)
-		if kind == ledger.Volume {
-			t.Name, err = "volume "+a.CallVolumes(c).Of(c.Ref), a.CallVolumes(c).InRefusal(err)
-		}
+	case fleet.OfNetwork:
+		t, err := a.Objects.IdentifyObject(c.Context(), ledger.Network, c.Ref)
 		return []fleet.Thing{t}, err
+	case fleet.OfVolume:
+		t, err := a.Objects.IdentifyVolume(c.Context(), c.Ref, c.Volume)
+		names := a.CallVolumes(c)
+		t.Name = "volume " + names.Of(c.Ref)
+		return []fleet.Thing{t}, names.InRefusal(err)
 	}
 	return a.Images.IdentifyImages(c)
 }
 
-// allowed returns an error unless the row's right lets the caller do this. It is called before the
-// verb, which then uses the same container that was checked here, even if its name has moved
-// since.
+// allowed returns an error unless the row's right lets the caller do this.
 func (a *API) allowed(c *fleet.Call) error {
 	how, what := c.Row.May&fleet.HowFar, c.Row.May&fleet.OfWhat
 	switch {

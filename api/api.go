@@ -22,7 +22,6 @@ import (
 	"ddocker/api/volumes"
 	"ddocker/api/why"
 	"ddocker/api/wire"
-	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -126,25 +125,29 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	}
 	c := &fleet.Call{Request: r, Version: version, Row: row, Ref: ref, Caller: caller, Audit: seen, HandedOver: handedOver, Expects: fleet.ReadExpectation(r)}
 	seen.By(caller.Name, string(caller.Role), caller.From)
-	if row.May&fleet.OfWhat == fleet.OfVolume {
-		c.Ref, err = a.Objects.ResolveVolume(c, ledger.VolumeName(ref))
-	} else {
-		c.Ref = a.Containers.NameMember(c)
-	}
 	w, done := a.WriterFor(c)
 	defer done()
+	if err := a.handle(w, c); err != nil {
+		wire.FailWith(w, err)
+	}
+}
+
+// handle finds what a call is about, checks the caller's right to that, and calls the verb.
+func (a *API) handle(w http.ResponseWriter, c *fleet.Call) error {
+	err := a.resolve(c)
 	if err == nil {
 		err = a.allowed(c)
 	}
-	if err == nil {
-		err = c.DropIgnoredBody(w)
-	}
-	switch {
-	case err == nil:
-		row.Verb(w, c)
-	case wire.IsUnknown(err) && row.May == fleet.OwnVolume && wire.ParseBool(r.URL.Query().Get("force")):
+	if wire.IsUnknown(err) && c.Row.May == fleet.OwnVolume && wire.ParseBool(c.URL.Query().Get("force")) {
 		w.WriteHeader(http.StatusNoContent) // by force, the removal of a missing volume succeeds
-	default:
-		wire.FailWith(w, err)
+		return nil
 	}
+	if err != nil {
+		return err
+	}
+	c.Audit.On(c.Container.Name)
+	if err := c.DropIgnoredBody(w); err != nil {
+		return err
+	}
+	return c.Row.Verb(w, c)
 }

@@ -69,7 +69,7 @@ func (s site) namesSomething() bool {
 
 // formatAt has the functions that make a refusal or a part of one, with the position of the format among their arguments.
 var formatAt = map[string]int{
-	"refuse": 1, "Fail": 2, "Invalid": 0, "Forbidden": 0, "Busy": 0, "ReleaseBusy": 1, "Sentencef": 0, "Errorf": 0,
+	"refuse": 1, "Fail": 2, "Refusef": 1, "Invalid": 0, "Forbidden": 0, "Busy": 0, "ReleaseBusy": 1, "Sentencef": 0, "Errorf": 0,
 }
 
 // findSites returns the sites of the packages whose errors reach clients.

@@ -31,7 +31,7 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 	for host, lacks := range l.MissingByHost() {
 		var m Missing
 		for i := range lacks.Containers {
-			p := &lacks.Containers[i].Placement
+			p := lacks.Containers[i].Placement
 			thing := MissingThing{Name: p.Name, Owner: p.Owner, Ref: ledger.Short(lacks.Containers[i].ID())}
 			if l.CopyOf(p) != nil {
 				thing.Backup, thing.Done = thing.Ref, p.IsDoneJob()

@@ -28,13 +28,14 @@ type cardRow struct {
 // List answers with the cards of all hosts: what the hosts report about them, and which
 // container the ledger says was granted each. For a host that does not answer, it lists the cards
 // that the ledger knows.
-func (a *Cards) List(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cards) List(w http.ResponseWriter, c *fleet.Call) error {
 	rows := []cardRow{}
 	for _, one := range a.Hosts.Each(c.Context(), local.PathGPUs, nil) {
 		rows = append(rows, a.hostCards(one)...)
 	}
 	a.hideOthers(c, rows)
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // hostCards returns the cards of one host: those that it shows, then those that only the ledger

@@ -13,7 +13,7 @@ import (
 )
 
 // showAccount answers from the ledger alone, so a silent host does not delay it.
-func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	me := protocol.Account{User: a.Who(c).Name, Role: string(a.Who(c).Role)}
 	var gpus sched.GPUCount
@@ -47,6 +47,7 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	wire.Reply(w, http.StatusOK, me)
+	return nil
 }
 
 func unlessUnlimited(n float64) (rounded *int, exact *float64) {

@@ -36,7 +36,7 @@ const (
 
 // showAudit merges the audit logs of all hosts by time, and writes each entry as a line of JSON. A
 // user who is not an administrator sees only entries of that user's own requests and stopped containers.
-func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	tail, err := auditTail(query.Get("tail"))
 	ask := url.Values{"tail": {strconv.Itoa(tail)}, "user": {query.Get("user")}}
@@ -61,8 +61,7 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	f := &auditFollower{api: a, ask: ask, sees: a.Sight(c), ends: map[string]string{}}
 	if tail == wholeLog {
@@ -81,6 +80,7 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) {
 	if err == nil && query.Get("follow") != "" && query.Get("until") == "" {
 		f.follow(c, w)
 	}
+	return nil
 }
 
 // auditTail returns how many entries the client asks for.

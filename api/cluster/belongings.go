@@ -14,13 +14,13 @@ import (
 )
 
 // showBelongings answers with everything that a user has, also on hosts that are down.
-func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	things := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []ledger.Belonging { return l.Belongings(c.Ref) })
 	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, c.Ref)})
+	return nil
 }
 
 // thingRows describes things that belong to the owner by now.

@@ -19,7 +19,7 @@ import (
 const reportTimeout = 3 * time.Second
 
 // chown gives things to another user. The answer has what was given, and warnings. A GET only checks.
-func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) error {
 	command, err := a.readChown(c)
 	var things []ledger.Belonging
 	if err == nil {
@@ -35,13 +35,13 @@ func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) {
 		_, err = a.Decide(c.Context(), ledger.Command{Chown: command})
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if c.Method == wire.Post {
 		warnings = append(append(warnings, a.splitWarnings(command.To, things)...), a.containerWarnings(c, command.To, things)...)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
+	return nil
 }
 
 // readChown returns the command that a request asks for.
@@ -117,7 +117,7 @@ func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string)
 		if ref, err = a.objects.ResolveVolume(c, name); err != nil {
 			return nil, err
 		}
-		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.LostVolume(ref) != nil }) {
+		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.VolumeRecord(ref).Is(ledger.Lost) }) {
 			return []string{ref}, nil
 		}
 	case ledger.Network:
@@ -145,11 +145,11 @@ func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string)
 
 func (a *Cluster) containerKey(ctx context.Context, ref string) (string, error) {
 	t, refusal := a.Resolve(ctx, ref)
-	lost := a.LostNamed(ref)
-	if copies := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Lost { return l.LastCopiesNamed(ref) }); lost == nil && len(copies) > 0 {
+	lost := a.FindRecord(ref, ledger.Lost)
+	if copies := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []ledger.Record { return l.LastCopiesNamed(ref) }); lost.Placement == nil && len(copies) > 0 {
 		lost = copies[0]
 	}
-	if refusal != nil && refusal.Code == ledger.Unknown && lost != nil {
+	if refusal != nil && refusal.Code == ledger.Unknown && lost.Placement != nil {
 		return lost.Placement.ID, nil
 	} else if refusal != nil {
 		return "", refusal
@@ -162,10 +162,7 @@ func (a *Cluster) containerKey(ctx context.Context, ref string) (string, error) 
 	}
 	for t.Placement == nil && !ledger.See(a.Cfg.Log, reported) && clock.Sleep(ctx, reportTimeout/30) {
 	}
-	if t.Placement != nil {
-		return t.Placement.ID, nil
-	}
-	return t.Container, nil
+	return t.Key(), nil
 }
 
 // imageKeys returns the name of an image, or all its names if ref is its ID or digest.

@@ -67,12 +67,11 @@ func (s *usageSum) add(size int64, active bool) {
 // ddocker knows, and makes the client's answer from the parts that the client may see. An image
 // that several hosts have is listed once, and its layers count once: the cluster manages the
 // copies, and a prune would not free them.
-func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) error {
 	version := cmp.Or(c.Version, a.Hosts.Common(c.Context()).Newest, wire.OwnVersion)
 	kinds, err := usageKinds(c, version)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	ask := *c
 	if ask.Version = version; versions.GreaterThan(version, wire.OwnVersion) {
@@ -84,8 +83,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 	for _, one := range answers {
 		var refused *wire.StatusError
 		if errors.As(one.Err, &refused) && refused.Status < http.StatusInternalServerError {
-			wire.FailWith(w, refused)
-			return
+			return refused
 		}
 		var told hostUsage
 		if one.Err != nil || json.Unmarshal(one.Body, &told) != nil {
@@ -107,6 +105,7 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) {
 		answer["Ddocker"] = a.disksByOwner(c, answers)
 	}
 	wire.Reply(w, http.StatusOK, answer)
+	return nil
 }
 
 // usageKinds returns the object types that the client asks for. These are all types if it names

@@ -20,7 +20,7 @@ import (
 
 // ping answers that the cluster is there, and which newest API version all of its engines speak.
 // docker asks for that before everything else.
-func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) error {
 	h := w.Header()
 	speaks := a.Hosts.Common(c.Context())
 	if speaks.Newest == "" { // without a version, clients assume a very old one
@@ -45,9 +45,10 @@ func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) {
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	if c.Method == wire.Head {
 		h.Set("Content-Length", "0")
-		return
+		return nil
 	}
 	io.WriteString(w, "OK")
+	return nil
 }
 
 // askVersion returns the answer of this node's engine to the call, or of another one if that is late.
@@ -71,15 +72,14 @@ func (a *Cluster) askVersion(c *fleet.Call) ([]byte, error) {
 
 // version answers with the version of an engine: see askVersion. The API versions are those that all
 // engines speak, and ddocker is among the components.
-func (a *Cluster) version(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) version(w http.ResponseWriter, c *fleet.Call) error {
 	body, err := a.askVersion(c)
 	var v wire.Row
 	if err == nil {
 		err = json.Unmarshal(body, &v)
 	}
 	if err != nil {
-		wire.Fail(w, http.StatusBadGateway, "the Docker Engine of %s does not answer: %s", a.Cfg.Name, err)
-		return
+		return wire.Refusef(http.StatusBadGateway, "the Docker Engine of %s does not answer: %s", a.Cfg.Name, err)
 	}
 	var components []json.RawMessage
 	json.Unmarshal(v["Components"], &components)
@@ -94,11 +94,12 @@ func (a *Cluster) version(w http.ResponseWriter, c *fleet.Call) {
 		"Name": "ddocker", "Version": a.Cfg.Version, "Details": map[string]string{"Node": a.Cfg.Name},
 	})))
 	wire.Reply(w, http.StatusOK, v)
+	return nil
 }
 
 // info answers with the information of this node's engine, but with the sums of all engines.
 // Goroutines and open files are those of this agent, which is the daemon that the client talks to.
-func (a *Cluster) info(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) info(w http.ResponseWriter, c *fleet.Call) error {
 	sums := map[string]int64{"Containers": 0, "ContainersRunning": 0, "ContainersPaused": 0, "ContainersStopped": 0, "NCPU": 0, "MemTotal": 0}
 	var mine wire.Row
 	runtimes := wire.Row{}
@@ -133,8 +134,7 @@ func (a *Cluster) info(w http.ResponseWriter, c *fleet.Call) {
 		status = append(status, [2]string{one.Name, "up"})
 	}
 	if mine == nil {
-		wire.Fail(w, http.StatusBadGateway, "the Docker Engine of %s does not answer", a.Cfg.Name)
-		return
+		return wire.Refusef(http.StatusBadGateway, "the Docker Engine of %s does not answer", a.Cfg.Name)
 	}
 	if a.OnlyOwn(c) {
 		maps.Copy(sums, a.countOwn(c))
@@ -148,6 +148,7 @@ func (a *Cluster) info(w http.ResponseWriter, c *fleet.Call) {
 	mine["Warnings"], mine["SystemStatus"] = wire.Raw(append(own, warnings...)), wire.Raw(status)
 	mine["NGoroutines"], mine["NFd"] = wire.Raw(runtime.NumGoroutine()), wire.Raw(openFiles())
 	wire.Reply(w, http.StatusOK, mine)
+	return nil
 }
 
 // countOwn counts the containers that the caller may see, in the fields of an engine's info.
@@ -194,11 +195,12 @@ func (a *Cluster) imageCount(c *fleet.Call) int {
 }
 
 // noPlugins answers like an engine without plugins, because a plugin belongs to a single host.
-func (a *Cluster) noPlugins(w http.ResponseWriter, _ *fleet.Call) {
+func (a *Cluster) noPlugins(w http.ResponseWriter, _ *fleet.Call) error {
 	wire.Reply(w, http.StatusOK, []string{})
+	return nil
 }
 
 // refuseSwarm answers like an engine that is not in a swarm.
-func (a *Cluster) refuseSwarm(w http.ResponseWriter, _ *fleet.Call) {
-	wire.Fail(w, http.StatusServiceUnavailable, "This node is not a swarm manager. ddocker places containers without a swarm.")
+func (a *Cluster) refuseSwarm(w http.ResponseWriter, _ *fleet.Call) error {
+	return wire.Refusef(http.StatusServiceUnavailable, "This node is not a swarm manager. ddocker places containers without a swarm.")
 }

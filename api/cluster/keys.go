@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-func (a *Cluster) listKeys(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) listKeys(w http.ResponseWriter, c *fleet.Call) error {
 	ctx, cancel := context.WithTimeout(c.Context(), fleet.Patience)
 	defer cancel()
 	list := protocol.Keys{Nodes: a.Cfg.Members.NodeKeys(ctx)}
@@ -31,20 +31,20 @@ func (a *Cluster) listKeys(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	wire.Reply(w, http.StatusOK, list)
+	return nil
 }
 
-func (a *Cluster) rotateKey(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) rotateKey(w http.ResponseWriter, c *fleet.Call) error {
 	kind := ledger.Secret(c.URL.Query().Get("key"))
 	if kind == "" {
 		kind = ledger.AuthorityKey
 	}
 	if kind != ledger.AuthorityKey && kind != ledger.GossipKey {
-		wire.Fail(w, http.StatusBadRequest, "the cluster has no key %q: it has ca and gossip", kind)
-		return
+		return wire.Refusef(http.StatusBadRequest, "the cluster has no key %q: it has ca and gossip", kind)
 	}
 	if err := a.Cfg.Members.Rotate(c.Context(), kind, a.Who(c).Name); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }

@@ -22,8 +22,8 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		d.Containers = append(placementRows(l, n), outsiderRows(l, n)...)
-		for _, old := range l.Displaced() {
-			if old.Host == n.Name && old.Shelved.IsZero() { // no list has it, but its files are there
+		for _, old := range l.Records(ledger.Stranded) {
+			if old.Host == n.Name { // no list has it, but its files are there
 				d.Containers = append(d.Containers, protocol.PlacedContainer{Name: ledger.NameWithHost(old.Name, old.Host)})
 			}
 		}
@@ -52,37 +52,38 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 	return d
 }
 
-// self returns this node as the ledger has it. If the ledger does not have it yet, self answers
-// the request with an error and returns nil.
-func (a *Cluster) self(w http.ResponseWriter) (n *ledger.Node) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) { n = l.Node(a.Cfg.Self) })
+// self returns this node as the ledger has it.
+func (a *Cluster) self() (*ledger.Node, error) {
+	n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(a.Cfg.Self) })
 	if n == nil {
-		wire.Fail(w, http.StatusServiceUnavailable, "host %s is not registered in the cluster yet: try again in a moment", a.Cfg.Name)
+		return nil, wire.Refusef(http.StatusServiceUnavailable, "host %s is not registered in the cluster yet: try again in a moment", a.Cfg.Name)
 	}
-	return n
+	return n, nil
 }
 
 // inspectLeave shows what the cluster would lose with this node.
-func (a *Cluster) inspectLeave(w http.ResponseWriter, _ *fleet.Call) {
-	if n := a.self(w); n != nil {
-		wire.Reply(w, http.StatusOK, a.departing(n))
+func (a *Cluster) inspectLeave(w http.ResponseWriter, _ *fleet.Call) error {
+	n, err := a.self()
+	if err != nil {
+		return err
 	}
+	wire.Reply(w, http.StatusOK, a.departing(n))
+	return nil
 }
 
 // leave takes this node out of the cluster. Once started, it goes on even if the client
 // disconnects.
-func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) {
-	n := a.self(w)
-	if n == nil {
-		return
+func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) error {
+	n, err := a.self()
+	if err != nil {
+		return err
 	}
 	d := a.departing(n)
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
 	uncopied := figures.HandOver(ctx, a.Fleet)
 	if err := a.Cfg.Members.Leave(c.Context(), a.Who(c).Name, wire.ParseBool(c.URL.Query().Get("force"))); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if uncopied != nil {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("GPU-hours of host %s may be missing from \"ddocker usage\" until it joins again: %s", n.Name, uncopied))
@@ -90,20 +91,19 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) {
 		a.Log.Warn("cannot remove the copies of other hosts' usage", "err", err)
 	}
 	wire.Reply(w, http.StatusOK, d)
+	return nil
 }
 
 // removeNode removes another node, one that will not come back.
-func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.FindNode(w, c)
+func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
+	n, err := a.FindNode(c)
 	switch {
-	case n == nil:
-		return
+	case err != nil:
+		return err
 	case n.Node == a.Cfg.Self:
-		wire.Fail(w, http.StatusConflict, "host %s cannot remove itself: to take it out of the cluster, run \"ddocker leave\" on it", n.Name)
-		return
+		return wire.Refusef(http.StatusConflict, "host %s cannot remove itself: to take it out of the cluster, run \"ddocker leave\" on it", n.Name)
 	case !wire.ParseBool(c.URL.Query().Get("force")) && a.isUp(c, n.Node):
-		wire.Fail(w, http.StatusConflict, "host %s is up: run \"ddocker leave\" on it, or remove it with --force", n.Name)
-		return
+		return wire.Refusef(http.StatusConflict, "host %s is up: run \"ddocker leave\" on it, or remove it with --force", n.Name)
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
@@ -111,9 +111,11 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
 	d := a.departing(n)
-	if a.ProposeOrReply(w, c, ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}) {
-		wire.Reply(w, http.StatusOK, d)
+	if _, err := a.Decide(c.Context(), ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}); err != nil {
+		return err
 	}
+	wire.Reply(w, http.StatusOK, d)
+	return nil
 }
 
 // isUp reports whether a node answers. It asks the node itself, because what is known about it may

@@ -26,16 +26,15 @@ var machineName = regexp.MustCompile(`^[\w.-]{0,64}$`)
 func keyID(hash string) string { return hash[:min(len(hash), keyIDLength)] }
 
 // logIn lets a key act for the caller.
-func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) error {
 	query, who := c.URL.Query(), a.Who(c)
 	add := ledger.AddLogin{User: who.Name, Hash: query.Get("hash"), Host: a.Cfg.Name, Machine: query.Get("name"), Replaces: query.Get("replaces")}
 	if err := checkLogin(who, &add); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	spares := a.findSpares(c.Context()) // first, so that the answer follows the end of the replaced key at once
-	if !a.ProposeOrReply(w, c, ledger.Command{AddLogin: &add}) {
-		return
+	if _, err := a.Decide(c.Context(), ledger.Command{AddLogin: &add}); err != nil {
+		return err
 	}
 	login := protocol.Login{ID: keyID(add.Hash), User: who.Name, CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Spares: spares}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -44,6 +43,7 @@ func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	wire.Reply(w, http.StatusCreated, login)
+	return nil
 }
 
 // checkLogin returns an error unless the caller may have that login. Only an account can, so that access ends
@@ -113,11 +113,10 @@ func (a *Cluster) visibleKeys(who fleet.Caller) (keys []heldKey) {
 	return keys
 }
 
-func (a *Cluster) listUserKeys(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) listUserKeys(w http.ResponseWriter, c *fleet.Call) error {
 	user, who := c.URL.Query().Get("user"), a.Who(c)
 	if user != "" && user != who.Name && !who.Admin() {
-		wire.FailWith(w, wire.Forbidden("only admins see the keys of other users: \"ddocker user keys\" lists yours"))
-		return
+		return wire.Forbidden("only admins see the keys of other users: \"ddocker user keys\" lists yours")
 	}
 	rows := []protocol.UserKey{}
 	for _, k := range a.visibleKeys(who) {
@@ -126,24 +125,24 @@ func (a *Cluster) listUserKeys(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // revokeKey revokes all keys with the ID. Users choose their hashes, so one may have several with the same.
-func (a *Cluster) revokeKey(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) revokeKey(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.Cfg.Log.Read(c.Context()); err != nil { // the key may have been added through another host just now
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	keys := slices.DeleteFunc(a.visibleKeys(a.Who(c)), func(k heldKey) bool { return k.ID != c.Ref })
 	if len(keys) == 0 {
-		wire.Fail(w, http.StatusNotFound, "No such key: %s: see \"ddocker user keys\"", c.Ref)
-		return
+		return wire.Refusef(http.StatusNotFound, "No such key: %s: see \"ddocker user keys\"", c.Ref)
 	}
 	for _, k := range keys {
 		c.Audit.On(k.ID + " of " + k.User)
-		if !a.ProposeOrReply(w, c, ledger.Command{RevokeKey: &ledger.RevokeKey{User: k.User, Hash: k.hash}}) {
-			return
+		if _, err := a.Decide(c.Context(), ledger.Command{RevokeKey: &ledger.RevokeKey{User: k.User, Hash: k.hash}}); err != nil {
+			return err
 		}
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }

@@ -28,7 +28,7 @@ type nodeRow struct {
 	closures []sched.Closure // from which Closed of each GPU was made
 }
 
-func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
 	roles := a.roles()
 	can := a.Hosts.Abilities(c.Context(), []wish.Need{{Met: func(can *wish.Abilities) bool { return can.MissingLimits == engine.MissingLimits{} }}})
 	rows := []nodeRow{}
@@ -54,6 +54,7 @@ func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // missingWords says how many containers and volumes a host lacks, or returns "".
@@ -155,10 +156,10 @@ func withheld(n *ledger.Node) (reasons []closedGPUs) {
 	return reasons
 }
 
-func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.FindNode(w, c)
-	if n == nil {
-		return
+func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
 	}
 	d := protocol.NodeDetail{Outsiders: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.PlacedContainer { return outsiderRows(l, n) })}
 	var row nodeRow
@@ -175,6 +176,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) {
 	hides := func(r protocol.PlacedContainer) bool { return !sees(r.Owner) }
 	d.Placements, d.Outsiders = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Outsiders, hides)
 	wire.Reply(w, http.StatusOK, d)
+	return nil
 }
 
 // placementRows returns the containers that the cluster placed on the node, by name.
@@ -200,46 +202,44 @@ func outsiderRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
 }
 
 // drainNode keeps new containers away from a node. Its present ones keep running.
-func (a *Cluster) drainNode(w http.ResponseWriter, c *fleet.Call) { a.setDrained(w, c, false) }
+func (a *Cluster) drainNode(w http.ResponseWriter, c *fleet.Call) error {
+	return a.setDrained(w, c, false)
+}
 
 // activateNode reverses drainNode.
-func (a *Cluster) activateNode(w http.ResponseWriter, c *fleet.Call) { a.setDrained(w, c, true) }
+func (a *Cluster) activateNode(w http.ResponseWriter, c *fleet.Call) error {
+	return a.setDrained(w, c, true)
+}
 
-func (a *Cluster) setDrained(w http.ResponseWriter, c *fleet.Call, open bool) {
-	n := a.FindNode(w, c)
-	if n == nil {
-		return
+func (a *Cluster) setDrained(w http.ResponseWriter, c *fleet.Call, open bool) error {
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
 	}
-	if a.ProposeOrReply(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, Open: open, By: a.Who(c).Name}}) {
-		w.WriteHeader(http.StatusNoContent)
-	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, Open: open, By: a.Who(c).Name}})
 }
 
 // maxLabels bounds the labels in one request, in bytes.
 const maxLabels = 64 << 10
 
 // labelNode sets labels of a node. An empty value removes the label.
-func (a *Cluster) labelNode(w http.ResponseWriter, c *fleet.Call) {
-	n := a.FindNode(w, c)
-	if n == nil {
-		return
+func (a *Cluster) labelNode(w http.ResponseWriter, c *fleet.Call) error {
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
 	}
 	var labels map[string]string
 	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, maxLabels)).Decode(&labels); err != nil {
-		wire.Fail(w, http.StatusBadRequest, "read the labels: %s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "read the labels: %s", err)
 	}
-	if a.ProposeOrReply(w, c, ledger.Command{LabelNode: &ledger.LabelNode{Node: n.Node, Labels: labels}}) {
-		w.WriteHeader(http.StatusNoContent)
-	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{LabelNode: &ledger.LabelNode{Node: n.Node, Labels: labels}})
 }
 
 // smi shows the output of nvidia-smi on one host.
-func (a *Cluster) smi(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) smi(w http.ResponseWriter, c *fleet.Call) error {
 	if a.OnlyOwn(c) {
-		wire.FailWith(w, wire.Forbidden("nvidia-smi shows the processes of all users, and %s may see only its own: "+
-			"use \"ddocker nvidia-smi\" without a host, or with --format", a.Who(c).Name))
-		return
+		return wire.Forbidden("nvidia-smi shows the processes of all users, and %s may see only its own: "+
+			"use \"ddocker nvidia-smi\" without a host, or with --format", a.Who(c).Name)
 	}
 	ref := c.URL.Query().Get("host")
 	var id string
@@ -250,14 +250,13 @@ func (a *Cluster) smi(w http.ResponseWriter, c *fleet.Call) {
 	})
 	switch {
 	case id == "":
-		wire.Fail(w, http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", ref)
-		return
+		return wire.Refusef(http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", ref)
 	case id != a.Cfg.Self && !a.Cfg.Alive(id):
-		wire.Fail(w, http.StatusServiceUnavailable, "host %s does not answer: see \"ddocker nodes\"", ref)
-		return
+		return wire.Refusef(http.StatusServiceUnavailable, "host %s does not answer: see \"ddocker nodes\"", ref)
 	}
 	out := *c
 	out.Row = &fleet.Route{Path: local.PathSMI}
 	out.Version = ""
 	a.Send(w, &out, id, "")
+	return nil
 }

@@ -54,13 +54,12 @@ type hostPart struct {
 }
 
 // showNow answers with what the caller may see of the picture and does not have yet.
-func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	who, onlyOwn := a.Who(c), a.OnlyOwn(c)
 	p, jobs, err := a.painter.current(c.Context(), look{who.Name, query.Get("watch"), wire.ParseBool(query.Get("jobs")), onlyOwn})
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	series := fmt.Sprintf("%s-%t-%t-", p.series, onlyOwn, jobs != nil) // with other rights or wishes, everything is new
 	head := protocol.Now{Time: p.made, Stamp: series + strconv.Itoa(p.number), User: who.Name, Admin: who.Admin()}
@@ -104,6 +103,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) {
 	}
 	out.WriteString("]}\n")
 	out.Flush() // an error means that the client has gone
+	return nil
 }
 
 // onlyOf returns the JSON for a user who may not see what others have. It is kept in narrow, by user; all

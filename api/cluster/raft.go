@@ -10,7 +10,7 @@ import (
 	"ddocker/protocol"
 )
 
-func (a *Cluster) raftStatus(w http.ResponseWriter, _ *fleet.Call) {
+func (a *Cluster) raftStatus(w http.ResponseWriter, _ *fleet.Call) error {
 	st := a.Cfg.Raft.Status()
 	leader := ""
 	servers := []protocol.RaftServer{}
@@ -37,6 +37,7 @@ func (a *Cluster) raftStatus(w http.ResponseWriter, _ *fleet.Call) {
 		Leader: leader, Term: st.Term, State: st.State, Index: st.LastIndex, Commit: st.CommitIndex,
 		Applied: st.AppliedIndex, LastContact: contact, Voters: len(st.Voters), Servers: servers,
 	})
+	return nil
 }
 
 // roles returns the raft roles of the nodes, by ID.
@@ -48,7 +49,7 @@ func (a *Cluster) roles() map[string]string {
 	return roles
 }
 
-func (a *Cluster) transferLeader(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) transferLeader(w http.ResponseWriter, c *fleet.Call) error {
 	id := ""
 	if to := c.URL.Query().Get("to"); to != "" {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -57,8 +58,7 @@ func (a *Cluster) transferLeader(w http.ResponseWriter, c *fleet.Call) {
 			}
 		})
 		if id == "" {
-			wire.Fail(w, http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", to)
-			return
+			return wire.Refusef(http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", to)
 		}
 	}
 	err := a.Cfg.Raft.TransferLeadership(c.Context(), id)
@@ -66,17 +66,17 @@ func (a *Cluster) transferLeader(w http.ResponseWriter, c *fleet.Call) {
 		err = a.Cfg.Log.Read(c.Context()) // wait until the new leader works
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // snapshot makes this node's raft write a snapshot to its disk.
-func (a *Cluster) snapshot(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) snapshot(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.Cfg.Raft.Snapshot(c.Context()); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"ddocker/settings"
 )
 
-func (a *Cluster) showSettings(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) showSettings(w http.ResponseWriter, c *fleet.Call) error {
 	ctx, cancel := context.WithTimeout(c.Context(), fleet.Patience)
 	defer cancel()
 	if err := a.Cfg.Log.Read(ctx); err != nil {
@@ -25,9 +25,10 @@ func (a *Cluster) showSettings(w http.ResponseWriter, c *fleet.Call) {
 	if c.URL.Query().Get("format") == "file" {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(s.Format())
-		return
+		return nil
 	}
 	wire.Reply(w, http.StatusOK, s)
+	return nil
 }
 
 // maxSettings bounds info.json, in bytes.
@@ -37,12 +38,11 @@ const maxSettings = 1 << 20
 // than in the file.
 const maxStored = 1<<20 - 128
 
-// readSettings returns the file in the body of a request. If that has mistakes, it answers the client and returns false.
-func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, bool) {
+// readSettings returns the file in the body of a request.
+func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, error) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, c.Body, maxSettings))
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "read the settings: %s", err)
-		return nil, false
+		return nil, wire.Refusef(http.StatusBadRequest, "read the settings: %s", err)
 	}
 	name := c.URL.Query().Get("name")
 	if name == "" {
@@ -50,32 +50,33 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, bool) {
 	}
 	s, err := wish.ReadSettings(name, text)
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return nil, false
+		return nil, wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	if stored := len(wire.Raw(s.Settings)); stored > maxStored {
-		wire.Fail(w, http.StatusBadRequest, "%s: the settings take %d bytes in the cluster's log, and the limit is %d: remove some of the %d types, or shorten the lists",
+		return nil, wire.Refusef(http.StatusBadRequest, "%s: the settings take %d bytes in the cluster's log, and the limit is %d: remove some of the %d types, or shorten the lists",
 			name, stored, maxStored, len(s.Types))
-		return nil, false
 	}
-	return s, true
+	return s, nil
 }
 
-func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) {
-	s, ok := readSettings(w, c)
-	if !ok {
-		return
+func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
+	s, err := readSettings(w, c)
+	if err != nil {
+		return err
 	}
 	mayKeep := func(l *ledger.Ledger) bool { // the command raises the level if it can
 		return !s.SetsShares() || l.KeepsShares() || len(l.Behind(ledger.Version)) == 0
 	}
 	if err := a.containers.CheckKeeps("types with a share of a GPU, quotas with fractions, and limits for accounts", mayKeep); err != nil {
-		wire.FailWith(w, err)
-	} else if a.ProposeOrReply(w, c, ledger.Command{Configure: &s.Settings}) {
-		s.Warnings = a.warnOfSettings(s)
-		wire.Reply(w, http.StatusOK, struct {
-			settings.Settings
-			Warnings []string `json:",omitempty"`
-		}{s.Settings.WithoutSecrets(), s.Warnings})
+		return err
 	}
+	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings}); err != nil {
+		return err
+	}
+	s.Warnings = a.warnOfSettings(s)
+	wire.Reply(w, http.StatusOK, struct {
+		settings.Settings
+		Warnings []string `json:",omitempty"`
+	}{s.Settings.WithoutSecrets(), s.Warnings})
+	return nil
 }

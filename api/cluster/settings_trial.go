@@ -26,18 +26,17 @@ const (
 )
 
 // trySettings checks settings, and says which containers their limits would touch now. It plays the leader's part on a copy of the ledger.
-func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
-	s, ok := readSettings(w, c)
-	if !ok {
-		return
+func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
+	s, err := readSettings(w, c)
+	if err != nil {
+		return err
 	}
 	a.ReadSoon(c.Context())
 	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}, Warnings: a.warnOfSettings(s)}
 	configure := ledger.Command{Configure: &s.Settings}
 	l, err := copyLedger(ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot))
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if behind := l.Behind(configure.Since()); l.Level() < configure.Since() && len(behind) > 0 {
 		var names []string
@@ -53,8 +52,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 	})
 	now := time.Now()
 	if err := cmp.Or(play(l, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}, now), play(l, configure, now)); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	for range maxTrialSteps {
 		if next, due := a.Cfg.PlanPreemption(l, now, seen); !due || play(l, next, now) != nil {
@@ -76,6 +74,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) {
 		return cmp.Or(cmp.Compare(x.User, y.User), cmp.Compare(x.Name, y.Name))
 	})
 	wire.Reply(w, http.StatusOK, trial)
+	return nil
 }
 
 func copyLedger(s ledger.Snapshot) (*ledger.Ledger, error) {

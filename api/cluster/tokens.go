@@ -28,21 +28,21 @@ const (
 // tokenID returns a prefix of the hash that is long enough to tell tokens apart.
 func tokenID(hash string) string { return hash[:min(12, len(hash))] }
 
-func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) error {
 	life, uses, err := tokenWish(c.URL.Query().Get("life"), c.URL.Query().Get("uses"))
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	text, hash, err := a.Cfg.Members.NewToken()
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	t := ledger.Token{Hash: hash, Expires: time.Now().Add(life).UTC().Truncate(time.Second), Uses: uses, By: a.Who(c).Name}
-	if a.ProposeOrReply(w, c, ledger.Command{AddToken: &t}) {
-		wire.Reply(w, http.StatusCreated, protocol.NewToken{Token: text, ID: tokenID(hash), Expires: t.Expires, Uses: uses})
+	if _, err := a.Decide(c.Context(), ledger.Command{AddToken: &t}); err != nil {
+		return err
 	}
+	wire.Reply(w, http.StatusCreated, protocol.NewToken{Token: text, ID: tokenID(hash), Expires: t.Expires, Uses: uses})
+	return nil
 }
 
 // tokenWish returns the lifetime and the uses that the client asks for, or the defaults.
@@ -61,7 +61,7 @@ func tokenWish(lifeText, usesText string) (life time.Duration, uses int, err err
 	return life, uses, nil
 }
 
-func (a *Cluster) listTokens(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) listTokens(w http.ResponseWriter, c *fleet.Call) error {
 	rows := []protocol.Token{}
 	now := time.Now()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -72,11 +72,12 @@ func (a *Cluster) listTokens(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // revokeToken revokes the token that the path names by its ID, or by a prefix that no other token
 // has.
-func (a *Cluster) revokeToken(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) revokeToken(w http.ResponseWriter, c *fleet.Call) error {
 	var found []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, t := range l.Tokens() {
@@ -87,12 +88,14 @@ func (a *Cluster) revokeToken(w http.ResponseWriter, c *fleet.Call) {
 	})
 	switch len(found) {
 	case 0:
-		wire.Fail(w, http.StatusNotFound, "No such token: %s: see \"ddocker token ls\"", c.Ref)
+		return wire.Refusef(http.StatusNotFound, "No such token: %s: see \"ddocker token ls\"", c.Ref)
 	case 1:
-		if a.ProposeOrReply(w, c, ledger.Command{Revoke: &ledger.Revoke{Hash: found[0]}}) {
-			w.WriteHeader(http.StatusNoContent)
+		if _, err := a.Decide(c.Context(), ledger.Command{Revoke: &ledger.Revoke{Hash: found[0]}}); err != nil {
+			return err
 		}
+		w.WriteHeader(http.StatusNoContent)
 	default:
-		wire.Fail(w, http.StatusConflict, "%s matches %d tokens: see \"ddocker token ls\"", c.Ref, len(found))
+		return wire.Refusef(http.StatusConflict, "%s matches %d tokens: see \"ddocker token ls\"", c.Ref, len(found))
 	}
+	return nil
 }

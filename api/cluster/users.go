@@ -22,7 +22,7 @@ const rootName = "root"
 // maxKeyLife bounds the lifetime of a user's certificate.
 const maxKeyLife = 5 * 366 * 24 * time.Hour
 
-func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) {
+func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) error {
 	rows, now := []protocol.User{}, time.Now()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, u := range l.Users() {
@@ -36,9 +36,10 @@ func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) {
 		}
 	})
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
-func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	add := ledger.AddUser{Name: query.Get("name"), Role: ledger.Role(query.Get("role")), By: a.Who(c).Name}
 	_, err := a.Decide(c.Context(), ledger.Command{AddUser: &add})
@@ -48,15 +49,15 @@ func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) {
 		err = &ledger.Refusal{Code: ledger.Invalid, Message: ledger.RefusalIn(err).Message}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusCreated)
+	return nil
 }
 
 // removeUser removes a user, and takes its containers out of the line. A user who was never added, or is removed
 // already, counts as long as it owns something.
-func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) error {
 	ctx := context.WithoutCancel(c.Context())
 	_, err := a.Decide(ctx, ledger.Command{RemoveUser: &ledger.RemoveUser{Name: c.Ref}})
 	if wire.IsUnknown(err) && c.Ref != rootName && a.Cfg.Log.Read(ctx) == nil && a.hasUsed(c.Ref) {
@@ -73,14 +74,14 @@ func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // changeUser sets a user's role. A local account that was never added is added for that, without a key.
-func (a *Cluster) changeUser(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) changeUser(w http.ResponseWriter, c *fleet.Call) error {
 	role := ledger.Role(c.URL.Query().Get("role"))
 	_, err := a.Decide(c.Context(), ledger.Command{ChangeUser: &ledger.ChangeUser{Name: c.Ref, Role: role}})
 	if wire.IsUnknown(err) {
@@ -89,10 +90,10 @@ func (a *Cluster) changeUser(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // hasUsed reports whether the user was added or owns something.
@@ -128,22 +129,21 @@ func (a *Cluster) checkKnown(name string) error {
 // addKey lets the certificate whose key has the given hash act for a user. The answer has what
 // else a client needs: the certificates of the cluster's authorities, and the addresses of its
 // hosts.
-func (a *Cluster) addKey(w http.ResponseWriter, c *fleet.Call) {
+func (a *Cluster) addKey(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	life, err := time.ParseDuration(query.Get("life"))
 	if err != nil || life < time.Minute || life > maxKeyLife {
-		wire.Fail(w, http.StatusBadRequest, "invalid lifetime %q of a certificate: it must be from 1m to %s", query.Get("life"), maxKeyLife)
-		return
+		return wire.Refusef(http.StatusBadRequest, "invalid lifetime %q of a certificate: it must be from 1m to %s", query.Get("life"), maxKeyLife)
 	}
 	if !fleet.KeyHash.MatchString(query.Get("hash")) {
-		wire.Fail(w, http.StatusBadRequest, "%q is not the SHA-256 hash of a key", query.Get("hash"))
-		return
+		return wire.Refusef(http.StatusBadRequest, "%q is not the SHA-256 hash of a key", query.Get("hash"))
 	}
 	key := ledger.UserKey{Hash: query.Get("hash"), Expires: time.Now().Add(life).UTC().Truncate(time.Second)}
-	if !a.ProposeOrReply(w, c, ledger.Command{AddKey: &ledger.AddKey{User: c.Ref, Key: key}}) {
-		return
+	if _, err := a.Decide(c.Context(), ledger.Command{AddKey: &ledger.AddKey{User: c.Ref, Key: key}}); err != nil {
+		return err
 	}
 	wire.Reply(w, http.StatusCreated, protocol.AddedKey{CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Expires: key.Expires})
+	return nil
 }
 
 // addresses returns those of all agents, this one's first.

@@ -110,7 +110,7 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 		return err
 	}
 	for _, ref := range w.Companions() {
-		if err := a.CheckUse(c, ref); err != nil {
+		if _, err := a.FindOwn(c, ref); err != nil {
 			return err
 		}
 	}

@@ -12,34 +12,21 @@ import (
 )
 
 // unblock lets a member of a job, or all of them, go on without the members of other jobs that cannot succeed.
-func (a *Containers) unblock(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+func (a *Containers) unblock(w http.ResponseWriter, c *fleet.Call) error {
+	t := c.Container.Target
 	if t.Placement == nil || t.Placement.Job == nil {
-		wire.Fail(w, http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, t.Name)
-		return
+		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, t.Name)
 	}
 	if err := a.CheckKeeps("jobs that are unblocked", (*ledger.Ledger).KeepsJobRepairs); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	unblock := &ledger.Unblock{Placement: t.Placement.ID, All: wire.ParseBool(c.URL.Query().Get("all"))}
-	if a.ProposeOrReply(w, c, ledger.Command{Unblock: unblock}) {
-		w.WriteHeader(http.StatusNoContent)
-	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{Unblock: unblock})
 }
 
 // warnOfBlocking returns a writer for the answer to a removal. After a success, it names the jobs that needed the container.
 func (a *Containers) warnOfBlocking(w http.ResponseWriter, c *fleet.Call) http.ResponseWriter {
-	jobs := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
-		t, _ := fleet.ResolveListed(l, c.Ref)
-		if lost := l.LostNamed(c.Ref); t.Placement == nil && lost != nil {
-			t.Placement = &lost.Placement
-		}
-		return l.ListBlockedWithout(t.Placement)
-	})
+	jobs := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.ListBlockedWithout(c.Container.Placement) })
 	if len(jobs) == 0 {
 		return w
 	}

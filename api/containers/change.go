@@ -20,40 +20,50 @@ import (
 )
 
 // holder passes the request on to the engine that has the container.
-func (a *Containers) holder(w http.ResponseWriter, c *fleet.Call) {
-	if t, ok := a.Locate(w, c, c.Ref); ok {
-		a.Send(w, c, t.Node, t.Container)
+func (a *Containers) holder(w http.ResponseWriter, c *fleet.Call) error {
+	return a.forward(w, c, c.Container.Target)
+}
+
+// forward is holder for a container that may have changed since the router found it.
+func (a *Containers) forward(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
+	t, err := a.Reach(w, c, t)
+	if err != nil {
+		return err
 	}
+	a.Send(w, c, t.Node, t.Container)
+	return nil
 }
 
 // upload is holder for a copy into a container. Its refusal may advise to move a volume.
-func (a *Containers) upload(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
-	if ok && a.hasVolumesAway(t.Placement) {
+func (a *Containers) upload(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
+	}
+	if a.hasVolumesAway(t.Placement) {
 		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 		a.Send(answer, c, t.Node, t.Container)
 		a.passAnswer(w, c, answer)
-	} else if ok {
+	} else {
 		a.Send(w, c, t.Node, t.Container)
 	}
+	return nil
 }
 
 // start starts or restarts a container.
-func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.admitStart(w, c); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if ok && !t.Placement.HasTurn() { // otherwise its present host does not matter
-		t, ok = a.Reach(w, c, t)
+	t := c.Container.Target
+	if !t.Placement.HasTurn() { // otherwise its present host does not matter
+		var err error
+		if t, err = a.Reach(w, c, t); err != nil {
+			return err
+		}
 	}
-	if !ok {
-		return
-	}
-	if err := cmp.Or(a.checkOldID(c.Ref, t), a.checkLostVolumes(t.Placement), a.checkAddress(c.Context(), t.Placement)); err != nil {
-		wire.FailWith(w, err)
-		return
+	if err := cmp.Or(checkOldID(c.Ref, c.Container), a.checkLostVolumes(t.Placement), a.checkAddress(c.Context(), t.Placement)); err != nil {
+		return err
 	}
 	c = c.WithBody(nil)
 	now, started, err := t, true, error(nil)
@@ -64,19 +74,20 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) {
 	}
 	if err == nil && t.Placement != nil {
 		a.warnOfQuota(w.Header(), t.Placement)
-		a.warnOfAliases(w.Header(), t)
+		a.warnOfAliases(w.Header(), c.Container)
 	}
 	if err != nil && t.Placement.State() == ledger.StateHolding && a.hasVolumesAway(t.Placement) && c.Context().Err() == nil {
 		a.autoRemove(c.Context(), t) // see sendStart
 	}
 	switch {
 	case err != nil:
-		wire.FailWith(w, a.CallVolumes(c).InError(a.adviseMove(c, t.Placement, err)))
+		return a.CallVolumes(c).InError(a.adviseMove(c, t.Placement, err))
 	case started:
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		a.sendStart(w, c, now)
+		return a.sendStart(w, c, now)
 	}
+	return nil
 }
 
 // adviseMove adds the way to another host to the refusal of a start for which the container's host lacks resources. Ddocker's own
@@ -177,37 +188,33 @@ const renameTimeout = 30 * time.Second
 
 // rename changes the name in the ledger first, where names are unique. If the engine then refuses,
 // it restores the old name.
-func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.LocateSettled(w, c, c.Ref)
-	if !ok {
-		return
+func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.ReachSettled(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
 	name := c.URL.Query().Get("name")
 	if !containerName.MatchString(name) {
-		wire.Fail(w, http.StatusBadRequest, badName, name)
-		return
+		return wire.Refusef(http.StatusBadRequest, badName, name)
 	}
 	name = strings.TrimPrefix(name, "/")
 	if t.Placement == nil { // as far as this replica knows
 		if err := a.Cfg.Log.Read(c.Context()); err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		if now, refusal := a.Resolve(c.Context(), t.Container); refusal == nil && now.Node == t.Node {
 			t = now
 		}
 	}
 	if t.Placement == nil {
-		a.renameOutsider(w, c, t, name)
-		return
+		return a.renameOutsider(w, c, t, name)
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Rename: &ledger.Rename{Placement: t.Placement.ID, Name: name}}); err != nil {
 		var taken *ledger.Refusal
 		if errors.As(err, &taken) && taken.Code == ledger.Conflict {
 			err = taken.Between("Error when allocating new name: ", "")
 		}
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	// The engine's answer is needed even if the client disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), renameTimeout)
@@ -224,16 +231,17 @@ func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) {
 	}
 	w.WriteHeader(watched.Status)
 	w.Write(watched.Body.Bytes())
+	return nil
 }
 
 // renameOutsider renames a container that was made outside the cluster. The engine alone renames
 // it, as the ledger has only the host's report of it. The new name must be free in the cluster all
 // the same.
-func (a *Containers) renameOutsider(w http.ResponseWriter, c *fleet.Call, t ledger.Target, name string) {
+func (a *Containers) renameOutsider(w http.ResponseWriter, c *fleet.Call, t ledger.Target, name string) error {
 	taken := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.NameTaken(name) })
 	if taken != nil && name != t.Name {
-		wire.FailWith(w, taken)
-		return
+		return taken
 	}
 	a.Send(w, c, t.Node, t.Container)
+	return nil
 }

@@ -44,24 +44,23 @@ const (
 	createTimeout = 11 * time.Minute
 )
 
-func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) error {
 	var order *Order
 	body, err := wire.Receive(w, c.Request, wire.CreateShape())
 	if err == nil {
 		order, err = a.gatherOrder(c, body)
 	}
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return
+		return a.CallVolumes(c).InRefusal(err)
 	}
-	a.createOrdered(w, c, order)
+	return a.createOrdered(w, c, order)
 }
 
 // createOrdered reserves a place for a container and asks the holder to make it there. It tries again if
 // the holder is busy or cannot be reached, if the name has just become free, after it has
 // moved a Compose project to make room, with networks that spread, and last with volumes that follow. What an engine refuses may be
 // tried on others.
-func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) {
+func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) error {
 	order.following.spread = order.Reserve.Spread
 	a.awaitPrevious(c.Context(), order)
 	for try := 1; ; try++ {
@@ -103,11 +102,9 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 			}
 			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(a.explainStays(c, order, err)))
 			err = a.addModels(&order.Reserve.Request, err)
-			wire.FailWith(w, a.adviseWaiting(c.Context(), order.asQueued(), err))
-			return
+			return a.adviseWaiting(c.Context(), order.asQueued(), err)
 		case err != nil:
-			wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-			return
+			return a.CallVolumes(c).InRefusal(err)
 		}
 		if answer.Status == http.StatusCreated {
 			a.finishCreate(c, order, answer.Body.Bytes())
@@ -118,7 +115,7 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 		}
 		w.WriteHeader(answer.Status)
 		w.Write(answer.Body.Bytes())
-		return
+		return nil
 	}
 }
 

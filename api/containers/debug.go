@@ -23,46 +23,45 @@ import (
 // remember either of them: the image is removed right after the create, and the copy ends with the connection to its input.
 
 // createCopy serves [protocol.PathDebug].
-func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) error {
 	var size protocol.Size
 	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody)).Decode(&size); err != nil {
-		wire.FailWith(w, wire.Invalid("read the request: %s", err))
-		return
+		return wire.Invalid("read the request: %s", err)
 	}
-	t, ok := a.Locate(w, c, c.Ref)
-	if !ok {
-		return
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
 	var inspection json.RawMessage
 	if err := a.ReadInspection(c.Context(), t.Node, t.Container, &inspection); err != nil {
-		wire.FailWith(w, fmt.Errorf("inspect container %s on host %s: %w", t.Name, a.Hosts.Name(t.Node), err))
-		return
+		return fmt.Errorf("inspect container %s on host %s: %w", t.Name, a.Hosts.Name(t.Node), err)
 	}
 	if string(wire.Field(inspection, "State/Running")) == "true" {
-		wire.Fail(w, http.StatusConflict, `container %[1]s is running: open a shell in it with "ddocker exec %[1]s"`, t.Name)
-		return
+		return wire.Refusef(http.StatusConflict, `container %[1]s is running: open a shell in it with "ddocker exec %[1]s"`, t.Name)
 	}
 	if err := a.Local.CheckPrivileges(t.Placement); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	// The cleanup needs the outcome of each step, also if the client has gone.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), createTimeout)
 	defer cancel()
 	image, err := a.saveFiles(ctx, t)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	asked := editInspection(inspection, t.Placement, a.objects.ClientNetworkIDs(t.Node), nil) // volumes keep the engine's names
 	order, err := a.orderCopy(c, t, addOrigin(asked, a.Hosts.Name(t.Node)), image, &size)
-	if err == nil {
-		a.createOrdered(w, c, order)
-	} else {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
+	defer a.cleanUpCopy(ctx, c, t, image, order)
+	if err != nil {
+		return a.CallVolumes(c).InRefusal(err)
 	}
+	return a.createOrdered(w, c, order)
+}
+
+// cleanUpCopy removes the image with a container's files, and also the copy if the client has gone. Order may be nil.
+func (a *Containers) cleanUpCopy(ctx context.Context, c *fleet.Call, t ledger.Target, image string, order *Order) {
 	// An engine keeps the layers of a container whose image is removed by force before the start.
-	_, err = a.Hosts.Do(ctx, wire.Del, t.Node, "/images/"+image, url.Values{"force": {"1"}, "noprune": {"1"}})
+	_, err := a.Hosts.Do(ctx, wire.Del, t.Node, "/images/"+image, url.Values{"force": {"1"}, "noprune": {"1"}})
 	if order != nil && c.Context().Err() != nil {
 		a.ReadSoon(ctx)
 		made := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(order.last.placement) })

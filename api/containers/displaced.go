@@ -1,7 +1,6 @@
 package containers
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -13,10 +12,6 @@ import (
 
 // A displaced container has the labels of its successor, and the only copy of what was written after the backup. Only a
 // command that names it removes it: compose does not see it, and a prune spares it.
-
-func (a *Containers) isDisplaced(container string) bool {
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(container) })
-}
 
 // hideFromCompose returns the rows of a list as if displaced containers had none of compose's labels.
 func (a *Containers) hideFromCompose(rows []containerRow, f wire.Filters) []containerRow {
@@ -33,8 +28,8 @@ func (a *Containers) hideFromCompose(rows []containerRow, f wire.Filters) []cont
 }
 
 // warnOfAliases warns at the start of a displaced container that its successor's clients may reach it.
-func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
-	if !t.Placement.Displaced {
+func (a *Containers) warnOfAliases(h http.Header, t ledger.Record) {
+	if !t.Is(ledger.Old) {
 		return
 	}
 	var commands []string
@@ -53,37 +48,29 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Target) {
 
 // checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means
 // that one, and would make both run.
-func (a *Containers) checkOldID(ref string, t ledger.Target) (err error) {
-	if ref == t.Name {
+func checkOldID(ref string, t ledger.Record) error {
+	next := t.Past.Successor
+	if next == nil || ref == t.Name || !strings.HasPrefix(t.Past.Container, ref) {
 		return nil
 	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.RecordOf(t); d != nil && strings.HasPrefix(d.Container, ref) && l.Placement(d.Placement) != nil {
-			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`container %s on host %s was replaced by its backup, so its ID is ambiguous: start the new container with "ddocker start %s", or the old one with "ddocker start %s" (without -a and -i)`,
-				t.Name, d.Host, l.Placement(d.Placement).Name, t.Name)}
-		}
-	})
-	return err
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
+		`container %s on host %s was replaced by its backup, so its ID is ambiguous: start the new container with "ddocker start %s", or the old one with "ddocker start %s" (without -a and -i)`,
+		t.Name, t.Host, next.Name, t.Name)}
 }
 
 // findLeftVolumes returns the volumes NAME-on-HOST that "rm -v" removes with a displaced container.
-func (a *Containers) findLeftVolumes(t ledger.Target) []string {
+func (a *Containers) findLeftVolumes(old ledger.Record) []string {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
-		d := cmp.Or(l.RecordOf(t), &ledger.Displaced{})
-		return slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool { return !l.Object(ledger.Volume, name).IsLeft() })
+		return slices.DeleteFunc(slices.Clone(old.Past.Volumes), func(name string) bool { return !l.VolumeRecord(name).Is(ledger.GivenUp) })
 	})
 }
 
 // findOldVolumes returns the volumes of a displaced container whose names mean those of its copy by now.
-func (a *Containers) findOldVolumes(was ledger.Target) (names []string) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if d := l.DisplacedAs(was.Container); d != nil {
-			names = slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool {
-				o := l.Object(ledger.Volume, name)
-				return o == nil || o.Home == was.Node || o.Owner != was.Owner()
-			})
-		}
+func (a *Containers) findOldVolumes(was ledger.Record) []string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		return slices.DeleteFunc(slices.Clone(was.Past.Volumes), func(name string) bool {
+			o := l.Object(ledger.Volume, name)
+			return o == nil || o.Home == was.Node || o.Owner != was.Owner()
+		})
 	})
-	return names
 }

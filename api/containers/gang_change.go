@@ -67,30 +67,28 @@ func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 }
 
 // stopMember is stop for a member of a gang. The holders stop the members, so each gets one SIGTERM.
-func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	if err := a.stopGang(c, t.Placement, c.Row.Path != fleet.PathKill); err != nil {
-		a.stopUnrecorded(w, c, a.Refresh(t), err)
-		return
+		return a.stopUnrecorded(w, c, a.Refresh(t), err)
 	}
 	if t = a.Refresh(t); t.Placement.Rests() {
 		w.WriteHeader(http.StatusNoContent)
-		return
+		return nil
 	}
 	if t.Placement.Called() { // its start may be under way
-		if _, err := a.LeaveLine(c.Context(), c, t); err != nil {
-			wire.FailWith(w, err)
-			return
+		if _, err := a.LeaveLine(c.Context(), t); err != nil {
+			return err
 		}
 	}
-	t, ok := a.Reach(w, c, a.Refresh(t))
-	if !ok {
-		return
+	t, err := a.Reach(w, c, a.Refresh(t))
+	if err != nil {
+		return err
 	}
 	if answer := a.askRun(c, t); answer.Status >= http.StatusBadRequest && answer.Status != http.StatusConflict { // its holder was faster
-		wire.FailWith(w, wire.ReadError(answer.Response(nil)))
-		return
+		return wire.ReadError(answer.Response(nil))
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // startGang puts the gang of a member in line unless it runs or waits, and returns when the member has been started.
@@ -132,8 +130,7 @@ func (a *Containers) AdmitClusterStart(ctx context.Context, container string) (d
 	if done, err = a.Local.AdmitClusterStart(ctx, container); err == nil {
 		return done, nil
 	}
-	answer := &wire.Recorder{Headers: http.Header{}}
-	if wire.FailWith(answer, err); answer.Status >= http.StatusBadGateway {
+	if wire.StatusFor(err) >= http.StatusBadGateway {
 		return nil, fmt.Errorf("%w: %w", engine.ErrUnanswered, err) // the next try may succeed
 	}
 	return nil, &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}

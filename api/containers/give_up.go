@@ -14,79 +14,70 @@ import (
 
 // stopAbsent records the stop of a container whose machine is silent, or that is lost. Its host carries the stop out when it
 // is back. Status is the answer.
-func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement, status int) {
+func (a *Containers) stopAbsent(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement, status int) error {
 	if err := a.OweStop(c.Context(), p); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.noteStop(c.Context(), ledger.Target{Name: p.Name, Placement: p})
 	if status == http.StatusNoContent && !p.Rests() {
 		wire.Warn(w.Header(), fmt.Sprintf("host %s does not answer, so %s may still be running: it is stopped when that host is back", a.Hosts.Name(p.Node), p.Name))
 	}
 	w.WriteHeader(status)
+	return nil
 }
 
-// confirmPresent reports whether the newest ledger still has a container, and answers the client if not. A host that was cut off
-// finds all others silent, and may take a name for a container that has been removed and created again since.
-func (a *Containers) confirmPresent(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement) bool {
-	if err := a.Cfg.Log.Read(c.Context()); err != nil {
-		wire.FailWith(w, err)
-		return false
+// confirmPresent returns an error unless the newest ledger still lists a container. A host that was cut off finds all others
+// silent, and may take a name for a container that has been removed and created again since.
+func (a *Containers) confirmPresent(ctx context.Context, p *ledger.Placement) error {
+	if err := a.Cfg.Log.Read(ctx); err != nil {
+		return err
 	}
-	isPresent := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(p.ID) != nil || l.LostNamed(p.Container) != nil })
-	if !isPresent {
-		wire.Fail(w, http.StatusConflict, "container %s was removed meanwhile: repeat this if you mean a newer container of that name", p.Name)
+	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.FindPlacement(p.ID).Is(ledger.Present | ledger.Lost) }) {
+		return wire.Refusef(http.StatusConflict, "container %s was removed meanwhile: repeat this if you mean a newer container of that name", p.Name)
 	}
-	return isPresent
+	return nil
 }
 
-// giveUp removes a container whose machine is silent, and reports whether it has answered. One that may run needs force.
-func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) (answered bool) {
-	if c.Expects.IsSet() {
+// mayRun reports whether a container could be running, as far as the ledger knows.
+func mayRun(p *ledger.Placement) bool { return !p.Rests() && p.ShouldRun() }
+
+// mayGiveUp reports whether a removal gives its container up, because the machine is silent. That takes force if it may run.
+func (a *Containers) mayGiveUp(c *fleet.Call) bool {
+	p := c.Container.Placement
+	if p == nil || !a.MayGiveUpOn(c.Context(), p.Node) || c.Expects.IsSet() {
 		return false
 	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return true
+	return !mayRun(p) || wire.ParseBool(c.URL.Query().Get("force"))
+}
+
+// giveUp removes a container whose machine is silent.
+func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
+	ctx, t := c.Context(), c.Container.Target
+	p := t.Placement
+	if err := a.confirmPresent(ctx, p); err != nil {
+		return err
 	}
-	p, query := t.Placement, c.URL.Query()
-	mayRun := !p.Rests() && p.ShouldRun()
-	if p == nil || mayRun && !wire.ParseBool(query.Get("force")) {
-		return false
-	}
-	if !a.confirmPresent(w, c, p) {
-		return true
-	}
-	if p.FailsOver() && mayRun { // from then on it stays where it is
-		if err := a.OweStop(c.Context(), p); err != nil {
-			wire.FailWith(w, err)
-			return true
+	if p.FailsOver() && mayRun(p) { // from then on it stays where it is
+		if err := a.OweStop(ctx, p); err != nil {
+			return err
 		}
 		p = a.Refresh(t).Placement
 	}
-	for a.MayGiveUpOn(c.Context(), p.Node) {
-		if err := a.giveUpRecreate(c.Context(), p); err != nil {
-			wire.FailWith(w, err)
-			return true
+	for a.MayGiveUpOn(ctx, p.Node) {
+		if err := a.giveUpRecreate(ctx, p); err != nil {
+			return err
 		}
-		elsewhere, err := a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))
+		elsewhere, err := a.GiveUp(ctx, p, wire.ParseBool(c.URL.Query().Get("v")))
 		if err != nil {
-			wire.FailWith(w, err)
-			return true
+			return err
 		}
 		if elsewhere == nil {
 			a.answerRemoved(w, p)
-			return true
+			return nil
 		}
 		p = elsewhere
 	}
-	if p == t.Placement {
-		return false
-	}
-	if t, ok := a.Reach(w, c, a.Refresh(t)); ok { // its move was called off
-		a.Send(w, c, t.Node, t.Container)
-	}
-	return true
+	return a.removeFromHost(w, c, a.Refresh(t)) // the machine is back, or the container's move was called off
 }
 
 // giveUpRecreate gives up the container that compose had begun to put in place of old, which may be nil, if it is lost or its machine
@@ -95,11 +86,9 @@ func (a *Containers) giveUpRecreate(ctx context.Context, old *ledger.Placement) 
 	if !old.IsMade() || ledger.ServiceOf(old.Labels) == "" || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
 		return nil
 	}
-	name := nameRecreate(old.Container, old.Name)
-	next := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { t, _ := l.Resolve(name); return t.Placement })
-	if lost := a.LostNamed(name); next == nil && lost != nil {
-		next = &lost.Placement
-	} else if next == nil || !a.MayGiveUpOn(ctx, next.Node) {
+	found := a.FindRecord(nameRecreate(old.Container, old.Name), ledger.Present|ledger.Lost)
+	next := found.Placement
+	if next == nil || !found.Is(ledger.Lost) && !a.MayGiveUpOn(ctx, next.Node) {
 		return nil
 	}
 	if next.ID == old.ID || next.Owner != old.Owner { // docker-compose 1 gives that name to the old container
@@ -115,8 +104,8 @@ func (a *Containers) answerRemoved(w http.ResponseWriter, p *ledger.Placement) {
 		if restore := l.AdviseRestore(p); restore != "" {
 			wire.Warn(w.Header(), fmt.Sprintf(`the backup of %s stays: %s, and "ddocker backup %[1]s off --force" deletes it`, l.CopyRef(p), restore))
 		}
-		if d := l.DisplacedAs(p.Container); d != nil && d.Shelved.IsZero() {
-			wire.Warn(w.Header(), fmt.Sprintf("no files of %s were deleted: if host %s comes back, the container is stopped and kept as %s", p.Name, d.Host, ledger.NameWithHost(d.Name, d.Host)))
+		if old, unknown := l.Find(p.Container, ledger.Stranded); unknown == nil {
+			wire.Warn(w.Header(), fmt.Sprintf("no files of %s were deleted: if host %s comes back, the container is stopped and kept as %s", p.Name, old.Host, ledger.NameWithHost(old.Name, old.Host)))
 		}
 	})
 	w.WriteHeader(http.StatusNoContent)

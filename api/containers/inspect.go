@@ -20,29 +20,18 @@ import (
 // inspectContainer answers as the container's engine does, but with the cluster's IDs of networks
 // and the caller's names of volumes. It leaves out the cores and device rules that the cluster
 // itself has set, and the values of variables unless the caller may read them.
-func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
-	t, away, ok := a.LookupToRead(w, c)
-	if !ok {
-		return
-	}
-	r := fleet.Reading{Target: t, Away: away}
-	var err error
-	if away == nil {
-		r, err = a.Read(c, t)
-	}
+func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) error {
+	r, err := a.Read(c, c.Container.Target)
 	switch {
 	case err != nil:
-		wire.FailWith(w, err)
-		return
+		return err
 	case r.Away != nil && !c.AcceptsAbsence():
-		wire.FailWith(w, r.Away.Refusal)
-		return
+		return r.Away.Refusal
 	case r.Away != nil:
 		r.Body = a.inspectAbsent(r.Target, r.Away)
 		w.Header().Set(protocol.HeaderWarning, url.PathEscape(r.Away.Says))
 	case !json.Valid(r.Body):
-		wire.Fail(w, http.StatusBadGateway, "the answer of host %s broke off: try again", a.Hosts.Name(r.Node))
-		return
+		return wire.Refusef(http.StatusBadGateway, "the answer of host %s broke off: try again", a.Hosts.Name(r.Node))
 	case string(wire.Field(r.Body, "State/Running")) == "true":
 		a.lastInspections.note(r.Container, r.Placement, r.Body)
 	default:
@@ -50,6 +39,7 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) {
 	}
 	w.Header().Set("Content-Type", wire.TypeJSON)
 	w.Write(a.showInspection(c, r.Target, r.Body))
+	return nil
 }
 
 // showInspection returns an inspection, which must be valid JSON, as the caller sees it.
@@ -61,7 +51,7 @@ func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte)
 	text = showAccount(text, t.Placement)
 	text = showFailover(text, a.DescribeFailover(c, t))
 	text = a.showAwayInInspection(c, t, text)
-	if a.isDisplaced(t.Container) {
+	if c.Container.Is(ledger.Old) {
 		text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
 	}
 	if t.GivenTo != "" {

@@ -23,32 +23,28 @@ const (
 
 // keep renews the clocks of a container, or of a job's running members. It answers with the standing that is closest
 // to making way.
-func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 	var lasts time.Duration
 	if text, valid := c.URL.Query().Get("for"), true; text != "" {
 		if lasts, valid = protocol.ParseDuration(text); !valid || lasts < time.Minute || lasts > maxKeep {
-			wire.FailWith(w, wire.Invalid("%q is not a time from 1m to 30d: write it like 90m, 8h or 3d", text))
-			return
+			return wire.Invalid("%q is not a time from 1m to 30d: write it like 90m, 8h or 3d", text)
 		}
 	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+	t := c.Container.Target
 	a.ReadSoon(c.Context())
 	switch {
 	case ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptNoLimits})
-		return
+		return nil
 	case t.Placement == nil:
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptOutside})
-		return
+		return nil
 	case t.Placement.AutoRemove:
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptAutoRemove})
-		return
+		return nil
 	case ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsComposed(t.Placement) }):
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptCompose})
-		return
+		return nil
 	}
 	kept := a.listKept(c, t.Placement)
 	var keeping errgroup.Group
@@ -63,8 +59,7 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 		})
 	}
 	if err := keeping.Wait(); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	var closest protocol.Standing
 	for _, s := range a.ReadStandings(c, kept...) {
@@ -73,6 +68,7 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	wire.Reply(w, http.StatusOK, closest)
+	return nil
 }
 
 // listKept returns the placements that a keep means. If it names the job of p, these are the members that run.

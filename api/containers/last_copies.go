@@ -11,39 +11,31 @@ import (
 
 // The copy of a container that no host shows may be all that is left of its files. Only a request that says so removes it.
 
-// forgetLost takes the lost container of a call off the lists. Its copy stays; "force" is no consent, because compose always
+// forgetLost takes a lost container off the lists. Its copy stays; "force" is no consent, because compose always
 // sends it.
-func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call) {
-	lost := a.FindLost(c)
-	if lost == nil { // it is forgotten, or back
-		if a.ProposeOrReply(w, c, ledger.Command{Forget: &ledger.Forget{Placement: c.Lost}}) {
-			w.WriteHeader(http.StatusNoContent)
-		}
-		return
-	}
-	p, query := &lost.Placement, c.URL.Query()
+func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call, lost ledger.Record) error {
+	p, query := lost.Placement, c.URL.Query()
 	var ref, restore string
 	var keeps, mayGiveUp bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		ref, restore, keeps, mayGiveUp = l.CopyRef(p), l.AdviseRestore(p), l.KeepsLastCopies(), l.MayGiveUp()
 	})
 	err := a.giveUpRecreate(c.Context(), p)
-	switch isOnLeaver := lost.Left && !wire.ParseBool(query.Get("force")); {
+	switch isOnLeaver := lost.Loss == ledger.HostLeft && !wire.ParseBool(query.Get("force")); {
 	case err != nil:
 	case restore != "" && !keeps:
-		wire.Fail(w, http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
+		return wire.Refusef(http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
 			`see "ddocker nodes". To delete both, run "ddocker backup %s off --force"`, ref, restore, ref)
-		return
-	case !mayGiveUp, !p.IsMade(), lost.Missing, isOnLeaver: // nothing stops it if it comes back
+	case !mayGiveUp, !p.IsMade(), lost.Loss == ledger.MissingFromEngine, isOnLeaver: // nothing stops it if it comes back
 		_, err = a.Decide(c.Context(), ledger.Command{Forget: &ledger.Forget{Placement: p.ID}})
 	default:
 		_, err = a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-	} else {
-		a.answerRemoved(w, p)
+		return err
 	}
+	a.answerRemoved(w, p)
+	return nil
 }
 
 // addVolumeBackup adds to the refusal of a create the ways to the files of a volume whose host does not answer.

@@ -13,7 +13,7 @@ import (
 
 // update asks the holder to change the limits of a container. Higher limits need free room on that
 // host.
-func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) error {
 	fields, err := wire.Receive(w, c.Request, wire.UpdateShape())
 	if err == nil && fields == nil {
 		err = wire.Invalid("read the request: it is not a JSON object")
@@ -22,16 +22,18 @@ func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) {
 		err = a.admitUpdate(c, fields)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
-		var policy struct{ Name string }
-		if json.Unmarshal(fields["RestartPolicy"], &policy) == nil && policy.Name != "" && t.Placement != nil && t.Placement.Backup != nil {
-			w = &local.AfterSuccess{ResponseWriter: w, Then: func() error { return a.renewCopy(c, t.Placement) }}
-		}
-		a.Send(w, c.WithBody(fields), t.Node, t.Container)
+	t, err := a.ReachSettled(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
+	var policy struct{ Name string }
+	if json.Unmarshal(fields["RestartPolicy"], &policy) == nil && policy.Name != "" && t.Placement != nil && t.Placement.Backup != nil {
+		w = &local.AfterSuccess{ResponseWriter: w, Then: func() error { return a.renewCopy(c, t.Placement) }}
+	}
+	a.Send(w, c.WithBody(fields), t.Node, t.Container)
+	return nil
 }
 
 // renewCopy asks for a new copy of a container whose restart policy has changed: a restore gets the policy of the copy.

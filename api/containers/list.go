@@ -47,12 +47,11 @@ func newestFirst(x, y containerRow) int {
 
 // ListContainers merges the lists of all hosts. For a host that does not answer, it shows what the
 // ledger knows.
-func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	f, err := wire.ParseFilters(query.Get("filters"))
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "invalid filter: %s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
 	nodes, owners, accounts := f.TakeLabel(protocol.LabelNode), f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
@@ -60,8 +59,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	a.TranslateVolumeFilter(c, f)
 	ages, err := a.takeAges(c.Context(), f)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	limit, _ := strconv.Atoi(query.Get("limit")) // like engines, take anything else for no limit
 	if len(ages) > 0 || len(owners)+len(accounts) > 0 || a.OnlyOwn(c) {
@@ -83,8 +81,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 		}
 		list, err := a.HostRows(one, f, q.positions, figures)
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q, figures)...), func(r containerRow) bool {
 			return !sees(r.Owner) || r.idle && !q.admitsIdle(r.end)
@@ -128,6 +125,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) {
 	w.Header().Set("Content-Type", "application/json")
 	a.cards.SetCountHeader(w.Header())
 	w.Write(merged.Bytes())
+	return nil
 }
 
 // Holdings is what the ledger and a host's agent know about the host's containers, in addition to

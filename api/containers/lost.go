@@ -15,11 +15,11 @@ const stateLost = "lost"
 // lostRows returns the lost containers, if the filters may
 // match them and their owners are visible to the caller.
 func (a *Containers) lostRows(nodes []string, f wire.Filters, visible func(owner string) bool) (rows []containerRow) {
-	losts := ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements)
+	losts := a.Records(ledger.Lost)
 	known := Holdings{}
 	for i := range losts {
 		lost := &losts[i]
-		p := &lost.Placement
+		p := lost.Placement
 		if len(nodes) > 0 && !slices.Contains(nodes, lost.Host) || !f.MayMatch(factsOf(p, lost.ID())) || !visible(p.Owner) {
 			continue
 		}
@@ -33,12 +33,12 @@ func (a *Containers) lostRows(nodes []string, f wire.Filters, visible func(owner
 	return rows
 }
 
-func lostStatus(lost *ledger.Lost) string {
+func lostStatus(lost *ledger.Record) string {
 	status := "Host removed"
-	if lost.Left {
+	if lost.Loss == ledger.HostLeft {
 		status = "Host left"
 	}
-	if lost.Missing {
+	if lost.Loss == ledger.MissingFromEngine {
 		status = "Missing from its engine"
 	}
 	if lost.Placement.Container == "" {

@@ -26,8 +26,8 @@ import (
 func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessage, labels map[string]string) (predecessor string, err error) {
 	ctx, service, owner := c.Context(), ledger.ServiceOf(labels), a.Who(c).Name
 	recreated := recreatedID(c.URL.Query().Get("name")) // a recreate inherits only from that container, which may be given up by now
-	list := func(l *ledger.Ledger) []*ledger.Displaced {
-		return slices.DeleteFunc(l.ListPredecessors(service, owner), func(d *ledger.Displaced) bool { return !strings.HasPrefix(d.Container, recreated) })
+	list := func(l *ledger.Ledger) []ledger.Record {
+		return slices.DeleteFunc(l.ListPredecessors(service, owner), func(d ledger.Record) bool { return !strings.HasPrefix(d.Container, recreated) })
 	}
 	if service == "" || len(ledger.See(a.Cfg.Log, list)) == 0 {
 		return "", nil
@@ -63,7 +63,7 @@ func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessag
 
 // claimPredecessor returns the ID of the first one that no other create has claimed, or "". Compose creates replicas at the same
 // time, and they must not share a volume. The claim ends with the request.
-func (a *Containers) claimPredecessor(c *fleet.Call, list []*ledger.Displaced) string {
+func (a *Containers) claimPredecessor(c *fleet.Call, list []ledger.Record) string {
 	name := c.URL.Query().Get("name")
 	for _, d := range list {
 		heir, isClaimed := a.heirs.LoadOrStore(d.Container, name)
@@ -78,11 +78,11 @@ func (a *Containers) claimPredecessor(c *fleet.Call, list []*ledger.Displaced) s
 }
 
 // readOldMounts returns the mounts of a predecessor, or a refusal that names the ways to its files at a path.
-func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at string) ([]container.MountPoint, error) {
+func (a *Containers) readOldMounts(ctx context.Context, d ledger.Record, at string) ([]container.MountPoint, error) {
 	var old ledger.Target
 	backup, fate, wait := "", "is not in the cluster", "has joined again"
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if !d.Shelved.IsZero() {
+		if !d.Since.IsZero() {
 			old, _ = l.Resolve(d.Container) // its host may be out of the cluster
 		} else if next, _ := l.Resolve(ledger.NameWithHost(nameRecreate(d.Container, d.Name), d.Host)); next.Owner() == l.OutsiderOwners()[d.Container] {
 			old = next // compose had already removed the predecessor there
@@ -90,8 +90,8 @@ func (a *Containers) readOldMounts(ctx context.Context, d *ledger.Displaced, at 
 		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Name == d.Host }) {
 			fate, wait = "is down", "is back"
 		}
-		if copies := l.LastCopiesNamed(d.Container); len(copies) > 0 && l.CopyOf(&copies[0].Placement) != nil {
-			backup = l.AdviseRestore(&copies[0].Placement) + ". Otherwise "
+		if copies := l.LastCopiesNamed(d.Container); len(copies) > 0 && l.CopyOf(copies[0].Placement) != nil {
+			backup = l.AdviseRestore(copies[0].Placement) + ". Otherwise "
 		}
 	})
 	var in struct{ Mounts []container.MountPoint }

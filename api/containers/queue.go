@@ -9,39 +9,39 @@ import (
 )
 
 // awaitPlace answers when a container that does not run has a place, and can be started at once.
-func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
-	if !ok {
-		return
+func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
-	_, err := a.TakeTerms(c, t.Placement)
+	_, err = a.TakeTerms(c, t.Placement)
 	if err == nil {
 		_, err = a.Claim(c.Context(), t, true, ledger.StartDue)
 	}
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InError(err))
-		return
+		return a.CallVolumes(c).InError(err)
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
-// lookupToRetry is Lookup, but refuses a member that was stopped on a host that does not answer. Such a member counts as stopped and
+// lookupToRetry returns the container of a call. It refuses a member that was stopped on a host that does not answer. Such a member counts as stopped and
 // yet keeps its place, so an advice to stop or restart it would not help.
-func (a *Containers) lookupToRetry(w http.ResponseWriter, c *fleet.Call) (ledger.Target, bool) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if p := t.Placement; ok && p != nil && p.Job != nil && p.Stopped && !p.Rests() {
+func (a *Containers) lookupToRetry(w http.ResponseWriter, c *fleet.Call) (ledger.Target, error) {
+	t := c.Container.Target
+	if p := t.Placement; p != nil && p.Job != nil && p.Stopped && !p.Rests() {
 		return a.Reach(w, c, t)
 	}
-	return t, ok
+	return t, nil
 }
 
 // joinLine puts a container that does not run in line, and answers at once.
-func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.lookupToRetry(w, c)
-	if !ok {
-		return
+func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.lookupToRetry(w, c)
+	if err != nil {
+		return err
 	}
-	err := a.Cfg.Log.Read(c.Context()) // this replica may have missed that it has left the line
+	err = a.Cfg.Log.Read(c.Context()) // this replica may have missed that it has left the line
 	switch p := a.Refresh(t).Placement; {
 	case err != nil, p.HasTurn() && (p.Gang() == nil || p.Gang().Outcome == nil):
 	case p.Rests():
@@ -50,17 +50,17 @@ func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) {
 		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + ` already has its resources and does not need to be queued: run it again with "ddocker restart ` + t.Name + `"`}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // giveCode gives a member that does not run another directory for its next starts.
-func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.lookupToRetry(w, c)
-	if !ok {
-		return
+func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.lookupToRetry(w, c)
+	if err != nil {
+		return err
 	}
 	err, image := a.CheckKeeps("retries with new code", (*ledger.Ledger).KeepsJobRepairs), c.URL.Query().Get("image")
 	if err == nil && (t.Placement == nil || image == "") {
@@ -70,17 +70,18 @@ func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) {
 		_, err = a.Decide(c.Context(), ledger.Command{Recode: &ledger.Recode{Placement: t.Placement.ID, Image: image}})
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // compareCode answers with the files of a member's submitted directory, as they were sent and as the member has them.
-func (a *Containers) compareCode(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
+func (a *Containers) compareCode(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.Reach(w, c, c.Container.Target)
 	switch {
-	case !ok:
+	case err != nil:
+		return err
 	case t.Placement == nil || !ledger.IsCodeName(t.Placement.Image):
 		wire.Reply(w, http.StatusOK, struct{}{})
 	case t.Node != a.Cfg.Self && !c.HandedOver:
@@ -88,39 +89,33 @@ func (a *Containers) compareCode(w http.ResponseWriter, c *fleet.Call) {
 	default:
 		sent, err := a.Cfg.Images.CompareCode(c.Context(), t.Placement)
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		wire.Reply(w, http.StatusOK, sent)
 	}
+	return nil
 }
 
 // putFirst puts a container before the others of its owner. If an administrator asks for it, it comes
 // before everybody's.
-func (a *Containers) putFirst(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+func (a *Containers) putFirst(w http.ResponseWriter, c *fleet.Call) error {
+	t := c.Container.Target
 	if t.Placement == nil || !t.Placement.Waits() {
-		wire.Fail(w, http.StatusConflict, "container %s is not queued", t.Name)
-		return
+		return wire.Refusef(http.StatusConflict, "container %s is not queued", t.Name)
 	}
 	if err := a.RefuseBlocked(t.Placement); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	first := &ledger.First{Placement: t.Placement.ID, All: a.Who(c).Admin() && t.Placement.Owner != a.Who(c).Name}
 	if wire.ParseBool(c.URL.Query().Get("all")) {
 		if !a.Who(c).Admin() {
-			wire.FailWith(w, wire.Forbidden("only an administrator can put a container ahead of other users in the queue"))
-			return
+			return wire.Forbidden("only an administrator can put a container ahead of other users in the queue")
 		}
 		first.All = true
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{First: first}); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }

@@ -84,9 +84,9 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	}
 	old, refusal := a.Resolve(c.Context(), short)
 	if refusal != nil {
-		if lost := a.LostNamed(short); lost != nil && a.SeesOf(c, lost.Placement.Owner) {
+		if lost := a.FindRecord(short, ledger.Lost); lost.Is(ledger.Lost) && a.SeesOf(c, lost.Placement.Owner) {
 			return "", a.refuseRecreate(http.StatusConflict, lost.Placement.Name, "it was lost with its files on host "+lost.Host,
-				fleet.NameGiveUp(&lost.Placement))
+				fleet.NameGiveUp(lost.Placement))
 		}
 		return "", nil
 	}

@@ -15,90 +15,88 @@ import (
 	"ddocker/machine/engine"
 )
 
-// removeContainer asks the holder to remove a container. A container that was lost with its host
-// is only taken off the lists, and one on a silent machine is given up.
-func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) {
-	if parent, alias, ok := linkNamed(c); ok {
-		a.removeLink(w, c, parent, alias)
-		return
+// findToRemove is the [fleet.Route.Find] of a removal. With "v", a name that no listed container has may be a predecessor's.
+func (a *Containers) findToRemove(c *fleet.Call) (ledger.Record, error) {
+	found, err := a.FindListed(c)
+	if !wire.IsUnknown(err) || !wire.ParseBool(c.URL.Query().Get("v")) {
+		return found, err
 	}
-	if container, _ := a.FindGivenUp(c, c.Ref); container != "" {
-		if a.ProposeOrReply(w, c, ledger.Command{Displace: &ledger.Displace{Container: container, Volumes: true}}) {
-			w.WriteHeader(http.StatusNoContent)
-		}
-		return
-	}
-	w = a.warnOfBlocking(w, c)
-	if lost := a.FindLost(c); lost != nil {
-		c.Lost = lost.Placement.ID
-	}
-	done, ok := a.AnnounceOrReply(w, c, ledger.KindContainer, a.findRemovalKey(c))
-	if !ok {
-		return
-	}
-	defer done()
-	if c.Lost == "" {
-		a.Cfg.Crash.At(crash.RemoveAsked)
-		var was ledger.Target
-		a.Cfg.Log.View(func(l *ledger.Ledger) { was, _ = fleet.ResolveListed(l, c.Ref) })
-		if was.Placement != nil && a.MayGiveUpOn(c.Context(), was.Node) && a.giveUp(w, c) {
-			return
-		}
-		if err := a.leaveLine(c, was); err != nil {
-			wire.FailWith(w, err)
-			return
-		}
-		withVolumes := wire.ParseBool(c.URL.Query().Get("v"))
-		var inherited []string
-		if withVolumes {
-			inherited = a.findInheritedVolumes(c.Context(), was)
-			for _, volume := range a.findLeftVolumes(was) {
-				withdraw, err := a.AnnounceRemoval(c, ledger.Volume, volume)
-				if err != nil {
-					wire.FailWith(w, err)
-					return
-				}
-				defer withdraw() // the holder records a removal before it answers
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for old := range l.Predecessors {
+			if old.Name == c.Ref && c.Caller.Manages(old.Owner()) {
+				found, err = old, nil
+				return
 			}
 		}
-		a.holder(&local.AfterSuccess{ResponseWriter: w, Then: func() error {
-			a.Cfg.Crash.At(crash.RemoveTold)
-			if was.Placement != nil {
-				a.images.PullHints.Put(formerKey(was.Placement.ID), was.Node, images.PullHintLife)
-			} else if withVolumes {
-				inherited = append(inherited, a.findOldVolumes(was)...)
-			}
-			for _, name := range inherited {
-				if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {
-					a.Log.Warn("the volume of a removed container stays", "volume", name, "host", a.Hosts.Name(was.Node), "err", err)
-				}
-			}
-			return a.giveUpRecreate(c.Context(), was.Placement)
-		}}, c)
-	} else {
-		a.forgetLost(w, c)
-	}
+	})
+	return found, err
 }
 
-// findRemovalKey returns the key of [ledger.Belonging] for the container of a call, or "" if the ledger does not know it.
-func (a *Containers) findRemovalKey(c *fleet.Call) string {
-	if c.Lost != "" {
-		return c.Lost
+// removeContainer removes a container. A lost container is only taken off the lists, and one on a silent machine is given up.
+func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) error {
+	if parent, alias, ok := linkNamed(c); ok {
+		return a.removeLink(w, c, parent, alias)
 	}
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
-		t, _ := fleet.ResolveListed(l, c.Ref)
-		if t.Placement != nil {
-			return t.Placement.ID
+	r := c.Container
+	if r.Is(ledger.Predecessor) {
+		return a.DecideAndAcknowledge(w, c, ledger.Command{Displace: &ledger.Displace{Container: r.Container, Volumes: true}})
+	}
+	w = a.warnOfBlocking(w, c)
+	return a.WhileAnnounced(c, ledger.KindContainer, r.Key(), func() error {
+		if r.Is(ledger.Lost) {
+			return a.forgetLost(w, c, r)
 		}
-		return t.Container
+		a.Cfg.Crash.At(crash.RemoveAsked)
+		if a.mayGiveUp(c) {
+			return a.giveUp(w, c)
+		}
+		return a.removeFromHost(w, c, r.Target)
 	})
+}
+
+// removeFromHost asks the holder to remove a container.
+func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
+	if err := a.leaveLine(c, t); err != nil {
+		return err
+	}
+	if t.Placement.HasTurn() || t.Placement.IsFailingOver() { // it may have changed its host until now
+		t = a.Refresh(t)
+	}
+	was := a.Record(t)
+	withVolumes := wire.ParseBool(c.URL.Query().Get("v"))
+	var inherited []string
+	if withVolumes {
+		inherited = a.findInheritedVolumes(c.Context(), was)
+		for _, volume := range a.findLeftVolumes(was) {
+			withdraw, err := a.AnnounceRemoval(c, ledger.Volume, volume)
+			if err != nil {
+				return err
+			}
+			defer withdraw() // the holder records a removal before it answers
+		}
+	}
+	cleanUp := func() error {
+		a.Cfg.Crash.At(crash.RemoveTold)
+		if was.Placement != nil {
+			a.images.PullHints.Put(formerKey(was.Placement.ID), was.Node, images.PullHintLife)
+		} else if withVolumes {
+			inherited = append(inherited, a.findOldVolumes(was)...)
+		}
+		for _, name := range inherited {
+			if _, err := a.Hosts.Do(c.Context(), wire.Del, was.Node, "/volumes/"+name, nil); err != nil {
+				a.Log.Warn("the volume of a removed container stays", "volume", name, "host", was.Host, "err", err)
+			}
+		}
+		return a.giveUpRecreate(c.Context(), was.Placement)
+	}
+	return a.forward(&local.AfterSuccess{ResponseWriter: w, Then: cleanUp}, c, t)
 }
 
 // findInheritedVolumes returns the anonymous volumes that a container has taken over when it was made anew. It mounts them by
 // their names, so its engine would keep them. A volume that a user has mounted by its name is in the ledger.
-func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Target) (names []string) {
-	isDisplaced := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.DisplacedAs(t.Container) != nil })
-	if !isDisplaced && (!t.Placement.IsMade() || len(t.Placement.Was) == 0) {
+func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Record) (names []string) {
+	wasRecreated := t.Placement.IsMade() && len(t.Placement.Was) > 0
+	if !wasRecreated && t.Past.Name == "" {
 		return nil
 	}
 	var in struct{ HostConfig struct{ Binds []string } }
@@ -134,7 +132,7 @@ func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
 		a.Cfg.Log.Read(ctx) // it may have been stopped through another node; after an error the replica must do
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckUnpaused(t.Container) })
 	}
-	_, err := a.LeaveLine(ctx, c, t)
+	_, err := a.LeaveLine(ctx, t)
 	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
 	if err == nil || p == nil || !p.Waits() || p.Turn.Stays {
 		return nil
@@ -154,19 +152,17 @@ func linkNamed(c *fleet.Call) (parent, alias string, ok bool) {
 
 // removeLink removes the link by which the container parent knows another one as alias. The
 // caller's right to that other container was checked before. The caller must own parent, too.
-func (a *Containers) removeLink(w http.ResponseWriter, c *fleet.Call, parent, alias string) {
-	is, err := a.FindContainer(c, parent)
-	if err == nil {
-		err = a.May(c, fleet.Owns, &is)
-	}
+func (a *Containers) removeLink(w http.ResponseWriter, c *fleet.Call, parent, alias string) error {
+	t, err := a.FindOwn(c, parent)
 	if wire.IsUnknown(err) {
-		err = &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + c.Ref}
+		return ledger.NoSuchContainer(c.Ref)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	if t, ok := a.Locate(w, c, parent); ok {
-		a.Send(w, c, t.Node, t.Name+"/"+alias) // engines know links only by these names
+	if t, err = a.Reach(w, c, t); err != nil {
+		return err
 	}
+	a.Send(w, c, t.Node, t.Name+"/"+alias) // engines know links only by these names
+	return nil
 }

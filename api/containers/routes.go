@@ -13,8 +13,8 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/containers/create", May: fleet.Open, Verb: a.create},
 		{Method: wire.Post, Path: "/containers/prune", May: fleet.Lists, Verb: a.pruneContainers},
 		{Method: wire.Post, Path: protocol.PathPruneContainers, May: fleet.Lists, Verb: a.pruneContainers},
-		{Method: wire.Get, Path: fleet.PathInspect, May: fleet.SeeContainer, Verb: a.inspectContainer},
-		{Method: wire.Get, Path: fleet.PathTop, May: fleet.SeeContainer, Verb: a.listProcesses},
+		{Method: wire.Get, Path: fleet.PathInspect, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.inspectContainer},
+		{Method: wire.Get, Path: fleet.PathTop, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.listProcesses},
 		{Method: wire.Get, Path: "/containers/{}/stats", May: fleet.SeeContainer, Verb: a.holder},
 		{Method: wire.Get, Path: "/containers/{}/changes", May: fleet.SeeContainer, Verb: a.holder},
 		{Method: wire.Get, Path: "/containers/{}/export", May: fleet.OwnContainer, Verb: a.holder},
@@ -22,7 +22,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Put, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.upload},
 		{Method: wire.Post, Path: fleet.PathStart, May: fleet.OwnContainer, Verb: a.start},
-		{Method: wire.Post, Path: fleet.PathStop, May: fleet.OwnContainer, Verb: a.stop},
+		{Method: wire.Post, Path: fleet.PathStop, May: fleet.OwnContainer, Find: a.FindListed, Verb: a.stop},
 		{Method: wire.Post, Path: "/containers/{}/restart", May: fleet.OwnContainer, Verb: a.start},
 		{Method: wire.Post, Path: fleet.PathKill, May: fleet.OwnContainer, Verb: a.stop},
 		{Method: wire.Post, Path: "/containers/{}/pause", May: fleet.OwnContainer, Verb: a.pause},
@@ -38,6 +38,6 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},
-		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Verb: a.removeContainer},
+		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Find: a.findToRemove, Verb: a.removeContainer},
 	}
 }

@@ -18,72 +18,69 @@ import (
 )
 
 // stop stops a container, or sends it a signal. If it waits for room, it leaves the queue, also while its host is down.
-func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) {
+func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) error {
+	if c.Container.Is(ledger.Lost) {
+		return a.stopLost(w, c, c.Container)
+	}
 	if !local.AsksToEnd(c.Request) {
-		a.holder(w, c)
-		return
+		return a.holder(w, c)
 	}
-	lost := a.LostNamed(c.Ref)
-	if c.Lost != "" || (lost != nil && c.Row.Takes(lost) && a.FindLost(c) != nil) {
-		a.stopLost(w, c, a.FindLost(c))
-		return
-	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+	t := c.Container.Target
 	if p := t.Placement; p != nil && p.AutoRemove {
-		done, ok := a.AnnounceOrReply(w, c, ledger.KindContainer, p.ID)
-		if !ok {
-			return
-		}
-		defer done()
+		return a.WhileAnnounced(c, ledger.KindContainer, p.ID, func() error { return a.stopTarget(w, c, t) })
 	}
-	a.stopTarget(w, c, t)
+	return a.stopTarget(w, c, t)
 }
 
-// stopLost answers the stop of a lost container, which may be nil. One on a removed host may still run, or fail over.
-func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost *ledger.Lost) {
-	if lost != nil && !lost.Missing && ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
-		a.stopAbsent(w, c, &lost.Placement, http.StatusNotModified)
-	} else {
-		w.WriteHeader(http.StatusNotModified)
+// stopLost answers the stop of a lost container. On a removed host it may still run, or fail over.
+func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost ledger.Record) error {
+	isOfCompose := lost.Placement.Project != "" // compose removes a container only after its stop has found it
+	if lost.Loss != ledger.HostRemoved && !isOfCompose {
+		return a.RefuseLost(lost, c.Ref)
 	}
+	if lost.Loss != ledger.MissingFromEngine && ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+		return a.stopAbsent(w, c, lost.Placement, http.StatusNotModified)
+	}
+	w.WriteHeader(http.StatusNotModified)
+	return nil
 }
 
 // stopTarget records the stop of a container that the cluster may start by itself, because its holder may be down or about to
 // change. The holder records any other stop.
-func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
-	switch p := t.Placement; {
+func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
+	p := t.Placement
+	switch {
 	case a.isMereSignal(c, p):
-		a.signal(w, c, t)
-		return
+		return a.signal(w, c, t)
 	case p != nil && a.MayGiveUpOn(c.Context(), p.Node):
-		if a.confirmPresent(w, c, p) {
-			a.stopAbsent(w, c, p, http.StatusNoContent)
+		if err := a.confirmPresent(c.Context(), p); err != nil {
+			return err
 		}
-		return
-	case p.IsMigrating() && a.stopMoving(w, c, t):
-		return
-	case p.Presence() == ledger.PresenceReserved: // its create may go on elsewhere, and would know of no stop
-		wire.FailWith(w, a.RefuseUnmade(t))
-		return
-	case p.Gang() != nil:
-		a.stopMember(w, c, t)
-		return
+		return a.stopAbsent(w, c, p, http.StatusNoContent)
+	case p.IsMigrating():
+		if done, err := a.stopMoving(w, c, t); done {
+			return err
+		}
 	}
-	left, err := a.LeaveLine(c.Context(), c, t)
+	switch {
+	case p.Presence() == ledger.PresenceReserved: // its create may go on elsewhere, and would know of no stop
+		return a.RefuseUnmade(t)
+	case p.Gang() != nil:
+		return a.stopMember(w, c, t)
+	}
+	left, err := a.LeaveLine(c.Context(), t)
 	switch {
 	case err != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) }):
-		a.stopUnrecorded(w, c, a.Refresh(t), err)
+		return a.stopUnrecorded(w, c, a.Refresh(t), err)
 	case err != nil:
-		wire.FailWith(w, err)
+		return err
 	case left:
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		a.forwardStop(w, c, a.Refresh(t))
+		return a.forwardStop(w, c, a.Refresh(t))
 	}
+	return nil
 }
 
 // isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is
@@ -108,58 +105,59 @@ const beginTimeout = 10 * time.Second
 
 // signal sends such a signal. A program that a move is stopping still gets it. If the container is about to run, the signal is
 // for the program that it starts.
-func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+func (a *Containers) signal(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	isEnding := t.Placement.IsMigrating() && t.Placement.Migration.Stage == ledger.MigrationStopping
 	if isEnding && a.Hosts.Answers(t.Node) && a.askRun(c, t).Status == http.StatusNoContent {
 		w.WriteHeader(http.StatusNoContent)
-		return
+		return nil
 	}
 	if _, err := a.AwaitPlacement(c.Context(), t.Placement.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) }); err != nil {
-		return // the client has gone
+		return nil // the client has gone
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), beginTimeout)
 	defer cancel()
 	// Without a leader this ends with an error, and the holder knows whether the container runs.
 	a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !isAboutToRun(p) })
 	if t = a.Refresh(t); t.Placement.Waits() { // its start has failed
-		a.stopTarget(w, c, t)
-	} else if t, ok := a.Reach(w, c, t); ok {
-		a.sendToRun(w, c, t)
+		return a.stopTarget(w, c, t)
 	}
+	t, err := a.Reach(w, c, t)
+	if err != nil {
+		return err
+	}
+	return a.sendToRun(w, c, t)
 }
 
 // forwardStop sends a stop to the container's host.
-func (a *Containers) forwardStop(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+func (a *Containers) forwardStop(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	if t.Placement == nil { // it may have got one back, and its name may be another container's by now
-		now, ok := a.Lookup(w, c, c.Ref)
-		if !ok {
-			return
-		}
+		now := a.FindRecord(c.Ref, ledger.Present).Target
 		if now.Container == t.Container || now.Placement != nil && now.Placement.Had(t.Container) {
 			t = now
 		}
 	}
 	if t.Placement.IsFrozen() {
-		if a.stopMoving(w, c, t) {
-			return
+		if done, err := a.stopMoving(w, c, t); done {
+			return err
 		}
 		t = a.Refresh(t)
 	}
-	if t, ok := a.Reach(w, c, t); ok {
-		a.noteStop(c.Context(), t)
-		a.sendToRun(w, c, t)
+	t, err := a.Reach(w, c, t)
+	if err != nil {
+		return err
 	}
+	a.noteStop(c.Context(), t)
+	return a.sendToRun(w, c, t)
 }
 
 // sendToRun sends a stop or a signal for the run that this replica shows, so that a request that arrives late does nothing. If
 // the holder knows better, the client is still waiting, and the request begins again.
-func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	answer := a.askRun(c, t)
 	if protocol.Kind(answer.Headers.Get(protocol.HeaderRefusal)) == protocol.KindConflict {
 		next, found, behind := a.findNewer(c.Context(), t)
 		if found {
-			a.stopTarget(w, c, next)
-			return
+			return a.stopTarget(w, c, next)
 		}
 		if behind { // without a leader only the holder knows the present run
 			answer = a.askRun(c, ledger.Target{Node: t.Node, Container: t.Container})
@@ -168,6 +166,7 @@ func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	maps.Copy(w.Header(), answer.Headers)
 	w.WriteHeader(cmp.Or(answer.Status, http.StatusBadGateway))
 	w.Write(answer.Body.Bytes())
+	return nil
 }
 
 // askRun sends the request to the holder, with the number of the run if t has a placement.
@@ -197,13 +196,12 @@ func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledge
 }
 
 // stopUnrecorded ends a program that the cluster may start again although the cluster may not know of the stop, and answers with an error.
-func (a *Containers) stopUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledger.Target, why error) {
+func (a *Containers) stopUnrecorded(w http.ResponseWriter, c *fleet.Call, t ledger.Target, why error) error {
 	mayRun := t.Placement.IsMade() && !t.Placement.Rests() && a.Hosts.Answers(t.Node)
 	if !mayRun || a.askRun(c, t).Status != http.StatusNoContent {
-		wire.FailWith(w, why)
-		return
+		return why
 	}
-	wire.Fail(w, http.StatusServiceUnavailable, "container %s has received the signal, but the cluster may start it again, so repeat this later: %s", t.Name, why)
+	return wire.Refusef(http.StatusServiceUnavailable, "container %s has received the signal, but the cluster may start it again, so repeat this later: %s", t.Name, why)
 }
 
 // noteStop records that a user stops a container that the cluster has started: the next start is a new one. The stop

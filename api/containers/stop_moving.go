@@ -10,43 +10,47 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// stopMoving records the stop of a container that is moving, so that the move does not start it again. It reports whether it
-// has answered; otherwise the container is stopped like any other.
-func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (answered bool) {
+// stopMoving records the stop of a container that is moving, so that the move does not start it again. Unless it is done
+// with the request, the container is stopped like any other.
+func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (done bool, err error) {
 	ctx, p := c.Context(), t.Placement
 	if isOutlived16(c) && !p.IsFrozen() && !p.HasTurn() {
-		return false
+		return false, nil
 	}
 	briefly, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	_, err := a.RecordStop(briefly, p, nil)
+	_, err = a.RecordStop(briefly, p, nil)
 	now := a.Refresh(t).Placement
 	switch {
 	case err != nil && (now.IsFrozen() || p.HasTurn()):
 		if ledger.RefusalIn(err) == nil {
 			err = fmt.Errorf(`container %s is moving, and the cluster's leader has not confirmed its stop: see "ddocker nodes", and repeat this later: %w`, p.Name, err)
 		}
-		wire.FailWith(w, err)
-		return true
+		return true, err
 	case !now.IsFrozen() && !p.Waits():
-		return false // without a leader the move does not go on either
+		return false, nil // without a leader the move does not go on either
 	case c.Row.Path == fleet.PathKill && now.IsFrozen() && now.Migration.Stage == ledger.MigrationStopping:
 		a.askRun(c, a.Refresh(t)) // cuts its grace short; it may have ended
 	}
 	now, err = a.AwaitPlacement(ctx, p.ID, func(p *ledger.Placement) bool { return !p.IsFrozen() || a.IsStalled(p) })
-	if err == nil && now.IsFrozen() {
-		wire.Fail(w, http.StatusServiceUnavailable, `container %s is moving to host %s, which does not answer: see "ddocker nodes". The move will not start it again`, p.Name, a.Hosts.Name(now.Target()))
-	} else if err == nil {
-		w.WriteHeader(http.StatusNoContent)
+	if err != nil {
+		return true, err
 	}
-	return true
+	if now.IsFrozen() {
+		return true, wire.Refusef(http.StatusServiceUnavailable, `container %s is moving to host %s, which does not answer: see "ddocker nodes". The move will not start it again`, p.Name, a.Hosts.Name(now.Target()))
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return true, nil
 }
 
 // pause pauses a container, unless a move is about to stop it.
-func (a *Containers) pause(w http.ResponseWriter, c *fleet.Call) {
-	if t, ok := a.LocateSettled(w, c, c.Ref); ok {
-		a.Send(w, c, t.Node, t.Container)
+func (a *Containers) pause(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.ReachSettled(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
+	a.Send(w, c, t.Node, t.Container)
+	return nil
 }
 
 // IsStalled reports whether a placement's move can neither go on nor give up until a host is back. P may be nil.

@@ -52,7 +52,7 @@ func (a *Containers) claim(ctx context.Context, t ledger.Target, wait bool, star
 // sendStart passes on a start or a restart. If that fails for a container with GPUs, and another container takes
 // its place, it starts that one. As on an engine, a start that fails removes a container with --rm, also if it is
 // the holder that refuses: "docker run" waits for that before it shows the error.
-func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Target) {
+func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	send := func(to ledger.Target) *wire.Recorder {
 		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 		a.Send(answer, c, to.Node, to.Container)
@@ -64,11 +64,11 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		a.ReadSoon(c.Context())
 		if p := a.Refresh(t).Placement; a.hasLostVolume(p) {
 			if _, err := a.JoinLine(c.Context(), p, ledger.StartArrived); err != nil {
-				wire.FailWith(w, a.CallVolumes(c).InError(err))
+				return a.CallVolumes(c).InError(err)
 			} else {
 				w.WriteHeader(http.StatusNoContent)
 			}
-			return
+			return nil
 		}
 	}
 	// The holder has just tested the GPUs then, and to make the container ready once more would undo a stop.
@@ -83,6 +83,7 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 	}
 	a.passAnswer(w, c, answer)
+	return nil
 }
 
 // hasLostVolume reports whether a container, which may be nil, rests because another one has used its volume first.

@@ -20,24 +20,21 @@ var plainPS = regexp.MustCompile(`^(|-[eA](f|F|l|lf|fl|fww)?|-?[auxwf]+|-[eA]?o 
 
 // listProcesses passes on a request for a container's processes. The engine runs ps with the caller's
 // arguments.
-func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) {
-	t, away, ok := a.LookupToRead(w, c)
-	if ok && away == nil {
-		t, away, ok = a.ReachToRead(w, c, t)
-	}
+func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) error {
+	r, err := a.ReachToRead(c, c.Container.Target)
+	t, away := r.Target, r.Away
 	switch {
-	case !ok:
-		return
+	case err != nil:
+		return err
 	case away != nil && c.IsFromCompose(): // after an error it would show no service at all
 		wire.Reply(w, http.StatusOK, container.TopResponse{Titles: []string{"CMD"}, Processes: [][]string{{"(" + away.Says + ")"}}})
-		return
+		return nil
 	case away != nil:
-		wire.FailWith(w, away.Refusal)
-		return
+		return away.Refusal
 	}
 	if !a.ReadsEnv(c, t) && !plainPS.MatchString(c.URL.Query().Get("ps_args")) {
-		wire.FailWith(w, wire.Forbidden(`these options of ps could show the container's environment, which only its owner and admins may read: use no options, "aux", or "-o pid,user,args"`))
-		return
+		return wire.Forbidden(`these options of ps could show the container's environment, which only its owner and admins may read: use no options, "aux", or "-o pid,user,args"`)
 	}
 	a.Send(w, c, t.Node, t.Container)
+	return nil
 }

@@ -45,40 +45,49 @@ func (a *Drains) Routes() []fleet.Route {
 	}
 }
 
-func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) {
+func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
 	by := c.URL.Query().Get("by")
 	var deadline ledger.Deadline
 	if by != "" {
 		due, err := time.Parse(time.RFC3339, by)
 		deadline = ledger.Deadline{Due: due.UTC(), Typed: cmp.Or(c.URL.Query().Get("typed"), by)}
 		if err != nil && by != protocol.Never || len(deadline.Typed) > maxTyped || due.Year() > time.Now().Year()+1 {
-			wire.FailWith(w, wire.Invalid(`invalid time for a drain: write "never", or a date of this year or the next, like 2026-03-01T18:00:00+01:00`))
-			return
+			return wire.Invalid(`invalid time for a drain: write "never", or a date of this year or the next, like 2026-03-01T18:00:00+01:00`)
 		}
 	}
-	if n := a.FindNode(w, c); n != nil && a.ProposeOrReply(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline}}) {
-		a.show(w, c)
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
 	}
+	if _, err := a.Decide(c.Context(), ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline}}); err != nil {
+		return err
+	}
+	return a.show(w, c)
 }
 
-func (a *Drains) callOff(w http.ResponseWriter, c *fleet.Call) {
+func (a *Drains) callOff(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
-	n := a.FindNode(w, c)
-	if n != nil && (n.Evacuation == nil || a.ProposeOrReply(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Stay: true}})) {
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
+	}
+	if n.Evacuation == nil {
 		w.WriteHeader(http.StatusNoContent)
+		return nil
 	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Stay: true}})
 }
 
-func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
+func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
-	n := a.FindNode(w, c)
-	if n == nil {
-		return
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
 	}
 	e := protocol.Evacuation{Host: n.Name, Order: standing.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []protocol.Evacuee{}}
 	if n.Evacuation == nil {
 		wire.Reply(w, http.StatusOK, e)
-		return
+		return nil
 	}
 	var running map[string]bool
 	mayRun := func(p *ledger.Placement) bool { return p.Displaced && !p.Rests() } // a container without limits never rests
@@ -111,6 +120,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) {
 		e.Volumes, e.Backups = a.listRest(c.Context(), n.Node)
 	}
 	wire.Reply(w, http.StatusOK, e)
+	return nil
 }
 
 // listRest returns what only a node has besides its containers.

@@ -27,7 +27,7 @@ type scrape struct {
 }
 
 // metrics answers from memory. It asks neither the engine nor another host.
-func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) {
+func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
 	s := &scrape{prometheus.NewRegistry(), map[string]*prometheus.GaugeVec{}, a.Cfg.Name, a.Sight(c)}
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
@@ -52,6 +52,7 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) {
 		s.checks(a.Cfg.OwnChecks())
 	}
 	promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{}).ServeHTTP(w, c.Request)
+	return nil
 }
 
 // add adds to a gauge. Pairs are names and values of labels; host is this one unless they name it.

@@ -16,7 +16,7 @@ type targetGroup struct {
 
 // targets lists all hosts, also those that are down: Prometheus is to notice that. The instance is
 // the host's name, so that its series go on when its address changes.
-func (a figures) targets(w http.ResponseWriter, _ *fleet.Call) {
+func (a figures) targets(w http.ResponseWriter, _ *fleet.Call) error {
 	var groups []targetGroup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {
@@ -24,8 +24,8 @@ func (a figures) targets(w http.ResponseWriter, _ *fleet.Call) {
 		}
 	})
 	if len(groups) == 0 { // after an error, Prometheus keeps the list that it has
-		wire.Fail(w, http.StatusServiceUnavailable, "host %s does not know the cluster's hosts yet", a.Cfg.Name)
-		return
+		return wire.Refusef(http.StatusServiceUnavailable, "host %s does not know the cluster's hosts yet", a.Cfg.Name)
 	}
 	wire.Reply(w, http.StatusOK, groups)
+	return nil
 }

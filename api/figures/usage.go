@@ -26,20 +26,18 @@ import (
 const readingTime = 8 * time.Second
 
 // usage adds up what the meters of all hosts have counted.
-func (a figures) usage(w http.ResponseWriter, c *fleet.Call) {
+func (a figures) usage(w http.ResponseWriter, c *fleet.Call) error {
 	ask := c.URL.Query()
 	q, err := usage.ParseQuery(ask, time.Now())
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	ask.Set("since", strconv.FormatInt(q.Since.Unix(), 10)) // the same period, whatever their clocks say
 	ask.Set("until", strconv.FormatInt(q.Until.Unix(), 10))
 	if a.OnlyOwn(c) {
 		name := a.Who(c).Name
 		if user := ask.Get("user"); user != "" && user != name {
-			wire.FailWith(w, wire.Forbidden("%s may not see the usage of another user: ask an administrator", name))
-			return
+			return wire.Forbidden("%s may not see the usage of another user: ask an administrator", name)
 		}
 		ask.Set("viewer", name)
 	}
@@ -66,6 +64,7 @@ func (a figures) usage(w http.ResponseWriter, c *fleet.Call) {
 		missing = append(missing, part.Missing...)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Usage{Rows: sums.Rows(), Missing: missing})
+	return nil
 }
 
 // maxReading is how many copies one report reads at a time.

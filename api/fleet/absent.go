@@ -39,45 +39,6 @@ func (c *Call) IsFromDdocker() bool { return strings.HasPrefix(c.UserAgent(), "d
 // IsFromCompose reports whether the client is Docker Compose.
 func (c *Call) IsFromCompose() bool { return strings.HasPrefix(c.UserAgent(), "compose/") }
 
-// readsAbsent reports whether the route's verb begins with [Fleet.LookupToRead].
-func (row *Route) readsAbsent() bool {
-	return row.Path == PathInspect || row.Path == PathLogs || row.Path == PathTop || row.Path == protocol.PathWhy
-}
-
-// LookupToRead is [Fleet.Lookup], but also finds a lost container, which comes with its absence.
-func (a *Fleet) LookupToRead(w http.ResponseWriter, c *Call) (t ledger.Target, away *Absence, ok bool) {
-	lost := a.findLostToRead(c)
-	unknown := &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + c.Ref}
-	if lost == nil && c.Lost != "" { // the caller's right was not checked for another container of that name
-		wire.FailWith(w, unknown)
-		return t, nil, false
-	}
-	if lost == nil {
-		t, ok = a.Lookup(w, c, c.Ref)
-		return t, nil, ok
-	}
-	p := new(lost.Placement)
-	c.Audit.On(p.Name)
-	away = &Absence{Host: lost.Host, IsLost: true, Refusal: a.explain(unknown, c.Ref)}
-	away.Says = a.explain(&ledger.Refusal{Code: ledger.Unknown, Message: "container " + p.Name + " is lost"}, ledger.Short(lost.ID())).Message
-	return ledger.Target{Node: p.Node, Container: lost.ID(), Name: p.Name, Placement: p}, away, true
-}
-
-// findLostToRead returns the lost container that a call means, or nil. Rights were not checked if the caller sees everything.
-func (a *Fleet) findLostToRead(c *Call) *ledger.Lost {
-	if c.Lost != "" {
-		return a.FindLost(c)
-	}
-	lost := a.LostNamed(c.Ref)
-	if lost == nil || a.OnlyOwn(c) {
-		return nil
-	}
-	if _, refusal := a.Resolve(c.Context(), c.Ref); refusal == nil || refusal.Code != ledger.Unknown {
-		return nil
-	}
-	return lost
-}
-
 // Reading is the result of a request that only reads.
 type Reading struct {
 	ledger.Target          // the container that serves the request, which a move may have changed
@@ -89,15 +50,13 @@ type Reading struct {
 func (a *Fleet) Read(c *Call, t ledger.Target) (Reading, error) { return a.read(c, t, false) }
 
 // ReachToRead is [Fleet.Reach], but leaves it to the caller to answer for an absent container.
-func (a *Fleet) ReachToRead(w http.ResponseWriter, c *Call, t ledger.Target) (_ ledger.Target, away *Absence, ok bool) {
-	r, err := a.read(c, t, true)
-	if err != nil {
-		wire.FailWith(w, err)
-	}
-	return r.Target, r.Away, err == nil
-}
+func (a *Fleet) ReachToRead(c *Call, t ledger.Target) (Reading, error) { return a.read(c, t, true) }
 
 func (a *Fleet) read(c *Call, t ledger.Target, pings bool) (Reading, error) {
+	if lost := c.Container; lost.Is(ledger.Lost) {
+		says := a.explain(&ledger.Refusal{Code: ledger.Unknown, Message: "container " + lost.Name + " is lost"}, ledger.Short(lost.ID())).Message
+		return Reading{Target: t, Away: &Absence{Host: lost.Host, IsLost: true, Refusal: a.RefuseLost(lost, c.Ref), Says: says}}, nil
+	}
 	t, moving := a.followMove(c, t)
 	r := Reading{Target: t}
 	absent := func(why error, mayServe bool) (Reading, error) {

@@ -45,19 +45,22 @@ func (a *Fleet) AnnounceRemoval(c *Call, kind ledger.Kind, key string) (withdraw
 	return nothing, nil
 }
 
-// AnnounceOrReply is [Fleet.AnnounceRemoval] for a request that removes one thing. If that fails, it answers the client.
-// Otherwise the caller must call done after its answer.
-func (a *Fleet) AnnounceOrReply(w http.ResponseWriter, c *Call, kind ledger.Kind, key string) (done func(), ok bool) {
+// WhileAnnounced is [Fleet.AnnounceRemoval] around the part of a verb that removes one thing. It withdraws the announcement if
+// the removal is refused or had nothing to do.
+func (a *Fleet) WhileAnnounced(c *Call, kind ledger.Kind, key string, remove func() error) error {
 	withdraw, err := a.AnnounceRemoval(c, kind, key)
 	if err != nil {
-		wire.FailWith(w, err)
+		return err
 	}
-	return func() {
-		c.Audit.mu.Lock()
-		status := c.Audit.entry.Status
-		c.Audit.mu.Unlock()
-		if status/100 == 4 || status == http.StatusNotModified {
-			withdraw()
-		}
-	}, err == nil
+	err = remove()
+	c.Audit.mu.Lock()
+	status := c.Audit.entry.Status
+	c.Audit.mu.Unlock()
+	if err != nil {
+		status = wire.StatusFor(err)
+	}
+	if status/100 == 4 || status == http.StatusNotModified {
+		withdraw()
+	}
+	return err
 }

@@ -34,6 +34,9 @@ const (
 // Admin reports whether the caller may do everything.
 func (c Caller) Admin() bool { return c.Role == ledger.Admin }
 
+// Manages reports whether the caller is that owner, or an administrator.
+func (c Caller) Manages(owner string) bool { return c.Admin() || owner != "" && owner == c.Name }
+
 // Thing is what a request is about, as far as it matters for the caller's rights.
 type Thing struct {
 	Name     string   // for people: "container web"
@@ -51,9 +54,12 @@ type Call struct {
 	Row     *Route
 	Ref     string // what stands in the path for {}
 	Caller  Caller
-	targets []target // the containers that were found for it
-	Lost    string   // the ID of the lost placement that it is about
-	Audit   *witness // writes its entry in the audit log
+	// Container or Volume is what the route is about. The router has checked the caller's right to that very thing, so a verb
+	// must not look up Ref again: the name may mean something else by then.
+	Container ledger.Record
+	Volume    ledger.VolumeRecord
+	checked   []string // IDs of the containers to which the caller's right was checked
+	Audit     *witness // writes its entry in the audit log
 
 	// Expects is what a DELETE says about its subject.
 	Expects Expectation
@@ -61,12 +67,6 @@ type Call struct {
 	BodyUnread bool // the connection still has a body that was dropped: see DropIgnoredBody
 	// HandedOver says that the client has asked another node: see [Fleet.HandOver].
 	HandedOver bool
-}
-
-// target is a container that was found for a reference in a request.
-type target struct {
-	ref string
-	is  ledger.Target
 }
 
 // EnginePath returns the path of the call's route on an engine, with ref in the place of {}.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
@@ -41,7 +40,7 @@ func (a *Fleet) OweStop(ctx context.Context, p *ledger.Placement) error {
 		if ledger.RefusalIn(err) == nil || !p.FailsOver() || a.Cfg.Log.Read(ctx) != nil {
 			return err
 		}
-		now := a.Refresh(targetOf(p)).Placement
+		now := a.Refresh(ledger.TargetOf(p)).Placement
 		if now.Run == p.Run {
 			return err
 		}
@@ -105,25 +104,4 @@ func NameGiveUp(p *ledger.Placement) string {
 		return fmt.Sprintf(`"ddocker rm -f %s" gives it up without deleting files`, p.Name)
 	}
 	return fmt.Sprintf(`"ddocker rm -f %s" or "docker compose down" gives it up without deleting files, and "docker compose up -d" can then replace it unless it has a local volume`, p.Name)
-}
-
-// FindGivenUp returns the ID and the owner of the container that a removal with its volumes names, if that was given up and
-// its service still needs its anonymous volumes. Otherwise they are empty.
-func (a *Fleet) FindGivenUp(c *Call, ref string) (container, owner string) {
-	if c.Method != wire.Del || !wire.ParseBool(c.URL.Query().Get("v")) {
-		return "", ""
-	}
-	who := a.Who(c)
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if _, unknown := l.Resolve(ref); unknown == nil || l.LostNamed(ref) != nil {
-			return
-		}
-		for d, of := range l.Predecessors {
-			if d.Name == ref && (who.Admin() || of == who.Name) {
-				container, owner = d.Container, of
-				return
-			}
-		}
-	})
-	return container, owner
 }

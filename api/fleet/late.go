@@ -29,7 +29,7 @@ func (a *Fleet) TakeStart(ctx context.Context, t ledger.Target) (now ledger.Targ
 	if err != nil || p == nil {
 		return t, false, err
 	}
-	return targetOf(p), true, nil
+	return ledger.TargetOf(p), true, nil
 }
 
 // countTimeout bounds the proposal of a [ledger.CountClient].

@@ -36,7 +36,7 @@ func (a *Fleet) AwaitResumed(ctx context.Context, t ledger.Target) ledger.Target
 		return t
 	}
 	if p, _ := a.AwaitPlacement(ctx, t.Placement.ID, over); p != nil { // after an error it is as it was last seen
-		return targetOf(p)
+		return ledger.TargetOf(p)
 	}
 	return t
 }
@@ -50,7 +50,7 @@ func (a *Fleet) reachFrozen(c *Call, t ledger.Target) (ledger.Target, error) {
 		ctx, cancel := context.WithTimeout(c.Context(), failoverPatience)
 		defer cancel()
 		if p, _ := a.AwaitPlacement(ctx, t.Placement.ID, func(p *ledger.Placement) bool { return !p.IsFailingOver() }); p != nil && !p.IsFrozen() {
-			return a.followMove(c, targetOf(p))
+			return a.followMove(c, ledger.TargetOf(p))
 		}
 	}
 	switch p, reads := t.Placement, c.Method == wire.Get || c.Method == wire.Head || c.Row.Path == PathWait; {
@@ -67,19 +67,20 @@ func (a *Fleet) refuseMoving(p *ledger.Placement) error {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.RefuseMigrating(p) })
 }
 
-// LocateSettled is [Fleet.Locate] for a change that a move would lose or stumble over at any of its stages. A
+// ReachSettled is [Fleet.Reach] for a change that a move would lose or stumble over at any of its stages. A
 // failover would lose it, too, if this host is cut off.
-func (a *Fleet) LocateSettled(w http.ResponseWriter, c *Call, ref string) (ledger.Target, bool) {
-	t, ok := a.Locate(w, c, ref)
-	if ok && t.Placement.IsMigrating() {
-		wire.FailWith(w, a.refuseMoving(t.Placement))
-		return t, false
+func (a *Fleet) ReachSettled(w http.ResponseWriter, c *Call, t ledger.Target) (ledger.Target, error) {
+	t, err := a.Reach(w, c, t)
+	if err != nil {
+		return t, err
 	}
-	if ok && t.Placement.FailsOver() {
+	if t.Placement.IsMigrating() {
+		return t, a.refuseMoving(t.Placement)
+	}
+	if t.Placement.FailsOver() {
 		if err := a.Cfg.Log.Read(c.Context()); err != nil {
-			wire.FailWith(w, fmt.Errorf("container %s was not changed, because its standby host may start it again as it was, so repeat this later or on another host: %w", t.Name, err))
-			return t, false
+			return t, fmt.Errorf("container %s was not changed, because its standby host may start it again as it was, so repeat this later or on another host: %w", t.Name, err)
 		}
 	}
-	return t, ok
+	return t, nil
 }

@@ -5,6 +5,5 @@ import "ddocker/consensus/ledger"
 // ReadsEnv reports whether the caller may read the values in a container's environment: its owner and
 // admins may.
 func (a *Fleet) ReadsEnv(c *Call, t ledger.Target) bool {
-	who := a.Who(c)
-	return who.Admin() || t.Owner() != "" && t.Owner() == who.Name
+	return c.Caller.Manages(t.Owner())
 }

@@ -104,27 +104,24 @@ type Unused struct {
 }
 
 // Prune carries out a prune, or answers with its plan.
-func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) {
+func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 	s, err := a.ReadPrune(w, c)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	s.TakeNodeLabel()
 	for key := range s.Filters {
 		if !slices.Contains(p.Filters, key) {
 			if c.Version != "" && versions.LessThan(c.Version, "1.42") { // as Docker 20.10 spells it
-				wire.Fail(w, http.StatusBadRequest, "Invalid filter '%s'", key)
+				return wire.Refusef(http.StatusBadRequest, "Invalid filter '%s'", key)
 			} else {
-				wire.Fail(w, http.StatusBadRequest, "invalid filter '%s'", key)
+				return wire.Refusef(http.StatusBadRequest, "invalid filter '%s'", key)
 			}
-			return
 		}
 	}
 	until, err := PruneUntil(s.Filters["until"])
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	canKeepBackups := p.Deleted != ContainersDeleted || ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDeletions)
 	chosen, held := map[string][]Unused{}, 0
@@ -142,7 +139,7 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) {
 	}
 	if s.DryRun {
 		s.ReplyPlan(w)
-		return
+		return nil
 	}
 	gone, freed := a.removeUnused(w, c, chosen)
 	if held > 0 && a.Who(c).Admin() {
@@ -154,6 +151,7 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) {
 		delete(answer, "SpaceReclaimed") // networks take no space
 	}
 	wire.Reply(w, http.StatusOK, answer)
+	return nil
 }
 
 // removeUnused works on all hosts at once, until the client leaves. It warns of each host's last failure.

@@ -14,18 +14,14 @@ import (
 
 // OwnContainer returns the ID of a container, or an error if the caller may not use it.
 func (a *Fleet) OwnContainer(c *Call, ref string) (id string, err error) {
-	if err := a.CheckUse(c, ref); err != nil {
+	t, err := a.FindOwn(c, ref)
+	if err != nil {
 		return "", err
 	}
-	for _, t := range c.targets {
-		if t.ref == ref {
-			id = t.is.Container
-		}
-	}
-	if id == "" {
+	if t.Container == "" {
 		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s is still being created: try again in a moment", ref)}
 	}
-	return id, nil
+	return t.Container, nil
 }
 
 // OwnLinks applies OwnReferences to the links of the endpoint under the key. On a user's network a link

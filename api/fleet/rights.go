@@ -104,9 +104,9 @@ func (a *Fleet) May(c *Call, how Right, t *Thing) error {
 // GivenAway reports whether a container of a call that was allowed has gone to another user since, so that the
 // call would be refused now.
 func (a *Fleet) GivenAway(c *Call) bool {
-	return slices.ContainsFunc(c.targets, func(t target) bool {
+	return slices.ContainsFunc(c.checked, func(container string) bool {
 		owner, given := "", false
-		a.Cfg.Log.View(func(l *ledger.Ledger) { owner, given = l.GivenOwner(t.is.Container) })
+		a.Cfg.Log.View(func(l *ledger.Ledger) { owner, given = l.GivenOwner(container) })
 		return given && a.May(c, c.Row.May&HowFar, &Thing{Owners: []string{owner}, Unknown: &ledger.Refusal{Code: ledger.Unknown}}) != nil
 	})
 }

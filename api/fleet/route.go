@@ -17,11 +17,13 @@ import (
 type Route struct {
 	Method, Path string
 	May          Right
-	Verb         Verb
+	// Find returns the container that a request means, if the route is about one. The default is [Fleet.FindPresent].
+	Find func(*Call) (ledger.Record, error)
+	Verb Verb
 }
 
-// Verb handles the requests of a route.
-type Verb func(w http.ResponseWriter, c *Call)
+// Verb handles the requests of a route. It either answers or returns an error, which the router sends as a refusal.
+type Verb func(w http.ResponseWriter, c *Call) error
 
 // Paths of routes that the verbs tell apart.
 const (
@@ -77,19 +79,6 @@ func Find(table []Route, method, path string) (row *Route, ref string, ok bool) 
 // takesAnyName reports whether {} stands for a network or a user, whose names the cluster does not choose.
 func (row *Route) takesAnyName() bool {
 	return strings.HasPrefix(row.Path, PathNetwork) || strings.HasPrefix(row.Path, protocol.PathUser)
-}
-
-// isAboutBackups reports whether {} may stand for a lost or removed container, whose copy is meant.
-func (row *Route) isAboutBackups() bool {
-	return strings.HasPrefix(row.Path, protocol.PathBackup) || row.Path == protocol.PathRevive
-}
-
-// Takes reports whether the route serves a lost container. Compose removes a container only after its stop has found it.
-func (row *Route) Takes(lost *ledger.Lost) bool {
-	if row.Path == PathStop {
-		return lost.Placement.Project != "" || !lost.Missing && !lost.Left
-	}
-	return row.Method == wire.Del || row.isAboutBackups()
 }
 
 // NetworkName reports whether a path can have this name of a network. Engines accept any name, but

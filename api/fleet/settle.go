@@ -30,13 +30,13 @@ func (a *Fleet) Decide(ctx context.Context, command ledger.Command) (index uint6
 	return index, a.Cfg.Log.Wait(ctx, index)
 }
 
-// ProposeOrReply is like Decide, but answers the client itself if the command fails, and returns false.
-func (a *Fleet) ProposeOrReply(w http.ResponseWriter, c *Call, command ledger.Command) bool {
-	_, err := a.Decide(c.Context(), command)
-	if err != nil {
-		wire.FailWith(w, err)
+// DecideAndAcknowledge ends a verb whose only effect is a command. After a success it answers with the status 204.
+func (a *Fleet) DecideAndAcknowledge(w http.ResponseWriter, c *Call, command ledger.Command) error {
+	if _, err := a.Decide(c.Context(), command); err != nil {
+		return err
 	}
-	return err == nil
+	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // Holders returns the nodes that had the image when they last reported.

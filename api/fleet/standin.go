@@ -85,13 +85,13 @@ func (a *Fleet) pings(ctx context.Context, node string) bool {
 }
 
 // SendToAny passes the request to the engine of [Fleet.WorkingHost].
-func (a *Fleet) SendToAny(w http.ResponseWriter, c *Call) {
+func (a *Fleet) SendToAny(w http.ResponseWriter, c *Call) error {
 	node := a.WorkingHost(c.Context())
 	if err := a.Awake(c.Context(), node); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.Send(w, c, node, c.Ref)
+	return nil
 }
 
 // ServingHost returns the node that should serve a whole call which needs a working engine: see [Fleet.HandOver].

@@ -45,7 +45,7 @@ func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start led
 // JoinLine puts a resting container in line.
 func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
 	if err := a.Local.CheckPrivileges(p); err != nil {
-		return targetOf(p), err
+		return ledger.TargetOf(p), err
 	}
 	status, failure := a.readState(ctx, p)
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: status == "created", Start: start}
@@ -55,9 +55,9 @@ func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.
 	}
 	now, err := a.change(ctx, ledger.Command{Wake: wake})
 	if err != nil {
-		return targetOf(p), a.addClosure(p.Node, err)
+		return ledger.TargetOf(p), a.addClosure(p.Node, err)
 	}
-	return targetOf(cmp.Or(now, p)), nil
+	return ledger.TargetOf(cmp.Or(now, p)), nil
 }
 
 // change is Decide for a command whose result is a placement, or nil if it has changed nothing.
@@ -84,10 +84,9 @@ func (a *Fleet) addClosure(node string, err error) error {
 }
 
 // LeaveLine takes a container out of the line, and reports whether it has left it without a start. If its turn has
-// just come, that is known only when its holder has acted. It may then be another container, also for the call.
+// just come, that is known only when its holder has acted. It may then be another container: see [Fleet.Refresh].
 // A job or a spare container is marked as stopped in any state, so that the cluster does not start it again.
-func (a *Fleet) LeaveLine(ctx context.Context, c *Call, t ledger.Target) (left bool, err error) {
-	c.targets = nil
+func (a *Fleet) LeaveLine(ctx context.Context, t ledger.Target) (left bool, err error) {
 	if t.Placement == nil {
 		if t.Placement, err = a.stopReturned(ctx, t.Container); t.Placement == nil {
 			return false, err
@@ -128,7 +127,7 @@ func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int)
 			return result.Placement != nil, nil
 		}
 		// The cluster has begun another run meanwhile, or this replica was behind. The user is still waiting, and means that run.
-		now := a.Refresh(targetOf(p)).Placement
+		now := a.Refresh(ledger.TargetOf(p)).Placement
 		if now.Run == p.Run || now.IsReviving() {
 			return false, err
 		}
@@ -139,9 +138,8 @@ func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int)
 // stopReturned records the stop of a lost container that is back, and counts as made outside until it is adopted.
 // It returns the container's placement if it has one by now.
 func (a *Fleet) stopReturned(ctx context.Context, container string) (now *ledger.Placement, err error) {
-	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).RememberedPlacements)
-	for i := range lost {
-		if p := &lost[i].Placement; p.Container == container && (p.HasTurn() || p.Job != nil && !p.Rests()) {
+	for _, lost := range a.Records(ledger.Lost | ledger.Removed) {
+		if p := lost.Placement; p.Container == container && (p.HasTurn() || p.Job != nil && !p.Rests()) {
 			_, err = a.RecordStop(ctx, p, nil)
 		}
 	}
@@ -205,16 +203,11 @@ func (a *Fleet) AwaitMates(ctx context.Context, p *ledger.Placement, done func(*
 // watchPause is the shortest time between two looks of watch.
 const watchPause = 10 * time.Millisecond
 
-// targetOf returns the container that a placement has.
-func targetOf(p *ledger.Placement) ledger.Target {
-	return ledger.Target{Node: p.Node, Container: p.Container, Name: p.Name, Placement: p}
-}
-
 // Refresh returns the container that has the target's placement now, or the target if there is none.
 func (a *Fleet) Refresh(t ledger.Target) ledger.Target {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if t.Placement != nil && l.Placement(t.Placement.ID) != nil {
-			t = targetOf(l.Placement(t.Placement.ID))
+			t = ledger.TargetOf(l.Placement(t.Placement.ID))
 		}
 	})
 	return t
@@ -249,7 +242,7 @@ func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, 
 	err := a.watch(ctx, was.ID, func(p *ledger.Placement) (done bool, err error) {
 		switch {
 		case hasRun(was, p):
-			t = targetOf(p)
+			t = ledger.TargetOf(p)
 		case p == nil || p.State() == ledger.StateResting:
 			err = leftLine(t.Name, p)
 		case p.Called() && !p.HoldsClientsBack():
@@ -299,7 +292,7 @@ func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target,
 		case p == nil || p.State() == ledger.StateResting && !hasRun(was, p) && (was.Waits() || p.Why != "" || p.Stopped):
 			return true, leftLine(t.Name, p)
 		}
-		t = targetOf(p)
+		t = ledger.TargetOf(p)
 		return !p.HasTurn(), a.RefuseBlocked(p)
 	})
 	return t, err
@@ -308,7 +301,7 @@ func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target,
 // Readied asks the holder to give the container what it was granted, and returns the container that
 // will run.
 func (a *Fleet) Readied(ctx context.Context, p *ledger.Placement) (ledger.Target, error) {
-	t := targetOf(p)
+	t := ledger.TargetOf(p)
 	answer, err := a.Request(ctx, wire.Post, p.Node, local.PathReady, url.Values{"container": {p.Container}}, nil)
 	if err != nil {
 		return t, err

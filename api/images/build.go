@@ -197,7 +197,7 @@ func (a *Images) publishName(ctx context.Context, name, id, was string, owners [
 // build lets an engine build an image: this node's, unless the build needs a network on another
 // host. Names that belong to others are refused before the build starts. The cluster has the new
 // names before the client learns that the build is done.
-func (a *Images) build(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	owner := a.Who(c).Name
 	names, err := a.buildNames(c, owner)
 	if err == nil {
@@ -214,28 +214,26 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) {
 		err = a.openBuild(c.Context(), owner)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if node != a.Cfg.Self {
-		a.buildThere(w, c, node, names)
-		return
+		return a.buildThere(w, c, node, names)
 	}
 	defer a.closeBuild(c.Context(), owner)
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
 	out, bases, err := a.withBases(c, node)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	defer a.claimBases(c, node, bases, names)()
 	a.Here(seen, out)
 	if seen.status != http.StatusOK {
-		return
+		return nil
 	}
 	if err := a.publishTags(c.Context(), names, owner); err != nil {
 		w.Write(wire.ErrorMessage(w, err)) // the answer is already a stream of messages
 	}
+	return nil
 }
 
 // buildNames returns the names that the build should give, in the ledger's form. It refuses names
@@ -289,18 +287,18 @@ func (a *Images) publishTags(ctx context.Context, names []string, owner string) 
 }
 
 // session connects a client to this node's BuildKit.
-func (a *Images) session(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) session(w http.ResponseWriter, c *fleet.Call) error {
 	owner := a.Who(c).Name
 	err := a.admitBuild(c)
 	if err == nil {
 		err = a.openBuild(c.Context(), owner)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	defer a.closeBuild(c.Context(), owner)
 	a.Here(w, c)
+	return nil
 }
 
 // seenStatus records the status of an answer.

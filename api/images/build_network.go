@@ -42,7 +42,7 @@ func (a *Images) buildsOn(c *fleet.Call) (node string, _ *fleet.Call, err error)
 }
 
 // buildThere lets another node's engine build an image without names, and then gives it the names.
-func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, names []string) {
+func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, names []string) error {
 	query := c.URL.Query()
 	query.Del("t")
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
@@ -50,24 +50,24 @@ func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, n
 	built := &BuiltImage{ResponseWriter: seen}
 	request, bases, err := a.withBases(c.WithQuery(query), node)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	defer a.claimBases(c, node, bases, names)()
 	a.Send(built, request, node, c.Ref)
 	if seen.status != http.StatusOK || built.ID == "" {
-		return // the engine has reported the error
+		return nil // the engine has reported the error
 	}
 	out := &wire.Messages{W: w, Begun: true}
 	if err := a.nameBuilt(c, node, built.ID, names); err != nil {
 		out.Write(wire.ErrorMessage(w, err))
-		return
+		return nil
 	}
 	if !wire.ParseBool(query.Get("q")) {
 		for _, name := range names {
 			out.Stream("Successfully tagged " + name + "\n")
 		}
 	}
+	return nil
 }
 
 // nameBuilt gives names to an image that a node has built. The caller has checked that the names

@@ -79,17 +79,17 @@ func (a *Images) checkRuns(c *fleet.Call, ref string) error {
 }
 
 // findCode answers with the name of the image if a host that answers has it, and without one if the layer is needed.
-func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 	code, err := a.readCodeImage(c)
 	if err == nil && !a.hasCode(c, code.Name) {
 		code.Name = ""
 		_, err = a.chooseCodeHost(c, code.base) // refuse before the upload
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	wire.Reply(w, http.StatusOK, code)
+	return nil
 }
 
 // hasCode reports whether the name is the caller's, and a host confirms that it has the image.
@@ -122,7 +122,7 @@ func (a *Images) chooseCodeHost(c *fleet.Call, base ledger.FoundImage) (string, 
 }
 
 // addCode makes the image of the layer in the body, on a host that has the base.
-func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) error {
 	code, err := a.readCodeImage(c)
 	node := a.Cfg.Self
 	if err == nil && !c.HandedOver {
@@ -133,16 +133,16 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) {
 	}
 	if err == nil && node != a.Cfg.Self {
 		a.HandOver(w, c, node)
-		return
+		return nil
 	}
 	if err == nil {
 		err = a.makeCode(c, code)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	wire.Reply(w, http.StatusCreated, code)
+	return nil
 }
 
 // makeCode loads the image into this node's engine, and only then gives it its name.

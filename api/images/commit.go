@@ -25,15 +25,12 @@ import (
 
 // commit makes an image of a container on the container's node. If the image gets a name, the name
 // is claimed first, because an engine would simply take it from another image.
-func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
-	t, ok := a.Lookup(w, c, query.Get("container"))
-	if ok {
-		a.awaitEngine(c.Context(), t.Node) // Reach reports a dead host
-		t, ok = a.Reach(w, c, t)
-	}
-	if !ok {
-		return
+	a.awaitEngine(c.Context(), c.Container.Node) // Reach reports a dead host
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
 	fields, err := wire.Receive(w, c.Request, wire.CommitShape())
 	if err == nil {
@@ -43,16 +40,14 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 		fields, err = labelOwner(fields, t)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	body := []byte{} // no changes to the configuration
 	if fields != nil {
 		body = wire.Raw(fields)
 	}
 	if err := a.checkKeepsSecrets(c, t, body); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.Cfg.Crash.At(crash.CommitAsked)
 	var claim ledger.Claim // stays empty without a name
@@ -60,12 +55,10 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 	if repo := query.Get("repo"); repo != "" {
 		name, err := imageName(repo, query.Get("tag"))
 		if err != nil {
-			wire.Fail(w, http.StatusBadRequest, "%s", err)
-			return
+			return wire.Refusef(http.StatusBadRequest, "%s", err)
 		}
 		if claim, index, err = a.claim(c, ledger.Claim{Name: name, Node: t.Node, Commit: true}); err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		a.Cfg.Crash.At(crash.CommitClaimed)
 	}
@@ -79,15 +72,13 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 	}
 	resp, err := a.commitThere(c.WithQuery(query), t.Node, claim, body)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	defer resp.Body.Close()
 	a.Cfg.Crash.At(crash.CommitTold)
 	answer := &wire.Recorder{Headers: w.Header()}
 	if err := wire.CopyAnswer(answer, resp); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if answer.Status == http.StatusCreated {
 		if warning := a.warnOfSecrets(c.Context(), t.Node, answer.Body.Bytes()); warning != "" {
@@ -96,6 +87,7 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) {
 	}
 	w.WriteHeader(answer.Status)
 	w.Write(answer.Body.Bytes())
+	return nil
 }
 
 // labelOwner adds the container's owner to the labels in the body of a commit, if the container was given to that

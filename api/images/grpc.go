@@ -17,10 +17,9 @@ var buildKitPath = regexp.MustCompile(`^/(moby\.buildkit\.|opentelemetry\.proto\
 
 // grpc passes a gRPC call, or a connection for many calls, to this node's BuildKit. The cluster has
 // the names of new images before the client learns that the build is done.
-func (a *Images) grpc(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) grpc(w http.ResponseWriter, c *fleet.Call) error {
 	if !wire.IsGRPC(c.Request) {
-		a.session(w, c)
-		return
+		return a.session(w, c)
 	}
 	method := strings.TrimPrefix(c.URL.Path, "/")
 	c.Audit.On(method)
@@ -34,10 +33,10 @@ func (a *Images) grpc(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.Local.GRPC.ServeHTTP(w, c.Request)
+	return nil
 }
 
 // RPCWriter turns refusals into the form that gRPC clients understand.

@@ -19,23 +19,21 @@ import (
 
 // describeImage passes the request to an engine that has the image. It removes from the answer what depends on
 // that engine's store, and the names and variables that the caller may not see.
-func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) error {
 	var at imageCopy
 	found, err := a.FindImage(c.Context(), c.Ref)
 	if err == nil {
 		at, err = a.copyOf(c.Context(), found, c.Ref)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 	if a.Send(answer, c, at.ID, at.Ref); answer.Status == http.StatusOK {
 		told := withoutManifests(answer.Body.Bytes())
 		if !a.Who(c).Admin() {
 			if told, err = a.hideValues(c, found.ID, at, told); err != nil {
-				wire.FailWith(w, err)
-				return
+				return err
 			}
 		}
 		if a.OnlyOwn(c) {
@@ -44,6 +42,7 @@ func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) {
 		answer.Body = *bytes.NewBuffer(told)
 	}
 	answer.CopyTo(w)
+	return nil
 }
 
 // isManifestField reports whether a field of an image's description is about its manifests. Each copy of an image has
@@ -124,7 +123,7 @@ func (a *Images) askImage(ctx context.Context, ref string) (body []byte, err err
 
 // save passes the request to a host that has all requested images. If there is none, the images are
 // copied to this host first.
-func (a *Images) save(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) save(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	query["names"] = a.savedNames(query["names"])
 	var found []ledger.FoundImage
@@ -134,8 +133,7 @@ func (a *Images) save(w http.ResponseWriter, c *fleet.Call) {
 			_, err = a.Copies(c.Context(), f, ref)
 		}
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		found = append(found, f)
 	}
@@ -144,8 +142,7 @@ func (a *Images) save(w http.ResponseWriter, c *fleet.Call) {
 		err = a.checkExport(c, node, found)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	for i, f := range found {
 		query["names"][i] = f.ID
@@ -154,15 +151,16 @@ func (a *Images) save(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	a.Send(w, c.WithQuery(query), node, "")
+	return nil
 }
 
 // saveOne saves the image that the path names, or a whole repository.
-func (a *Images) saveOne(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) saveOne(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	query.Set("names", c.Ref)
 	several := c.WithQuery(query)
 	several.Row, several.Ref = &fleet.Route{Method: wire.Get, Path: fleet.PathSave}, ""
-	a.save(w, several)
+	return a.save(w, several)
 }
 
 // savedNames returns the images that a save includes. A name without a tag stands for all images of
@@ -216,19 +214,17 @@ func (a *Images) hasCopy(found ledger.FoundImage, node string) bool {
 
 // push passes the request to a host that has the image by that name. Without a tag, all images of
 // the repository are pushed, from a host that has them all.
-func (a *Images) push(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) push(w http.ResponseWriter, c *fleet.Call) error {
 	repo, host, _ := ledger.CutHost(c.Ref)
 	ref, err := named.ParseNormalizedNamed(repo)
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	var found []ledger.FoundImage
 	if tag := c.URL.Query().Get("tag"); tag != "" {
 		name, err := imageName(repo, tag)
 		if err != nil {
-			wire.Fail(w, http.StatusBadRequest, "%s", err)
-			return
+			return wire.Refusef(http.StatusBadRequest, "%s", err)
 		}
 		if host != "" {
 			name += "@" + host
@@ -239,27 +235,26 @@ func (a *Images) push(w http.ResponseWriter, c *fleet.Call) {
 		}
 		if wire.IsUnknown(err) {
 			nothingToPush(w, ref)
-			return
+			return nil
 		}
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		found = append(found, f)
 	} else if found = a.repository(named.FamiliarName(ref)); len(found) == 0 {
 		nothingToPush(w, ref)
-		return
+		return nil
 	}
 	node, err := a.nodeWithAll(c.Context(), found)
 	if err == nil {
 		err = a.checkExport(c, node, found)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.Send(&headed{ResponseWriter: w, line: streamformatter.FormatStatus("", "Pushing from host %s", a.Hosts.Name(node))}, c, node, named.FamiliarName(ref))
 	a.notePushed(c.Context(), ref, found)
+	return nil
 }
 
 // nothingToPush answers as an engine does that has no such image: with an error in a stream that has
@@ -304,21 +299,18 @@ func (a *Images) repository(repo string) (found []ledger.FoundImage) {
 
 // tag gives an image one more name, on all hosts that have the image. As with docker, the name is
 // taken from the caller's image that had it before.
-func (a *Images) tag(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) tag(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	name, err := imageName(query.Get("repo"), query.Get("tag"))
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	found, err := a.FindPublished(c.Context(), c.Ref)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if len(a.Holders(found.ID)) == 0 {
-		wire.FailWith(w, ledger.NoImage(c.Ref))
-		return
+		return ledger.NoImage(c.Ref)
 	}
 	if err = a.CheckFiles(c, c.Ref); err == nil {
 		err = a.Cfg.Log.Read(c.Context()) // another image may have got the name a moment ago
@@ -327,9 +319,9 @@ func (a *Images) tag(w http.ResponseWriter, c *fleet.Call) {
 		err = a.giveName(c, name, found.ID, a.imageToReplace(name, a.Who(c).Name))
 	}
 	if err != nil {
-		wire.FailWith(w, a.explainTaken(c, name, err))
-		return
+		return a.explainTaken(c, name, err)
 	}
 	a.follow(c.Context())
 	w.WriteHeader(http.StatusCreated)
+	return nil
 }

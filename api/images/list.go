@@ -36,11 +36,10 @@ type ListedImage struct {
 // listImages merges the lists of all hosts. Each image is listed once, with the cluster's names. If a
 // name stands for another image on some host, it is listed as name@host. For hosts that do not
 // answer, the ledger's knowledge is used.
-func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) error {
 	images, err := a.ListAll(c, c.URL.Query())
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	images = a.VisibleImages(c, images)
 	rows, users := make([]wire.Row, len(images)), a.ImageUsers(c)
@@ -51,6 +50,7 @@ func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) {
 		rows[n] = i.ClientRow()
 	}
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // ImageUsers counts the containers of each image that the caller may see, by image ID.

@@ -18,22 +18,19 @@ import (
 )
 
 // importImage makes an image of a tar archive of files. Its name is claimed first.
-func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	name, err := imageName(query.Get("repo"), query.Get("tag"))
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	if err := a.awaitEngine(c.Context(), a.Cfg.Self); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	claim := ledger.Claim{Name: name, Owner: a.Who(c).Name}
 	if a.imageToReplace(name, claim.Owner) == "" { // else the name moves from the caller's older image at the end
 		if claim, _, err = a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self}); err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 	}
 	out := &wire.Messages{W: wire.Duplex(w)}
@@ -52,9 +49,10 @@ func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) {
 	if err = a.fulfil(c.Context(), claim, ledger.Image{ID: id}, err); err != nil {
 		a.dropUnnamed(c.Context(), id)
 		out.Fail(err)
-		return
+		return nil
 	}
 	out.Status("", "%s", id)
+	return nil
 }
 
 // dropUnnamed removes an image from this engine if it has no name, neither here nor in the cluster,
@@ -103,7 +101,7 @@ func (a *Images) idsHere(ctx context.Context) (map[string]bool, error) {
 // load loads an archive into this node's engine. The names are removed from the archive on the way,
 // because the engine would take them from other images. Afterwards the images get those names that
 // are free, belong to the caller, or already stand for the same image.
-func (a *Images) load(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) load(w http.ResponseWriter, c *fleet.Call) error {
 	out := &wire.Messages{W: wire.Duplex(w)}
 	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	var before map[string]bool
@@ -112,7 +110,7 @@ func (a *Images) load(w http.ResponseWriter, c *fleet.Call) {
 	}
 	if err != nil {
 		out.Fail(err)
-		return
+		return nil
 	}
 	archive, stripped := io.Pipe()
 	type outcome struct {
@@ -140,15 +138,16 @@ func (a *Images) load(w http.ResponseWriter, c *fleet.Call) {
 	strip := <-done
 	if strip.err != nil && (err == nil || !fromEngine(err)) {
 		out.Write(wire.ErrorMessage(w, strip.err)) // with the status 200, like an engine: SDKs look for the error there
-		return
+		return nil
 	}
 	if err != nil {
 		out.Fail(err)
-		return
+		return nil
 	}
 	if err := a.nameLoaded(c, strip.names, loaded, before, out); err != nil {
 		out.Fail(err)
 	}
+	return nil
 }
 
 // fromEngine reports whether the engine itself reported the error.

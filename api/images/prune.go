@@ -34,7 +34,7 @@ type prunable struct {
 // pruneImages removes images without names from all hosts that answer. If the client asks for all
 // unused images, it also removes the names of images that no container uses. Users who are not admins
 // remove only names that belong to them: an image without a name has no owner.
-func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) error {
 	which, err := a.prunable(w, c)
 	done := Pruned{ImagesDeleted: fleet.Steps{}}
 	if err == nil && which.named {
@@ -43,17 +43,17 @@ func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) {
 	if err == nil && which.DryRun {
 		a.planDangling(c.Context(), which)
 		which.ReplyPlan(w)
-		return
+		return nil
 	}
 	if err == nil && which.TakesOwnerless() {
 		err = a.pruneDangling(c.Context(), which, &done)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	which.WarnOfUnpruned(w)
 	wire.Reply(w, http.StatusOK, done)
+	return nil
 }
 
 // prunable reads the request's filters.
@@ -171,11 +171,10 @@ func (a *Images) labelled(c *fleet.Call, labels []string) (map[string]bool, erro
 }
 
 // pruneBuilds empties the build caches of all hosts that answer. The caches have no owners.
-func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 	s, err := a.ReadPrune(w, c)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	s.TakeNodeLabel()
 	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
@@ -183,7 +182,7 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) {
 	})
 	if s.DryRun {
 		s.ReplyPlan(w)
-		return
+		return nil
 	}
 	type report struct {
 		CachesDeleted  []string
@@ -195,8 +194,7 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) {
 	toEngines.Row = &fleet.Route{Path: "/build/prune"}
 	for _, one := range a.Hosts.Take(&toEngines, query, hosts) {
 		if wire.IsEngineError(one.Err) {
-			wire.FailWith(w, one.Err) // all engines judge the filters alike
-			return
+			return one.Err // all engines judge the filters alike
 		}
 		var done report
 		if one.Err != nil || json.Unmarshal(one.Body, &done) != nil {
@@ -206,4 +204,5 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) {
 	}
 	slices.Sort(all.CachesDeleted)
 	wire.Reply(w, http.StatusOK, all)
+	return nil
 }

@@ -21,53 +21,51 @@ import (
 )
 
 // createImage pulls or imports an image, depending on the query.
-func (a *Images) createImage(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) createImage(w http.ResponseWriter, c *fleet.Call) error {
 	c = c.WithoutForm()
 	query := c.URL.Query()
 	switch {
 	case query.Get("fromImage") != "":
-		a.pull(w, c)
+		return a.pull(w, c)
 	case query.Get("fromSrc") != "" && query.Get("repo") != "":
-		a.importImage(w, c)
+		return a.importImage(w, c)
 	default:
-		a.hereAwake(w, c)
+		return a.hereAwake(w, c)
 	}
 }
 
 // hereAwake passes the request to this node's engine if the engine answers.
-func (a *Images) hereAwake(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) hereAwake(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.awaitEngine(c.Context(), a.Cfg.Self); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.Here(w, c)
+	return nil
 }
 
 // pull pulls an image. If the cluster has an image with the name, it is copied from a host that has
 // it, unless the registry has a newer one. Otherwise this node's engine pulls it from the registry.
-func (a *Images) pull(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) pull(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	ref, err := pullReference(query.Get("fromImage"), query.Get("tag"))
 	if asked := query.Get("platform"); err == nil && asked != "" {
 		_, err = platforms.Parse(asked)
 	}
 	if err != nil {
-		wire.Fail(w, http.StatusBadRequest, "%s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	tagged, ok := ref.(named.NamedTagged)
 	if digested, ok := ref.(named.Canonical); ok {
-		a.pullDigest(w, c, digested)
-		return
+		return a.pullDigest(w, c, digested)
 	}
 	if !ok {
-		a.pullAll(w, c, ref)
-		return
+		return a.pullAll(w, c, ref)
 	}
 	out := &wire.Messages{W: w}
 	if err := a.pullName(c, tagged, out); err != nil {
 		out.Fail(err)
 	}
+	return nil
 }
 
 // pullReference reads a name as the engine does: tag may be a digest, and an empty tag means all tags.

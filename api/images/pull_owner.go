@@ -80,15 +80,14 @@ func (a *Images) untagHere(ctx context.Context, name, own string) error {
 // pullAll lets this node's engine pull all tags of a repository. Their names are not known before, so it claims
 // each free one when the engine begins with it. The engine does not wait for that: until the end, the node
 // publishes no new name of the repository. The cluster gets names that it has already like those of built images.
-func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named) {
+func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named) error {
 	owner := a.Who(c).Name
 	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	if err == nil {
 		err = a.openBuild(c.Context(), owner)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	defer a.closeBuild(c.Context(), owner)
 	defer a.Cfg.Images.WithholdNames(named.FamiliarName(repo))()
@@ -101,6 +100,7 @@ func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named)
 	if err != nil {
 		out.Fail(err)
 	}
+	return nil
 }
 
 // pullTags passes on a pull of all tags, and claims those that the engine announces.
@@ -212,10 +212,9 @@ var notInTag = regexp.MustCompile(`[^\w.-]`)
 
 // pullDigest lets this node's engine pull an image by its digest. Only tags have owners, so a user who
 // sees only their own images gets one for it.
-func (a *Images) pullDigest(w http.ResponseWriter, c *fleet.Call, ref named.Canonical) {
+func (a *Images) pullDigest(w http.ResponseWriter, c *fleet.Call, ref named.Canonical) error {
 	if !a.OnlyOwn(c) {
-		a.hereAwake(w, c)
-		return
+		return a.hereAwake(w, c)
 	}
 	out := &wire.Messages{W: w}
 	err := a.awaitEngine(c.Context(), a.Cfg.Self)
@@ -228,6 +227,7 @@ func (a *Images) pullDigest(w http.ResponseWriter, c *fleet.Call, ref named.Cano
 	if err != nil {
 		out.Fail(err)
 	}
+	return nil
 }
 
 // tagDigest gives the caller a name for the image with the digest, unless the caller sees one already.

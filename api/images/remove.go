@@ -26,21 +26,18 @@ const maxManifests = 8
 
 // removeImage removes a name from an image on all hosts, or an image with all its names. Hosts that do
 // not answer do the same when they are back.
-func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	force := wire.ParseBool(query.Get("force"))
 	if query.Has("platforms") {
-		wire.FailWith(w, wire.Invalid("an image can only be removed from the cluster for all platforms at once: leave out --platform"))
-		return
+		return wire.Invalid("an image can only be removed from the cluster for all platforms at once: leave out --platform")
 	}
 	if freed, err := a.freeClaim(c.Context(), c.Ref, force); freed != "" || err != nil {
-		answerSteps(w, fleet.Steps{{Untagged: freed}}, err)
-		return
+		return answerSteps(w, fleet.Steps{{Untagged: freed}}, err)
 	}
 	found, err := a.findToRemove(c.Context(), c.Ref)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	var done fleet.Steps
 	name, _, local := ledger.CutHost(c.Ref)
@@ -54,7 +51,7 @@ func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) {
 	default:
 		err = a.removeByID(c, found, force, &done)
 	}
-	answerSteps(w, done, err)
+	return answerSteps(w, done, err)
 }
 
 // findToRemove is FindPublished, but needs a quorum for a name that this replica does not know. The
@@ -73,12 +70,12 @@ func (a *Images) findToRemove(ctx context.Context, ref string) (ledger.FoundImag
 }
 
 // answerSteps answers with what was removed, or with the error.
-func answerSteps(w http.ResponseWriter, done fleet.Steps, err error) {
+func answerSteps(w http.ResponseWriter, done fleet.Steps, err error) error {
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	wire.Reply(w, http.StatusOK, done)
+	return nil
 }
 
 // unname removes names from an image, in the ledger and then on the hosts that answer. It proposes

@@ -18,7 +18,7 @@ import (
 
 // replicate copies an image to more hosts at the same time and streams their progress. If one host
 // fails, the others continue.
-func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) error {
 	found, err := a.FindPublished(c.Context(), c.Ref)
 	if err == nil {
 		_, err = a.Copies(c.Context(), found, c.Ref)
@@ -28,8 +28,7 @@ func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
 		targets, err = a.replicaTargets(c, found)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	out := &wire.Messages{W: w}
 	if len(targets) == 0 {
@@ -49,6 +48,7 @@ func (a *Images) replicate(w http.ResponseWriter, c *fleet.Call) {
 		})
 	}
 	bringing.Wait()
+	return nil
 }
 
 // hostCount returns "1 host" or "N hosts", with more before the noun.

@@ -15,23 +15,25 @@ import (
 // onWorkingEngine returns a verb that another host carries out while this node's engine does not work. The
 // cluster gets the image from there.
 func (a *Images) onWorkingEngine(verb fleet.Verb) fleet.Verb {
-	return func(w http.ResponseWriter, c *fleet.Call) { a.serveOn(a.ServingHost(c), verb, w, c) }
+	return func(w http.ResponseWriter, c *fleet.Call) error {
+		return a.serveOn(a.ServingHost(c), verb, w, c)
+	}
 }
 
-func (a *Images) serveOn(node string, verb fleet.Verb, w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) serveOn(node string, verb fleet.Verb, w http.ResponseWriter, c *fleet.Call) error {
 	if node == a.Cfg.Self {
-		verb(w, c)
-		return
+		return verb(w, c)
 	}
 	if wire.IsGRPC(c.Request) {
 		c.Audit.On(strings.TrimPrefix(c.URL.Path, "/"))
 	}
 	a.HandOver(w, c, node)
+	return nil
 }
 
 // createOnWorkingEngine is createImage with [Images.onWorkingEngine]. This node keeps what it knows of the
 // creates that belong to a pull.
-func (a *Images) createOnWorkingEngine(w http.ResponseWriter, c *fleet.Call) {
+func (a *Images) createOnWorkingEngine(w http.ResponseWriter, c *fleet.Call) error {
 	name, node := "", a.Cfg.Self
 	if ref, err := pullReference(c.URL.Query().Get("fromImage"), c.URL.Query().Get("tag")); err == nil {
 		name = named.FamiliarString(ref)
@@ -42,7 +44,7 @@ func (a *Images) createOnWorkingEngine(w http.ResponseWriter, c *fleet.Call) {
 	if node != a.Cfg.Self && name != "" {
 		defer a.notePulled(name, nil)
 	}
-	a.serveOn(node, a.createImage, w, c)
+	return a.serveOn(node, a.createImage, w, c)
 }
 
 // builders has the host to which the open requests of each user's builds have gone. A build consists of several
@@ -91,10 +93,9 @@ func (b *builders) leave(user string) {
 
 // onBuilder is [Images.onWorkingEngine] for the requests of a build.
 func (a *Images) onBuilder(verb fleet.Verb) fleet.Verb {
-	return func(w http.ResponseWriter, c *fleet.Call) {
+	return func(w http.ResponseWriter, c *fleet.Call) error {
 		if c.HandedOver {
-			verb(w, c)
-			return
+			return verb(w, c)
 		}
 		user := a.Who(c).Name
 		node := a.builders.nodeOf(user)
@@ -105,6 +106,6 @@ func (a *Images) onBuilder(verb fleet.Verb) fleet.Verb {
 		leave := sync.OnceFunc(func() { a.builders.leave(user) })
 		defer leave()
 		defer context.AfterFunc(c.Context(), leave)() // on an engine that hangs, the verb outlasts its client
-		a.serveOn(node, verb, w, c)
+		return a.serveOn(node, verb, w, c)
 	}
 }

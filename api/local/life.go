@@ -112,9 +112,9 @@ func (l *Local) checkInService(r *http.Request, container string) (err error) {
 		return nil
 	}
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
-		if d := lg.DisplacedAs(container); d != nil {
+		if d := lg.Record(ledger.Target{Node: l.Cfg.Self, Container: container}); d.Past.Name != "" {
 			err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				`container %s was removed or replaced while host %s was unreachable: see "ddocker ps -a", and repeat this if you mean a newer container of that name`, d.Name, d.Host)}
+				`container %s was removed or replaced while host %s was unreachable: see "ddocker ps -a", and repeat this if you mean a newer container of that name`, d.Past.Name, d.Host)}
 		}
 	})
 	return err

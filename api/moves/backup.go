@@ -15,30 +15,6 @@ import (
 	"ddocker/protocol"
 )
 
-// findBackedUp returns the placement that a call means, which may be lost.
-func (a *Moves) findBackedUp(w http.ResponseWriter, c *fleet.Call) (p *ledger.Placement, ok bool) {
-	a.ReadSoon(c.Context())
-	if lost := a.FindLost(c); lost != nil {
-		c.Audit.On(lost.Placement.Name)
-		return &lost.Placement, true
-	}
-	if p = a.placement(c.Lost); p != nil { // it is back since its owner was checked
-		return p, true
-	} else if c.Lost != "" {
-		wire.Fail(w, http.StatusNotFound, "No such container: %s", c.Ref)
-		return nil, false
-	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if ok && t.Placement == nil {
-		wire.Fail(w, http.StatusConflict, "container %s was created outside the cluster, so it cannot be backed up", t.Name)
-		return nil, false
-	}
-	if ok {
-		p = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
-	}
-	return cmp.Or(p, t.Placement), ok
-}
-
 // listOmitted returns all that a placement's owner does not get from a copy.
 func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []protocol.Omission) {
 	for _, v := range c.Shared {
@@ -76,13 +52,15 @@ func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, e
 	return has, err
 }
 
-func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) {
-	if p, ok := a.findBackedUp(w, c); ok {
-		a.replyBackup(w, c, p)
+func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) error {
+	p, err := requireManaged(c.Container)
+	if err != nil {
+		return err
 	}
+	return a.replyBackup(w, c, p)
 }
 
-func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.Placement) {
+func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.Placement) error {
 	var is *protocol.Backup
 	names := a.CallVolumes(call)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -95,13 +73,13 @@ func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.P
 		}
 	})
 	if is == nil {
-		wire.Fail(w, http.StatusConflict, `container %s has no backup: turn backups on with "ddocker backup %s 24h"`, p.Name, p.Name)
-		return
+		return wire.Refusef(http.StatusConflict, `container %s has no backup: turn backups on with "ddocker backup %s 24h"`, p.Name, p.Name)
 	}
 	if f := p.Backup.Failure; f != nil {
 		is.Why = f.Why
 	}
 	wire.Reply(w, http.StatusOK, is)
+	return nil
 }
 
 // readSetBackup returns the change of a backup that a call asks for, without its subject.
@@ -122,36 +100,31 @@ func readSetBackup(c *fleet.Call) (set ledger.SetBackup, err error) {
 }
 
 // setBackup begins or changes a backup, or asks for a copy and waits for it.
-func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) {
-	p, ok := a.findBackedUp(w, c)
-	if !ok {
-		return
+func (a *Moves) setBackup(w http.ResponseWriter, c *fleet.Call) error {
+	p, err := requireManaged(c.Container)
+	if err != nil {
+		return err
 	}
 	set, err := readSetBackup(c)
 	switch set.Placement = p.ID; {
 	case err != nil:
-		wire.FailWith(w, err)
-		return
-	case set.Every > 0 && p.Displaced:
-		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it was given up or replaced: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)
-		return
+		return err
+	case set.Every > 0 && c.Container.Is(ledger.Old):
+		return wire.Refusef(http.StatusConflict, `container %s cannot be backed up, because it was given up or replaced: save its files with "ddocker cp %s:PATH ."`, p.Name, p.Name)
 	case set.Every > 0 && p.AutoRemove:
-		wire.Fail(w, http.StatusConflict, `container %s cannot be backed up, because it runs with --rm and is deleted with its files when it exits: save them with "ddocker commit"`, p.Name)
-		return
-	case a.placement(p.ID) == nil:
+		return wire.Refusef(http.StatusConflict, `container %s cannot be backed up, because it runs with --rm and is deleted with its files when it exits: save them with "ddocker commit"`, p.Name)
+	case !c.Container.Is(ledger.Present):
 		restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(p) })
-		wire.Fail(w, http.StatusConflict, "container %s is lost or removed, so it cannot be backed up: %s", p.Name, cmp.Or(restore, `see "ddocker backup"`))
-		return
+		return wire.Refusef(http.StatusConflict, "container %s is lost or removed, so it cannot be backed up: %s", p.Name, cmp.Or(restore, `see "ddocker backup"`))
 	}
 	_, err = a.Decide(c.Context(), ledger.Command{SetBackup: &set})
 	if err == nil && set.Now {
 		err = a.awaitCopy(c.Context(), p)
 	}
-	if now := a.placement(p.ID); err != nil {
-		wire.FailWith(w, err)
-	} else {
-		a.replyBackup(w, c, cmp.Or(now, p))
+	if err != nil {
+		return err
 	}
+	return a.replyBackup(w, c, cmp.Or(a.placement(p.ID), p))
 }
 
 func (a *Moves) placement(id string) *ledger.Placement {
@@ -178,7 +151,7 @@ func (a *Moves) awaitCopy(ctx context.Context, p *ledger.Placement) error {
 }
 
 // listBackups answers with the caller's backups, also those of lost and removed containers.
-func (a *Moves) listBackups(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) listBackups(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	list, who := []protocol.ListedBackup{}, a.Who(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -195,22 +168,23 @@ func (a *Moves) listBackups(w http.ResponseWriter, c *fleet.Call) {
 			}
 		}
 		for _, lost := range l.LastCopies() {
-			if lost.Quiet {
-				add(&lost.Placement, protocol.BackupRemoved)
+			if lost.Is(ledger.Removed) {
+				add(lost.Placement, protocol.BackupRemoved)
 			} else {
-				add(&lost.Placement, protocol.BackupLost)
+				add(lost.Placement, protocol.BackupLost)
 			}
 		}
 	})
 	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
 	wire.Reply(w, http.StatusOK, list)
+	return nil
 }
 
 // endBackup ends a backup, and removes its copy.
-func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) {
-	p, ok := a.findBackedUp(w, c)
-	if !ok {
-		return
+func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) error {
+	p, err := requireManaged(c.Container)
+	if err != nil {
+		return err
 	}
 	var ref, restore string
 	var isLost, lacksVolume, keeps, savesOthers bool
@@ -220,22 +194,18 @@ func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) {
 		savesOthers = lacksVolume && len(l.OwnVolumesIn(p, l.CopyOf(p))) < len(l.CopyOf(p).Volumes)
 	})
 	if savesOthers && (c.Expects.IsSet() || !a.Who(c).Admin()) {
-		wire.FailWith(w, conflict(`the backup of %s stays, because it may be the last copy of another user's volume: an admin can give both to one user with "ddocker chown"`, ref))
-		return
+		return conflict(`the backup of %s stays, because it may be the last copy of another user's volume: an admin can give both to one user with "ddocker chown"`, ref)
 	}
 	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
 	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
-		wire.FailWith(w, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
-			`the backup of %s may be the last copy of its files, because no reachable host has them all: %s, and "ddocker backup %s off --force" deletes the backup permanently`, ref, restore, ref)})
-		return
+		return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
+			`the backup of %s may be the last copy of its files, because no reachable host has them all: %s, and "ddocker backup %s off --force" deletes the backup permanently`, ref, restore, ref)}
 	}
 	command := ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Off: true}}
 	if isLost { // below level 16 the container goes off the lists, too
 		command = ledger.Command{Forget: &ledger.Forget{Placement: p.ID, Backup: keeps}}
 	}
-	if a.ProposeOrReply(w, c, command) {
-		w.WriteHeader(http.StatusNoContent)
-	}
+	return a.DecideAndAcknowledge(w, c, command)
 }
 
 // isShown reports whether a placement's host answers, and has its files.

@@ -25,15 +25,14 @@ import (
 )
 
 // readBackup answers with files of a copy. It needs only the host that keeps the copy.
-func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) {
-	p, ok := a.findBackedUp(w, c)
-	if !ok {
-		return
+func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) error {
+	p, err := requireManaged(c.Container)
+	if err != nil {
+		return err
 	}
 	has, err := a.chooseCopy(c, p)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	x := files.Excerpt{Stage: has.Stage}
 	var omitted []protocol.Omission
@@ -44,8 +43,9 @@ func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) {
 		}
 	})
 	if err := a.sendCopy(w, c, p.Thing(), has, x, omitted); err != nil {
-		wire.FailWith(w, err)
+		return err
 	}
+	return nil
 }
 
 // sendCopy answers with the path in a copy that the call names, unless it returns an error.

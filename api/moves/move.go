@@ -33,28 +33,24 @@ const (
 )
 
 // moveContainer plans a move, and begins it.
-func (a *Moves) moveContainer(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) moveContainer(w http.ResponseWriter, c *fleet.Call) error {
 	var r protocol.MoveRequest
 	body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&r); err != nil && err != io.EOF {
-		wire.FailWith(w, wire.Invalid("read the request: %s", err))
-		return
+		return wire.Invalid("read the request: %s", err)
 	}
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+	t := c.Container.Target
 	plan, err := a.carryOutMove(c, t, r)
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	names := a.CallVolumes(c)
 	for i, volume := range plan.Volumes {
 		plan.Volumes[i] = names.Of(volume)
 	}
 	wire.Reply(w, http.StatusOK, plan.MovePlan)
+	return nil
 }
 
 func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequest) (*PlannedMove, error) {
@@ -129,11 +125,8 @@ func (a *Moves) joinLineForAny(ctx context.Context, p *ledger.Placement, m *ledg
 }
 
 // cancelMove ends a move that has not arrived.
-func (a *Moves) cancelMove(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+func (a *Moves) cancelMove(w http.ResponseWriter, c *fleet.Call) error {
+	t := c.Container.Target
 	err := a.Cfg.Log.Read(c.Context())
 	if t = a.Refresh(t); err == nil && t.Placement.IsMigrating() {
 		c.Audit.With(url.Values{"from": {a.Hosts.Name(t.Placement.Source())}, "to": {a.Hosts.Name(t.Placement.Target())}})
@@ -142,10 +135,10 @@ func (a *Moves) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + " is not moving: it is on host " + a.Hosts.Name(t.Node)}
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 func (a *Moves) abortMove(ctx context.Context, placement string, migration uint64) error {
@@ -154,12 +147,9 @@ func (a *Moves) abortMove(ctx context.Context, placement string, migration uint6
 }
 
 // showMove says where a container is, and how far its move has come.
-func (a *Moves) showMove(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) showMove(w http.ResponseWriter, c *fleet.Call) error {
 	known := protocol.MoveStage(c.URL.Query().Get("stage"))
-	t, ok := a.Lookup(w, c, c.Ref)
-	if !ok {
-		return
-	}
+	t := c.Container.Target
 	if known == "" {
 		a.ReadSoon(c.Context())
 	} else if t.Placement != nil {
@@ -177,6 +167,7 @@ func (a *Moves) showMove(w http.ResponseWriter, c *fleet.Call) {
 	}
 	m.Why, m.Unstarted = a.Tell(c, ledger.Sentence{{Words: m.Why}}), a.Tell(c, ledger.Sentence{{Words: m.Unstarted}})
 	wire.Reply(w, http.StatusOK, m)
+	return nil
 }
 
 // stageOf returns the stage of a placement's latest move, or "".

@@ -18,10 +18,10 @@ import (
 )
 
 // revive offers to replace a container by its copy, and with a POST does so.
-func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
-	p, ok := a.findBackedUp(w, c)
-	if !ok {
-		return
+func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) error {
+	p, err := requireManaged(c.Container)
+	if err != nil {
+		return err
 	}
 	live := a.findLiveVolumes(c.Context(), p)
 	offer, err := a.offerRevival(c, p, live)
@@ -29,16 +29,16 @@ func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) {
 		err = a.carryOutRevival(c, p, live)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	wire.Reply(w, http.StatusOK, offer)
+	return nil
 }
 
 // findLiveVolumes returns the volumes that have moved away from a placement, and whose hosts have their files now.
 func (a *Moves) findLiveVolumes(ctx context.Context, p *ledger.Placement) (live []string) {
 	for _, o := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) }) {
-		if a.isVolumeShown(ctx, backedUpVolume{Object: o}) {
+		if a.isVolumeShown(ctx, ledger.VolumeRecord{Object: o, Lifecycle: ledger.InService}) {
 			live = append(live, o.Name)
 		}
 	}
@@ -101,7 +101,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 			}
 		}
 	})
-	offer.Done, offer.Removed = p.IsDoneJob(), plan.Lost && plan.Before.Quiet
+	offer.Done, offer.Removed = p.IsDoneJob(), plan.Lost && plan.Before.Record().Is(ledger.Removed)
 	if plan.Name != p.Name {
 		offer.Formerly = p.Name
 	}
@@ -205,9 +205,8 @@ func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement, live []strin
 	now, err := a.AwaitPlacement(c.Context(), p.ID, func(now *ledger.Placement) bool {
 		return !now.IsReviving() || now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node)
 	})
-	lost := ledger.See(a.Cfg.Log, (*ledger.Ledger).RememberedPlacements)
-	if at := slices.IndexFunc(lost, func(one ledger.Lost) bool { return one.Placement.ID == p.ID }); at >= 0 {
-		now = &lost[at].Placement
+	if now == nil { // a lost container is lost again if its restore fails
+		now = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.FindPlacement(p.ID).Placement })
 	}
 	switch {
 	case err != nil:

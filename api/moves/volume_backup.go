@@ -19,10 +19,8 @@ import (
 
 // backedUpVolume is a volume that a request about backups means.
 type backedUpVolume struct {
-	*ledger.Object
-	// name is the caller's. Lost is set if the volume is lost or removed.
-	name string
-	lost *ledger.LostObject
+	ledger.VolumeRecord
+	name string // the caller's
 }
 
 // listVolumes returns the volumes with a backup that the caller owns, or all for an admin. The lost and removed ones come last,
@@ -31,11 +29,11 @@ func (a *Moves) listVolumes(c *fleet.Call) (list []backedUpVolume) {
 	who, names := a.Who(c), a.CallVolumes(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range l.BackedUpVolumes() {
-			list = append(list, backedUpVolume{o, names.Of(o.Name), nil})
+			list = append(list, backedUpVolume{l.VolumeRecord(o.Name), names.Of(o.Name)})
 		}
 		for _, lost := range l.LastVolumeCopies() {
-			v := backedUpVolume{&lost.Object, names.Of(lost.Object.Name), lost}
-			if lost.Quiet {
+			v := backedUpVolume{lost, names.Of(lost.Name)}
+			if lost.Is(ledger.Removed) {
 				v.name = string(cmp.Or(v.Formerly, v.Called()))
 			}
 			list = append(list, v)
@@ -50,7 +48,7 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	a.ReadSoon(c.Context())
 	name := ledger.VolumeName(c.Ref)
 	volume := a.FindVolume(c, name)
-	a.Cfg.Log.View(func(l *ledger.Ledger) { v = backedUpVolume{l.VolumeNamed(volume), c.Ref, l.LostVolume(volume)} })
+	a.Cfg.Log.View(func(l *ledger.Ledger) { v = backedUpVolume{l.VolumeRecord(volume), c.Ref} })
 	err = &ledger.Refusal{Code: ledger.Unknown, Message: fmt.Sprintf(`No such volume: %s: see "ddocker volume ls" and "ddocker volume backup"`, c.Ref)}
 	if v.Object != nil {
 		if err = a.May(c, fleet.Owns, &fleet.Thing{Name: "volume " + c.Ref, Owners: []string{v.Owner}, Unknown: ledger.RefusalIn(err)}); err == nil {
@@ -72,14 +70,12 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 
 // withVolume returns a verb that finds its volume first.
 func (a *Moves) withVolume(do func(http.ResponseWriter, *fleet.Call, backedUpVolume) error) fleet.Verb {
-	return func(w http.ResponseWriter, c *fleet.Call) {
+	return func(w http.ResponseWriter, c *fleet.Call) error {
 		v, err := a.findVolume(c)
-		if err == nil {
-			err = do(w, c, v)
-		}
 		if err != nil {
-			wire.FailWith(w, err)
+			return err
 		}
+		return do(w, c, v)
 	}
 }
 
@@ -87,15 +83,15 @@ func conflict(format string, args ...any) error {
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(format, args...)}
 }
 
-func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) {
+func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	list := []protocol.ListedBackup{}
 	for _, v := range a.listVolumes(c) {
 		row := protocol.ListedBackup{Name: v.name, Owner: v.Owner, State: protocol.BackupPresent}
 		switch {
-		case v.lost != nil && v.lost.Quiet, v.IsLeft() && !a.Hosts.Answers(v.Home):
+		case v.Is(ledger.Removed), v.IsLeft() && !a.Hosts.Answers(v.Home):
 			row.State = protocol.BackupRemoved
-		case v.lost != nil:
+		case v.Is(ledger.Lost):
 			row.State = protocol.BackupLost
 		case !a.Hosts.Answers(v.Home):
 			row.State = protocol.BackupUnreachable
@@ -108,6 +104,7 @@ func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) {
 	}
 	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
 	wire.Reply(w, http.StatusOK, list)
+	return nil
 }
 
 func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v backedUpVolume) error {
@@ -122,7 +119,7 @@ func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v back
 		}
 		if f := v.Backup.Failure; f != nil {
 			is.Why = f.Why
-		} else if len(l.NodeIDs()) == 1 && v.lost == nil { // the first try may not have failed yet
+		} else if len(l.NodeIDs()) == 1 && v.Is(ledger.Present) { // the first try may not have failed yet
 			is.Failing, is.Why = time.Now(), ledger.NoVolumeKeeper
 		}
 	})
@@ -136,7 +133,7 @@ func (a *Moves) setVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 	if err != nil {
 		return err
 	}
-	if v.lost != nil {
+	if !v.Is(ledger.Present) {
 		return conflict(`volume %s is lost or removed, so it cannot be backed up: see "ddocker volume backup"`, v.name)
 	}
 	set.Volume = v.Name
@@ -166,12 +163,12 @@ func (a *Moves) setVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
 	set := ledger.SetBackup{Volume: v.Name, Off: true}
 	if copies := v.Backup.Recorded(); len(copies) > 0 {
-		if !wire.ParseBool(c.URL.Query().Get("force")) && !a.isVolumeShown(c.Context(), v) {
+		if !wire.ParseBool(c.URL.Query().Get("force")) && !a.isVolumeShown(c.Context(), v.VolumeRecord) {
 			return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
 				`the backup of volume %s may be the last copy of its files, because no reachable host has them: "ddocker volume restore %s" restores it, `+
 					`and "ddocker volume backup %[2]s off --force" deletes it permanently`, v.name, c.Ref)}
 		}
-		if v.lost != nil {
+		if !v.Is(ledger.Present) {
 			set.Last = copies[0].Stage
 		}
 	}
@@ -183,8 +180,8 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 }
 
 // isVolumeShown reports whether a volume's home has the files of which the backup is a copy, or is getting them.
-func (a *Moves) isVolumeShown(ctx context.Context, v backedUpVolume) bool {
-	if v.lost != nil || a.Awake(ctx, v.Home) != nil {
+func (a *Moves) isVolumeShown(ctx context.Context, v ledger.VolumeRecord) bool {
+	if !v.Is(ledger.Present) || a.Awake(ctx, v.Home) != nil {
 		return false
 	}
 	facts, err := a.Cfg.Files.ExamineVolume(ctx, v.Home, v.Name, -1)

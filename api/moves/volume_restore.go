@@ -24,7 +24,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if v.IsReviving() {
 		return cmp.Or(a.checkRestoreRoom(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
-	if a.isVolumeShown(c.Context(), v) {
+	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
 		if len(v.Backup.Recorded()) == 0 {
 			return conflict("volume %s is present on host %s, so there is nothing to restore", v.name, a.Hosts.Name(v.Home))
 		}
@@ -67,7 +67,7 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 	offer := &protocol.Revival{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
 	offer.Bytes = has.Bytes
 	if lost := plan.Lost; lost != nil {
-		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Quiet
+		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Record().Is(ledger.Removed)
 	} else {
 		offer.From, offer.Removed = l.Node(plan.Of.Home).Name, plan.Of.IsLeft()
 	}

@@ -68,7 +68,10 @@ func (b *Board) Routes() []fleet.Route {
 	}
 }
 
-func (b *Board) listAll(w http.ResponseWriter, c *fleet.Call) { reply(w, b.listFor(c)) }
+func (b *Board) listAll(w http.ResponseWriter, c *fleet.Call) error {
+	reply(w, b.listFor(c))
+	return nil
+}
 
 func reply(w http.ResponseWriter, list []notice.Notice) {
 	answer := []protocol.Notice{}

@@ -34,7 +34,7 @@ type userMarks struct {
 }
 
 // listUnseen answers with the caller's notices that no terminal has shown, and those that can still be answered.
-func (b *Board) listUnseen(w http.ResponseWriter, c *fleet.Call) {
+func (b *Board) listUnseen(w http.ResponseWriter, c *fleet.Call) error {
 	user, list := b.Who(c).Name, b.listFor(c)
 	seen := b.mergeMarks(user, nil)
 	isOld := func(n notice.Notice) bool { return !n.Keep && (seen.Has(&n) || time.Since(n.At) > notice.MaxAge) }
@@ -43,14 +43,14 @@ func (b *Board) listUnseen(w http.ResponseWriter, c *fleet.Call) {
 		list = slices.DeleteFunc(list, isOld)
 	}
 	reply(w, list)
+	return nil
 }
 
 // markSeen takes the IDs of notices that a terminal has shown. It ignores those that the caller does not have.
-func (b *Board) markSeen(w http.ResponseWriter, c *fleet.Call) {
+func (b *Board) markSeen(w http.ResponseWriter, c *fleet.Call) error {
 	var ids []string
 	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, maxBody)).Decode(&ids); err != nil {
-		wire.Fail(w, http.StatusBadRequest, "the body must be a list of the IDs of notices: %s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "the body must be a list of the IDs of notices: %s", err)
 	}
 	slices.Sort(ids)
 	user, list, shown := b.Who(c).Name, b.listFor(c), notice.Marks{}
@@ -61,6 +61,7 @@ func (b *Board) markSeen(w http.ResponseWriter, c *fleet.Call) {
 	}
 	b.exchangeMarks(context.WithoutCancel(c.Context()), user, b.mergeMarks(user, shown))
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // mergeMarks adds to what a user has seen, and returns a copy of it all.

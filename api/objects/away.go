@@ -22,8 +22,8 @@ func isNeededAway(l *ledger.Ledger, o *ledger.Object) bool {
 // hasAbsentUser reports whether a displaced container may have a placeholder for a volume, on a host that is not back yet. That
 // host may never return, so the container does not keep a volume that has given up its name.
 func hasAbsentUser(l *ledger.Ledger, o *ledger.Object) bool {
-	mounts := func(d ledger.Displaced) bool { return d.Shelved.IsZero() && slices.Contains(d.Volumes, o.Name) }
-	return o.Kind == ledger.Volume && o.Filled && !o.IsLeft() && slices.ContainsFunc(l.Displaced(), mounts)
+	mounts := func(r ledger.Record) bool { return slices.Contains(r.Past.Volumes, o.Name) }
+	return o.Kind == ledger.Volume && o.Filled && !o.IsLeft() && slices.ContainsFunc(l.Records(ledger.Stranded), mounts)
 }
 
 // countUsersAway returns how many placements have a placeholder for a volume.

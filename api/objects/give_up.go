@@ -16,15 +16,18 @@ import (
 // A network on a silent machine is removed in the ledger, and its host removes it later. A volume is only given up: it stays
 // under another name, see [ledger.Object.IsLeft].
 
-// giveUpObject removes a network or volume that its engine cannot remove, and reports whether it has answered.
-func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (answered bool) {
+// mustGiveUp reports whether the removal of a network or volume has to do without its engine, and may.
+func (a *Objects) mustGiveUp(c *fleet.Call, f Found) bool {
 	ctx, o := c.Context(), f.Object
 	if o == nil || c.Expects.IsSet() || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayGiveUp(l, o) }) {
 		return false
 	}
-	if !a.MayGiveUpOn(ctx, f.Node) && !a.isOnlyLeftMounted(ctx, f) {
-		return false
-	}
+	return a.MayGiveUpOn(ctx, f.Node) || a.isOnlyLeftMounted(ctx, f)
+}
+
+// giveUpObject removes a network or volume that its engine cannot remove.
+func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) error {
+	ctx, o := c.Context(), f.Object
 	f.Node = "" // no engine checks the users on that host, or removes its instance
 	var err error
 	if o.Kind == ledger.Volume {
@@ -33,14 +36,13 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) (a
 		err = a.undefine(context.WithoutCancel(ctx), c, f)
 	}
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return true
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	if left := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.LeftVolume(o.Name) }); left != nil && o.Kind == ledger.Volume {
 		wire.Warn(w.Header(), string("the files of volume "+left.Formerly+" are not deleted: they stay as volume "+left.Called()))
 	}
 	w.WriteHeader(http.StatusNoContent)
-	return true
+	return nil
 }
 
 // mayGiveUp reports whether nothing in the ledger keeps an object from being removed without its engine.
@@ -54,7 +56,7 @@ func (a *Objects) isOnlyLeftMounted(ctx context.Context, f Found) bool {
 	hasOldUsers := false // mayGiveUp has ruled out the others
 	mayBe := func(l *ledger.Ledger) bool {
 		hasOldUsers = len(l.UsersOf(f.Object)) > 0 || hasAbsentUser(l, f.Object)
-		return hasOldUsers || slices.ContainsFunc(l.Displaced(), func(d ledger.Displaced) bool { return slices.Contains(d.Volumes, f.ID) })
+		return hasOldUsers || slices.ContainsFunc(l.Records(ledger.Old|ledger.Stranded), func(r ledger.Record) bool { return slices.Contains(r.Past.Volumes, f.ID) })
 	}
 	if f.Object.Kind != ledger.Volume || !ledger.See(a.Cfg.Log, mayBe) {
 		return false

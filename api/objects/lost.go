@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,20 +18,46 @@ import (
 // A volume is lost while its host is out of the cluster, or its engine runs without it. It keeps its name
 // and its owner, and cannot be used until it is back or is given up.
 
-// lostVolume returns the lost volume that holds the name, or nil.
-func (a *Objects) lostVolume(kind ledger.Kind, name string) *ledger.LostObject {
-	if kind != ledger.Volume {
-		return nil
+// FindVolumeRecord is [Objects.FindObject] for a volume that may be lost. Name is the engines'.
+func (a *Objects) FindVolumeRecord(ctx context.Context, name string) (ledger.VolumeRecord, error) {
+	f, err := a.FindObject(ctx, ledger.Volume, name)
+	v := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.VolumeRecord { return l.VolumeRecord(name) })
+	if v.Is(ledger.Lost) {
+		return v, nil
 	}
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.LostObject { return l.LostVolume(name) })
+	if f.Object == nil {
+		v.Lifecycle = ledger.Unmanaged
+	}
+	v.Object, v.Node, v.Host = f.Object, f.Node, a.Hosts.Name(f.Node) // a cache is found on any of its hosts
+	return v, err
+}
+
+// locateVolume returns where the volume of a call is, or says that it is lost.
+func (a *Objects) locateVolume(c *fleet.Call) (Found, error) {
+	if c.Volume.Is(ledger.Lost) {
+		return Found{}, cmp.Or[error](a.refuseLost(ledger.Volume, c.Ref), &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, c.Ref)})
+	}
+	return Found{Node: c.Volume.Node, ID: c.Ref, Object: c.Volume.Object}, nil
+}
+
+// forgetVolume gives up the lost volume of a call.
+func (a *Objects) forgetVolume(w http.ResponseWriter, c *fleet.Call) error {
+	if _, err := a.Decide(c.Context(), ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: c.Ref, Owner: c.Volume.Owner}}); err != nil {
+		return err
+	}
+	wire.Warn(w.Header(), "no files were deleted: the volume is listed again if it comes back on host "+c.Volume.Host)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // refuseLost returns a refusal if the name is that of a lost volume. A cache is simply created again.
 func (a *Objects) refuseLost(kind ledger.Kind, name string) error {
-	if lost := a.lostVolume(kind, name); lost != nil && !lost.Object.Cache {
-		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.ExplainLost(lost, lost.Object.Owner) })
-	}
-	return nil
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error {
+		if v := l.VolumeRecord(name); kind == ledger.Volume && v.Is(ledger.Lost) && !v.Cache {
+			return l.ExplainLost(v, v.Owner)
+		}
+		return nil
+	})
 }
 
 // CheckNewVolume refuses to create a volume with the name of an anonymous one while a container of the user is
@@ -39,19 +66,19 @@ func (a *Objects) CheckNewVolume(name, user string) error {
 	if !engine.AnonymousName.MatchString(name) {
 		return nil
 	}
-	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
+	for _, lost := range a.Records(ledger.Lost) {
 		if lost.Placement.Owner == user {
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("volume %s may belong to your container %s, which is missing on host %s: "+
 				`%swait until the container is back, or give up both with "ddocker rm %s", which deletes no files`,
-				name, lost.Placement.Name, lost.Host, a.adviseRestoreFirst(&lost), ledger.Short(lost.ID()))}
+				name, lost.Placement.Name, lost.Host, a.adviseRestoreFirst(lost), ledger.Short(lost.ID()))}
 		}
 	}
 	return nil
 }
 
 // adviseRestoreFirst returns the words with which advice about a lost container begins if that has a copy, or "".
-func (a *Objects) adviseRestoreFirst(lost *ledger.Lost) string {
-	if restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(&lost.Placement) }); restore != "" {
+func (a *Objects) adviseRestoreFirst(lost ledger.Record) string {
+	if restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseRestore(lost.Placement) }); restore != "" {
 		return "it has a backup, and " + restore + ". Otherwise "
 	}
 	return ""
@@ -64,11 +91,11 @@ func (a *Objects) checkLostUsers(kind ledger.Kind, f Found) error {
 		return nil
 	}
 	host, anonymous := a.Hosts.Name(f.Node), f.Object == nil && engine.AnonymousName.MatchString(f.ID)
-	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements) {
+	for _, lost := range a.Records(ledger.Lost) {
 		mayHaveIt := lost.Host == host || f.Object != nil && f.Object.Filled // elsewhere as a placeholder
 		if mayHaveIt && (anonymous || slices.Contains(lost.Placement.Volumes, f.ID)) {
 			backup := ""
-			if a.adviseRestoreFirst(&lost) != "" { // the container may be another user's, so it is not named
+			if a.adviseRestoreFirst(lost) != "" { // the container may be another user's, so it is not named
 				backup = `it has a backup, see "ddocker backup". Otherwise `
 			}
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
@@ -80,7 +107,7 @@ func (a *Objects) checkLostUsers(kind ledger.Kind, f Found) error {
 
 // lacksContainers reports whether containers of the host are lost.
 func (a *Objects) lacksContainers(host fleet.Host) bool {
-	return slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).LostPlacements), func(lost ledger.Lost) bool { return lost.Host == host.Name })
+	return slices.ContainsFunc(a.Records(ledger.Lost), func(lost ledger.Record) bool { return lost.Host == host.Name })
 }
 
 // lostVolumeRows returns the rows of the lost volumes that the caller sees and asks for, and a warning for each of their hosts.
@@ -91,17 +118,17 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 	}
 	sees, names := a.Sight(c), a.CallVolumes(c)
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostVolumes) {
-		r := rowOf(&lost.Object)
+		r := rowOf(lost.Object)
 		// As one in use, it is not removed by scripts that remove all dangling volumes.
 		is := wire.Facts{ID: lost.Object.ID, Name: lost.Object.Name, Used: true}
 		json.Unmarshal(r["Labels"], &is.Labels) // cannot fail: rowOf wrote them
 		json.Unmarshal(r["Driver"], &is.Driver)
-		isSeen := sees(lost.Object.Owner) && !a.isUnlistedForCompose(c, lost.Object.Name, &lost.Object, names)
+		isSeen := sees(lost.Object.Owner) && !a.isUnlistedForCompose(c, lost.Object.Name, lost.Object, names)
 		if !isSeen || !owners.Matches(lost.Object.Owner) || !f.MayMatch(&is) {
 			continue
 		}
 		r["Labels"] = wire.Raw(wire.WithOwner(is.Labels, lost.Object.Owner))
-		facts := a.factsOf(&lost.Object)
+		facts := a.factsOf(lost.Object)
 		facts.Node, facts.Lost = lost.Host, true
 		r["Ddocker"] = wire.Raw(facts)
 		names.InVolume(r)

@@ -16,7 +16,7 @@ func showTravelling(l *ledger.Ledger, o *ledger.Object, name, node string) (show
 			return p.IsMade() == (node == p.Target()), true
 		}
 	}
-	return false, o == nil && slices.ContainsFunc(l.Remnants(node), func(r ledger.Remnant) bool { return slices.Contains(r.Volumes, name) })
+	return false, o == nil && l.HasRemnantOf(name, node)
 }
 
 // awaitsContainer reports whether a host is about to make a container that moves there. Its volumes come first, and seem unused.

@@ -46,12 +46,12 @@ func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume s
 func describeLastCopy(l *ledger.Ledger, owner string, name ledger.VolumeName) string {
 	hadName := func(o *ledger.Object) bool { return o.Owner == owner && cmp.Or(o.Formerly, o.Called()) == name }
 	for _, lost := range l.LastVolumeCopies() {
-		if o := &lost.Object; hadName(o) {
+		if o := lost.Object; hadName(o) {
 			return fmt.Sprintf(`your earlier volume of that name has a backup, which "ddocker volume restore %s" restores`, ledger.Short(o.Backup.Copy.ID()))
 		}
 	}
 	for _, lost := range l.LastCopies() {
-		p := &lost.Placement
+		p := lost.Placement
 		isIt := func(v ledger.MountedVolume) bool { return hadName(&ledger.Object{Name: v.Name, Owner: p.Owner}) }
 		if c := l.CopyOf(p); c != nil && slices.ContainsFunc(l.OwnVolumesIn(p, c), isIt) {
 			return fmt.Sprintf("the backup of container %s has your earlier volume of that name, and %s", p.Name, l.AdviseRestore(p))
@@ -64,7 +64,7 @@ func describeLastCopy(l *ledger.Ledger, owner string, name ledger.VolumeName) st
 func describeNamesake(l *ledger.Ledger, who fleet.Caller, sees func(owner string) bool, name ledger.VolumeName, volume string) (words string) {
 	volumes := l.Objects(ledger.Volume)
 	for _, lost := range l.LostVolumes() {
-		volumes = append(volumes, &lost.Object)
+		volumes = append(volumes, lost.Object)
 	}
 	for _, o := range volumes {
 		isNamesake := o.Name == string(name) || o.Called() == name

@@ -22,7 +22,7 @@ import (
 )
 
 // createNetwork takes the network's name in the ledger and creates the network on a host.
-func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) error {
 	body, err := wire.Receive(w, c.Request, wire.NetworkShape())
 	var name string
 	if err == nil {
@@ -37,8 +37,7 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 	case name != "" && !wire.Reference.MatchString(name) && !fleet.NetworkName(name):
 		err = wire.Invalid("invalid network name (%q): it must not start or end with /, contain control characters, or consist only of dots and spaces", name)
 	case slices.Contains(wire.Predefined, name) || name == "":
-		a.sendBody(w, c, a.WorkingHost(c.Context()), c.EnginePath(""), wire.Raw(body)) // the engine refuses it in its own words
-		return
+		return a.sendBody(w, c, a.WorkingHost(c.Context()), c.EnginePath(""), wire.Raw(body)) // the engine refuses it in its own words
 	default:
 		err = a.checkNetworkName(c.Context(), name)
 	}
@@ -59,11 +58,11 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) {
 		err = adviseOnOverlay(answer, err)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.warnOfOwner(w, c, body)
 	answer.CopyTo(w)
+	return nil
 }
 
 // adviseOnOverlay replaces the refusal of Swarm's driver, by the settings or by an engine outside a swarm. Their own
@@ -92,18 +91,18 @@ func (a *Objects) checkNetworkName(ctx context.Context, name string) error {
 }
 
 // sendBody sends a request with this body to a node's engine, and passes on the answer.
-func (a *Objects) sendBody(w http.ResponseWriter, c *fleet.Call, node, path string, body []byte) {
+func (a *Objects) sendBody(w http.ResponseWriter, c *fleet.Call, node, path string, body []byte) error {
 	answer, err := a.Request(c.Context(), c.Method, node, path, c.URL.Query(), body)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	answer.CopyTo(w)
+	return nil
 }
 
 // listNetworks merges the networks of all hosts. Networks that every engine has, such as bridge,
 // are listed once. The cluster's networks are listed as their home shows them.
-func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) error {
 	rows := []wire.Row{}
 	c, owners := takeOwnerFilter(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), c.URL.Query())
@@ -116,8 +115,7 @@ func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) {
 	for _, one := range answers {
 		list, err := a.networkRows(one, c, predefined)
 		if err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		for _, r := range list {
 			if a.MaySeeObject(c, ledger.Network, r) && a.labelOwner(ledger.Network, r, owners) {
@@ -130,6 +128,7 @@ func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	wire.Reply(w, http.StatusOK, rows)
+	return nil
 }
 
 // networkRows returns the rows that one host contributes to the list.
@@ -214,11 +213,11 @@ func rowOf(o *ledger.Object) wire.Row {
 
 // inspectNetwork answers with the network as its home shows it, and adds its containers on other
 // hosts.
-func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) error {
 	f, err := a.FindObject(c.Context(), ledger.Network, c.Ref)
 	if err == nil && f.Object != nil && a.MayGiveUpOn(c.Context(), f.Node) {
 		a.inspectAbsent(w, c, f)
-		return
+		return nil
 	}
 	if err == nil {
 		err = a.checkAnswers(c.Context(), ledger.Network, c.Ref, f.Node)
@@ -228,13 +227,12 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
 		answer, err = a.Request(c.Context(), wire.Get, f.Node, c.EnginePath(f.ID), c.URL.Query(), nil)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	var r wire.Row
 	if f.Object == nil && !a.OnlyOwn(c) || answer.Status != http.StatusOK || json.Unmarshal(answer.Body.Bytes(), &r) != nil {
 		answer.CopyTo(w)
-		return
+		return nil
 	}
 	beside := f.Object != nil && (f.ID != f.Object.ID || len(f.Object.On) > 1)
 	if beside {
@@ -248,6 +246,7 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) {
 	answer.Body.Reset()
 	answer.Body.Write(wire.Raw(r))
 	answer.CopyTo(w)
+	return nil
 }
 
 // addContainers adds the containers that are on the network's instances on other hosts.
@@ -266,8 +265,16 @@ func (a *Objects) addContainers(c *fleet.Call, f Found, r wire.Row) {
 	r["Containers"] = wire.Raw(all)
 }
 
-func (a *Objects) removeNetwork(w http.ResponseWriter, c *fleet.Call) {
-	a.removeObject(w, c, ledger.Network)
+func (a *Objects) removeNetwork(w http.ResponseWriter, c *fleet.Call) error {
+	f, err := a.FindObject(c.Context(), ledger.Network, c.Ref)
+	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {
+		w.WriteHeader(http.StatusNoContent)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return a.removeObject(w, c, ledger.Network, f)
 }
 
 // attachment is a request to connect a container to a network, or to disconnect it.
@@ -279,53 +286,48 @@ type attachment struct {
 	replaces bool
 }
 
-// readAttachment reads such a request and finds its container and network. If it returns false, it
-// has already answered with an error.
-func (a *Objects) readAttachment(w http.ResponseWriter, c *fleet.Call, as wire.Shape) (t attachment, ok bool) {
-	var err error
+// readAttachment reads such a request and finds its container and network.
+func (a *Objects) readAttachment(w http.ResponseWriter, c *fleet.Call, as wire.Shape) (t attachment, err error) {
 	if t.body, err = wire.Receive(w, c.Request, as); err != nil {
-		wire.FailWith(w, err)
-		return t, false
+		return t, err
 	}
 	ref, err := wire.StringField(t.body, "Container")
 	if err == nil {
 		err = a.AdmitAttachment(c, t.body)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return t, false
+		return t, err
 	}
-	if err := a.CheckUse(c, ref); err != nil {
-		wire.FailWith(w, err)
-		return t, false
+	if t.container, err = a.FindOwn(c, ref); err != nil {
+		return t, err
 	}
-	if t.container, ok = a.LocateSettled(w, c, ref); !ok {
-		return t, false
+	c.Audit.On(t.container.Name)
+	if t.container, err = a.ReachSettled(w, c, t.container); err != nil {
+		return t, err
 	}
 	if t.network, err = a.FindObject(c.Context(), ledger.Network, c.Ref); err != nil {
-		wire.FailWith(w, err)
-		return t, false
+		return t, err
 	}
 	if slices.Contains(wire.Predefined, c.Ref) {
 		t.network.Node = t.container.Node // every host has this network
 	}
 	t.body["Container"] = wire.Raw(t.container.Container)
-	return t, true
+	return t, nil
 }
 
 // connect connects a container to a network on the container's host. If the network is not there
 // yet, it is created there.
-func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.readAttachment(w, c, wire.ConnectShape())
-	if !ok {
-		return
+func (a *Objects) connect(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.readAttachment(w, c, wire.ConnectShape())
+	if err != nil {
+		return err
 	}
 	answer, err := a.connectContainer(c, t)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	answer.CopyTo(w)
+	return nil
 }
 
 // connectContainer records a connect in the ledger, and returns the answer of the container's engine to it.
@@ -460,10 +462,10 @@ func (a *Objects) ensureNetwork(ctx context.Context, t attachment, joins string)
 }
 
 // disconnect disconnects a container from a network.
-func (a *Objects) disconnect(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.readAttachment(w, c, wire.ShapeOf[network.DisconnectOptions, newer.DisconnectRequest]())
-	if !ok {
-		return
+func (a *Objects) disconnect(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.readAttachment(w, c, wire.ShapeOf[network.DisconnectOptions, newer.DisconnectRequest]())
+	if err != nil {
+		return err
 	}
 	id, name, there := t.network.ID, c.Ref, t.network.Node == t.container.Node
 	if o := t.network.Object; o != nil {
@@ -473,15 +475,13 @@ func (a *Objects) disconnect(w http.ResponseWriter, c *fleet.Call) {
 	}
 	ctx := context.WithoutCancel(c.Context())
 	var answer *wire.Recorder
-	var err error
 	if there {
 		answer, err = a.Request(ctx, wire.Post, t.container.Node, c.EnginePath(id), nil, wire.Raw(t.body))
 	}
 	// A host removes an instance that its containers do not use, which the ledger learns later.
 	if !there || err == nil && answer.Status == http.StatusNotFound && t.network.Object != nil && t.network.Node != t.container.Node {
 		a.recordDetached(ctx, t)
-		wire.Fail(w, http.StatusInternalServerError, "container %s is not connected to network %s", t.container.Container, name) // as engines answer
-		return
+		return wire.Refusef(http.StatusInternalServerError, "container %s is not connected to network %s", t.container.Container, name) // as engines answer
 	}
 	switch p := t.container.Placement; {
 	case err != nil || p == nil || t.network.Object == nil:
@@ -491,8 +491,8 @@ func (a *Objects) disconnect(w http.ResponseWriter, c *fleet.Call) {
 		a.recordDetached(ctx, t)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	answer.CopyTo(w)
+	return nil
 }

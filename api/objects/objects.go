@@ -147,7 +147,7 @@ func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
 			hidden = !shown
 			return
 		}
-		hidden = o != nil && o.Home != node || o == nil && (l.LeftOn(kind, name, node) || kind == ledger.Volume && l.LostVolume(name) != nil)
+		hidden = o != nil && o.Home != node || o == nil && (l.LeftOn(kind, name, node) || kind == ledger.Volume && l.VolumeRecord(name).Is(ledger.Lost))
 	})
 	return hidden
 }
@@ -310,48 +310,27 @@ func (a *Objects) homeFor(r *sched.Request, body []byte, refused []string) (node
 	return node
 }
 
-// removeObject removes a network or volume from its host, and then from the ledger. A lost volume is given up.
-func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger.Kind) {
-	f, err := a.FindObject(c.Context(), kind, c.Ref)
-	done, ok := a.AnnounceOrReply(w, c, kind, c.Ref)
-	if !ok {
-		return
+// removeObject removes a network or volume from its host, and then from the ledger.
+func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger.Kind, f Found) error {
+	if a.mustGiveUp(c, f) {
+		return a.giveUpObject(w, c, f)
 	}
-	defer done()
-	if lost := a.lostVolume(kind, c.Ref); lost != nil && (a.Who(c).Admin() || lost.Object.Owner == a.Who(c).Name) {
-		if a.ProposeOrReply(w, c, ledger.Command{ForgetVolume: &ledger.ForgetVolume{Name: c.Ref, Owner: lost.Object.Owner}}) {
-			wire.Warn(w.Header(), "no files were deleted: the volume is listed again if it comes back on host "+lost.Host)
-			w.WriteHeader(http.StatusNoContent)
-		}
-		return
-	}
-	if err == nil && a.giveUpObject(w, c, f) {
-		return
-	}
-	if err == nil {
-		err = a.checkUnneededAway(c.Context(), f.Object)
-	}
+	err := a.checkUnneededAway(c.Context(), f.Object)
 	if err == nil { // without those users, a volume on a host that is down can be given up
 		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
 	}
 	if err == nil {
 		err = cmp.Or(a.checkRemoteUsers(f, a.findIdleHosts(c.Context(), f)), a.checkLostUsers(kind, f))
 	}
-	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {
-		w.WriteHeader(http.StatusNoContent)
-		return
-	}
 	if err != nil && kind == ledger.Volume {
 		err = a.CallVolumes(c).InError(err)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	answer, err := a.dropObject(context.WithoutCancel(c.Context()), c, kind, f, c.URL.Query())
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if kind == ledger.Volume { // only a refusal has a body
 		refusal := a.CallVolumes(c).InText(answer.Body.String())
@@ -359,6 +338,7 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 		answer.Body.WriteString(refusal)
 	}
 	answer.CopyTo(w)
+	return nil
 }
 
 // dropObject asks the object's host to remove it and returns the engine's answer. The engine

@@ -23,16 +23,16 @@ import (
 )
 
 // pruneNetworks removes unused networks from all hosts that answer.
-func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) {
-	a.Prune(w, c, fleet.Pruner{
+func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) error {
+	return a.Prune(w, c, fleet.Pruner{
 		Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"},
 		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedNetworks(c, s) },
 	})
 }
 
 // pruneVolumes does the same for volumes.
-func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) {
-	a.Prune(w, c, fleet.Pruner{
+func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) error {
+	return a.Prune(w, c, fleet.Pruner{
 		Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
 		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedVolumes(c, s) },
 	})

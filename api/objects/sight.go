@@ -17,23 +17,37 @@ import (
 // IdentifyObject returns the network or volume that a request names, so that the caller's right to it
 // can be checked.
 func (a *Objects) IdentifyObject(ctx context.Context, kind ledger.Kind, ref string) (fleet.Thing, error) {
+	if kind == ledger.Volume {
+		v, err := a.FindVolumeRecord(ctx, ref)
+		if err != nil {
+			return fleet.Thing{}, err
+		}
+		return a.IdentifyVolume(ctx, ref, v)
+	}
 	f, err := a.FindObject(ctx, kind, ref)
-	if lost := a.lostVolume(kind, ref); lost != nil {
-		f, err = Found{Object: &lost.Object}, nil
-	}
-	if err != nil {
-		return fleet.Thing{}, err
-	}
-	t := fleet.Thing{Name: string(kind) + " " + ref, Unknown: &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, ref)}}
-	t.Free = kind == ledger.Network && f.Object == nil && slices.Contains(wire.Predefined, ref)
-	if f.Object != nil {
-		t.Name, t.Owners, t.Identity = string(kind)+" "+f.Object.Name, []string{f.Object.Owner}, f.Object.Identity()
-	} else if kind == ledger.Volume {
-		var owner string
-		owner, err = a.ownerOfVolume(ctx, f)
-		t.Owners = []string{owner}
-	}
+	t := identify(kind, ref, f.Object)
+	t.Free = f.Object == nil && slices.Contains(wire.Predefined, ref)
 	return t, err
+}
+
+// IdentifyVolume is [Objects.IdentifyObject] for a volume that has been found.
+func (a *Objects) IdentifyVolume(ctx context.Context, name string, v ledger.VolumeRecord) (fleet.Thing, error) {
+	t := identify(ledger.Volume, name, v.Object)
+	if !v.Is(ledger.Unmanaged) {
+		return t, nil
+	}
+	owner, err := a.ownerOfVolume(ctx, Found{Node: v.Node, ID: name})
+	t.Owners = []string{owner}
+	return t, err
+}
+
+// identify returns what the ledger knows about the rights to a network or volume. O may be nil.
+func identify(kind ledger.Kind, ref string, o *ledger.Object) fleet.Thing {
+	t := fleet.Thing{Name: string(kind) + " " + ref, Unknown: &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, ref)}}
+	if o != nil {
+		t.Name, t.Owners, t.Identity = string(kind)+" "+o.Name, []string{o.Owner}, o.Identity()
+	}
+	return t
 }
 
 // CheckObjectUse refuses the use of a network or volume that belongs to someone else. An unknown one is

@@ -18,7 +18,7 @@ import (
 
 // createVolume takes the volume's name in the ledger and creates the volume on a host. Like Docker,
 // it answers with the existing volume if there is one.
-func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) error {
 	body, err := wire.Receive(w, c.Request, wire.VolumeShape())
 	var name string
 	if err == nil {
@@ -28,15 +28,13 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 		name, err = wire.StringField(body, "Name")
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	a.warnOfOwner(w, c, body)
 	if name == "" {
 		name = NewID()
 		if body, err = markAnonymous(withField(body, "Name", name)); err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 	}
 	a.ReadSoon(c.Context())
@@ -44,29 +42,25 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) {
 	name = a.VolumeToCreate(c.Context(), a.Who(c), called)
 	body["Name"] = wire.Raw(name)
 	if err := a.CheckObjectUse(c, ledger.Volume, name); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	f, err := a.findToCreate(c.Context(), name)
 	if err != nil && f.Object != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if err == nil {
 		// The volume's engine decides whether it matches the request.
 		if err := a.checkAnswers(c.Context(), ledger.Volume, name, f.Node); err != nil {
-			wire.FailWith(w, err)
-			return
+			return err
 		}
 		answer, err := a.Request(c.Context(), wire.Post, f.Node, c.EnginePath(""), c.URL.Query(), wire.Raw(body))
-		a.answerVolume(w, c, answer, err)
-		return
+		return a.answerVolume(w, c, answer, err)
 	}
 	if warning := a.WarnOfNamesake(c, called, name); warning != "" {
 		wire.Warn(w.Header(), warning)
 	}
 	answer, err := a.createObject(c, ledger.Volume, name, wire.Raw(body))
-	a.answerVolume(w, c, answer, err)
+	return a.answerVolume(w, c, answer, err)
 }
 
 // asksForBackup reports whether the body of a volume's create has the label for a backup. It refuses one that cannot be made.
@@ -98,10 +92,9 @@ func markAnonymous(body map[string]json.RawMessage) (map[string]json.RawMessage,
 }
 
 // answerVolume answers with an engine's description of a volume, and adds its owner.
-func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wire.Recorder, err error) {
+func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wire.Recorder, err error) error {
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	var r wire.Row
 	if answer.Status/100 == 2 && json.Unmarshal(answer.Body.Bytes(), &r) == nil {
@@ -112,6 +105,7 @@ func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wir
 		answer.Body.Write(wire.Raw(r))
 	}
 	answer.CopyTo(w)
+	return nil
 }
 
 // withField sets a field of a body, which may be nil.
@@ -132,14 +126,13 @@ func NewID() string {
 
 // listVolumes merges the volumes of all hosts. The cluster's volumes are listed as their home shows
 // them.
-func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 	names := a.CallVolumes(c)
 	c, owners := takeOwnerFilter(c)
 	c, hasName := takeNameFilter(c)
 	rows, warnings, err := a.askVolumes(c)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
 		volume, _ := wire.StringField(r, "Name")
@@ -152,11 +145,11 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) {
 	}
 	lost, told, err := a.lostVolumeRows(c, owners)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	rows = slices.DeleteFunc(append(rows, lost...), func(r wire.Row) bool { return !hasName(r) })
 	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": rows, "Warnings": append(warnings, told...)})
+	return nil
 }
 
 // takeNameFilter returns the call of a list without the filter "name", and that filter. Engines do not know the caller's names.
@@ -219,8 +212,8 @@ func (a *Objects) VisibleVolumes(node string, list []wire.Row) []wire.Row {
 	})
 }
 
-func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) {
-	f, err := a.FindObject(c.Context(), ledger.Volume, c.Ref)
+func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) error {
+	f, err := a.locateVolume(c)
 	if err == nil {
 		err = a.checkAnswers(c.Context(), ledger.Volume, c.Ref, f.Node)
 	}
@@ -230,13 +223,17 @@ func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) {
 	} else if err == nil {
 		answer, err = a.Request(c.Context(), wire.Get, f.Node, c.EnginePath(f.ID), c.URL.Query(), nil)
 	}
-	a.answerVolume(w, c, answer, err)
+	return a.answerVolume(w, c, answer, err)
 }
 
-func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) {
+func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.checkComposeRemoval(c); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	a.removeObject(w, c, ledger.Volume)
+	return a.WhileAnnounced(c, ledger.Volume, c.Ref, func() error {
+		if c.Volume.Is(ledger.Lost) {
+			return a.forgetVolume(w, c)
+		}
+		return a.removeObject(w, c, ledger.Volume, Found{Node: c.Volume.Node, ID: c.Ref, Object: c.Volume.Object})
+	})
 }

@@ -49,15 +49,14 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 
 // save sends the present ledger, whose bytes are the same on all hosts. With the parameter usage the GPU-hours
 // follow, if all hosts could read such a file.
-func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) {
+func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	var text bytes.Buffer
 	err := a.Cfg.Log.Read(c.Context())
 	if err == nil {
 		_, err = ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot).WriteTo(&text)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	var days []usage.Record
 	var missing []protocol.MissingUsage
@@ -79,10 +78,11 @@ func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) {
 	if err != nil {
 		a.Log.Debug("snapshot not sent", "err", err)
 	}
+	return nil
 }
 
 // restore brings back what a snapshot has. With the parameter report it answers with a [protocol.Restore].
-func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) {
+func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) error {
 	var saved *ledger.Ledger
 	var days []usage.Record
 	var err error = &http.MaxBytesError{}
@@ -91,24 +91,22 @@ func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) {
 	}
 	switch _, large := errors.AsType[*http.MaxBytesError](err); {
 	case large:
-		wire.Fail(w, http.StatusRequestEntityTooLarge, "the snapshot is larger than %d MiB, which is the limit: nothing was changed", MaxSize>>20)
-		return
+		return wire.Refusef(http.StatusRequestEntityTooLarge, "the snapshot is larger than %d MiB, which is the limit: nothing was changed", MaxSize>>20)
 	case err != nil:
-		wire.Fail(w, http.StatusBadRequest, "restore snapshot: %s", err)
-		return
+		return wire.Refusef(http.StatusBadRequest, "restore snapshot: %s", err)
 	case len(saved.NodeIDs()) == 0:
-		wire.Fail(w, http.StatusBadRequest, "restore snapshot: it has no nodes")
-		return
+		return wire.Refusef(http.StatusBadRequest, "restore snapshot: it has no nodes")
 	}
 	done, err := a.bringBack(c.Context(), saved, days)
 	switch {
 	case err != nil:
-		wire.FailWith(w, err)
+		return err
 	case wire.ParseBool(c.URL.Query().Get("report")):
 		wire.Reply(w, http.StatusOK, done)
 	default:
 		w.WriteHeader(http.StatusNoContent)
 	}
+	return nil
 }
 
 func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []usage.Record) (*protocol.Restore, error) {

@@ -62,7 +62,7 @@ func (p *plan) mayTurnUp(host string) bool {
 	return !p.own && (p.stocks[host] == nil || !p.thingsPast() && !p.sameDisk[host])
 }
 
-func (p *plan) restoreContainers(saved []ledger.Lost) {
+func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 	byLabel := map[[2]string][]*container.Summary{}
 	for host, s := range p.stocks {
 		for i := range s.containers {
@@ -74,7 +74,7 @@ func (p *plan) restoreContainers(saved []ledger.Lost) {
 		}
 	}
 	remembered := rememberedIDs(p.now)
-	var unseen []ledger.Lost
+	var unseen []ledger.LostEntry
 	for _, lost := range saved {
 		was := &lost.Placement
 		if p.now.Placement(was.ID) != nil || p.now.Expired(was.ID) || p.now.Expired(was.Container) || p.own && (!was.IsMade() || remembered[was.ID]) {
@@ -110,7 +110,7 @@ func rememberedIDs(l *ledger.Ledger) map[string]bool {
 }
 
 // update returns the record of a container that its engine has, with what has changed since the snapshot.
-func (p *plan) update(lost ledger.Lost, c *container.Summary) ledger.Lost {
+func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEntry {
 	lost.Missing, lost.Quiet = true, true // it is listed as its engine has it
 	was := &lost.Placement
 	if was.Container = c.ID; c.State != container.StateCreated {

@@ -128,7 +128,7 @@ func TestTheReportPromisesOnlyTheOwnersThatAreRemembered(t *testing.T) {
 	p := &plan{}
 	for i := range 4098 {
 		id := fmt.Sprint("job", i)
-		p.things.Containers = append(p.things.Containers, ledger.Lost{Placement: ledger.Placement{ID: id, Name: id, Container: id}, Host: "h2"})
+		p.things.Containers = append(p.things.Containers, ledger.LostEntry{Placement: ledger.Placement{ID: id, Name: id, Container: id}, Host: "h2"})
 	}
 	for _, part := range batches(p.things.Containers) {
 		now.do(ledger.Command{Inherit: &ledger.Inherit{Things: ledger.Things{Containers: part}}})

@@ -70,11 +70,10 @@ type arrival struct {
 
 // events answers with the events of all hosts: first the past ones, sorted by time, then new ones
 // as they happen. The client gets every event that happens after it received the headers.
-func (a *Streams) events(w http.ResponseWriter, c *fleet.Call) {
+func (a *Streams) events(w http.ResponseWriter, c *fleet.Call) error {
 	s, err := a.eventStream(c)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	ctx, cut := context.WithCancelCause(c.Context())
 	s.cut = cut
@@ -85,8 +84,7 @@ func (a *Streams) events(w http.ResponseWriter, c *fleet.Call) {
 	defer cut(nil)
 	past, open, err := s.begin(ctx)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	out := http.NewResponseController(w)
 	defer context.AfterFunc(ctx, func() { out.SetWriteDeadline(time.Now()) })()
@@ -97,12 +95,13 @@ func (a *Streams) events(w http.ResponseWriter, c *fleet.Call) {
 		w.Write(one.line) // on an error the client has gone, which ends ctx
 	}
 	if out.Flush() == nil && s.follow(ctx, w, out, open) {
-		return
+		return nil
 	}
 	if errors.Is(context.Cause(ctx), errSlow) {
 		a.Log.Info("event stream closed", "reason", errSlow)
 	}
 	panic(http.ErrAbortHandler) // so that the client does not take this for the regular end
+	return nil
 }
 
 // eventStream reads the parameters of the request.

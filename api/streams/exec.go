@@ -70,22 +70,20 @@ func (e *Execs) takeFailure(id string) string {
 }
 
 // createExec creates an exec session on the container's node and remembers where it is.
-func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Locate(w, c, c.Ref)
-	if !ok {
-		return
+func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
 	}
 	fields, err := wire.Receive(w, c.Request, wire.ExecShape())
 	if err == nil {
 		err = a.Admits(c, admission.ExecRules(), fields)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if err := wish.CheckEnv(fields); err != nil {
-		wire.FailWith(w, wire.Invalid("%s", err))
-		return
+		return wire.Invalid("%s", err)
 	}
 	answer := &wire.Recorder{Headers: w.Header()}
 	a.Send(answer, c.WithBody(fields), t.Node, t.Container)
@@ -95,17 +93,17 @@ func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) {
 	}
 	w.WriteHeader(answer.Status)
 	w.Write(answer.Body.Bytes())
+	return nil
 }
 
 // startExec starts an exec session. It reads the body here: what the client sends after it, on the
 // connection that becomes the program's input, is not part of the body.
-func (a *Streams) startExec(w http.ResponseWriter, c *fleet.Call) {
+func (a *Streams) startExec(w http.ResponseWriter, c *fleet.Call) error {
 	fields, err := wire.Receive(w, c.Request, wire.StartExecShape())
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	a.exec(w, c.WithBody(fields))
+	return a.exec(w, c.WithBody(fields))
 }
 
 // findExec returns where an exec session runs. It asks all hosts for sessions that were created
@@ -134,11 +132,10 @@ func noExec(id string) error {
 }
 
 // exec passes the request to the engine that has the session.
-func (a *Streams) exec(w http.ResponseWriter, c *fleet.Call) {
+func (a *Streams) exec(w http.ResponseWriter, c *fleet.Call) error {
 	at, err := a.findExec(c.Context(), c.Ref)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	switch c.Row.Path {
 	case fleet.PathExecStart:
@@ -146,15 +143,15 @@ func (a *Streams) exec(w http.ResponseWriter, c *fleet.Call) {
 		if a.sendStream(w, c, at.Node, c.Ref); !a.Open.stopping.Load() {
 			a.unmarkExec(c.Ref)
 		}
-		return
+		return nil
 	case fleet.PathExec:
 		if why := a.execs.takeFailure(c.Ref); why != "" {
 			a.unmarkExec(c.Ref)
-			wire.Fail(w, http.StatusServiceUnavailable, "%s", why)
-			return
+			return wire.Refusef(http.StatusServiceUnavailable, "%s", why)
 		}
 	}
 	a.Send(w, c, at.Node, c.Ref)
+	return nil
 }
 
 // IdentifySession returns the container of the exec session that the request names, so that the
@@ -164,7 +161,8 @@ func (a *Streams) IdentifySession(c *fleet.Call) (fleet.Thing, error) {
 	if err != nil {
 		return fleet.Thing{}, err
 	}
-	t, err := a.FindContainer(c, s.Container)
+	r, err := a.FindContainer(c, s.Container, ledger.Present)
+	t := c.IdentifyContainer(s.Container, r)
 	t.Unknown = noExec(c.Ref)
 	if wire.IsUnknown(err) {
 		err = t.Unknown

@@ -22,7 +22,7 @@ type Streams struct {
 func (a *Streams) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: "/events", May: fleet.Lists, Verb: a.events},
-		{Method: wire.Get, Path: fleet.PathLogs, May: fleet.SeeContainer, Verb: a.stream},
+		{Method: wire.Get, Path: fleet.PathLogs, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.stream},
 		{Method: wire.Get, Path: "/containers/{}/attach/ws", May: fleet.OwnContainer, Verb: a.stream},
 		{Method: wire.Post, Path: fleet.PathAttach, May: fleet.OwnContainer, Verb: a.stream},
 		{Method: wire.Post, Path: fleet.PathWait, May: fleet.SeeContainer, Verb: a.stream},

@@ -14,6 +14,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 )
 
 // Stream is an answer that lasts.
@@ -29,20 +30,20 @@ type Stream struct {
 
 // stream passes the request to the engine that has the container. The answer may last as long as
 // the container. If the connection breaks off before the end, the client is told why.
-func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
-	lookup, reach := a.Lookup, a.Reach
+func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) error {
+	reach := a.Reach
 	if c.Row.Path == fleet.PathLogs {
-		lookup, reach = a.lookupLog, a.reachLog
+		reach = a.reachLog
 	}
-	t, ok := lookup(w, c, c.Ref)
-	if ok && outlastsMoves(c) {
+	t, isLost := c.Container.Target, c.Container.Is(ledger.Lost)
+	if !isLost && outlastsMoves(c) {
 		t = a.AwaitResumed(c.Context(), t)
 	}
-	if ok && !t.Placement.HasTurn() { // otherwise its present host does not matter yet
-		t, ok = reach(w, c, t)
-	}
-	if !ok {
-		return
+	if isLost || !t.Placement.HasTurn() { // otherwise its present host does not matter yet
+		var err error
+		if t, err = reach(w, c, t); err != nil {
+			return err
+		}
 	}
 	if query := c.URL.Query(); c.Row.Path == fleet.PathLogs && query.Has("details") && !a.ReadsEnv(c, t) {
 		query.Del("details") // the log's options may put variables there
@@ -51,17 +52,19 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) {
 	reached := !t.Placement.HasTurn()
 	c, t, err := a.followTurn(c, t)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if !reached {
-		t, ok = reach(w, c, t)
+		if t, err = reach(w, c, t); err != nil {
+			return err
+		}
 	}
-	if ok && t.Placement != nil && outlastsMoves(c) {
+	if t.Placement != nil && outlastsMoves(c) {
 		a.followMoves(w, c, t)
-	} else if ok {
+	} else {
 		a.sendStream(w, c, t.Node, t.Container)
 	}
+	return nil
 }
 
 // sendStream does the same for a known node. Ref is the container or exec session.

@@ -20,38 +20,33 @@ const openTimeout = 20 * time.Second
 
 // containerWay serves a raw stream into a container. The last word of the route names the way. It waits for the end of a
 // move's pause.
-func (a *Streams) containerWay(w http.ResponseWriter, c *fleet.Call) {
-	t, ok := a.Lookup(w, c, c.Ref)
-	if ok {
-		ctx, cancel := context.WithTimeout(c.Context(), openTimeout)
-		defer cancel()
-		t, ok = a.Reach(w, c, a.AwaitResumed(ctx, t))
+func (a *Streams) containerWay(w http.ResponseWriter, c *fleet.Call) error {
+	ctx, cancel := context.WithTimeout(c.Context(), openTimeout)
+	defer cancel()
+	t, err := a.Reach(w, c, a.AwaitResumed(ctx, c.Container.Target))
+	if err != nil {
+		return err
 	}
-	switch owner := c.URL.Query().Get("owner"); {
-	case !ok:
-	case owner != "" && t.Placement != nil && t.Placement.Owner != owner:
-		wire.FailWith(w, wire.Forbidden("the name %s now belongs to a container of %s: connect again if you mean that container", t.Name, t.Placement.Owner))
-	default:
-		a.serveWay(w, c, t.Node, t.Container, "container "+t.Name)
+	if owner := c.URL.Query().Get("owner"); owner != "" && t.Placement != nil && t.Placement.Owner != owner {
+		return wire.Forbidden("the name %s now belongs to a container of %s: connect again if you mean that container", t.Name, t.Placement.Owner)
 	}
+	return a.serveWay(w, c, t.Node, t.Container, "container "+t.Name)
 }
 
 // sessionWay serves a raw stream to an exec session.
-func (a *Streams) sessionWay(w http.ResponseWriter, c *fleet.Call) {
+func (a *Streams) sessionWay(w http.ResponseWriter, c *fleet.Call) error {
 	at, err := a.findExec(c.Context(), c.Ref)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
-	a.serveWay(w, c, at.Node, c.Ref, "the exec session")
+	return a.serveWay(w, c, at.Node, c.Ref, "the exec session")
 }
 
 // serveWay joins the client with the node. Unlike sendStream it never adds an explanation: the bytes
 // are in a protocol that it does not know.
-func (a *Streams) serveWay(w http.ResponseWriter, c *fleet.Call, node, id, what string) {
+func (a *Streams) serveWay(w http.ResponseWriter, c *fleet.Call, node, id, what string) error {
 	if !strings.EqualFold(c.Header.Get("Upgrade"), "tcp") || c.ContentLength != 0 {
-		wire.Fail(w, http.StatusBadRequest, `this route becomes a raw stream: send "Connection: Upgrade" and "Upgrade: tcp", and no body`)
-		return
+		return wire.Refusef(http.StatusBadRequest, `this route becomes a raw stream: send "Connection: Upgrade" and "Upgrade: tcp", and no body`)
 	}
 	// The request's context would end with the client's half of the stream.
 	ctx, cut := context.WithCancelCause(context.WithoutCancel(c.Context()))
@@ -62,8 +57,7 @@ func (a *Streams) serveWay(w http.ResponseWriter, c *fleet.Call, node, id, what 
 	defer cut(nil)
 	far, err := s.openWay(ctx, id)
 	if err != nil {
-		wire.FailWith(w, fmt.Errorf("%s on host %s: %w", what, a.Hosts.Name(node), err))
-		return
+		return fmt.Errorf("%s on host %s: %w", what, a.Hosts.Name(node), err)
 	}
 	s.preconnect(ctx)
 	s.spare.Go(func() {
@@ -72,6 +66,7 @@ func (a *Streams) serveWay(w http.ResponseWriter, c *fleet.Call, node, id, what 
 		}
 	})
 	wire.ServeRaw(ctx, w, far, a.Local.Buffers)
+	return nil
 }
 
 func (s *Stream) openWay(ctx context.Context, id string) (io.ReadWriteCloser, error) {

@@ -21,13 +21,12 @@ import (
 const decideTimeout = 30 * time.Second
 
 // moveVolume plans a move, and begins it.
-func (a *Volumes) moveVolume(w http.ResponseWriter, c *fleet.Call) {
+func (a *Volumes) moveVolume(w http.ResponseWriter, c *fleet.Call) error {
 	var r protocol.VolumeMoveRequest
 	body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&r); err != nil && err != io.EOF {
-		wire.FailWith(w, wire.Invalid("read the request: %s", err))
-		return
+		return wire.Invalid("read the request: %s", err)
 	}
 	if r.DryRun {
 		c.Request = c.WithContext(fleet.AsDryRun(c.Context()))
@@ -42,10 +41,10 @@ func (a *Volumes) moveVolume(w http.ResponseWriter, c *fleet.Call) {
 		plan.ID, err = a.BeginMove(c.Context(), plan.Start)
 	}
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	wire.Reply(w, http.StatusOK, plan.MovePlan)
+	return nil
 }
 
 // BeginMove proposes a move that [Volumes.PlanMove] has planned, and returns its ID. It goes on if ctx ends.
@@ -79,7 +78,7 @@ func (a *Volumes) findMovable(ctx context.Context, name string) (*ledger.Object,
 }
 
 // cancelMove ends a move that has not arrived, also one that a container or a drain has begun.
-func (a *Volumes) cancelMove(w http.ResponseWriter, c *fleet.Call) {
+func (a *Volumes) cancelMove(w http.ResponseWriter, c *fleet.Call) error {
 	o, err := a.findMovable(c.Context(), c.Ref)
 	if err == nil && o.Transfer == nil {
 		err = &ledger.Refusal{Code: ledger.Conflict, Message: "volume " + o.Name + " is not moving: it is on host " + a.Hosts.Name(o.Home)}
@@ -90,19 +89,18 @@ func (a *Volumes) cancelMove(w http.ResponseWriter, c *fleet.Call) {
 		_, err = a.Decide(c.Context(), ledger.Command{AbortTransfer: &ledger.AbortTransfer{Volume: o.Name, Transfer: t.ID, Reason: ledger.AbortCancelled, Why: "the move was cancelled"}})
 	}
 	if err != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(err))
-		return
+		return a.CallVolumes(c).InRefusal(err)
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // showMove says where a volume is, and how far its move has come.
-func (a *Volumes) showMove(w http.ResponseWriter, c *fleet.Call) {
+func (a *Volumes) showMove(w http.ResponseWriter, c *fleet.Call) error {
 	names := a.CallVolumes(c)
 	o, err := a.findMovable(c.Context(), c.Ref)
 	if err != nil {
-		wire.FailWith(w, names.InRefusal(err))
-		return
+		return names.InRefusal(err)
 	}
 	m := protocol.Move{Host: a.Hosts.Name(o.Home)}
 	if t, was := o.Transfer, o.Transferred; t != nil {
@@ -129,4 +127,5 @@ func (a *Volumes) showMove(w http.ResponseWriter, c *fleet.Call) {
 		}
 	}
 	wire.Reply(w, http.StatusOK, m)
+	return nil
 }

@@ -12,13 +12,12 @@ import (
 )
 
 // explainAbsence completes and sends the explanation of a container for which no engine answers.
-func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *protocol.Explanation, t ledger.Target, away *fleet.Absence) {
+func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *protocol.Explanation, t ledger.Target, away *fleet.Absence) error {
 	p := t.Placement
 	x.Verdict, x.Host = protocol.VerdictLater, ""
 	switch {
 	case away.IsLost && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.Members(c.Ref)) > 0 }):
-		wire.FailWith(w, away.Refusal) // the client then asks for the job that has this name
-		return
+		return away.Refusal // the client then asks for the job that has this name
 	case away.IsLost:
 		x.Verdict, x.Says = protocol.VerdictNever, "It cannot run, because "+away.Says+"."
 	case p.Rests():
@@ -30,6 +29,7 @@ func (a *Explainer) explainAbsence(w http.ResponseWriter, c *fleet.Call, x *prot
 	}
 	a.explainFailover(c, x, t)
 	wire.Reply(w, http.StatusOK, x)
+	return nil
 }
 
 // explainSilence ends a sentence with the reason why no engine answers for a container, and adds one for each way out.
@@ -53,7 +53,7 @@ func (a *Explainer) explainSilence(t ledger.Target, away *fleet.Absence) string 
 // explainLeftover says why a displaced container is kept.
 func explainLeftover(l *ledger.Ledger, p *ledger.Placement) string {
 	what := "Another container has replaced it"
-	if d := l.RecordOf(ledger.Target{Container: p.Container, Placement: p}); d != nil && d.GivenUp {
+	if d := l.DisplacedEntry(ledger.Target{Container: p.Container, Placement: p}); d != nil && d.GivenUp {
 		what = "It is the old " + d.Name + ", which was given up"
 	} else if d != nil {
 		what = "It is the old " + d.Name + ", which was replaced"

@@ -21,24 +21,23 @@ import (
 const createGap = 3 * time.Second
 
 // listJobs lists the jobs that the caller sees. It asks no host.
-func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.readJobs(c); err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	jobs, caller := a.Jobs(a.Sight(c)), a.Who(c).Name
 	for i := range jobs {
 		jobs[i].Own = new(jobs[i].User == caller)
 	}
 	wire.Reply(w, http.StatusOK, jobs)
+	return nil
 }
 
 // inspectJob answers with one job and its members.
-func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	isCurrent, err := a.readJobs(c)
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	sees, running := a.Sight(c), standing.Running(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
@@ -56,14 +55,14 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) {
 		return job
 	})
 	if len(job.Members) == 0 {
-		wire.Fail(w, http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
-		return
+		return wire.Refusef(http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
 	}
 	if wire.ParseBool(c.URL.Query().Get(protocol.QueryDetails)) {
 		a.addDetails(c.Context(), job.Members)
 	}
 	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)
+	return nil
 }
 
 // readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.
@@ -113,16 +112,16 @@ type jobsView struct {
 	progress  *ledger.Progress
 	awaiting  map[ledger.JobKey][]string     // see [ledger.Ledger.Awaiting]
 	members   map[string][]*ledger.Placement // by job, sorted by index
-	lost      map[*ledger.Placement]*ledger.Lost
+	lost      map[*ledger.Placement]*ledger.Record
 	standings *standing.View
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
 	v := &jobsView{ledger: l, gate: l.GateAt(time.Now()), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
-		lost: map[*ledger.Placement]*ledger.Lost{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: standing.NewView(l, nil, time.Now())}
-	lost := l.LostPlacements()
+		lost: map[*ledger.Placement]*ledger.Record{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: standing.NewView(l, nil, time.Now())}
+	lost := l.Records(ledger.Lost)
 	for i := range lost {
-		p := &lost[i].Placement
+		p := lost[i].Placement
 		if p.Job == nil {
 			continue
 		}
@@ -168,7 +167,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		job.Failed += len(lacking)
 		givenUp := fmt.Sprintf("%s was given up: the same submit with --name %s adds it again", protocol.MemberName(name, lacking[0]), name)
 		if copies := v.ledger.LastCopiesNamed(protocol.MemberName(name, lacking[0])); len(copies) > 0 && copies[0].Placement.Owner == job.User {
-			givenUp += ` without its files; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(&copies[0].Placement) + `"`
+			givenUp += ` without its files; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(copies[0].Placement) + `"`
 		}
 		job.Note = strings.TrimPrefix(job.Note+"; "+givenUp, "; ")
 	}
@@ -226,7 +225,7 @@ func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
 		m.Started = p.Woke
 	}
 	if lost && p.End == nil && p.State() == ledger.StateHolding { // it ran until then
-		m.Started, m.Ended = p.Woke, loss.At
+		m.Started, m.Ended = p.Woke, loss.Since
 	}
 	if p.Gang() != nil {
 		m.Why = v.explainInGang(p, m.State)

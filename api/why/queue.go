@@ -32,8 +32,9 @@ type Waiter struct {
 type waitReasons struct{ owner, others string }
 
 // listQueue lists the containers that wait for room, the next one first.
-func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
 	wire.Reply(w, http.StatusOK, a.LineFor(c, a.Line()))
+	return nil
 }
 
 // LineFor returns the line without the names that the caller may not see.

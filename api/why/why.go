@@ -31,27 +31,26 @@ func never(hosts []protocol.HostReason) bool {
 const shownInWay = 3
 
 // explainContainer says why a container runs where it does, or why it waits.
-func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error {
 	c.Request = c.WithContext(fleet.AsDryRun(c.Context()))
-	t, away, ok := a.LookupToRead(w, c)
-	if ok && away == nil && !t.Placement.HasTurn() {
-		t, away, ok = a.ReachToRead(w, c, t)
-	}
-	if !ok {
-		return
+	t, away := c.Container.Target, (*fleet.Absence)(nil)
+	if c.Container.Is(ledger.Lost) || !t.Placement.HasTurn() {
+		r, err := a.ReachToRead(c, t)
+		if err != nil {
+			return err
+		}
+		t, away = r.Target, r.Away
 	}
 	p := t.Placement
 	if p == nil {
-		wire.Fail(w, http.StatusConflict, "container %s was created with plain docker on host %s, so the cluster has not scheduled it", t.Name, a.Hosts.Name(t.Node))
-		return
+		return wire.Refusef(http.StatusConflict, "container %s was created with plain docker on host %s, so the cluster has not scheduled it", t.Name, a.Hosts.Name(t.Node))
 	}
 	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Size: new(wish.CountRequested(&p.Request)), Hosts: []protocol.HostReason{}}
 	if x.Verdict = protocol.VerdictLater; !p.Rests() {
 		x.Verdict, x.Host = protocol.VerdictNow, a.Hosts.Name(p.Node)
 	}
 	if away != nil && (away.IsLost || !p.IsMigrating()) {
-		a.explainAbsence(w, c, &x, t, away)
-		return
+		return a.explainAbsence(w, c, &x, t, away)
 	}
 	if p.IsMigrating() {
 		if p.IsFailingOver() {
@@ -61,7 +60,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 			x.Says = a.explainMove(c.Context(), p)
 		}
 		wire.Reply(w, http.StatusOK, x)
-		return
+		return nil
 	}
 	now, sees := time.Now(), a.Sight(c)
 	if !p.Waits() {
@@ -86,7 +85,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
 		a.explainFailover(c, &x, t)
 		wire.Reply(w, http.StatusOK, x)
-		return
+		return nil
 	}
 	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -156,6 +155,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
+	return nil
 }
 
 // describeWants returns what a request asks for, in words that follow "wants".
@@ -321,7 +321,7 @@ func shownName(p *ledger.Placement, sees func(owner string) bool) string {
 }
 
 // explainCreate says where a new container could run. The body is that of a create.
-func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
+func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 	var r *ledger.Reserve
 	c.Request = c.WithContext(fleet.AsDryRun(fleet.WithLookups(c.Context())))
 	c.Header.Set("Content-Type", wire.TypeJSON)
@@ -335,12 +335,10 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		r, err = a.containers.DraftReservation(c, body)
 	}
 	if err != nil {
-		wire.FailWith(w, err)
-		return
+		return err
 	}
 	if wire.ParseBool(c.URL.Query().Get("check")) {
-		a.checkCreate(w, c, r)
-		return
+		return a.checkCreate(w, c, r)
 	}
 	sees := a.Sight(c)
 	way, queued := a.findNewWayOut(c, r)
@@ -385,20 +383,21 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)
 	wire.Reply(w, http.StatusOK, x)
+	return nil
 }
 
 // checkCreate answers with the ledger's refusal of a reservation, or with an empty explanation.
-func (a *Explainer) checkCreate(w http.ResponseWriter, c *fleet.Call, r *ledger.Reserve) {
+func (a *Explainer) checkCreate(w http.ResponseWriter, c *fleet.Call, r *ledger.Reserve) error {
 	for _, h := range a.Hosts.All() {
 		if a.Cfg.Alive(h.ID) {
 			r.Candidates = append(r.Candidates, h.ID)
 		}
 	}
 	if refusal := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckReserve(r, time.Now()) }); refusal != nil {
-		wire.FailWith(w, a.CallVolumes(c).InRefusal(refusal))
-		return
+		return a.CallVolumes(c).InRefusal(refusal)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Explanation{Hosts: []protocol.HostReason{}})
+	return nil
 }
 
 // nameVolumes gives volumes the names by which the caller knows them.

@@ -27,9 +27,9 @@ func Fail(w http.ResponseWriter, status int, format string, args ...any) {
 
 // FailWith answers with an error, its status and its kind. The message leaves out what an [Audience] may not see.
 func FailWith(w http.ResponseWriter, err error) {
-	status, kind := http.StatusServiceUnavailable, protocol.Kind("")
+	status, kind := StatusFor(err), protocol.Kind("")
 	if refusal := ledger.RefusalIn(err); refusal != nil {
-		status, kind, err = StatusOf(refusal), protocol.Kind(refusal.Code), refusal
+		kind, err = protocol.Kind(refusal.Code), refusal
 		switch refusal.Code {
 		case ledger.Busy:
 			w.Header().Set(HeaderBusy, "1")
@@ -39,7 +39,7 @@ func FailWith(w http.ResponseWriter, err error) {
 			}
 		}
 	} else if refused, ok := errors.AsType[*StatusError](err); ok {
-		status, kind = refused.Status, refused.Kind
+		kind = refused.Kind
 	} else if none, ok := errors.AsType[*consensus.NoLeaderError](err); ok && none.LacksQuorum() {
 		err = fmt.Errorf(`%w: see "ddocker raft peers"`, err)
 	} else if ok {
@@ -83,6 +83,22 @@ func StatusOf(refusal *ledger.Refusal) int {
 
 // HeaderBusy marks a refusal after which the request may succeed in another place.
 const HeaderBusy = "Ddocker-Busy"
+
+// Refusef returns a refusal with a status of its own.
+func Refusef(status int, format string, args ...any) error {
+	return &StatusError{Status: status, Message: fmt.Sprintf(format, args...)}
+}
+
+// StatusFor returns the status with which [FailWith] answers an error.
+func StatusFor(err error) int {
+	if refusal := ledger.RefusalIn(err); refusal != nil {
+		return StatusOf(refusal)
+	}
+	if refused, ok := errors.AsType[*StatusError](err); ok {
+		return refused.Status
+	}
+	return http.StatusServiceUnavailable
+}
 
 // Invalid returns the refusal of a request that makes no sense: status 400.
 func Invalid(format string, args ...any) error {

@@ -106,7 +106,7 @@ type Deposit struct {
 // ofBackups reports whether the command has something of the backups of containers.
 func (c *Command) ofBackups() bool {
 	return c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil || c.Shelve != nil || c.Reserve != nil && c.Reserve.Backup != 0 ||
-		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil })
+		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Backup != nil })
 }
 
 // ofPauses reports whether the command has something of backups that pause.
@@ -117,7 +117,7 @@ func (c *Command) ofPauses() bool {
 	case c.Deposit != nil && c.Deposit.Copy != nil:
 		return c.Deposit.Copy.Paused != 0 || c.Deposit.Copy.NoPause != ""
 	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil && lost.Placement.Backup.Pause })
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Backup != nil && lost.Placement.Backup.Pause })
 	}
 	return c.Reserve != nil && (c.Reserve.Pause || len(c.Reserve.VolumePauses) > 0)
 }

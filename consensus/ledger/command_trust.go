@@ -95,9 +95,9 @@ type Forget struct {
 	Backup bool `json:"backup,omitempty"`
 }
 
-// Lost is a placement whose node was removed from the cluster, or whose container has vanished from
+// LostEntry is a placement whose node was removed from the cluster, or whose container has vanished from
 // its engine. If the container comes back, its node adopts it: see [Adopt].
-type Lost struct {
+type LostEntry struct {
 	Placement Placement `json:"placement"`
 	Host      string    `json:"host"` // name of the node
 	At        time.Time `json:"at"`   // the leader's time

@@ -224,7 +224,7 @@ func (l *Ledger) verify(c *Verify) Result {
 	case old != nil && !old.IsReviving():
 		return l.replace(old.withCopy(c.Stage, mark))
 	default:
-		l.changeLost(c.Placement, func(lost *Lost) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
+		l.changeLost(c.Placement, func(lost *LostEntry) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
 	}
 	return Result{}
 }
@@ -266,7 +266,7 @@ func (l *Ledger) FindNewerCopy(p *Placement, taken, at time.Time) string {
 }
 
 // setCopiesAside records a backup that nothing renews any more. Kept is the container that its copies show.
-func (l *Ledger) setCopiesAside(kept Lost, owner string, b Backup) {
+func (l *Ledger) setCopiesAside(kept LostEntry, owner string, b Backup) {
 	id := fmt.Sprintf("%x", sha256.Sum256([]byte(b.Copy.Stage)))
 	q := &kept.Placement
 	if q.Owner != owner { // it was given away meanwhile

@@ -11,7 +11,7 @@ import (
 func TestWhatIsRememberedOfRemovedNodesIsBounded(t *testing.T) {
 	l := twoHosts(t)
 	for i := range maxLost {
-		l.lost = append(l.lost, Lost{Placement: Placement{ID: fmt.Sprint("lost", i)}})
+		l.lost = append(l.lost, LostEntry{Placement: Placement{ID: fmt.Sprint("lost", i)}})
 	}
 	for i := range maxGone {
 		l.gone = append(l.gone, Departed{ID: fmt.Sprint("gone", i)})
@@ -21,7 +21,7 @@ func TestWhatIsRememberedOfRemovedNodesIsBounded(t *testing.T) {
 		must(t, l, Command{Confirm: &Confirm{Placement: id, Container: "c" + id}})
 	}
 	must(t, l, Command{Remove: &Remove{Node: "n2"}})
-	lost, gone := l.LostPlacements(), l.Departed()
+	lost, gone := l.Records(Lost), l.Departed()
 	if len(lost) != maxLost || lost[0].Placement.ID != "lost2" || lost[maxLost-1].Placement.ID != "p2" {
 		t.Errorf("%d containers are remembered, from %s to %s", len(lost), lost[0].Placement.ID, lost[len(lost)-1].Placement.ID)
 	}
@@ -59,7 +59,7 @@ func TestWhatIsReservedOnARemovedNodeIsLostFromLevel6On(t *testing.T) {
 		must(t, l, Command{Remove: &Remove{Node: "n2"}})
 		l = restored(t, l)
 		got := ""
-		for _, lost := range l.LostPlacements() {
+		for _, lost := range l.Records(Lost) {
 			got += lost.Placement.ID
 		}
 		if got != want {
@@ -79,8 +79,8 @@ func TestWhatMovesFromARemovedNodeToARemovedNodeIsLost(t *testing.T) {
 		if node > 0 {
 			must(t, l, Command{Remove: &Remove{Node: fmt.Sprint("n", node)}})
 		}
-		if l = restored(t, l); len(l.LostPlacements()) != want {
-			t.Errorf("without %d nodes %d placements are lost, want %d", node, len(l.LostPlacements()), want)
+		if l = restored(t, l); len(l.Records(Lost)) != want {
+			t.Errorf("without %d nodes %d placements are lost, want %d", node, len(l.Records(Lost)), want)
 		}
 	}
 }
@@ -92,17 +92,17 @@ func TestAReservationThatIsLostIsFoundByItsNameAndID(t *testing.T) {
 	must(t, l, Command{Reserve: &Reserve{Placement: id, Name: "web", Candidates: []string{"n2"}}})
 	must(t, l, Command{Remove: &Remove{Node: "n2"}})
 	for _, ref := range []string{"web", id, id[:4]} {
-		if lost := l.LostNamed(ref); lost == nil || lost.Placement.ID != id {
+		if lost, refusal := l.Find(ref, Lost); refusal != nil || lost.Placement.ID != id {
 			t.Errorf("%s is %+v", ref, lost)
 		}
 	}
 	for _, o := range []Outsider{{ID: "c1", Name: "other", Created: start()}, {ID: "c1", Name: "web", Created: start().Add(1)}} {
-		if must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{o}}}); len(l.LostPlacements()) != 1 {
+		if must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{o}}}); len(l.Records(Lost)) != 1 {
 			t.Errorf("%+v is taken for the lost container", o)
 		}
 	}
 	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{{ID: "c1", Name: "web", Created: start().Add(-1)}}}})
-	if len(l.LostPlacements()) != 0 {
+	if len(l.Records(Lost)) != 0 {
 		t.Error("the container is still lost though its machine has joined again")
 	}
 }

@@ -90,8 +90,8 @@ func (l *Ledger) DisplacedIDs() map[string]bool {
 	return ids
 }
 
-// RecordOf returns the record of a displaced container, also if that was recreated since, or nil.
-func (l *Ledger) RecordOf(t Target) *Displaced {
+// DisplacedEntry returns the record of a displaced container, also if that was recreated since, or nil.
+func (l *Ledger) DisplacedEntry(t Target) *Displaced {
 	d, p := l.DisplacedAs(t.Container), t.Placement
 	if d != nil || p == nil || len(p.Was) == 0 {
 		return d
@@ -108,7 +108,7 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 	if !l.IsDisplaced(t.Container) {
 		return nil
 	}
-	owners, d := map[string]string{}, l.RecordOf(t)
+	owners, d := map[string]string{}, l.DisplacedEntry(t)
 	for _, name := range mounted {
 		o := l.Object(Volume, name)
 		wasRemoved := o == nil && d != nil && slices.Contains(d.Volumes, name)
@@ -145,7 +145,7 @@ func (l *Ledger) IsLeftBehind(o *Object, node string) bool {
 func (l *Ledger) NameOldUser(node, volume string) string {
 	o := l.Object(Volume, volume)
 	for t := range l.targets(node) {
-		if d := l.RecordOf(t); d != nil && slices.Contains(d.Volumes, volume) && o != nil && o.Owner == t.Owner() {
+		if d := l.DisplacedEntry(t); d != nil && slices.Contains(d.Volumes, volume) && o != nil && o.Owner == t.Owner() {
 			return t.Name
 		}
 	}
@@ -156,7 +156,7 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 // From then on their start fetches it, and their removal leaves it alone. One without a placement gets that at its [Enlist].
 func (l *Ledger) takeFromDisplaced(o *Object) {
 	for _, old := range l.Placed(o.Home) {
-		d := l.RecordOf(Target{Container: old.Container, Placement: old})
+		d := l.DisplacedEntry(Target{Container: old.Container, Placement: old})
 		if d != nil && d.IsOwn(old) && slices.Contains(d.Volumes, o.Name) && !old.uses(o) {
 			p := *old
 			p.Volumes = append(slices.Clone(old.Volumes), o.Name)
@@ -316,7 +316,7 @@ func (l *Ledger) takeGiven(container string) {
 func (l *Ledger) disown(container, successor string) {
 	l.expired = except(l.expired, func(id *string) bool { return *id == container })
 	isOld := func(was *Instance) bool { return was.ID == container }
-	l.changeLost(successor, func(p *Lost) { p.Placement.Was = except(p.Placement.Was, isOld) })
+	l.changeLost(successor, func(p *LostEntry) { p.Placement.Was = except(p.Placement.Was, isOld) })
 	if old := l.placements[successor]; old != nil {
 		p := *old
 		p.Was = except(p.Was, isOld)
@@ -345,9 +345,9 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)
 	}
-	if at := slices.IndexFunc(l.lost, func(lost Lost) bool { return lost.Placement.Container == d.Container }); at >= 0 && d.GivenUp {
+	if at := slices.IndexFunc(l.lost, func(lost LostEntry) bool { return lost.Placement.Container == d.Container }); at >= 0 && d.GivenUp {
 		lost := l.lost[at]
-		l.dropLost(func(other *Lost) bool { return other.Placement.ID == lost.Placement.ID })
+		l.dropLost(func(other *LostEntry) bool { return other.Placement.ID == lost.Placement.ID })
 		l.setBackupAside(&lost)
 	}
 	return Result{}

@@ -37,7 +37,7 @@ func (l *Ledger) MayEnlist(container string) bool {
 	if p := l.PlacementOf(container); p != nil && (p.Container == container || p.IsMigrating()) {
 		return false
 	}
-	isLost := slices.ContainsFunc(l.lost, func(p Lost) bool { return p.Placement.Container == container })
+	isLost := slices.ContainsFunc(l.lost, func(p LostEntry) bool { return p.Placement.Container == container })
 	return l.level >= level16 && l.given[container] != "" && !isLost
 }
 

@@ -171,7 +171,7 @@ func (l *Ledger) GapOfState(p *Placement) Gap {
 	if p.Failover == 0 {
 		return GapOff
 	}
-	lost := cmp.Or(l.findLost(p.ID), &Lost{})
+	lost := cmp.Or(l.findLost(p.ID), &LostEntry{})
 	switch {
 	case p.Displaced, lost.Quiet:
 		return GapGivenUp
@@ -373,7 +373,7 @@ func (l *Ledger) PlacementOrLost(id string) *Placement {
 }
 
 // findLost returns the record of a placement that is lost, or nil.
-func (l *Ledger) findLost(id string) *Lost {
+func (l *Ledger) findLost(id string) *LostEntry {
 	for i := 0; l.placements[id] == nil && id != "" && i < len(l.lost); i++ {
 		if l.lost[i].Placement.ID == id {
 			return &l.lost[i]

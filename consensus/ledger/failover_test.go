@@ -211,7 +211,7 @@ func TestTheNetworksOfAContainerThatWasGivenUpFollowTheirOwner(t *testing.T) {
 	s := playFailover(t, "define network front home=n1 owner=kim; reserve p db on=n1 net=front owner=kim; confirm p c;"+
 		"backup p 60; entrust p to=n2; deposit p; displace p")
 	s.ledger.chownLost(&Chown{From: "kim", To: "lee"}, gift{}, s.at)
-	if networks := s.ledger.LastCopies()[0].Networks; networks[0].Owner != "lee" {
+	if networks := s.ledger.findLost(s.ledger.LastCopies()[0].Key()).Networks; networks[0].Owner != "lee" {
 		t.Errorf("they are %+v", networks)
 	}
 }

@@ -130,7 +130,7 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 func TestAGangThatEndsWithRank0NeedsLevel22(t *testing.T) {
 	job := &Job{Name: "g", Index: 1, Gang: &Gang{Size: 2, EndsWithRank0: true}}
 	restored := &Inherit{}
-	restored.Containers = []Lost{{Placement: Placement{Job: job}}}
+	restored.Containers = []LostEntry{{Placement: Placement{Job: job}}}
 	for _, c := range []Command{{Reserve: &Reserve{Job: job}}, {Inherit: restored}} {
 		if c.Since() != level22 {
 			t.Errorf("%+v is of version %d", c, c.Since())
@@ -258,7 +258,7 @@ func drawGangStep(t *rapid.T, l *Ledger, g Gang) Command {
 	id := fmt.Sprint("g", rank)
 	flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
 	p := l.Placement(id)
-	lost := slices.IndexFunc(l.lost, func(lost Lost) bool { return lost.Placement.ID == id && lost.Placement.IsMade() })
+	lost := slices.IndexFunc(l.lost, func(lost LostEntry) bool { return lost.Placement.ID == id && lost.Placement.IsMade() })
 	switch {
 	case p == nil && lost >= 0:
 		was := l.lost[lost].Placement

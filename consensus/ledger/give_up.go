@@ -50,8 +50,8 @@ func (l *Ledger) giveUp(c *Displace) Result {
 	return Result{}
 }
 
-func (l *Ledger) giveUpLost(lost Lost, volumes bool) {
-	l.dropLost(func(other *Lost) bool { return other.Placement.ID == lost.Placement.ID })
+func (l *Ledger) giveUpLost(lost LostEntry, volumes bool) {
+	l.dropLost(func(other *LostEntry) bool { return other.Placement.ID == lost.Placement.ID })
 	if lost.Placement.IsMade() {
 		l.leaveContainer(lost, volumes)
 	} else { // its host removes it, unless it was used
@@ -83,17 +83,17 @@ func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
 		l.expired = newest(append(l.expired, p.Container))
 		return
 	}
-	l.leaveContainer(Lost{Placement: *p, Host: l.nodeName(p.Node)}, volumes)
+	l.leaveContainer(LostEntry{Placement: *p, Host: l.nodeName(p.Node)}, volumes)
 	if !p.Rests() {
 		l.holdPlace(p.Container, p.Node, p.Grant)
 	}
 }
 
 // leaveContainer displaces the container of a placement that has ended, and keeps its backup.
-func (l *Ledger) leaveContainer(lost Lost, volumes bool) {
+func (l *Ledger) leaveContainer(lost LostEntry, volumes bool) {
 	p := &lost.Placement
 	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.Volumes, GivenUp: true}
-	if earlier := l.RecordOf(Target{Container: p.Container, Placement: p}); earlier != nil {
+	if earlier := l.DisplacedEntry(Target{Container: p.Container, Placement: p}); earlier != nil {
 		d.Name, d.Volumes = earlier.Name, earlier.Volumes // it keeps the name that it has got
 		if l.KeepsTransfers() {
 			d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, p.Volumes))))
@@ -132,8 +132,8 @@ func ServiceOf(labels map[string]string) string {
 }
 
 // Predecessors yields the containers that were given up and whose anonymous volumes their services still need, newest first,
-// with their owners.
-func (l *Ledger) Predecessors(yield func(d *Displaced, owner string) bool) {
+// each with [ServiceOf] its labels.
+func (l *Ledger) Predecessors(yield func(r Record, service string) bool) {
 	for i := range slices.Backward(l.displaced) {
 		d := &l.displaced[i]
 		if d.Service == "" {
@@ -142,10 +142,10 @@ func (l *Ledger) Predecessors(yield func(d *Displaced, owner string) bool) {
 		owner := l.given[d.Container]
 		if p := l.PlacementOf(d.Container); p != nil {
 			owner = p.Owner
-		} else if lost := l.LostNamed(d.Container); lost != nil {
-			owner = lost.Placement.Owner
+		} else if lost, refusal := l.Find(d.Container, Lost); refusal == nil {
+			owner = lost.Owner()
 		}
-		if owner != "" && !yield(d, owner) { // without an owner it was removed
+		if owner != "" && !yield(l.recordOfDisplaced(d, Predecessor, owner), d.Service) { // without an owner it was removed
 			return
 		}
 	}
@@ -153,16 +153,16 @@ func (l *Ledger) Predecessors(yield func(d *Displaced, owner string) bool) {
 
 // ListPredecessors returns an owner's [Ledger.Predecessors] for all replicas of a service, which is a result of [ServiceOf].
 // Those with the same number come first.
-func (l *Ledger) ListPredecessors(service, owner string) []*Displaced {
-	var same, others []*Displaced
+func (l *Ledger) ListPredecessors(service, owner string) []Record {
+	var same, others []Record
 	anyReplica := service[:strings.LastIndexByte(service, ' ')+1]
-	for d, of := range l.Predecessors {
+	for r, of := range l.Predecessors {
 		switch {
-		case of != owner:
-		case d.Service == service:
-			same = append(same, d)
-		case strings.HasPrefix(d.Service, anyReplica):
-			others = append(others, d)
+		case r.Owner() != owner:
+		case of == service:
+			same = append(same, r)
+		case strings.HasPrefix(of, anyReplica):
+			others = append(others, r)
 		}
 	}
 	return append(same, others...)

@@ -173,12 +173,12 @@ func goneState(b *strings.Builder, l *Ledger) {
 	for _, g := range l.gone {
 		fmt.Fprintf(b, "node %s (%s) %s at %s by %s\n", g.Name, g.ID, how[g.Left], g.At.Format(time.TimeOnly), g.By)
 	}
-	for _, p := range l.LostPlacements() {
-		if p.Missing {
+	for _, p := range l.Records(Lost) {
+		if p.Loss == MissingFromEngine {
 			fmt.Fprintf(b, "lost %s: %s, container %s, missing on host %s\n", p.Placement.ID, p.Placement.Name, p.Placement.Container, p.Host)
 			continue
 		}
-		fmt.Fprintf(b, "lost %s: %s, container %s, with host %s, which %s at %s\n", p.Placement.ID, p.Placement.Name, p.Placement.Container, p.Host, how[p.Left], p.At.Format(time.TimeOnly))
+		fmt.Fprintf(b, "lost %s: %s, container %s, with host %s, which %s at %s\n", p.Placement.ID, p.Placement.Name, p.Placement.Container, p.Host, how[p.Loss == HostLeft], p.Since.Format(time.TimeOnly))
 	}
 }
 

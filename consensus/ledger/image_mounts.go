@@ -21,7 +21,7 @@ func (l *Ledger) KeepsImageMounts() bool { return l.level >= level24 }
 func (c *Command) ofImageMounts() bool {
 	switch {
 	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return len(lost.Placement.ImageMounts) > 0 })
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return len(lost.Placement.ImageMounts) > 0 })
 	case c.Move != nil && c.Move.Beside != nil:
 		return len(c.Move.Beside.ImageMounts) > 0
 	}

@@ -12,7 +12,7 @@ func TestInheritChangesNoOwner(t *testing.T) {
 			{Define: &Define{Kind: Volume, Name: "data", Owner: owner, Home: node}},
 			{Made: &Made{Kind: Volume, Name: "data", Node: node, ID: "data"}},
 			{NameImage: &NameImage{Image: Image{Name: "app:1", ID: "sha256:1", Node: node, Owner: owner}}},
-			{Inherit: &Inherit{Things: Things{Containers: []Lost{{Placement: Placement{ID: "p1", Name: "job", Container: "c1", Owner: owner}, Host: "gpu1"}}}}},
+			{Inherit: &Inherit{Things: Things{Containers: []LostEntry{{Placement: Placement{ID: "p1", Name: "job", Container: "c1", Owner: owner}, Host: "gpu1"}}}}},
 			{Adopt: &Adopt{Node: node, Containers: []Returned{{ContainerRef: ContainerRef{"p1", "c1"}, Name: "job"}}}},
 			{Inherit: &Inherit{Things: Things{Given: map[string]string{"c2": owner}}}},
 		} {

@@ -7,7 +7,7 @@ import (
 
 // Things are containers, networks, volumes and names of images, as the records that their hosts adopt.
 type Things struct {
-	Containers []Lost       `json:"containers,omitempty"`
+	Containers []LostEntry  `json:"containers,omitempty"`
 	Objects    []LostObject `json:"objects,omitempty"`
 	Images     []LostImage  `json:"images,omitempty"`
 	// Given has the owners of containers without a placement, by their IDs.
@@ -16,7 +16,7 @@ type Things struct {
 
 // hasSpans reports whether the records have something that only level 13 can store.
 func (t *Things) hasSpans() bool {
-	return slices.ContainsFunc(t.Containers, func(c Lost) bool {
+	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool {
 		return len(c.Placement.Endpoints) > 0 || c.Placement.Muted || c.Placement.Gang() != nil
 	}) ||
 		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
@@ -24,7 +24,7 @@ func (t *Things) hasSpans() bool {
 
 // ofLevel20 reports whether the records have something that only level 20 can store.
 func (t *Things) ofLevel20() bool {
-	return slices.ContainsFunc(t.Containers, func(c Lost) bool {
+	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool {
 		p := &c.Placement
 		wasGivenUp := p.StopOwed || len(c.Networks) > 0 || p.Job != nil && len(p.Job.GivenUp) > 0
 		return wasGivenUp || p.Failover != 0 || len(p.Avoids) > 0 || p.Recreates != ""
@@ -52,7 +52,7 @@ func (l *Ledger) AllAsLost() Things {
 	t := Things{slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages), maps.Clone(l.given)}
 	for _, n := range l.Nodes() {
 		for _, p := range l.Placed(n.Node) {
-			t.Containers = append(t.Containers, Lost{Placement: *p, Host: n.Name})
+			t.Containers = append(t.Containers, LostEntry{Placement: *p, Host: n.Name})
 		}
 		t.Images = append(t.Images, l.unremovedImages(n)...)
 	}
@@ -88,7 +88,7 @@ func (l *Ledger) AllAsLost() Things {
 
 // inheritContainers remembers the containers that the ledger does not know. Of a placement that it
 // remembers, only the container changes: it may have been made anew.
-func (l *Ledger) inheritContainers(list []Lost, given map[string]string) {
+func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	all, at := slices.Clone(l.lost), map[string]int{}
 	for i := range all {
 		at[all[i].Placement.ID] = i

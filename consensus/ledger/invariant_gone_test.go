@@ -68,7 +68,7 @@ func tolds(l *Ledger) map[string]*Placement {
 func notDropped(t fataler, l *Ledger, told map[string]*Placement, c *Remove) {
 	t.Helper()
 	for id, p := range told {
-		if p.Node == c.Node && l.nodes[p.Node] == nil && !slices.ContainsFunc(l.lost, func(p Lost) bool { return p.Placement.ID == id }) {
+		if p.Node == c.Node && l.nodes[p.Node] == nil && !slices.ContainsFunc(l.lost, func(p LostEntry) bool { return p.Placement.ID == id }) {
 			t.Fatalf("placement %s was removed with its node, but is not recorded as lost", id)
 		}
 	}

@@ -80,7 +80,7 @@ func consistentMigrations(t fataler, l *Ledger) {
 			t.Fatalf("%+v is on no host, or is the placement's container", r)
 		}
 	}
-	if slices.ContainsFunc(l.lost, func(p Lost) bool { return p.Placement.IsMigrating() }) {
+	if slices.ContainsFunc(l.lost, func(p LostEntry) bool { return p.Placement.IsMigrating() }) {
 		t.Fatalf("a lost placement migrates: %+v", l.lost)
 	}
 }

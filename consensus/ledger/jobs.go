@@ -263,7 +263,7 @@ func (l *Ledger) changeJobs(next func(*Placement) *Job) {
 	for i := range l.lost {
 		p := &l.lost[i].Placement
 		if job := next(p); job != p.Job {
-			l.changeLost(p.ID, func(lost *Lost) { lost.Placement.Job = job })
+			l.changeLost(p.ID, func(lost *LostEntry) { lost.Placement.Job = job })
 		}
 	}
 }

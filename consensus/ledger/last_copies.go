@@ -5,37 +5,42 @@ import (
 	"slices"
 )
 
-// The copy of a lost container may be all that is left of its files. So it outlives the container's removal, in a [Lost]
+// The copy of a lost container may be all that is left of its files. So it outlives the container's removal, in a [LostEntry]
 // record that is not listed, until its owner starts it or removes it.
 
 // KeepsLastCopies reports whether a copy outlives the removal of its lost container.
 func (l *Ledger) KeepsLastCopies() bool { return l.level >= level16 }
 
 // keepsCopy reports whether the record must stay because of its copy, whose keeper may be out of the cluster for now.
-func (l *Ledger) keepsCopy(lost *Lost) bool {
+func (l *Ledger) keepsCopy(lost *LostEntry) bool {
 	b := lost.Placement.Backup
 	return l.KeepsLastCopies() && b != nil && b.Copy != nil
 }
 
-// LastCopies returns the lost placements that have a copy, also the removed ones, newest first. No host may have the copy now.
-func (l *Ledger) LastCopies() (list []*Lost) {
-	for i := len(l.lost) - 1; i >= 0; i-- {
-		if len(l.lost[i].Placement.Backup.Recorded()) > 0 {
-			list = append(list, &l.lost[i])
+// LastCopies returns the lost and removed containers that have a copy, newest first. No host may have the copy now.
+func (l *Ledger) LastCopies() (list []Record) {
+	for lost := range l.newestLost() {
+		if len(lost.Placement.Backup.Recorded()) > 0 {
+			list = append(list, lost.Record())
 		}
 	}
 	return list
 }
 
 // LastCopiesNamed returns those of [Ledger.LastCopies] that have the name or the ID.
-func (l *Ledger) LastCopiesNamed(ref string) []*Lost {
-	return slices.DeleteFunc(l.LastCopies(), func(lost *Lost) bool { return !lost.isNamed(ref) })
+func (l *Ledger) LastCopiesNamed(ref string) (list []Record) {
+	for lost := range l.newestLost() {
+		if lost.isNamed(ref) && len(lost.Placement.Backup.Recorded()) > 0 {
+			list = append(list, lost.Record())
+		}
+	}
+	return list
 }
 
 // CopyRef returns what selects the copy of a placement, which may be lost, in a command: the name, or the ID if the name
 // may mean another container.
 func (l *Ledger) CopyRef(p *Placement) string {
-	isNamesake := func(other *Lost) bool { return other.Placement.ID != p.ID }
+	isNamesake := func(other Record) bool { return other.Placement.ID != p.ID }
 	if l.names[p.Name] == p.ID || !l.NameHeld(p.Name) && !p.isUnusedCopy() && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
 		return p.Name
 	}
@@ -70,7 +75,7 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 	}
 	users := l.UsersOf(o)
 	for _, lost := range l.LastCopies() { // it may have been given up
-		if p := &lost.Placement; p.Node == o.Home && p.Backup.Copy.Index > o.Index {
+		if p := lost.Placement; p.Node == o.Home && p.Backup.Copy.Index > o.Index {
 			users = append(users, p)
 		}
 	}
@@ -89,9 +94,9 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 // FindCopyInProject returns a lost placement with a copy that is listed, and in the same compose project as p, or nil.
 func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 	for _, lost := range l.LastCopies() {
-		mate := &lost.Placement
+		mate := lost.Placement
 		isMate := p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner
-		if isMate && !lost.Quiet && l.CopyOf(mate) != nil {
+		if isMate && lost.Is(Lost) && l.CopyOf(mate) != nil {
 			return mate
 		}
 	}
@@ -102,7 +107,7 @@ func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 func (l *Ledger) CopiesByVolume() map[*Object]*Placement {
 	all := l.BackedUp()
 	for _, lost := range slices.Backward(l.LastCopies()) { // the newest one counts
-		all = append(all, &lost.Placement)
+		all = append(all, lost.Placement)
 	}
 	copies := map[*Object]*Placement{}
 	for _, p := range all {

@@ -9,8 +9,8 @@ import (
 func TestTheLimitOnLostContainersForgetsNoCopy(t *testing.T) {
 	l := New()
 	l.level = level16
-	l.addLost(Lost{Placement: Placement{ID: "copied", Backup: &Backup{Copy: &Copy{}}}, Quiet: true})
-	others := make([]Lost, maxLost+1)
+	l.addLost(LostEntry{Placement: Placement{ID: "copied", Backup: &Backup{Copy: &Copy{}}}, Quiet: true})
+	others := make([]LostEntry, maxLost+1)
 	for i := range others {
 		others[i].Placement.ID = strconv.Itoa(i)
 	}
@@ -55,7 +55,7 @@ func TestACopyOutlivesOnlyARemovalThatNobodyHasAskedFor(t *testing.T) {
 			release.Placement, release.Node = "p1", "n1"
 			apply(Command{Release: &release})
 		}
-		if copies, listed := s.ledger.LastCopies(), s.ledger.LostPlacements(); (len(copies) == 1) != c.stays || len(listed) > 0 {
+		if copies, listed := s.ledger.LastCopies(), s.ledger.Records(Lost); (len(copies) == 1) != c.stays || len(listed) > 0 {
 			t.Errorf("%s: %d copies stay, and %d containers are listed as lost", name, len(copies), len(listed))
 		}
 	}

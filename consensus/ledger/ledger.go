@@ -43,7 +43,7 @@ type Ledger struct {
 	level      int        // see Level
 	users      map[string]*User
 	keys       map[string]string // name of the user by hash of the key
-	lost       []Lost            // oldest first; replaced, never modified
+	lost       []LostEntry       // oldest first; replaced, never modified
 	gone       []Departed        // oldest first; replaced, never modified
 	rotations  []Rotation        // oldest first; replaced, never modified
 	origins    []Origin          // oldest first; replaced, never modified

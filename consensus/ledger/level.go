@@ -169,7 +169,7 @@ func (l *Ledger) TellsFirewall(n *Node) bool { return max(l.level, n.Speaks) >= 
 func (c *Command) ofLevel22() bool {
 	switch {
 	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Job.ofLevel22() || lost.Placement.End.hasFigures() })
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Job.ofLevel22() || lost.Placement.End.hasFigures() })
 	case c.Reserve != nil:
 		return c.Reserve.Job.ofLevel22()
 	case c.Rest != nil:

@@ -17,12 +17,12 @@ func (l *Ledger) miss(c *Miss) Result {
 	if n == nil || n.Storage != c.Was {
 		return refuse(Conflict, "the report of node %s changes a state that the ledger does not have", c.Node)
 	}
-	var lost []Lost
+	var lost []LostEntry
 	for _, ref := range c.Containers {
 		if p := l.placements[ref.Placement]; p != nil && p.Node == c.Node && p.Container == ref.Container && p.Presence() != PresenceMoving && !l.fallBack(p) {
 			p = l.endLost(p, missingWords)
 			l.releaseLost(p)
-			lost = append(lost, Lost{Placement: *p, Host: n.Name, At: l.at.UTC(), Missing: true, Quiet: !p.IsMade()})
+			lost = append(lost, LostEntry{Placement: *p, Host: n.Name, At: l.at.UTC(), Missing: true, Quiet: !p.IsMade()})
 		}
 	}
 	l.addLost(lost...)
@@ -57,20 +57,20 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		}
 		p = l.endLost(p, missingWords)
 		l.releaseLost(p)
-		l.addLost(Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
+		l.addLost(LostEntry{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
 		return Result{}
 	case p == nil && !c.Unseen && !c.Expired: // the holder has seen the removal after all
-		l.dropLost(func(p *Lost) bool {
+		l.dropLost(func(p *LostEntry) bool {
 			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement, c)
 		})
-		l.changeLost(c.Placement, func(p *Lost) {
+		l.changeLost(c.Placement, func(p *LostEntry) {
 			if c.Unasked && p.Placement.Node == c.Node && p.Placement.IsMade() { // only its copy is left
 				p.Quiet, p.Placement.Turn = true, nil
 			}
 		})
 	case !p.IsMade() || p.Node != c.Node || c.Expired:
 	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
-		removed := Lost{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
+		removed := LostEntry{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.Turn, removed.Placement.Migration = nil, nil
 		if l.KeepsDeletions() { // a prune takes them next
 			removed.Networks = l.copyNetworks(p)
@@ -94,7 +94,7 @@ func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
 }
 
 // addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten.
-func (l *Ledger) addLost(lost ...Lost) {
+func (l *Ledger) addLost(lost ...LostEntry) {
 	if len(lost) == 0 {
 		return
 	}
@@ -103,17 +103,17 @@ func (l *Ledger) addLost(lost ...Lost) {
 		return
 	}
 	kept := map[string]bool{}
-	for _, p := range bounded(slices.Clone(except(l.lost, l.keepsCopy)), maxLost, func(p *Lost) bool { return p.Quiet }) {
+	for _, p := range bounded(slices.Clone(except(l.lost, l.keepsCopy)), maxLost, func(p *LostEntry) bool { return p.Quiet }) {
 		kept[p.Placement.ID] = true
 	}
-	l.dropLost(func(p *Lost) bool { return !kept[p.Placement.ID] && !l.keepsCopy(p) })
+	l.dropLost(func(p *LostEntry) bool { return !kept[p.Placement.ID] && !l.keepsCopy(p) })
 }
 
-func (l *Ledger) dropLost(drop func(*Lost) bool) { l.lost = except(l.lost, drop) }
+func (l *Ledger) dropLost(drop func(*LostEntry) bool) { l.lost = except(l.lost, drop) }
 
 // changeLost changes the record of a lost placement, if there is one.
-func (l *Ledger) changeLost(placement string, change func(*Lost)) {
-	if at := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == placement }); at >= 0 {
+func (l *Ledger) changeLost(placement string, change func(*LostEntry)) {
+	if at := slices.IndexFunc(l.lost, func(p LostEntry) bool { return p.Placement.ID == placement }); at >= 0 {
 		l.lost = slices.Clone(l.lost)
 		change(&l.lost[at])
 	}
@@ -172,7 +172,7 @@ func (l *Ledger) adopt(c *Adopt) Result {
 	if len(c.Copies) > 0 {
 		l.adoptCopies(c.Node, c.Copies)
 	}
-	lost := make(map[string]*Lost, len(l.lost))
+	lost := make(map[string]*LostEntry, len(l.lost))
 	for i := range l.lost {
 		lost[l.lost[i].Placement.ID] = &l.lost[i]
 	}
@@ -189,7 +189,7 @@ func (l *Ledger) adopt(c *Adopt) Result {
 			adopted[r.Placement] = true
 		}
 	}
-	l.dropLost(func(p *Lost) bool { return adopted[p.Placement.ID] })
+	l.dropLost(func(p *LostEntry) bool { return adopted[p.Placement.ID] })
 	return Result{}
 }
 
@@ -317,25 +317,25 @@ func (l *Ledger) clashes(n *Node, g *sched.Grant) bool {
 }
 
 // RememberedPlacements returns all lost placements, oldest first, also those that are not listed.
-func (l *Ledger) RememberedPlacements() []Lost { return l.lost }
+func (l *Ledger) RememberedPlacements() []LostEntry { return l.lost }
 
 // Missing is what is listed as lost on a host.
 type Missing struct {
-	Containers []Lost
+	Containers []Record
 	Volumes    []*Object
 }
 
 // MissingByHost returns the lost containers and volumes by the names of their hosts. It leaves out caches.
 func (l *Ledger) MissingByHost() map[string]Missing {
 	all := map[string]Missing{}
-	for _, p := range l.LostPlacements() {
+	for _, p := range l.Records(Lost) {
 		m := all[p.Host]
 		m.Containers = append(m.Containers, p)
 		all[p.Host] = m
 	}
 	for _, o := range l.LostVolumes() {
 		if m := all[o.Host]; !o.Object.Cache {
-			m.Volumes = append(m.Volumes, &o.Object)
+			m.Volumes = append(m.Volumes, o.Object)
 			all[o.Host] = m
 		}
 	}

@@ -56,16 +56,6 @@ func (l *Ledger) setLostObjects(list []LostObject) {
 	}
 }
 
-// LostVolumes returns what [Ledger.LostVolume] returns for all names, oldest first.
-func (l *Ledger) LostVolumes() (list []*LostObject) {
-	for i := range l.lostObjects {
-		if o := &l.lostObjects[i]; l.LostVolume(o.Object.Name) == o {
-			list = append(list, o)
-		}
-	}
-	return list
-}
-
 // VolumeNamed returns the volume that holds the name, also if it is lost, or nil.
 func (l *Ledger) VolumeNamed(name string) *Object {
 	if lost := l.LostVolume(name); lost != nil {
@@ -81,19 +71,19 @@ func (l *Ledger) VolumeMissing(name, user string) *Refusal {
 	if lost == nil || lost.Object.Cache && lost.Object.Owner == user {
 		return nil
 	}
-	return l.ExplainLost(lost, user)
+	return l.ExplainLost(lost.Record(), user)
 }
 
 // ExplainLost returns the refusal that tells a user where a lost volume is, and what can be done.
-func (l *Ledger) ExplainLost(o *LostObject, user string) *Refusal {
+func (l *Ledger) ExplainLost(o VolumeRecord, user string) *Refusal {
 	where, wait := "is missing on host "+o.Host+", whose Docker Engine runs without it", `wait until an admin has brought it back (see "ddocker doctor")`
 	if l.NodeNamed(o.Host) == nil {
 		where, wait = "is on host "+o.Host+", which is no longer in the cluster", "wait until that host has joined again"
 	}
 	backup := ""
-	if own := l.AdviseOwnBackup(&o.Object); own != "" {
+	if own := l.AdviseOwnBackup(o.Object); own != "" {
 		backup = own + ". Otherwise "
-	} else if p := l.CopiesByVolume()[&o.Object]; p != nil && (p.Owner == user || l.RoleOf(user) == Admin) {
+	} else if p := l.CopiesByVolume()[o.Object]; p != nil && (p.Owner == user || l.RoleOf(user) == Admin) {
 		backup = fmt.Sprintf("the backup of container %s has its files, and %s. Otherwise ", p.Name, l.AdviseRestore(p))
 	} else if p != nil {
 		backup = "another user's backup has its files: ask an admin. Otherwise "
@@ -207,8 +197,11 @@ func (l *Ledger) dropLostObjects(refs []LostRef) {
 		drop[ref] = true
 	}
 	var copies []LostObject
-	for _, lost := range l.LastVolumeCopies() {
-		if o, b := &lost.Object, lost.Object.Backup; drop[lost.Ref()] && l.Object(Volume, o.Name).BackupRecord().inStage(b.Copy.Stage) == nil {
+	for _, lost := range slices.Backward(l.lostObjects) {
+		if !lost.hasCopy() || !drop[lost.Ref()] {
+			continue
+		}
+		if o, b := &lost.Object, lost.Object.Backup; l.Object(Volume, o.Name).BackupRecord().inStage(b.Copy.Stage) == nil {
 			copies = append(copies, l.asLastCopy(o, b.Copy, b.Sound))
 		}
 	}

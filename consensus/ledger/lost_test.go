@@ -48,7 +48,7 @@ func TestWhatWasLostComesBackAsItWas(t *testing.T) {
 			s := withThings(t)
 			was := *s.ledger.Placement("p")
 			s.play(c.away)
-			if l := s.ledger; l.NameTaken("web") != nil || l.LostNamed("web") == nil || l.Image("app:1") != nil {
+			if l := s.ledger; l.NameTaken("web") != nil || !l.Has("web", Lost) || l.Image("app:1") != nil {
 				t.Fatalf("while it is away:\n%s", state(l))
 			}
 			s.wantRefused("reserve q other on=n1 owner=alice vol=data", c.where, "docker volume rm data")
@@ -99,7 +99,7 @@ func TestWhatComesBackTakesNothingFromOthers(t *testing.T) {
 func TestAContainerWhoseRemovalWasNotSeenIsRememberedButNotListed(t *testing.T) {
 	s := withThings(t)
 	s.play("confirm p d; release p unseen on=n2") // it was made anew
-	if l := s.ledger; len(l.LostPlacements()) > 0 || len(l.RememberedPlacements()) != 1 || l.Expired("p") {
+	if l := s.ledger; len(l.Records(Lost)) > 0 || len(l.RememberedPlacements()) != 1 || l.Expired("p") {
 		t.Fatalf("it is listed, forgotten or expired:\n%s", state(l))
 	}
 	if s.play("release p on=n2"); len(s.ledger.RememberedPlacements()) > 0 {

@@ -42,7 +42,7 @@ func drawMigration(t *rapid.T, l *Ledger, p *Placement) Command {
 func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 	id, node, verb := pool(t, "placement", "p", 3), pool(t, "node", "n", 3), rapid.IntRange(0, 19).Draw(t, "verb")
 	p := l.Placement(id)
-	switch lost := slices.IndexFunc(l.lost, func(p Lost) bool { return p.Placement.ID == id && p.Placement.IsMade() }); {
+	switch lost := slices.IndexFunc(l.lost, func(p LostEntry) bool { return p.Placement.ID == id && p.Placement.IsMade() }); {
 	case p == nil && lost >= 0 && verb < 15:
 		ref := ContainerRef{id, l.lost[lost].Placement.Container}
 		return Command{Adopt: &Adopt{Node: node, Containers: []Returned{{ContainerRef: ref, Name: id, Running: verb%2 == 0}}}}

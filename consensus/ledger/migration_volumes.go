@@ -115,7 +115,7 @@ func (l *Ledger) planRenames(p *Placement, m *Migration) (renamed map[string]str
 // another user's container has another volume.
 func (l *Ledger) findKeepingHost(o *Object, source, target string) string {
 	for t := range l.targets(source) {
-		if d := l.RecordOf(t); d != nil && slices.Contains(d.Volumes, o.Name) {
+		if d := l.DisplacedEntry(t); d != nil && slices.Contains(d.Volumes, o.Name) {
 			return source
 		}
 	}

@@ -31,7 +31,7 @@ func (c *Command) hasPrivileges() bool {
 	case c.Move != nil:
 		return c.Move.Beside != nil && !c.Move.Beside.Privileges.IsZero()
 	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return !lost.Placement.Privileges.IsZero() })
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return !lost.Placement.Privileges.IsZero() })
 	}
 	return false
 }

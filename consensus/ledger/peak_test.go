@@ -4,7 +4,7 @@ import "testing"
 
 func TestThePeaksOfARunAreLeftOutWhileANodeWouldDropThem(t *testing.T) {
 	end := &End{Code: 3, Starved: true, Peak: Peak{Memory: 5}}
-	rest, inherit := Command{Rest: &Rest{End: end}}, Command{Inherit: &Inherit{Things: Things{Containers: []Lost{{Placement: Placement{End: end}}}}}}
+	rest, inherit := Command{Rest: &Rest{End: end}}, Command{Inherit: &Inherit{Things: Things{Containers: []LostEntry{{Placement: Placement{End: end}}}}}}
 	older := rest.At(level21)
 	if *older.Rest.End != (End{Code: 3}) || older.Since() > level21 {
 		t.Errorf("at level 21 the end is %+v", older.Rest.End)

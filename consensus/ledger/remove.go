@@ -31,11 +31,11 @@ func (l *Ledger) remove(c *Remove, at time.Time) Result {
 			l.sendBack(p, &Rest{Again: l.KeepsJobs()}) // its container is still on the removed node, and may come back
 		}
 	}
-	var lost []Lost
+	var lost []LostEntry
 	for _, p := range l.Placed(c.Node) {
 		l.releaseLost(p)
 		if p.Container != "" || l.maybeMade(p) {
-			lost = append(lost, Lost{Placement: *p, Host: n.Name, At: at.UTC(), Left: c.Left})
+			lost = append(lost, LostEntry{Placement: *p, Host: n.Name, At: at.UTC(), Left: c.Left})
 		}
 	}
 	l.addLost(lost...)
@@ -154,7 +154,7 @@ func (l *Ledger) removeInstance(o *Object, node string) {
 // machine has joined again. An unconfirmed placement is recognized by its name, if the container
 // is not younger than the loss. From level 12 on, the node adopts them instead.
 func (l *Ledger) forgetFound(c *Observe) {
-	back := func(p Lost) bool {
+	back := func(p LostEntry) bool {
 		return slices.ContainsFunc(c.Containers, func(o Outsider) bool {
 			if p.Placement.Container == "" {
 				return o.Name == p.Placement.Name && !o.Created.After(p.At)
@@ -170,16 +170,16 @@ func (l *Ledger) forgetFound(c *Observe) {
 func (l *Ledger) forget(c *Forget) Result {
 	switch {
 	case c.Backup:
-		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Backup = nil })
+		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.Backup = nil })
 	case l.level >= level12: // if it comes back, it has its owner, and does not start
 		l.noteLostGivenUp(c.Placement)
-		l.changeLost(c.Placement, func(p *Lost) {
+		l.changeLost(c.Placement, func(p *LostEntry) {
 			if p.Quiet, p.Placement.Turn = true, nil; !l.keepsCopy(p) {
 				p.Placement.Backup = nil
 			}
 		})
 	default:
-		l.lost = slices.DeleteFunc(slices.Clone(l.lost), func(p Lost) bool { return p.Placement.ID == c.Placement })
+		l.lost = slices.DeleteFunc(slices.Clone(l.lost), func(p LostEntry) bool { return p.Placement.ID == c.Placement })
 	}
 	return Result{}
 }
@@ -205,25 +205,9 @@ func (l *Ledger) LastDeparted() string {
 	return l.gone[len(l.gone)-1].ID
 }
 
-// LostPlacements returns the lost placements that are listed, oldest first.
-func (l *Ledger) LostPlacements() []Lost {
-	return except(l.lost, func(p *Lost) bool { return p.Quiet })
-}
-
 // ID returns the ID of the container, or that of the placement if no container was confirmed.
-func (p *Lost) ID() string { return cmp.Or(p.Placement.Container, p.Placement.ID) }
+func (p *LostEntry) ID() string { return cmp.Or(p.Placement.Container, p.Placement.ID) }
 
-// LostNamed returns the newest lost placement that has the name or the ID, or nil. At least four
-// digits of the ID are enough.
-func (l *Ledger) LostNamed(ref string) *Lost {
-	for i := len(l.lost) - 1; i >= 0; i-- {
-		if p := &l.lost[i]; !p.Quiet && p.isNamed(ref) {
-			return p
-		}
-	}
-	return nil
-}
-
-func (p *Lost) isNamed(ref string) bool {
+func (p *LostEntry) isNamed(ref string) bool {
 	return p.Placement.Name == ref && !p.Placement.isUnusedCopy() || len(ref) >= shortestID && strings.HasPrefix(p.ID(), ref)
 }

@@ -110,7 +110,7 @@ func (p *Placement) addTo(h *sched.Held) {
 func (l *Ledger) rest(c *Rest) Result {
 	old := l.placements[c.Placement]
 	if c.Quit && old == nil && l.level >= level12 {
-		l.changeLost(c.Placement, func(p *Lost) { p.Placement.Turn, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
+		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.Turn, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
 	}
 	if l.restMigrating(old, c) {
 		return Result{}

@@ -30,8 +30,8 @@ type Revive struct {
 // Revival is what a Migration needs that revives a copy.
 type Revival struct {
 	// Before is the placement as an abort leaves it. Lost says that it is among the lost ones then.
-	Before Lost `json:"before"`
-	Lost   bool `json:"lost,omitempty"`
+	Before LostEntry `json:"before"`
+	Lost   bool      `json:"lost,omitempty"`
 	// Failover says that no user has asked for it, and that the cluster starts the new container.
 	Failover bool `json:"failover,omitempty"`
 	// Objects are the lost networks and volumes that it has brought back.
@@ -102,7 +102,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
 	if p := l.placements[placement]; p != nil {
-		plan.Before = Lost{Placement: *p, Host: l.nodeName(p.Node)}
+		plan.Before = LostEntry{Placement: *p, Host: l.nodeName(p.Node)}
 	} else if lost := l.findLost(placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
 	} else {
@@ -198,7 +198,7 @@ func (l *Ledger) isStillOwn(plan *RevivalPlan, name string) bool {
 	if plan.Lost {
 		users = 0
 	}
-	shares := func(other Lost) bool {
+	shares := func(other LostEntry) bool {
 		return !other.Quiet && other.Placement.ID != p.ID && other.Host == plan.Before.Host && slices.Contains(other.Placement.Volumes, name)
 	}
 	if l.uses.count(key) != users || slices.ContainsFunc(l.lost, shares) {
@@ -245,7 +245,7 @@ func (l *Ledger) revive(c *Revive) Result {
 func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
 	old := &plan.Before.Placement
 	if plan.Lost {
-		l.dropLost(func(p *Lost) bool { return p.Placement.ID == old.ID })
+		l.dropLost(func(p *LostEntry) bool { return p.Placement.ID == old.ID })
 	} else {
 		l.lift(old)
 	}

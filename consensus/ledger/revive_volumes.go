@@ -214,7 +214,7 @@ func (l *Ledger) adminAliases() VolumeNames {
 		add(o)
 	}
 	for _, lost := range l.LostVolumes() {
-		add(&lost.Object)
+		add(lost.Object)
 	}
 	return names
 }

@@ -112,7 +112,7 @@ func (c *Command) ofLevel23() bool {
 	case c.Enlist != nil:
 		return c.Enlist.Request.Share() > 0
 	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.ofLevel23() })
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.ofLevel23() })
 	case c.Observe != nil:
 		return slices.ContainsFunc(c.Observe.Containers, func(o Outsider) bool { return !o.Grant.Share.IsZero() })
 	case c.Outgrow != nil:

@@ -41,7 +41,7 @@ type head struct {
 	Objects    int               `json:"objects,omitempty"`
 	Leftovers  []Leftover        `json:"leftovers,omitempty"`
 	Users      []*User           `json:"users,omitempty"`
-	Lost       []Lost            `json:"lost,omitempty"`
+	Lost       []LostEntry       `json:"lost,omitempty"`
 	Gone       []Departed        `json:"gone,omitempty"`
 	Rotations  []Rotation        `json:"rotations,omitempty"`
 	Spilled    bool              `json:"spilled,omitempty"`

@@ -27,7 +27,7 @@ type CountLag struct {
 
 // ofLags reports whether the command has something of a [Lag].
 func (c *Command) ofLags() bool {
-	hasLag := func(lost Lost) bool {
+	hasLag := func(lost LostEntry) bool {
 		return slices.ContainsFunc(lost.Placement.Backup.Recorded(), func(c *Copy) bool { return c.Lag != Lag{} })
 	}
 	return c.CountLag != nil || c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, hasLag)

@@ -55,7 +55,7 @@ func (l *Ledger) stopRun(c *Stop) Result {
 	old := l.placements[c.Placement]
 	switch {
 	case old == nil:
-		l.changeLost(c.Placement, func(lost *Lost) {
+		l.changeLost(c.Placement, func(lost *LostEntry) {
 			if p := &lost.Placement; p.Run == c.Run && !c.Done {
 				p.markStopped()
 				p.Turn, p.StopOwed = nil, p.StopOwed || c.Owed

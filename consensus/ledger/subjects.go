@@ -119,7 +119,7 @@ func (l *Ledger) SubjectsOrLost() iter.Seq[Subject] {
 			}
 		}
 		for _, lost := range l.LastVolumeCopies() {
-			if !yield(&lost.Object) {
+			if !yield(lost.Object) {
 				return
 			}
 		}

@@ -66,7 +66,7 @@ func (l *Ledger) findReplacement(p *Placement) *Placement {
 
 // wouldRunTwice reports whether a lost container that is back runs, or would start by itself, although its owner has put
 // another in its place. That counts as giving it up. Another user's namesake proves nothing.
-func (l *Ledger) wouldRunTwice(lost *Lost, r Returned) bool {
+func (l *Ledger) wouldRunTwice(lost *LostEntry, r Returned) bool {
 	p := &lost.Placement
 	mayStart := p.HasTurn() || p.Job != nil && !p.Rests() // a job that has failed meanwhile may be retried
 	mayRun := r.Running || mayStart && p.Gang() == nil    // a member that was replaced has left its gang
@@ -79,7 +79,7 @@ func (l *Ledger) wouldRunTwice(lost *Lost, r Returned) bool {
 
 // displaceReturned returns the placement with which a lost container comes back on the node. It is displaced if it was removed
 // and has lost its name, or if compose has created its service again: compose would remove either of the two.
-func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placement {
+func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Placement {
 	p := lost.Placement
 	if l.level < level16 || p.Displaced || !p.IsMade() {
 		return &p
@@ -94,7 +94,7 @@ func (l *Ledger) displaceReturned(lost *Lost, node string, r Returned) *Placemen
 }
 
 // setBackupAside keeps the copies of a container that is back. A displaced container has no backup.
-func (l *Ledger) setBackupAside(lost *Lost) {
+func (l *Ledger) setBackupAside(lost *LostEntry) {
 	if b := lost.Placement.Backup; b != nil && b.Copy != nil {
 		l.setCopiesAside(*lost, lost.Placement.Owner, Backup{Every: b.Every, Copy: b.Copy, Sound: b.Sound})
 	}

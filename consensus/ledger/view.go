@@ -176,7 +176,7 @@ func (t Target) was(prefix string) bool {
 func (l *Ledger) single(ref string, found []Target) (Target, *Refusal) {
 	switch len(found) {
 	case 0:
-		return Target{}, &Refusal{Code: Unknown, Message: "No such container: " + ref}
+		return Target{}, NoSuchContainer(ref)
 	case 1:
 		return found[0], nil
 	}

@@ -55,7 +55,7 @@ func (l *Ledger) things() iter.Seq[Belonging] {
 			}
 		}
 		for _, lost := range l.LostVolumes() {
-			if o := &lost.Object; !yield(Belonging{Kind: Volume, Key: o.Name, Name: o.Name, Owner: o.Owner, Host: lost.Host, Lost: true}) {
+			if o := lost.Object; !yield(Belonging{Kind: Volume, Key: o.Name, Name: o.Name, Owner: o.Owner, Host: lost.Host, Lost: true}) {
 				return
 			}
 		}

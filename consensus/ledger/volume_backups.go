@@ -76,23 +76,13 @@ func (l *Ledger) BackedUpVolumes() (list []*Object) {
 	return list
 }
 
-// LastVolumeCopies returns the lost and removed volumes that have a copy, newest first. No host may have the copy now.
-func (l *Ledger) LastVolumeCopies() (list []*LostObject) {
-	for i := len(l.lostObjects) - 1; i >= 0; i-- {
-		if l.lostObjects[i].hasCopy() {
-			list = append(list, &l.lostObjects[i])
-		}
-	}
-	return list
-}
-
 func (o *LostObject) hasCopy() bool { return o.Object.Backup != nil && o.Object.Backup.Copy != nil }
 
 // VolumesKeptOn returns the volumes, also lost and removed ones, of which the node has a copy.
 func (l *Ledger) VolumesKeptOn(node string) []*Object {
 	list := l.BackedUpVolumes()
 	for _, lost := range l.LastVolumeCopies() {
-		list = append(list, &lost.Object)
+		list = append(list, lost.Object)
 	}
 	return slices.DeleteFunc(list, func(o *Object) bool { return l.CopyOn(o, node) == nil })
 }

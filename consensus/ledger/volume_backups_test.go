@@ -138,7 +138,7 @@ func TestAGoodCopyIsNotReplacedByOneOfOtherFiles(t *testing.T) {
 	l.create("home", labelledDaily)
 	good := l.copy("home", "1", protocol.Consistent)
 	recreated := l.copy("home", "2", protocol.Consistent)
-	if last := l.LastVolumeCopies(); len(last) != 1 || l.CopyOf(&last[0].Object).Stage != good {
+	if last := l.LastVolumeCopies(); len(last) != 1 || l.CopyOf(last[0].Object).Stage != good {
 		t.Fatalf("the last copies are %+v", last)
 	}
 	l.do(Command{StartTransfer: &StartTransfer{Volumes: []string{"home"}, To: "c"}})
@@ -165,7 +165,7 @@ func TestARestoredVolumeTakesTheNameAndKeepsTheBackup(t *testing.T) {
 		if old := l.LeftVolume("home"); old == nil || old.Alias != "home-on-a" || old.Backup != nil {
 			t.Errorf("the old volume is %+v", old)
 		}
-		if l.NameHeld("nb") || l.LostNamed("nb") != nil || l.DisplacedAs("c1") == nil {
+		if l.NameHeld("nb") || l.Has("nb", Lost) || l.DisplacedAs("c1") == nil {
 			t.Error("the container of the old volume was not given up")
 		}
 		l.do(Command{AdvanceTransfer: &AdvanceTransfer{Volume: o.Name, Transfer: o.Transfer.ID, Node: "b", To: TransferDone}})

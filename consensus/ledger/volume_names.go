@@ -111,7 +111,7 @@ func (l *Ledger) volumesOf(owner string) (list []*Object) {
 	}
 	for _, lost := range l.LostVolumes() {
 		if lost.Object.Owner == owner {
-			list = append(list, &lost.Object)
+			list = append(list, lost.Object)
 		}
 	}
 	return list

@@ -117,7 +117,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		if name == host.AsideName(p, c.ID) {
 			name = p.Name
 		}
-		replaced := l.KeepsLastCopies() && lost.Quiet && p.IsMade() && l.LostNamed(name) != nil // by one that is lost in turn
+		replaced := l.KeepsLastCopies() && lost.Quiet && p.IsMade() && l.Has(name, ledger.Lost) // by one that is lost in turn
 		if l.NameHeld(name) || replaced {
 			name = host.SpareName(name, c.ID)
 			renames[c.ID] = name
@@ -179,13 +179,13 @@ func mayBeHere(l *ledger.Ledger, n *ledger.Node, lost *ledger.LostObject, now le
 
 // FindLost returns a function that finds the lost placement of a container of the host, or nil. Labels alone
 // prove nothing, because a container of a committed image has them too. The function is valid as long as l.
-func FindLost(l *ledger.Ledger, hostName string) func(*engine.Container) *ledger.Lost {
+func FindLost(l *ledger.Ledger, hostName string) func(*engine.Container) *ledger.LostEntry {
 	all := l.RememberedPlacements()
-	byID, byContainer := make(map[string]*ledger.Lost, len(all)), make(map[string]*ledger.Lost, len(all))
+	byID, byContainer := make(map[string]*ledger.LostEntry, len(all)), make(map[string]*ledger.LostEntry, len(all))
 	for i := range all {
 		byID[all[i].Placement.ID], byContainer[all[i].Placement.Container] = &all[i], &all[i]
 	}
-	return func(c *engine.Container) *ledger.Lost {
+	return func(c *engine.Container) *ledger.LostEntry {
 		lost := cmp.Or(byContainer[c.ID], byID[c.Placement]) // see relabel
 		if lost == nil || !l.MayAdopt(&lost.Placement, c.ID) {
 			return nil

@@ -54,7 +54,7 @@ func (n *Runners) enlist(container string) error {
 		return err
 	}
 	isNameTaken := func(l *ledger.Ledger) bool { // a start may have enlisted it meanwhile, under that very name
-		return l.MayEnlist(container) && (l.NameHeld(c.Name) || c.Displaced && l.LostNamed(c.Name) != nil)
+		return l.MayEnlist(container) && (l.NameHeld(c.Name) || c.Displaced && l.Has(c.Name, ledger.Lost))
 	}
 	if ledger.See(n.Cfg.Log, isNameTaken) {
 		if c.Name, err = n.renameDisplaced(container, n.NameWithHost(c.Name)); err != nil {

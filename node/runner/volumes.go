@@ -154,7 +154,7 @@ func (n *Runners) checkArriving(names []string) (arriving bool, err error) {
 		for _, name := range names {
 			switch o := l.Object(ledger.Volume, name); {
 			case l.LostVolume(name) != nil:
-				err = l.ExplainLost(l.LostVolume(name), "")
+				err = l.ExplainLost(l.VolumeRecord(name), "")
 			case !o.IsAwayFrom(n.Cfg.ID):
 			case o.Destination() == n.Cfg.ID:
 				arriving = true

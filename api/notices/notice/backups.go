@@ -35,39 +35,38 @@ func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Noti
 
 // tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.
 func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
-	for _, d := range l.Displaced() {
-		old, refusal := l.Resolve(d.Container)
-		isStopped := !d.Copied.IsZero() || d.GivenUp
-		isBack := !d.Shelved.IsZero() && refusal == nil && l.RecordOf(old) != nil
-		hasOldName := isStopped && old.Name == d.Name
-		if !isBack || hasOldName || !r.Gets(old.Owner()) {
+	for _, old := range l.Records(ledger.Old) {
+		past := old.Past
+		isStopped := !past.Copied.IsZero() || old.Is(ledger.GivenUp)
+		hasOldName := isStopped && old.Name == past.Name
+		if hasOldName || !r.Gets(old.Owner()) {
 			continue
 		}
-		text := say("host %s is back with the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
-		if d.GivenUp { // the restore of a volume also gives up containers on hosts that were never away
-			text = say("host %s has the old %s, which is stopped and was renamed to %s", d.Host, d.Name, old.Name)
+		text := say("host %s is back with the old %s, which is stopped and was renamed to %s", old.Host, past.Name, old.Name)
+		if old.Is(ledger.GivenUp) { // the restore of a volume also gives up containers on hosts that were never away
+			text = say("host %s has the old %s, which is stopped and was renamed to %s", old.Host, past.Name, old.Name)
 		} else if !isStopped {
-			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", d.Host, d.Name, old.Name)
+			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", old.Host, past.Name, old.Name)
 		}
-		if p := l.Placement(d.Placement); p != nil && r.Sees(p.Owner) {
+		if p := past.Successor; p != nil && r.Sees(p.Owner) {
 			origin, last := say("was restored from a backup, and is missing what was written after that backup"), standby.FindLast(p)
-			hasFailedOver := last != nil && last.From == d.Host
+			hasFailedOver := last != nil && last.From == old.Host
 			if hasFailedOver && last.Backup.IsZero() {
 				origin = say("was recreated from its image when it failed over")
 			}
 			text = text.then(". %s on %s %s", p.Name, l.Node(p.Node).Name, origin)
-			if hasFailedOver && d.End != nil && d.End.At.Before(last.At) {
-				text = text.then(". The old one had already ended with exit code %d, which the cluster could not know. If the new one is not needed: %s", d.End.Code, command("ddocker stop "+p.Name))
+			if hasFailedOver && past.End != nil && past.End.At.Before(last.At) {
+				text = text.then(". The old one had already ended with exit code %d, which the cluster could not know. If the new one is not needed: %s", past.End.Code, command("ddocker stop "+p.Name))
 			}
 		}
-		if d.Service != "" {
+		if past.AwaitsHeir {
 			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", command("docker compose up -d"))
-		} else if d.GivenUp || !d.Copied.IsZero() && l.Placement(d.Placement) == nil { // compose may have recreated its successor
+		} else if old.Is(ledger.GivenUp) || !past.Copied.IsZero() && past.Successor == nil { // compose may have recreated its successor
 			text = text.then(". It was given up or replaced, so its files may exist nowhere else")
 		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
 			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
-		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + d.Container, Event: protocol.NoticeBoth, At: d.Shelved, User: old.Owner(), Container: old.Name, Text: text})
+		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + past.Container, Event: protocol.NoticeBoth, At: old.Since, User: old.Owner(), Container: old.Name, Text: text})
 	}
 	return list
 }

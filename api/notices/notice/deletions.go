@@ -85,7 +85,7 @@ func listBackupsByOwner(l *ledger.Ledger) map[string]*ownersBackups {
 	}
 	volumes := l.Objects(ledger.Volume)
 	for _, lost := range l.LastVolumeCopies() {
-		volumes = append(volumes, &lost.Object)
+		volumes = append(volumes, lost.Object)
 	}
 	for _, o := range volumes {
 		has := of(o.Owner)
@@ -93,7 +93,7 @@ func listBackupsByOwner(l *ledger.Ledger) map[string]*ownersBackups {
 	}
 	for _, lost := range l.LastCopies() {
 		has := of(lost.Placement.Owner)
-		has.containers = append(has.containers, &lost.Placement)
+		has.containers = append(has.containers, lost.Placement)
 	}
 	return all
 }
@@ -118,11 +118,11 @@ func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
 			list = append(list, loss{Deletion: *d, isLost: true})
 		}
 	}
-	for _, lost := range l.LostPlacements() {
-		addLost(lost.Placement.Thing(), lost.At)
+	for _, lost := range l.Records(ledger.Lost) {
+		addLost(lost.Placement.Thing(), lost.Since)
 	}
 	for _, lost := range l.LostVolumes() {
-		addLost(lost.Object.Thing(), lost.At)
+		addLost(lost.Object.Thing(), lost.Since)
 	}
 	return list
 }
@@ -176,7 +176,7 @@ func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) 
 		return containersBackup, say("The backup of container %s has its files: %s", p.Name, ways)
 	}
 	const kept = "It has no backup, but no files were deleted: when the host is up, %s lists it as %s"
-	if old := l.DisplacedAs(d.Container); old != nil && old.Shelved.IsZero() {
+	if old, unknown := l.Find(d.Container, ledger.Stranded); unknown == nil {
 		return filesOnHost, say(kept, command("ddocker ps -a"), ledger.NameWithHost(old.Name, old.Host))
 	}
 	if old := l.LeftVolume(d.Key); d.Kind == ledger.Volume && old != nil && old.Index == d.Index {

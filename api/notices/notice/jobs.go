@@ -35,8 +35,8 @@ func findEnding(l *ledger.Ledger, job *protocol.Job) (e ending) {
 				e.starved++
 			}
 			at, e.created = latest(at, p.Woke), latest(e.created, p.Created)
-		} else if lost := l.LostNamed(m.Name); lost != nil && at.IsZero() {
-			at = lost.At
+		} else if lost, unknown := l.Find(m.Name, ledger.Lost); unknown == nil && at.IsZero() {
+			at = lost.Since
 		}
 		if m.State == protocol.JobStopped && job.Nodes == 0 {
 			e.stopped = latest(e.stopped, at)
