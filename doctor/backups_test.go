@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -59,7 +60,7 @@ func (l *backedUp) deposit(name, why string) {
 func (l *backedUp) judge() []complaint { return l.check().Complaints }
 
 func (l *backedUp) check() protocol.Checks {
-	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: FindBackupFaults(l.Ledger, l.now)["gpu1"]}
+	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: status.FindBackupFaults(l.Ledger, l.now)["gpu1"]}
 	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true, Settings: settings.Settings{AdminPrune: settings.PruneOwn}})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
@@ -155,7 +156,7 @@ type Host struct {
 	Voter                   bool
 	Vote                    ledger.Suffrage
 	Missing                 Missing
-	Backups                 []BackupFault
+	Backups                 []status.BackupFault
 	Unprotected             []Unprotected
 
 	*Report        // nil if it gave none

@@ -1,9 +1,11 @@
 package doctor
 
 import (
+	"fmt"
 	"strings"
 
 	"ddocker/consensus/ledger"
+	"ddocker/protocol/advice"
 )
 
 // maxGivenUp is how many things one piece of advice names.
@@ -87,23 +89,23 @@ func missingData(c *Cluster) (found []complaint) {
 		if len(what) == 0 {
 			continue
 		}
-		advice := "mount Docker's disk, or undo the change of data-root, image store or userns-remap, and restart Docker: the owners then get everything back. If the data is permanently lost"
+		words := "mount Docker's disk, or undo the change of data-root, image store or userns-remap, and restart Docker: the owners then get everything back. If the data is permanently lost"
 		if len(results) > 0 {
-			advice += `, "ddocker cp --from-backup ID:PATH ." reads the results of the finished jobs ` + some(results)
+			words += fmt.Sprintf(", %s reads the results of the finished jobs %s", advice.ReadBackup("ID"), some(results))
 		}
 		if len(backups) > 0 {
-			advice += ", restore what has a backup: ddocker start --from-backup " + shell(backups[:min(len(backups), maxGivenUp)]...)
+			words += ", restore what has a backup: " + string(advice.Restore(shell(backups[:min(len(backups), maxGivenUp)]...)))
 		}
 		if len(restores) > 0 {
-			advice += `, "ddocker volume restore NAME" restores each of the volumes ` + some(restores)
+			words += fmt.Sprintf(", %s restores each of the volumes %s", advice.RestoreVolume("NAME"), some(restores))
 		}
 		if len(backups)+len(results)+len(restores) > 0 && len(commands) > 0 {
-			advice += " ; the rest has no backup"
+			words += " ; the rest has no backup"
 		}
 		if len(commands) > 0 {
-			advice += ": " + strings.Join(commands, "; ")
+			words += ": " + strings.Join(commands, "; ")
 		}
-		found = append(found, complaint{Host: h.Name, Problem: "its Docker Engine no longer sees some of its data. Missing: " + strings.Join(what, "; "), Advice: advice})
+		found = append(found, complaint{Host: h.Name, Problem: "its Docker Engine no longer sees some of its data. Missing: " + strings.Join(what, "; "), Advice: words})
 	}
 	return found
 }

@@ -46,8 +46,9 @@ type ContainerExtra struct {
 	Unreachable bool
 	Lost        bool    `json:",omitempty"` // its host was removed from the cluster
 	Backup      *Backup `json:",omitempty"`
-	// Failover, Standing and Prospect are only in the lists that ddocker's own command line asks for.
-	Failover *Failover `json:",omitempty"`
-	Standing *Standing `json:",omitempty"`
-	Prospect *Prospect `json:",omitempty"`
+	// Conditions, Failover, Standing and Prospect are only in the lists that ddocker's own command line asks for.
+	Conditions []Condition `json:",omitempty"`
+	Failover   *Failover   `json:",omitempty"`
+	Standing   *Standing   `json:",omitempty"`
+	Prospect   *Prospect   `json:",omitempty"`
 }

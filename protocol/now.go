@@ -16,6 +16,8 @@ type Now struct {
 	Partial bool
 	Line    []Waiting // the next one first
 	Hosts   []NowHost `json:",omitempty"` // by name
+	// Lost has the containers in the state lost, oldest first. A partial answer has it only if it changed.
+	Lost []NowContainer `json:",omitzero"`
 	// Jobs are without their members, oldest first. JobsPartial says that it has only those that came or changed
 	// after "since". No job has gone then.
 	Jobs        []Job `json:",omitempty"`
@@ -111,5 +113,7 @@ type NowContainer struct {
 	Job           string    `json:",omitempty"` // of which it is a member
 	Standing      *Standing `json:",omitempty"`
 	// Moving says that it is stopped for a move. Its State is then starting if it will run afterwards, or else exited.
-	Moving bool `json:",omitempty"`
+	Moving     bool        `json:",omitempty"`
+	Conditions []Condition `json:",omitempty"`
+	Host       string      `json:",omitempty"` // its last host, only in [Now.Lost]
 }

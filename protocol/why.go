@@ -12,6 +12,7 @@ type Explanation struct {
 	Host    string     `json:",omitempty"`
 	// Says is one sentence about its state, Change the smallest change with which it would run now.
 	Says, Change string
+	Conditions   []Condition `json:",omitempty"`
 	// Blocked is set for a member of a job that cannot start without a user's help. Its Verdict is never.
 	Blocked *Blocked `json:",omitempty"`
 	Hosts   []HostReason

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/agent/link"
-	"ddocker/api/standby"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/gossip/silence"
@@ -104,12 +104,12 @@ func explainSilence(h *doctor.Host, err error) string {
 
 // cluster returns the hosts as this node knows them, without reports.
 func (c *Checkup) cluster() *doctor.Cluster {
-	status := c.links.Log.Status()
-	self := &doctor.Host{ID: status.ID, Name: c.links.Cfg.Name, Speaks: ledger.Version}
+	raft := c.links.Log.Status()
+	self := &doctor.Host{ID: raft.ID, Name: c.links.Cfg.Name, Speaks: ledger.Version}
 	hosts := []*doctor.Host{self} // after a start without a quorum, the ledger may know no node
-	view := standby.View{Alive: c.links.Alive, Machines: silence.Unwatched{}, Voters: status.Voters, Now: time.Now()}
+	view := status.View{Alive: c.links.Alive, Machines: silence.Unwatched{}, Voters: raft.Voters, Now: time.Now()}
 	c.links.Log.View(func(l *ledger.Ledger) {
-		missing, backups := doctor.FindMissing(l), doctor.FindBackupFaults(l, time.Now())
+		missing, backups := doctor.FindMissing(l), status.FindBackupFaults(l, time.Now())
 		for _, n := range l.Nodes() {
 			h := self
 			if n.Node != self.ID {
@@ -119,13 +119,13 @@ func (c *Checkup) cluster() *doctor.Cluster {
 			h.Zone, h.Vote = n.Labels["zone"], n.Vote
 			h.Missing, h.Backups = missing[n.Name], backups[n.Node]
 			for _, p := range l.Placed(n.Node) {
-				if is := view.Describe(l, p); is != nil && is.State == protocol.FailoverUnprotected {
+				if is := view.Failover(l, p); is != nil && is.State == protocol.FailoverUnprotected {
 					h.Unprotected = append(h.Unprotected, doctor.Unprotected{Name: p.Name, Owner: p.Owner, Why: is.Why})
 				}
 			}
 		}
 	})
-	for _, id := range status.Voters {
+	for _, id := range raft.Voters {
 		if !slices.ContainsFunc(hosts, func(h *doctor.Host) bool { return h.ID == id }) {
 			hosts = append(hosts, &doctor.Host{ID: id})
 		}
@@ -135,10 +135,10 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		h.Address, _ = netip.ParseAddrPort(address) // asking it will say that there is none
 		m, _ := c.links.Gossip.Member(h.ID)
 		h.Name, h.Version = cmp.Or(h.Name, m.Name, h.ID), cmp.Or(m.Version, h.Version)
-		h.Alive, h.Voter = c.links.Alive(h.ID), slices.Contains(status.Voters, h.ID)
+		h.Alive, h.Voter = c.links.Alive(h.ID), slices.Contains(raft.Voters, h.ID)
 	}
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
-	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: status.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
 	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
 	c.links.Log.View(func(l *ledger.Ledger) { describeSpread(l, cluster) })
 	return cluster

@@ -11,7 +11,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus"
@@ -91,7 +91,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
 		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeCard{}, Containers: h.Held.Containers, Reason: h.Closed,
-		Store: n.Observed.Store, Labels: map[string]string{}, Order: standing.DescribeOrder(n.Evacuation),
+		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation),
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {

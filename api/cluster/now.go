@@ -13,7 +13,7 @@ import (
 
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/why"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -28,12 +28,13 @@ type picture struct {
 	number int
 	hosts  []*hostPart
 
-	line, folded linePart // see painter.foldLine
+	line, folded listPart[why.Waiter] // see painter.foldLine
+	lost         listPart[protocol.NowContainer]
 }
 
-// linePart is the line of a picture.
-type linePart struct {
-	rows   []why.Waiter
+// listPart is a list in a picture that belongs to no host.
+type listPart[Row any] struct {
+	rows   []Row
 	number int // the first picture with these rows
 }
 
@@ -76,6 +77,10 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	if line.number > has {
 		head.Line = a.why.LineFor(c, line.rows)
+	}
+	if p.lost.number > has {
+		sees := a.Sight(c)
+		head.Lost = slices.DeleteFunc(slices.Clone(p.lost.rows), func(lost protocol.NowContainer) bool { return !sees(lost.Owner) })
 	}
 	for i := range head.Line {
 		if onlyOwn && line.rows[i].User != who.Name {
@@ -120,7 +125,7 @@ func (h *hostPart) onlyOf(user string) []byte {
 	seen.Containers = slices.DeleteFunc(slices.Clone(h.Containers), func(c protocol.NowContainer) bool { return hides(c.Owner) })
 	for i := range seen.Containers {
 		c := &seen.Containers[i]
-		c.Why, c.Standing = fleet.Nameless(c.Why), standing.Hide(c.Standing, func(owner string) bool { return !hides(owner) })
+		c.Why, c.Standing = fleet.Nameless(c.Why), status.HideStanding(c.Standing, func(owner string) bool { return !hides(owner) })
 	}
 	seen.Reason, seen.Cards = h.NamelessReason, slices.Clone(h.Cards)
 	for i := range seen.Cards {

@@ -12,10 +12,9 @@ import (
 	"time"
 
 	"ddocker/api/cards"
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -34,8 +33,11 @@ type hostFacts struct {
 	row    nodeRow
 	said   hostAnswer
 	// running is from said, and standings are those of placed, by their IDs.
-	running   standing.Running
+	running   status.Runs
 	standings map[string]*protocol.Standing
+	// statuses are those of placed, without the members of jobs that hold nothing. Formers are the outsiders that have moved away.
+	statuses []status.Status
+	formers  map[string]bool
 }
 
 // hostAnswer is the outcome of a question to a host.
@@ -148,50 +150,86 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 		list = append(list, c)
 	}
 	for _, o := range f.node.Observed.Containers {
+		if f.formers[o.ID] {
+			continue
+		}
 		add(protocol.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: wish.TypeWords(&o.Grant, nil)}, &o.Grant)
 	}
-	// The host's answer may be older than the ledger, and then lacks a start that the cluster has made since.
-	hadTurn, wasPaused := map[string]bool{}, map[string]bool{}
-	for _, p := range f.said.placed {
-		if p.IsPausedByMove() {
-			wasPaused[p.ID] = true
-		} else if p.HasTurn() {
-			hadTurn[p.ID] = true
-		}
+	for i := range f.statuses {
+		s := &f.statuses[i]
+		c := formatForPage(s)
+		c.Standing = f.standings[s.Key()]
+		add(c, &s.Placement.Grant)
 	}
+	return list, holders
+}
+
+// readStatuses sets statuses and formers, and reports whether a condition has changed. Conditions also depend on the settings,
+// and on things on other hosts.
+func (f *hostFacts) readStatuses(l *ledger.Ledger) (changed bool) {
+	f.formers = map[string]bool{}
+	for _, o := range f.node.Observed.Containers {
+		f.formers[o.ID] = l.IsFormer(o.ID)
+	}
+	said, reach := f.said, status.Up
+	if f.gone || said.silent {
+		said, reach = silentHost(), status.HostDown
+	}
+	states, whenAsked := make(map[string]string, len(said.Containers)), make(map[string]*ledger.Placement, len(said.placed))
+	for _, c := range said.Containers {
+		states[c.ID] = c.State
+	}
+	for _, p := range said.placed {
+		whenAsked[p.ID] = p
+	}
+	before := f.statuses
+	f.statuses = make([]status.Status, 0, len(before))
 	for _, p := range f.placed {
 		if p.Job != nil && p.Rests() { // there may be thousands, and the row of their job stands for them
 			continue
 		}
-		c := protocol.NowContainer{ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Account: p.Account, Type: wish.TypeWords(p.Place(), p.Request.GPUs), Standing: f.standings[p.ID]}
-		if p.Job != nil {
-			c.Job = p.Job.Name
+		facts := status.Facts{Record: l.Record(ledger.TargetOf(p)), Reach: reach, EngineState: states[p.Container], WhenAsked: whenAsked[p.ID]}
+		f.statuses = append(f.statuses, status.Of(l, facts))
+	}
+	return !slices.EqualFunc(before, f.statuses, func(a, b status.Status) bool { return slices.Equal(a.Conditions, b.Conditions) })
+}
+
+// formatForPage returns a container that the cluster has placed. Its State is empty if the engine's applies.
+func formatForPage(s *status.Status) protocol.NowContainer {
+	p := s.Placement
+	c := protocol.NowContainer{
+		ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Account: p.Account,
+		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Conditions: s.Conditions,
+	}
+	if p.Job != nil {
+		c.Job = p.Job.Name
+	}
+	switch s.Phase {
+	case status.Lost:
+		c.ID, c.Host, c.State, c.Status = s.ID(), s.Host, s.State, status.NameLoss(s.Record)
+	case status.Moving:
+		c.State, c.Status, c.Moving = "exited", "Moving", true
+		if s.Resumes {
+			c.State = "starting"
 		}
-		is := states[c.ID]
-		runs := is != nil && is.State == "running"
-		resumes := p.IsPausedByMove() || wasPaused[p.ID] && !p.Rests()
-		switch {
-		case p.IsFrozen() && !p.IsPausedByMove():
-			c.State, c.Status, c.Moving = "exited", "Moving", true
-		case p.IsFrozen(), resumes && !runs:
-			c.State, c.Status, c.Moving = "starting", "Moving", true
-		case (p.Called() || hadTurn[p.ID] && !p.Rests()) && !runs:
-			// The cluster starts it. As a stopped container, it would invite a second start.
-			c.State, c.Status = "starting", "Its turn has come"
-		case !p.Waits() && p.EndBeforeMove() != nil && is != nil && is.State == "created":
-			c.State, c.Status, c.Why = "exited", containers.DescribeExit(p.EndBeforeMove()), p.Why
-		case p.Waits():
-			c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
-		case p.Container == "":
-			c.Status = "Being created"
-		case p.Rests():
-			c.Why = p.Why
-		default:
+	case status.Starting: // as a stopped container, it would invite a second start
+		c.State, c.Status = "starting", "Its turn has come"
+		if s.Resumes {
+			c.Status, c.Moving = "Moving", true
+		}
+	case status.Queued:
+		c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
+	case status.Creating:
+		c.Status = "Being created"
+	default:
+		c.Why = s.StartFailure()
+		if s.Reach == status.Up && s.State != s.EngineState { // it has ended before its move
+			c.State, c.Status = s.State, status.DescribeExit(s.End, time.Now())
+		} else if !p.Rests() {
 			c.Until = p.EndsAt()
 		}
-		add(c, &p.Grant)
 	}
-	return list, holders
+	return c
 }
 
 // cards returns the cards that the host offers, then those that it only shows, and for each why the ledger

@@ -25,6 +25,7 @@ func TestAContainerIsMovingUntilItsNewHostReportsItsStart(t *testing.T) {
 	} {
 		f := hostFacts{node: &ledger.Node{}, placed: []*ledger.Placement{c.now}}
 		f.said.placed, f.said.Containers = []*ledger.Placement{c.asked}, []local.ContainerState{{ID: "c", State: c.engine}}
+		f.readStatuses(ledger.New())
 		if list, _ := f.containers(); list[0].State != c.want || list[0].Moving != (c.want == "starting") {
 			t.Errorf("%s: %+v", name, list[0])
 		}

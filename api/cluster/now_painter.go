@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
-	"ddocker/api/why"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -107,10 +106,11 @@ func (p *painter) paint(ctx context.Context) *picture {
 		line := p.why.Line()
 		next.line.update(line, next.number)
 		next.folded.update(p.foldLine(line), next.number)
+		next.lost.update(ledger.See(p.Cfg.Log, listLost), next.number)
 	}
 	p.listen(ctx)
 	p.askHosts(ctx, time.Since(p.last.made) >= longPause)
-	p.readStandings()
+	p.readStatuses(p.index != index)
 	for _, h := range p.hosts {
 		if h.changed {
 			shown := h.show()
@@ -127,7 +127,18 @@ func (p *painter) paint(ctx context.Context) *picture {
 	return &next
 }
 
-func (l *linePart) update(rows []why.Waiter, number int) {
+// listLost returns the lost containers. The row of a job stands for its members.
+func listLost(l *ledger.Ledger) []protocol.NowContainer {
+	list := []protocol.NowContainer{}
+	for _, lost := range l.Records(ledger.Lost) {
+		if lost.Placement.Job == nil {
+			list = append(list, formatForPage(new(status.Of(l, status.Facts{Record: lost}))))
+		}
+	}
+	return list
+}
+
+func (l *listPart[Row]) update(rows []Row, number int) {
 	if l.number == 0 || !reflect.DeepEqual(rows, l.rows) {
 		l.rows, l.number = rows, number
 	}
@@ -214,7 +225,7 @@ func (p *painter) askHosts(ctx context.Context, all bool) {
 
 func (h *watchedHost) take(said hostAnswer) {
 	before := h.running
-	h.said, h.answer, h.changed, h.running = said, nil, true, standing.Running{}
+	h.said, h.answer, h.changed, h.running = said, nil, true, status.Runs{}
 	h.running.Add(said.Activities, said.at)
 	for id, run := range h.running {
 		if was := before[id].AsleepSince; run.AsleepSince.Sub(was).Abs() < sameSleep {
@@ -224,15 +235,18 @@ func (h *watchedHost) take(said hostAnswer) {
 	}
 }
 
-// readStandings brings the standings up to date. They change with the time, and with containers of other hosts.
-func (p *painter) readStandings() {
-	running := standing.Running{}
+// readStatuses brings statuses and standings up to date. The latter change with the time, and with containers of other hosts.
+func (p *painter) readStatuses(ledgerChanged bool) {
+	running := status.Runs{}
 	for _, h := range p.hosts {
 		maps.Copy(running, h.running)
 	}
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
-		view := standing.NewView(l, running, time.Now())
+		view := status.NewStandings(l, running, time.Now())
 		for _, h := range p.hosts {
+			if h.changed || ledgerChanged {
+				h.changed = h.readStatuses(l) || h.changed
+			}
 			standings := map[string]*protocol.Standing{}
 			for _, placed := range h.placed {
 				if s := view.Of(placed); s != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -45,7 +45,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 		}
 		trial.Warnings = append(trial.Warnings, "these settings are refused until ddocker is upgraded on "+strings.Join(names, ", "))
 	}
-	seen, running := map[string]map[string]protocol.Activity{}, standing.Running{}
+	seen, running := map[string]map[string]protocol.Activity{}, status.Runs{}
 	a.AskActivities(c.Context(), func(string) bool { return trial.Limited }, func(node string, activities map[string]protocol.Activity) {
 		seen[node] = activities
 		running.Add(activities, time.Now())
@@ -59,7 +59,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 			break
 		}
 	}
-	view := standing.NewView(l, running, now)
+	view := status.NewStandings(l, running, now)
 	for _, h := range l.Hosts() {
 		if _, answered := seen[h.ID]; !answered && trial.Limited && h.Held.Containers > 0 {
 			trial.Silent = append(trial.Silent, h.Name)

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/go-connections/nat"
 
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -22,30 +23,16 @@ import (
 
 // What lists and inspections show of a container for which no engine answers.
 
-// stateUnreachable is the state of such a container, unless it is lost or the ledger knows its exit code.
-const stateUnreachable = "unreachable"
-
 // unknownExit stands for the exit code of such a container. A script that takes "not running" for an end must not see a success.
 const unknownExit = -1
-
-// isIdle reports whether the ledger knows that the container of a placement, which may be nil, has ended, waits, or was stopped.
-func isIdle(p *ledger.Placement) bool { return p != nil && (p.Rests() || p.Stopped || p.Muted) }
-
-// findEnd returns how the container of a placement, which may be nil, has ended for good, if its host has reported that.
-func findEnd(p *ledger.Placement) *ledger.End {
-	if p.State() != ledger.StateResting {
-		return nil
-	}
-	return p.End
-}
 
 // absentRows returns the containers that the ledger knows on a host that does not answer.
 func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters) []containerRow {
 	var rows []containerRow
 	mayServe, ip := a.MayServe(on.ID, on.Err), a.onlyAddress(on.ID)
-	add := func(p *ledger.Placement, is *wire.Facts, image string, created int64, x protocol.ContainerExtra) {
-		r := containerRow{id: is.ID, created: created, Owner: x.Owner, account: x.Account, idle: isIdle(p), end: findEnd(p)}
-		last := a.lastRows.recall(is.ID, p, mayServe)
+	add := func(s status.Status, is *wire.Facts, image string, created int64, x protocol.ContainerExtra) {
+		r := containerRow{id: is.ID, created: created, Owner: x.Owner, account: x.Account, idle: s.IsInactive}
+		last := a.lastRows.recall(is.ID, s.Placement, mayServe && !s.IsInactive)
 		if last != nil { // some proxies read only lists
 			is.Labels = nil
 			json.Unmarshal(wire.Field(last, "Labels"), &is.Labels) // CompleteRow wrote them
@@ -56,11 +43,12 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 		x.Node, x.Unreachable = on.Name, true
 		row := bareRow(is, image, created, x)
 		switch {
-		case r.end != nil:
-			row["State"], row["Status"] = wire.Raw(container.StateExited), wire.Raw(DescribeExit(r.end)+" (host down)")
-		case r.idle && p.Stopped:
+		case s.State == container.StateExited:
+			r.end = s.End
+			row["State"], row["Status"] = wire.Raw(s.State), wire.Raw(status.DescribeExit(s.End, time.Now())+" (host down)")
+		case s.StoppedByUser:
 			row["Status"] = wire.Raw("Host down, stopped")
-		case r.idle:
+		case s.IsInactive:
 			row["Status"] = wire.Raw("Host down, not running")
 		default:
 			row["Ports"] = wire.Raw(listPorts(is.Ports))
@@ -71,10 +59,11 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 		r.Data = showAddressInRow(wire.Raw(row), ip)
 		rows = append(rows, r)
 	}
+	facts := status.Facts{Reach: a.WhyAbsent(on.ID)}
 	for _, id := range slices.Sorted(maps.Keys(known.Placed)) {
 		p := known.Placed[id]
-		if !p.IsFrozen() || p.IsReviving() { // see completeMoves
-			add(p, factsOf(p, id), p.Image, p.Created.Unix(), known.placement(p))
+		if s, x := known.describe(p, facts); s.Phase != status.Moving || p.IsReviving() { // see completeMoves
+			add(s, factsOf(p, id), p.Image, p.Created.Unix(), x)
 		}
 	}
 	for i := range known.outsiders {
@@ -82,7 +71,28 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsFormer(o.ID) }) {
 			continue
 		}
-		add(nil, &wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
+		is := &wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}
+		add(status.Status{Phase: status.Unreachable}, is, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
+	}
+	return rows
+}
+
+// lostRows returns the lost containers that the caller sees, and that the filters may match.
+func (a *Containers) lostRows(q *listQuery) (rows []containerRow) {
+	known := Holdings{figures: q.figures}
+	for _, lost := range a.Records(ledger.Lost) {
+		p := lost.Placement
+		is := factsOf(p, lost.ID())
+		if !q.admitsHost(lost.Host) || !q.filters.MayMatch(is) || !q.sees(p.Owner) {
+			continue
+		}
+		x := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.ContainerExtra {
+			return known.format(l, new(status.Of(l, status.Facts{Record: lost})))
+		})
+		x.Node, x.Lost, x.Ports, x.GPUs = lost.Host, true, nil, nil // the ports and GPUs are free again
+		r := bareRow(is, p.Image, p.Created.Unix(), x)
+		r["State"], r["Status"] = wire.Raw(status.StateLost), wire.Raw(status.NameLoss(lost))
+		rows = append(rows, containerRow{id: is.ID, created: p.Created.Unix(), stamp: p.Created.UnixNano(), Owner: p.Owner, account: p.Account, Data: wire.Raw(r)})
 	}
 	return rows
 }
@@ -96,7 +106,7 @@ func admitsServing(f wire.Filters) bool {
 }
 
 // admitsIdle reports whether a list has a container that the ledger knows not to run. End is nil if its state is not known.
-func (q *movesQuery) admitsIdle(end *ledger.End) bool {
+func (q *listQuery) admitsIdle(end *ledger.End) bool {
 	states := q.filters["status"]
 	if len(states) == 0 && !q.all {
 		return false
@@ -116,17 +126,17 @@ func listPorts(granted []sched.Binding) []container.Port {
 }
 
 // inspectAbsent returns the inspection of a container for which no engine answers.
-func (a *Containers) inspectAbsent(t ledger.Target, away *fleet.Absence) []byte {
-	text := a.lastInspections.recall(t.Container, t.Placement, away.MayServe)
+func (a *Containers) inspectAbsent(s status.Status, away *fleet.Absence) []byte {
+	text := a.lastInspections.recall(s.Container, s.Placement, away.MayServe && !s.IsInactive)
 	if text == nil {
-		text = wire.Raw(describePlacement(a.placementOf(t), away))
+		text = wire.Raw(describePlacement(a.placementOf(s.Target), s))
 	}
 	return wire.Edit(wire.Set(text, "State/Error", away.Says), "Config/Labels", func(has []byte) []byte {
 		labels := map[string]string{}
 		if string(has) != "null" {
 			json.Unmarshal(has, &labels) // none, if it fails
 		}
-		labels[protocol.LabelUnreachable] = away.Host
+		labels[protocol.LabelUnreachable] = s.Host
 		return wire.Raw(labels)
 	})
 }
@@ -152,18 +162,16 @@ func (a *Containers) placementOf(t ledger.Target) *ledger.Placement {
 }
 
 // describePlacement returns an inspection from the ledger alone. It has no addresses, so that no proxy sends requests there.
-func describePlacement(p *ledger.Placement, away *fleet.Absence) container.InspectResponse {
+func describePlacement(p *ledger.Placement, s status.Status) container.InspectResponse {
 	stamp := func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) }
-	state := &container.State{Status: stateUnreachable, ExitCode: unknownExit, StartedAt: stamp(p.Woke), FinishedAt: stamp(time.Time{})}
-	if end := findEnd(p); away.IsLost {
-		state.Status = stateLost
-	} else if end != nil {
-		state.Status, state.ExitCode, state.FinishedAt, state.OOMKilled = container.StateExited, end.Code, stamp(end.At), end.Cause == ledger.CauseMemory
+	state := &container.State{Status: s.State, ExitCode: unknownExit, StartedAt: stamp(p.Woke), FinishedAt: stamp(time.Time{})}
+	if s.State == container.StateExited {
+		state.ExitCode, state.FinishedAt, state.OOMKilled = s.End.Code, stamp(s.End.At), s.Has(protocol.ConditionOutOfMemory)
 	}
 	labels := wire.WithOwner(p.Labels, p.Owner)
-	labels[protocol.LabelNode] = away.Host
+	labels[protocol.LabelNode] = s.Host
 	ports := nat.PortMap{}
-	if !away.IsLost && !isIdle(p) {
+	if s.Phase != status.Lost && !s.IsInactive {
 		for _, b := range listPorts(p.Grant.Ports) {
 			port := nat.Port(strconv.Itoa(int(b.PrivatePort)) + "/" + b.Type)
 			ports[port] = append(ports[port], nat.PortBinding{HostIP: b.IP, HostPort: strconv.Itoa(int(b.PublicPort))})

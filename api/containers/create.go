@@ -21,6 +21,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/options"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -376,9 +377,19 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
+}
+
+// warnOfConditions returns what lists will note about a new container.
+func (a *Containers) warnOfConditions(p *ledger.Placement) (warnings []string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, note := range protocol.ListNotes(status.OfPlacement(l, p).Conditions) {
+			warnings = append(warnings, fmt.Sprintf(`container %s: %s: see "ddocker why %[1]s"`, p.Name, note))
+		}
+	})
+	return warnings
 }
 
 // maxPortWarnings is how many ports of a container are named if relays are off.

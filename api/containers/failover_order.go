@@ -131,7 +131,7 @@ func (a *Containers) warnOfStandby(p *ledger.Placement) []string {
 	if p.Backup == nil && !p.FailsOver() {
 		return nil
 	}
-	view := a.ViewStandbys()
+	view := a.View()
 	if warning := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return view.WarnOfNew(l, p) }); warning != "" {
 		return []string{warning}
 	}

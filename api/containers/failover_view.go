@@ -4,24 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 
-	"ddocker/api/standby"
 	"ddocker/api/wire"
-	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
-
-// listFailovers returns the failovers of placements by their IDs, as far as other users may see them.
-func (a *Containers) listFailovers(view standby.View, placed map[string]*ledger.Placement) map[string]*protocol.Failover {
-	all := map[string]*protocol.Failover{}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range placed {
-			if is := view.Describe(l, p); is != nil {
-				is.Why, all[p.ID] = "", is
-			}
-		}
-	})
-	return all
-}
 
 // showFailover adds a container's failover to its inspection. If it has none, the label is removed: that may come from the
 // image, and a client that recreates the container from its inspection would turn failover on unasked.

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -28,7 +29,7 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) erro
 	case r.Away != nil && !c.AcceptsAbsence():
 		return r.Away.Refusal
 	case r.Away != nil:
-		r.Body = a.inspectAbsent(r.Target, r.Away)
+		r.Body = a.inspectAbsent(a.StatusOf(r.Facts), r.Away)
 		w.Header().Set(protocol.HeaderWarning, url.PathEscape(r.Away.Says))
 	case !json.Valid(r.Body):
 		return wire.Refusef(http.StatusBadGateway, "the answer of host %s broke off: try again", a.Hosts.Name(r.Node))
@@ -38,26 +39,28 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) erro
 		a.lastInspections.forget(r.Container)
 	}
 	w.Header().Set("Content-Type", wire.TypeJSON)
-	w.Write(a.showInspection(c, r.Target, r.Body))
+	json.Unmarshal(wire.Field(r.Body, "State/Status"), &r.EngineState) // it stays empty
+	w.Write(a.showInspection(c, a.StatusOf(r.Facts), r.Body))
 	return nil
 }
 
 // showInspection returns an inspection, which must be valid JSON, as the caller sees it.
-func (a *Containers) showInspection(c *fleet.Call, t ledger.Target, text []byte) []byte {
+func (a *Containers) showInspection(c *fleet.Call, s status.Status, text []byte) []byte {
+	t := s.Target
 	text = editInspection(text, t.Placement, a.objects.ClientNetworkIDs(t.Node), a.CallVolumes(c))
 	if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
 		text = showBackup(text, p)
 	}
 	text = showAccount(text, t.Placement)
-	text = showFailover(text, a.DescribeFailover(c, t))
-	text = a.showAwayInInspection(c, t, text)
-	if c.Container.Is(ledger.Old) {
+	text = showFailover(text, a.DescribeFailover(c, t.Placement))
+	text = addAwayVolumes(text, a.describeAway(c, map[string]status.Status{t.Container: s})[t.Container])
+	if s.Is(ledger.Old) {
 		text = wire.Edit(text, "Config/Labels", wire.WithoutCompose)
 	}
 	if t.GivenTo != "" {
 		text = showOwner(text, &ledger.Placement{Owner: t.GivenTo})
 	}
-	text = showMoveInInspection(text, t.Placement, a.Hosts.Name(t.Node))
+	text = showMoveInInspection(text, s)
 	text = showAddressInInspection(text, a.onlyAddress(t.Node))
 	text = addOrigin(text, a.Hosts.Name(t.Node))
 	if !a.ReadsEnv(c, t) {

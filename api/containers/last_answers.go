@@ -56,7 +56,7 @@ func (m *lastAnswers) forget(id string) {
 // recall returns the last answer about a container, or nil if it may have ended since. What was told before a host has failed
 // is forgotten, because its machine may answer again after a reboot.
 func (m *lastAnswers) recall(id string, p *ledger.Placement, mayServe bool) []byte {
-	if !mayServe || isIdle(p) {
+	if !mayServe {
 		m.forget(id)
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"ddocker/api/cards"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -30,8 +30,9 @@ type containerRow struct {
 	placement string // if it is moving, or has moved
 	Owner     string
 	account   string
-	created   int64 // in seconds since 1970
-	stamp     int64 // when it was placed, in nanoseconds: orders containers of the same second
+	state     container.ContainerState // as in Data
+	created   int64                    // in seconds since 1970
+	stamp     int64                    // when it was placed, in nanoseconds: orders containers of the same second
 	// fromEngine is false for a row that the ledger alone has filled.
 	fromEngine bool
 	// idle says that the ledger knows that the container of such a row does not run. It may also know the end.
@@ -74,16 +75,16 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
 	figures := awaitFigures()
-	q := &movesQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees, a.ReadPositions()}
+	q := &listQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees, a.ReadPositions(), figures}
 	for _, one := range answers {
-		if len(nodes) > 0 && !slices.Contains(nodes, one.Name) {
+		if !q.admitsHost(one.Name) {
 			continue
 		}
 		list, err := a.HostRows(one, f, q.positions, figures)
 		if err != nil {
 			return err
 		}
-		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q, figures)...), func(r containerRow) bool {
+		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q)...), func(r containerRow) bool {
 			return !sees(r.Owner) || r.idle && !q.admitsIdle(r.end)
 		})
 		rows = append(rows, a.ofAges(c.Context(), one.ID, list, ages)...)
@@ -93,7 +94,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	}
 	rows = a.completeMoves(rows, moving, q)
 	if len(ages) == 0 && q.all {
-		rows = append(rows, a.lostRows(nodes, f, sees)...)
+		rows = append(rows, a.lostRows(q)...)
 	}
 	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
 		isOfUser := owners.Matches(r.Owner) || query.Has(protocol.QueryAccounts) && owners.Matches(r.account)
@@ -131,17 +132,14 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 // Holdings is what the ledger and a host's agent know about the host's containers, in addition to
 // what its engine reports.
 type Holdings struct {
+	Log       ledger.Viewer
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
-	targets   map[string]string            // names of the hosts to which they are moving, by placement
 	outsiders []ledger.Outsider
 	given     map[string]string // owners of outsiders, by container
 	index     map[string]string // indexes of the host's cards, by UUID
 	positions Positions
-	busy      map[string]int                // utilization of the cards in percent, by UUID
-	figures   *turnFigures                  // nil for clients that do not read them
-	backups   map[string]*protocol.Backup   // by placement
-	failovers map[string]*protocol.Failover // by placement
-	nameless  bool                          // visibility is "own"
+	busy      map[string]int // utilization of the cards in percent, by UUID
+	figures   *turnFigures   // nil for clients that do not read them
 }
 
 // Positions has the positions of queued containers, from 1, by placement.
@@ -162,22 +160,18 @@ func (a *Containers) ReadPositions() Positions {
 }
 
 // holdings returns what the ledger knows about a node's containers.
-func (a *Containers) holdings(node string, positions Positions) *Holdings {
-	held := &Holdings{Placed: map[string]*ledger.Placement{}, positions: positions, backups: map[string]*protocol.Backup{}}
+func (a *Containers) holdings(node string, positions Positions, figures *turnFigures) *Holdings {
+	held := &Holdings{Log: a.Cfg.Log, Placed: map[string]*ledger.Placement{}, positions: positions, figures: figures}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		held.targets = map[string]string{}
-		held.nameless, held.given = l.Settings().Visibility == "own", l.OutsiderOwners()
+		held.given = l.OutsiderOwners()
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
-			if p.Backup != nil {
-				held.backups[p.ID] = DescribeBackup(l, p)
-			}
 		}
 		if n := l.Node(node); n != nil {
 			held.outsiders, held.index = n.Observed.Containers, cards.Indexes(l.Host(node).Cards)
 		}
 		for _, p := range l.Migrating() {
-			if held.targets[p.ID] = nameTarget(l, p); p.Source() == node && !p.IsMade() && !p.IsReviving() {
+			if p.Source() == node && !p.IsMade() && !p.IsReviving() {
 				held.Placed[p.Migration.Other.Container] = p
 			}
 		}
@@ -190,26 +184,36 @@ func (a *Containers) holdings(node string, positions Positions) *Holdings {
 	return held
 }
 
-// placement returns what the cluster adds to the row of a container that it placed.
-func (h *Holdings) placement(p *ledger.Placement) protocol.ContainerExtra {
+// describe returns the status of a present container that the cluster has placed, and what the cluster adds to its row.
+func (h *Holdings) describe(p *ledger.Placement, f status.Facts) (s status.Status, x protocol.ContainerExtra) {
+	h.Log.View(func(l *ledger.Ledger) {
+		f.Record = l.Record(ledger.TargetOf(p))
+		s = status.Of(l, f)
+		x = h.format(l, &s)
+	})
+	return s, x
+}
+
+// format returns what the cluster adds to the row of a container that it has placed.
+func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.ContainerExtra {
+	p := s.Placement
 	x := protocol.ContainerExtra{
-		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Owner: p.Owner, Account: p.Account, Ports: wish.PortWords(&p.Grant),
-		GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare, Backup: h.backups[p.ID],
-		Size: new(wish.CountGranted(p.Place())), Failover: h.failovers[p.ID], Old: p.Displaced,
+		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Size: new(wish.CountGranted(p.Place())), Owner: p.Owner, Account: p.Account,
+		Ports: wish.PortWords(&p.Grant), GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
+		Old: s.Is(ledger.Old), MovesTo: s.MovesTo, Why: s.StartFailure(), Failure: s.Failure(), Backup: status.DescribeBackup(l, p),
 	}
-	if x.MovesTo = h.targets[p.ID]; h.figures != nil {
-		x.Standing, x.Prospect = h.figures.standings[p.ID], h.figures.prospects[p.ID]
-	}
-	if p.Rests() {
-		if x.Why = p.Why; h.nameless {
-			x.Why = fleet.Nameless(p.Why)
-		}
-	}
-	if p.End != nil && p.End.Cause != "" && p.End.Cause != ledger.CausePreempted || p.PresentExcess().IsStop() {
-		x.Failure = DescribeFailure(p)
+	if x.Why != "" && l.Settings().Visibility == "own" {
+		x.Why = fleet.Nameless(x.Why)
 	}
 	if end := p.EndsAt(); !end.IsZero() && !p.Rests() {
 		x.Until = &end
+	}
+	if h.figures == nil {
+		return x
+	}
+	x.Conditions, x.Standing, x.Prospect = s.Conditions, h.figures.standings[p.ID], h.figures.prospects[p.ID]
+	if x.Failover = h.figures.view.Failover(l, p); x.Failover != nil {
+		x.Failover.Why = "" // other users read the list, too
 	}
 	return x
 }
@@ -226,10 +230,7 @@ func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
 func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positions, figures *turnFigures) ([]containerRow, error) {
-	known := a.holdings(one.ID, positions)
-	if known.figures = figures; figures != nil {
-		known.failovers = a.listFailovers(figures.standbys, known.Placed)
-	}
+	known := a.holdings(one.ID, positions, figures)
 	var list []json.RawMessage
 	if one.Err == nil {
 		var ok bool
@@ -257,7 +258,7 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positi
 		}
 		row := CompleteRow(ids.InContainer(r), one.Host, known, held)
 		row.Data = showAddressInRow(row.Data, ip)
-		if readState(row.Data) == container.StateRunning {
+		if row.state == container.StateRunning {
 			a.lastRows.note(row.id, known.Placed[row.id], row.Data)
 		} else {
 			a.lastRows.forget(row.id)
@@ -288,6 +289,8 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 			json.Unmarshal(value, &done.id)
 		case `"Created"`:
 			json.Unmarshal(value, &done.created)
+		case `"State"`:
+			json.Unmarshal(value, &done.state)
 		case `"Ports"`:
 			ports = value
 		}
@@ -301,7 +304,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	}
 	if p != nil {
 		done.stamp = p.Created.UnixNano()
-		x = known.placement(p)
+		_, x = known.describe(p, status.Facts{EngineState: done.state})
 		if len(p.Was) > 0 && hasSavedFiles(labels) {
 			image = wire.Raw(p.Image)
 		}
@@ -364,7 +367,7 @@ func bareRow(is *wire.Facts, image string, created int64, x protocol.ContainerEx
 	return wire.Row{
 		"Id": wire.Raw(is.ID), "Names": wire.Raw([]string{"/" + is.Name}), "Image": wire.Raw(image), "ImageID": wire.Raw(is.ImageID), "Command": wire.Raw(""),
 		"Created": wire.Raw(created), "Ports": wire.Raw([]string{}), "Labels": wire.Raw(labels),
-		"State": wire.Raw(stateUnreachable), "Status": wire.Raw("Host down"), "HostConfig": wire.Raw(map[string]string{}),
+		"State": wire.Raw(status.StateUnreachable), "Status": wire.Raw("Host down"), "HostConfig": wire.Raw(map[string]string{}),
 		"NetworkSettings": wire.Raw(map[string]any{"Networks": map[string]any{}}), "Mounts": wire.Raw(mounts), "Ddocker": wire.Raw(x),
 	}
 }
@@ -375,30 +378,4 @@ func (h *Holdings) ownerOf(container string) string {
 		return p.Owner
 	}
 	return h.given[container]
-}
-
-// DescribeFailure says in a few words why the last run has failed. The placement must have an End, or a stop for an excess.
-func DescribeFailure(p *ledger.Placement) string {
-	if e := p.PresentExcess(); e.IsStop() {
-		words, typed := e.Remedy(p)
-		return fmt.Sprintf(`outgrew its GPU share: used %s; %s "%s"`, e.Describe(), words, typed)
-	}
-	end := p.End
-	switch end.Cause {
-	case ledger.CauseShare:
-		return "outgrew its GPU share"
-	case ledger.CauseMemory:
-		return protocol.FailureMemory
-	case ledger.CauseGPU:
-		return "lost its GPU"
-	case ledger.CausePreempted:
-		return "made way"
-	case ledger.CauseTimeLimit:
-		return "time limit of " + protocol.FormatDuration(end.Limit) + " reached"
-	case ledger.CauseGang:
-		return "ended with its job"
-	case ledger.CauseEngine:
-		return "interrupted by its Docker Engine"
-	}
-	return fmt.Sprint("exit code ", end.Code)
 }

@@ -16,6 +16,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/node/nodetest"
 	"ddocker/protocol"
 	"ddocker/sched"
 )
@@ -230,7 +231,7 @@ func (b *broken) Close() error { return b.close() }
 
 // A replica may learn of a container some milliseconds after the node that placed it.
 func TestRowOfAnUnconfirmedContainerSaysWhatItHolds(t *testing.T) {
-	known := &containers.Holdings{Placed: map[string]*ledger.Placement{"p1": {ID: "p1", Owner: "alice", Grant: sched.Grant{Memory: 64 << 20}}}}
+	known := &containers.Holdings{Log: nodetest.NewLog().Replica(), Placed: map[string]*ledger.Placement{"p1": {ID: "p1", Owner: "alice", Grant: sched.Grant{Memory: 64 << 20}}}}
 	for labels, want := range map[string]string{`"ddocker.placement":"p1"`: "64m mem", `"ddocker.placement":"p2"`: "", `"other":"p1"`: ""} {
 		r := containers.CompleteRow([]byte(`{"Id":"c1","Labels":{"a":"b",`+labels+`}}`), fleet.Host{Name: "n1"}, known, nil)
 		var row apitest.Listed

@@ -1,9 +1,9 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/go-units"
 
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -33,7 +33,7 @@ func (a *Containers) showMoves(node string, rows []containerRow) (shown []contai
 			p := l.PlacementOf(row.id)
 			if p == nil && busy {
 				label := wire.Label(wire.Field(row.Data, "Labels"), engine.LabelPlacement)
-				if l.InTransit(node, label, row.id, readState(row.Data) == container.StateCreated) {
+				if l.InTransit(node, label, row.id, row.state == container.StateCreated) {
 					continue
 				}
 			}
@@ -41,7 +41,7 @@ func (a *Containers) showMoves(node string, rows []containerRow) (shown []contai
 				continue
 			}
 			if p.IsMigrating() || p != nil && (p.Migrated != nil || p.Job != nil) {
-				if row.Data = showMoveInRow(l, p, node, row); row.Data == nil {
+				if !showMoveInRow(l, p, node, &row) {
 					continue
 				}
 				row.placement = p.ID
@@ -54,7 +54,7 @@ func (a *Containers) showMoves(node string, rows []containerRow) (shown []contai
 
 // isNextAttempt reports whether a row is that of a member's new container, which is not confirmed yet. The old one stands for it.
 func isNextAttempt(l *ledger.Ledger, node string, row containerRow) bool {
-	if readState(row.Data) != container.StateCreated {
+	if row.state != container.StateCreated {
 		return false
 	}
 	var names []string
@@ -63,51 +63,56 @@ func isNextAttempt(l *ledger.Ledger, node string, row containerRow) bool {
 	return p.IsMade() && p.Job != nil && p.Node == node && slices.Contains(names, "/"+p.Name)
 }
 
-func readState(row []byte) (state container.ContainerState) {
-	json.Unmarshal(wire.Field(row, "State"), &state) // it stays empty
-	return state
-}
+// startingAfterMove is the status of a container between the end of its move and its start.
+const startingAfterMove = "Starting after its move"
 
-// showMoveInRow returns the row of a container that a placement has or had, or nil if another one stands for the placement.
-func showMoveInRow(l *ledger.Ledger, p *ledger.Placement, node string, row containerRow) []byte {
-	state, aside := readState(row.Data), false
-	data := wire.EditString(row.Data, "Names/*", func(name string) string {
+// showMoveInRow corrects the row of a container that a placement has or had. It reports false if another container stands for
+// the placement.
+func showMoveInRow(l *ledger.Ledger, p *ledger.Placement, node string, row *containerRow) bool {
+	aside := false
+	row.Data = wire.EditString(row.Data, "Names/*", func(name string) string {
 		own, is := ledger.CutAside(strings.TrimPrefix(name, "/"), row.id)
 		aside = aside || is
 		return "/" + own
 	})
-	standsIn := p.HasReached(ledger.MigrationSwitched) && !p.IsMade() && row.id == p.Migration.Other.Container
-	switch end := p.EndBeforeMove(); {
-	case row.id != p.Container && !standsIn && state != container.StateRunning && (aside || l.InTransit(node, p.ID, row.id, false)):
-		return nil
-	case state == container.StateRunning:
-	case p.IsPausedByMove():
-		data = wire.Set(wire.Set(data, "State", container.StateRestarting), "Status", "Starting after its move")
-	case state == container.StateCreated && end != nil:
-		data = wire.Set(wire.Set(data, "State", container.StateExited), "Status", DescribeExit(end))
-	}
-	if !p.IsMigrating() {
-		return data
-	}
-	return wire.EditString(data, "Status", func(status string) string {
-		if p.IsFrozen() {
-			return "Moving to " + nameTarget(l, p)
+	if _, shown := findShown(p); row.id != shown && row.state != container.StateRunning {
+		if aside || l.InTransit(node, p.ID, row.id, false) {
+			return false
 		}
-		return status + " (moving to " + nameTarget(l, p) + ")"
-	})
-}
-
-// DescribeExit returns the status of a container that has ended so, in the words of engines.
-func DescribeExit(end *ledger.End) string {
-	return fmt.Sprintf("Exited (%d) %s ago", end.Code, units.HumanDuration(time.Since(end.At)))
-}
-
-// nameTarget returns the name of the host to which a placement is moving.
-func nameTarget(l *ledger.Ledger, p *ledger.Placement) string {
-	if n := l.Node(p.Target()); n != nil {
-		return n.Name
 	}
-	return p.Target()
+	if !p.IsMigrating() && p.Migrated == nil {
+		return true
+	}
+	s := status.Of(l, status.Facts{Record: l.Record(ledger.TargetOf(p)), EngineState: row.state})
+	row.state = s.State
+	row.Data = wire.Set(row.Data, "State", s.State)
+	row.Data = wire.EditString(row.Data, "Status", func(engines string) string { return formatMove(&s, engines) })
+	return true
+}
+
+// formatMove returns the status in the row of a container that moves or has moved. Words is the engine's.
+func formatMove(s *status.Status, words string) string {
+	switch {
+	case s.Phase == status.Moving:
+		return "Moving to " + s.MovesTo
+	case s.State == s.EngineState:
+	case s.State == container.StateRestarting:
+		words = startingAfterMove
+	case s.State == container.StateExited:
+		words = status.DescribeExit(s.End, time.Now())
+	}
+	if s.MovesTo != "" {
+		words += " (moving to " + s.MovesTo + ")"
+	}
+	return words
+}
+
+// findShown returns the container that stands for a placement. During a move that is the old one, until the new one is confirmed.
+func findShown(p *ledger.Placement) (node, id string) {
+	if p.IsMigrating() && !p.IsMade() {
+		return p.Source(), p.Migration.Other.Container
+	}
+	return p.Node, p.Container
 }
 
 // widenForMoves makes the filters of a list find containers that have moved by their old IDs.
@@ -122,31 +127,36 @@ func (a *Containers) widenForMoves(f wire.Filters) {
 	})
 }
 
-// movesQuery is what a list asks for, as far as rows from the ledger must meet it.
-type movesQuery struct {
+// listQuery is what a list asks for, as far as rows from the ledger must meet it.
+type listQuery struct {
 	filters wire.Filters
 	all     bool
 	nodes   []string
 	sees    func(owner string) bool
 
 	positions Positions // for those rows
+	figures   *turnFigures
+}
+
+func (q *listQuery) admitsHost(name string) bool {
+	return len(q.nodes) == 0 || slices.Contains(q.nodes, name)
 }
 
 // admitsState reports whether the filters let a container in this state through.
-func (q *movesQuery) admitsState(state container.ContainerState) bool {
+func (q *listQuery) admitsState(state container.ContainerState) bool {
 	states := q.filters["status"]
 	return (len(states) == 0 || slices.Contains(states, state)) && (len(q.filters["exited"]) == 0 || state != container.StateRestarting)
 }
 
 // admitsEnd is admitsState for the exit code that a container had before its move. End may be nil.
-func (q *movesQuery) admitsEnd(end *ledger.End) bool {
+func (q *listQuery) admitsEnd(end *ledger.End) bool {
 	codes := q.filters["exited"]
 	return len(codes) == 0 || end != nil && slices.Contains(codes, strconv.Itoa(end.Code))
 }
 
 // listMovedEnds returns the rows of a host that the filters "status" and "exited" miss: of containers that had ended before
 // they moved. To their new engine they are created.
-func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *movesQuery, figures *turnFigures) []containerRow {
+func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *listQuery) []containerRow {
 	f := maps.Clone(q.filters)
 	if on.Err != nil || !slices.Contains(f["status"], container.StateExited) && (len(f["status"]) > 0 || len(f["exited"]) == 0 || !q.all) {
 		return nil
@@ -168,75 +178,85 @@ func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *movesQuery
 	ctx, cancel := context.WithTimeout(c.Context(), decideTimeout)
 	defer cancel()
 	on.Body, on.Err = a.Hosts.Do(ctx, wire.Get, on.ID, c.EnginePath(""), query)
-	rows, _ := a.HostRows(on, f, q.positions, figures) // it has accepted the other filters
+	rows, _ := a.HostRows(on, f, q.positions, q.figures) // it has accepted the other filters
 	return slices.DeleteFunc(rows, func(r containerRow) bool { return !ended[r.placement] })
 }
 
 // completeMoves leaves one row for each container that has moved while the hosts were asked. Moving has the placements that
 // were moving before. One that no engine has listed, because of its other name or its pause, gets a row from the ledger.
-func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placement, q *movesQuery) []containerRow {
+func (a *Containers) completeMoves(rows []containerRow, moving []*ledger.Placement, q *listQuery) []containerRow {
 	listed := map[string]bool{}
 	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
 		if r.placement != "" && listed[r.placement] {
 			return true
 		}
 		listed[r.placement] = true
-		return r.placement != "" && !q.admitsState(readState(r.Data))
+		return r.placement != "" && !q.admitsState(r.state)
 	})
 	for _, before := range moving {
-		p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(before.ID) })
-		if p == nil || listed[p.ID] || p.IsReviving() && !a.Hosts.Answers(p.Node) || !q.sees(p.Owner) || !p.IsFrozen() && !p.IsPausedByMove() && p.Container == before.Container {
+		if listed[before.ID] {
 			continue
 		}
-		node, id, state := p.Node, p.Container, container.StateExited
-		if !p.IsMade() && p.IsMigrating() {
-			node, id = p.Source(), p.Migration.Other.Container
+		if row, ok := a.movingRow(before, q); ok {
+			rows = append(rows, row)
 		}
-		if p.IsPausedByMove() || p.WasResumed() && !p.Rests() && !p.IsFrozen() {
-			state = container.StateRestarting
-		}
-		x, is := a.holdings(p.Node, q.positions).placement(p), factsOf(p, id)
-		x.Node = a.Hosts.Name(node)
-		if !q.admitsState(state) || !q.admitsEnd(p.EndBeforeMove()) || len(q.filters["status"]) == 0 && !q.all && state != container.StateRestarting ||
-			len(q.nodes) > 0 && !slices.Contains(q.nodes, x.Node) || !q.filters.MayMatch(is) {
-			continue
-		}
-		row := bareRow(is, p.Image, p.Created.Unix(), x)
-		row["State"], row["Status"] = wire.Raw(state), wire.Raw("Moving to "+a.Hosts.Name(before.Target()))
-		if !p.IsMigrating() && p.Migrated != nil && p.Migrated.Why != "" {
-			row["Status"] = wire.Raw("Starting after its move")
-		}
-		rows = append(rows, containerRow{id: id, placement: p.ID, created: p.Created.Unix(), Owner: p.Owner, account: p.Account, Data: wire.Raw(row)})
 	}
 	return rows
 }
 
+// movingRow returns the row of a container that was moving when the hosts were asked, if its move has hidden it from them.
+func (a *Containers) movingRow(before *ledger.Placement, q *listQuery) (_ containerRow, ok bool) {
+	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(before.ID) })
+	if p == nil || !q.sees(p.Owner) {
+		return containerRow{}, false
+	}
+	s, x := a.holdings(p.Node, q.positions, q.figures).describe(p, status.Facts{WhenAsked: before})
+	node, id := findShown(p)
+	state, is := cmp.Or(s.State, container.StateExited), factsOf(p, id)
+	x.Node = a.Hosts.Name(node)
+
+	wasHidden := s.Phase == status.Moving || s.Resumes || p.Container != before.Container
+	wantsStopped := q.all || len(q.filters["status"]) > 0
+	switch {
+	case !wasHidden, p.IsReviving() && !a.Hosts.Answers(p.Node): // absentRows has the latter
+		return containerRow{}, false
+	case !s.Resumes && !wantsStopped, !q.admitsState(state), !q.admitsEnd(p.EndBeforeMove()):
+		return containerRow{}, false
+	case !q.admitsHost(x.Node), !q.filters.MayMatch(is):
+		return containerRow{}, false
+	}
+	row := bareRow(is, p.Image, p.Created.Unix(), x)
+	row["State"], row["Status"] = wire.Raw(state), wire.Raw("Moving to "+a.Hosts.Name(before.Target()))
+	if wasAborted := p.Migrated != nil && p.Migrated.Why != ""; wasAborted && s.MovesTo == "" {
+		row["Status"] = wire.Raw(startingAfterMove)
+	}
+	return containerRow{id: id, placement: p.ID, state: state, created: p.Created.Unix(), Owner: p.Owner, account: p.Account, Data: wire.Raw(row)}, true
+}
+
 // showMoveInInspection is showMoveInRow for the inspection of a placement's container on a host. It also corrects the
 // label by which the container was created on another one.
-func showMoveInInspection(text []byte, p *ledger.Placement, host string) []byte {
+func showMoveInInspection(text []byte, s status.Status) []byte {
+	p := s.Placement
 	if p == nil || !p.IsMigrating() && p.Migrated == nil {
 		return text
 	}
 	text = wire.Set(text, "Name", "/"+p.Name)
 	text = wire.EditString(text, "Config/Labels/"+protocol.LabelNode, func(value string) string {
 		if rule, err := wish.ParseRule(wish.Constraint + ":node==" + value); err == nil && rule.NamesHost() && !strings.ContainsAny(value, "=!") {
-			return host
+			return s.Host
 		}
 		return value
 	})
-	var state container.ContainerState
-	json.Unmarshal(wire.Field(text, "State/Status"), &state) // it stays empty
 	set := func(values map[string]any) {
 		for key, value := range values {
 			text = wire.Set(text, "State/"+key, value)
 		}
 	}
-	switch end := p.EndBeforeMove(); {
-	case state == container.StateRunning:
-	case p.IsPausedByMove():
+	switch {
+	case s.Resumes && s.State == container.StateRestarting:
 		set(map[string]any{"Status": container.StateRestarting, "Running": true, "Restarting": true, "ExitCode": 0})
-	case state == container.StateCreated && end != nil:
-		set(map[string]any{"Status": container.StateExited, "ExitCode": end.Code, "FinishedAt": end.At, "OOMKilled": end.Cause == ledger.CauseMemory})
+	case s.EngineState == container.StateCreated && s.State == container.StateExited:
+		set(map[string]any{"Status": container.StateExited, "ExitCode": s.End.Code, "FinishedAt": s.End.At, "OOMKilled": s.Has(protocol.ConditionOutOfMemory)})
 	}
 	return text
 }

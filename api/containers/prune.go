@@ -40,7 +40,7 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 		if !s.Read(one, &list) {
 			continue
 		}
-		known := a.holdings(one.ID, nil)
+		known := a.holdings(one.ID, nil, nil)
 		for _, r := range list {
 			p, owner := known.Placed[r.ID], known.ownerOf(r.ID)
 			isNeeded := func(l *ledger.Ledger) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -86,7 +87,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	if refusal != nil {
 		if lost := a.FindRecord(short, ledger.Lost); lost.Is(ledger.Lost) && a.SeesOf(c, lost.Placement.Owner) {
 			return "", a.refuseRecreate(http.StatusConflict, lost.Placement.Name, "it was lost with its files on host "+lost.Host,
-				fleet.NameGiveUp(lost.Placement))
+				status.NameGiveUp(lost.Placement))
 		}
 		return "", nil
 	}
@@ -169,7 +170,7 @@ func hideEmptyLeftovers(rows []containerRow, f wire.Filters) []containerRow {
 		}
 		has := anonymousVolumes(r.Data)
 		switch {
-		case len(has) == 0, readState(r.Data) != container.StateCreated:
+		case len(has) == 0, r.state != container.StateCreated:
 			return false
 		case !old.fromEngine:
 			return true

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standby"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -21,7 +20,7 @@ import (
 type turnFigures struct {
 	standings map[string]*protocol.Standing
 	prospects map[string]*protocol.Prospect
-	standbys  standby.View
+	view      status.View
 }
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
@@ -31,20 +30,20 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
 		return func() *turnFigures { return nil }
 	}
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
-		return func() *turnFigures { return &turnFigures{standbys: a.ViewStandbys()} }
+		return func() *turnFigures { return &turnFigures{view: a.View()} }
 	}
-	answer, sees := make(chan standing.Running, 1), a.Sight(c)
+	answer, sees := make(chan status.Runs, 1), a.Sight(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *turnFigures {
-		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}, standbys: a.ViewStandbys()}
+		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}, view: a.View()}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			view := standing.NewView(l, running, time.Now())
+			view := status.NewStandings(l, running, time.Now())
 			all.standings = view.All()
 			for id, s := range all.standings {
-				all.standings[id] = standing.Hide(s, sees)
+				all.standings[id] = status.HideStanding(s, sees)
 			}
 			for _, w := range l.Line(time.Now()) {
-				is := standing.HideProspect(view.Prospect(w), sees)
+				is := status.HideProspect(view.Prospect(w), sees)
 				for _, p := range l.Entrants(w) {
 					all.prospects[p.ID] = is
 				}
@@ -58,10 +57,10 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
 func (a *Containers) ReadStandings(c *fleet.Call, list ...*ledger.Placement) []*protocol.Standing {
 	running, all, sees := a.AskHolders(c.Context(), list), make([]*protocol.Standing, len(list)), a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		view := standing.NewView(l, running, time.Now())
+		view := status.NewStandings(l, running, time.Now())
 		for i, p := range list {
 			if p = l.Placement(p.ID); p != nil {
-				all[i] = standing.Hide(view.Of(p), sees)
+				all[i] = status.HideStanding(view.Of(p), sees)
 			}
 		}
 	})
@@ -69,7 +68,7 @@ func (a *Containers) ReadStandings(c *fleet.Call, list ...*ledger.Placement) []*
 }
 
 // AskHolders returns what runs on the hosts that hold these placements, or other members of their gangs.
-func (a *Containers) AskHolders(ctx context.Context, list []*ledger.Placement) standing.Running {
+func (a *Containers) AskHolders(ctx context.Context, list []*ledger.Placement) status.Runs {
 	nodes := map[string]bool{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range list {
@@ -99,7 +98,7 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	}
 	running, hasWay := a.AskRunning(ctx, fleet.EveryNode), false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		hasWay = standing.NewView(l, running, time.Now()).HasWay(w, listOpenHosts(l, r))
+		hasWay = status.NewStandings(l, running, time.Now()).HasWay(w, listOpenHosts(l, r))
 	})
 	if !hasWay {
 		return err

@@ -13,7 +13,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/moves"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/volumes"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -84,7 +84,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	e := protocol.Evacuation{Host: n.Name, Order: standing.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []protocol.Evacuee{}}
+	e := protocol.Evacuation{Host: n.Name, Order: status.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []protocol.Evacuee{}}
 	if n.Evacuation == nil {
 		wire.Reply(w, http.StatusOK, e)
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standby"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/gpu"
 	"ddocker/machine/usage"
@@ -32,7 +32,7 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
 
-	standbys := a.ViewStandbys()
+	standbys := a.View()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		s.room(l, a.Cfg.Self)
 		s.failovers(l, a.Cfg.Self, standbys)
@@ -94,9 +94,9 @@ func (s *scrape) room(l *ledger.Ledger, node string) {
 }
 
 // failovers adds the host's containers that have failover, if there are any.
-func (s *scrape) failovers(l *ledger.Ledger, node string, view standby.View) {
+func (s *scrape) failovers(l *ledger.Ledger, node string, view status.View) {
 	for _, p := range l.Placed(node) {
-		if is := view.Describe(l, p); is != nil {
+		if is := view.Failover(l, p); is != nil {
 			s.add("failover_containers", "Containers of this host that have failover, by whether they are protected.", 1, "state", string(is.State))
 			s.add("failed_over_containers", "Containers of this host that have failed over within the last day.", truth(is.Last != nil && view.Now.Sub(is.Last.At) < ledger.FailoverWindow))
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
@@ -19,10 +20,8 @@ import (
 
 // Absence says why no engine answers for a container.
 type Absence struct {
-	Host    string
 	Refusal error  // the answer to a client that needs the engine
 	Says    string // the cause, as a sentence for the caller
-	IsLost  bool
 	// MayServe says that only the agent is away or the engine is late, so that a container that ran probably still does.
 	MayServe bool
 }
@@ -41,9 +40,9 @@ func (c *Call) IsFromCompose() bool { return strings.HasPrefix(c.UserAgent(), "c
 
 // Reading is the result of a request that only reads.
 type Reading struct {
-	ledger.Target          // the container that serves the request, which a move may have changed
-	Body          []byte   // the engine's answer
-	Away          *Absence // or why there is none
+	status.Facts          // of the container that serves the request, which a move may have changed
+	Body         []byte   // the engine's answer
+	Away         *Absence // or why there is none
 }
 
 // Read sends the call to the container's engine. The error is a refusal, by that engine or by the cluster.
@@ -54,17 +53,17 @@ func (a *Fleet) ReachToRead(c *Call, t ledger.Target) (Reading, error) { return 
 
 func (a *Fleet) read(c *Call, t ledger.Target, pings bool) (Reading, error) {
 	if lost := c.Container; lost.Is(ledger.Lost) {
-		says := a.explain(&ledger.Refusal{Code: ledger.Unknown, Message: "container " + lost.Name + " is lost"}, ledger.Short(lost.ID())).Message
-		return Reading{Target: t, Away: &Absence{Host: lost.Host, IsLost: true, Refusal: a.RefuseLost(lost, c.Ref), Says: says}}, nil
+		says := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return status.DescribeLoss(l, lost) })
+		return Reading{Facts: status.Facts{Record: lost}, Away: &Absence{Refusal: a.RefuseLost(lost, c.Ref), Says: says}}, nil
 	}
 	t, moving := a.followMove(c, t)
-	r := Reading{Target: t}
-	absent := func(why error, mayServe bool) (Reading, error) {
-		r.Away = &Absence{Host: a.Hosts.Name(t.Node), Refusal: why, Says: wire.SentenceOf(why).For(a.Sight(c)), MayServe: mayServe}
+	r := Reading{Facts: status.Facts{Record: a.Record(t)}}
+	absent := func(reach status.Reach, why error, mayServe bool) (Reading, error) {
+		r.Reach, r.Away = reach, &Absence{Refusal: why, Says: wire.SentenceOf(why).For(a.Sight(c)), MayServe: mayServe}
 		return r, nil
 	}
 	if moving != nil {
-		return absent(moving, false)
+		return absent(status.NotCreated, moving, false)
 	}
 	path, query := c.EnginePath(t.Container), c.URL.Query()
 	if query.Del(protocol.QueryUnreachable); pings || t.Container == "" {
@@ -77,11 +76,12 @@ func (a *Fleet) read(c *Call, t ledger.Target, pings bool) (Reading, error) {
 	case answered && refused.Status < http.StatusBadGateway && path != "/_ping":
 		return r, err
 	case err != nil:
-		return absent(a.refuseSilent(c.Context(), t), a.MayServe(t.Node, err))
+		refusal := a.refuseSilent(c.Context(), t)
+		return absent(a.WhyAbsent(t.Node), refusal, a.MayServe(t.Node, err))
 	case t.Container != "":
 		return r, nil
 	case t.Placement != nil && strings.HasPrefix(t.Placement.ID, c.Ref): // a list has shown it under this ID
-		return absent(a.RefuseUnmade(t), false)
+		return absent(status.NotCreated, a.RefuseUnmade(t), false)
 	}
 	return r, a.RefuseUnmade(t)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/local"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -23,8 +23,8 @@ func (a *Fleet) Activities(ctx context.Context, node string) (running map[string
 
 // AskRunning asks some of the nodes for their activities, all at once. It leaves out those that hold nothing, are late
 // or too old, and asks none in a cluster without limits.
-func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) standing.Running {
-	running := standing.Running{}
+func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) status.Runs {
+	running := status.Runs{}
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits != nil {
 		a.AskActivities(ctx, wanted, func(_ string, activities map[string]protocol.Activity) { running.Add(activities, time.Now()) })
 	}

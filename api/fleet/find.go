@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 )
 
@@ -163,52 +161,6 @@ func (a *Fleet) awaitArrival(c *Call, t ledger.Target) ledger.Target {
 		return !a.Cfg.Alive(p.Node) && p.Node != a.Cfg.Self, nil
 	})
 	return t
-}
-
-// AdviseCopy returns the words that name the start of a container's copy, or "" if it has none.
-func (a *Fleet) AdviseCopy(name string) (words string) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		t, _ := l.Resolve(name)
-		lost, _ := l.Find(name, ledger.Lost)
-		p := cmp.Or(t.Placement, lost.Placement)
-		if c := l.CopyOf(p); c != nil && c.Node != t.Node {
-			if words = "; "; l.Node(t.Node) != nil && a.Cfg.Machines.Of(t.Node).State == silence.AgentAway {
-				words += "if the host stays away, "
-			}
-			if p.IsMigrating() && !p.IsReviving() {
-				words += `after "ddocker move --cancel ` + p.Name + `", `
-			}
-			words += l.AdviseRestore(p)
-		}
-	})
-	return words
-}
-
-// explain adds to the refusal for a missing container what became of it, if that is known.
-func (a *Fleet) explain(refusal *ledger.Refusal, ref string) *ledger.Refusal {
-	lost := a.FindRecord(ref, ledger.Lost)
-	if !lost.Is(ledger.Lost) || refusal.Code != ledger.Unknown {
-		return refusal
-	}
-	fate := "was removed"
-	if lost.Loss == ledger.HostLeft {
-		fate = "left"
-	}
-	if lost.Loss == ledger.MissingFromEngine {
-		fate = "started its Docker Engine without it"
-	}
-	forget := ` ("ddocker rm ` + ref + `" forgets it)`
-	if ledger.ServiceOf(lost.Placement.Labels) != "" && lost.Loss != ledger.MissingFromEngine {
-		forget = "; " + NameGiveUp(lost.Placement)
-	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) { // compose shows only its first error
-		if mate := l.FindCopyInProject(lost.Placement); mate != nil {
-			forget = "; container " + mate.Name + " of its project has a backup: " + l.AdviseRestore(mate) + `. This container has no backup: "ddocker rm ` + ref + `" forgets it`
-		}
-	})
-	advice := cmp.Or(a.AdviseCopy(ref), forget)
-	return &ledger.Refusal{Code: refusal.Code, Message: refusal.Message + ": it was on host " + lost.Host + ", which " + fate +
-		" at " + lost.Since.UTC().Format("2006-01-02 15:04") + " UTC" + advice}
 }
 
 // FindNode returns the node whose name or ID is in the path.

@@ -7,7 +7,6 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
-	"ddocker/protocol"
 )
 
 // What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. That is refused while
@@ -60,48 +59,4 @@ func (a *Fleet) changeAbsent(ctx context.Context, p *ledger.Placement, c ledger.
 		err = fmt.Errorf("container %s is on host %s, which does not answer, and the cluster has not confirmed the change: %w", p.Name, a.Hosts.Name(p.Node), err)
 	}
 	return now, err
-}
-
-// AdviseGiveUp returns the words that name the way out for a container whose host does not answer, or "" if there are none.
-func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
-	switch state := a.Cfg.Machines.Of(t.Node).State; {
-	case t.Placement == nil, state == silence.Answers:
-		return ""
-	case state == silence.AgentAway:
-		return "; only its agent is away, so the container may be running: try again when the agent is back"
-	case !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp):
-		return "; it can only be stopped or removed without its host when all hosts are upgraded"
-	}
-	view := a.ViewStandbys()
-	if view.WhyNoQuorum(t.Placement) != "" {
-		return "; it can only be stopped or removed without its host while most voters are up"
-	}
-	if is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Failover { return view.Describe(l, t.Placement) }); is != nil && !is.Due.IsZero() {
-		return "; it will fail over by itself, or " + NameGiveUp(t.Placement)
-	}
-	restores := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return adviseVolumeRestores(l, t.Placement) })
-	return "; " + NameGiveUp(t.Placement) + restores
-}
-
-// adviseVolumeRestores names the restores of those volumes on a container's host that have backups of their own.
-func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) {
-	for _, name := range p.Volumes {
-		o := l.Object(ledger.Volume, name)
-		if c := l.CopyOf(o); c != nil && c.Node != p.Node && o.Home == p.Node && o.Owner == p.Owner {
-			ref := o.Name
-			if o.Alias != "" { // that name may mean another volume to the reader
-				ref = ledger.Short(o.Backup.Copy.ID())
-			}
-			words += fmt.Sprintf(`; if that host is dead, "ddocker volume restore %s" restores the volume from its backup`, ref)
-		}
-	}
-	return words
-}
-
-// NameGiveUp returns the words that name the command which gives a container up.
-func NameGiveUp(p *ledger.Placement) string {
-	if ledger.ServiceOf(p.Labels) == "" || p.Displaced {
-		return fmt.Sprintf(`"ddocker rm -f %s" gives it up without deleting files`, p.Name)
-	}
-	return fmt.Sprintf(`"ddocker rm -f %s" or "docker compose down" gives it up without deleting files, and "docker compose up -d" can then replace it unless it has a local volume`, p.Name)
 }

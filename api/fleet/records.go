@@ -1,6 +1,9 @@
 package fleet
 
-import "ddocker/consensus/ledger"
+import (
+	"ddocker/api/status"
+	"ddocker/consensus/ledger"
+)
 
 // Record is [ledger.Ledger.Record] on this node's replica.
 func (a *Fleet) Record(t ledger.Target) ledger.Record {
@@ -51,7 +54,8 @@ func (a *Fleet) FindContainer(c *Call, ref string, among ledger.Lifecycle) (ledg
 
 // RefuseLost returns the refusal of a request that needs a lost container. It says what became of the container.
 func (a *Fleet) RefuseLost(lost ledger.Record, ref string) *ledger.Refusal {
-	return a.explain(ledger.NoSuchContainer(ref), ref)
+	fate := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return status.ExplainLoss(l, lost, ref) })
+	return ledger.NoSuchContainer(ref).Between("", ": "+fate)
 }
 
 // IdentifyContainer returns what [Fleet.May] needs to know about the container that was found for a name or ID.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -64,7 +64,7 @@ func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.P
 	var is *protocol.Backup
 	names := a.CallVolumes(call)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		is = containers.DescribeBackup(l, p)
+		is = status.DescribeBackup(l, p)
 		if c := l.CopyOf(p); c != nil {
 			is.Changed, is.Omitted = c.Changed, listOmitted(l, p, c)
 		}
@@ -157,22 +157,14 @@ func (a *Moves) listBackups(w http.ResponseWriter, c *fleet.Call) error {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		add := func(p *ledger.Placement, state protocol.BackupState) {
 			if who.Admin() || p.Owner == who.Name {
-				list = append(list, protocol.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *containers.DescribeBackup(l, p)})
+				list = append(list, protocol.ListedBackup{Name: p.Name, ID: p.Container, Owner: p.Owner, State: state, Done: p.IsDoneJob(), Backup: *status.DescribeBackup(l, p)})
 			}
 		}
 		for _, p := range l.BackedUp() {
-			if a.Hosts.Answers(p.Node) {
-				add(p, protocol.BackupPresent)
-			} else {
-				add(p, protocol.BackupUnreachable)
-			}
+			add(p, status.BackupState(ledger.InService, a.Hosts.Answers(p.Node)))
 		}
 		for _, lost := range l.LastCopies() {
-			if lost.Is(ledger.Removed) {
-				add(lost.Placement, protocol.BackupRemoved)
-			} else {
-				add(lost.Placement, protocol.BackupLost)
-			}
+			add(lost.Placement, status.BackupState(lost.Lifecycle, false))
 		}
 	})
 	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
@@ -96,7 +96,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 			}
 		}
 		for _, other := range l.CopiesOf(p) {
-			if is := containers.DescribeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
+			if is := status.DescribeCopy(l, p, other); other.Index != plan.Copy.Index && !is.AtHome {
 				offer.Other = &is
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
@@ -87,19 +87,11 @@ func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	list := []protocol.ListedBackup{}
 	for _, v := range a.listVolumes(c) {
-		row := protocol.ListedBackup{Name: v.name, Owner: v.Owner, State: protocol.BackupPresent}
-		switch {
-		case v.Is(ledger.Removed), v.IsLeft() && !a.Hosts.Answers(v.Home):
-			row.State = protocol.BackupRemoved
-		case v.Is(ledger.Lost):
-			row.State = protocol.BackupLost
-		case !a.Hosts.Answers(v.Home):
-			row.State = protocol.BackupUnreachable
-		}
+		row := protocol.ListedBackup{Name: v.name, Owner: v.Owner, State: status.BackupState(v.Lifecycle, a.Hosts.Answers(v.Home))}
 		if v.Backup.Copy != nil {
 			row.ID = v.Backup.Copy.ID()
 		}
-		a.Cfg.Log.View(func(l *ledger.Ledger) { row.Backup = *containers.DescribeBackup(l, v.Object) })
+		a.Cfg.Log.View(func(l *ledger.Ledger) { row.Backup = *status.DescribeBackup(l, v.Object) })
 		list = append(list, row)
 	}
 	slices.SortStableFunc(list, func(x, y protocol.ListedBackup) int { return cmp.Compare(x.Name, y.Name) })
@@ -113,7 +105,7 @@ func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v back
 	}
 	var is *protocol.Backup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		is = containers.DescribeBackup(l, v.Object)
+		is = status.DescribeBackup(l, v.Object)
 		if c := l.CopyOf(v.Object); c != nil {
 			is.Changed, is.Omitted = c.Changed, c.Omitted
 		}

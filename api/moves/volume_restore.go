@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
@@ -63,7 +63,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 }
 
 func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
-	has := containers.DescribeCopy(l, plan.Of, plan.Copy)
+	has := status.DescribeCopy(l, plan.Of, plan.Copy)
 	offer := &protocol.Revival{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
 	offer.Bytes = has.Bytes
 	if lost := plan.Lost; lost != nil {
@@ -72,7 +72,7 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 		offer.From, offer.Removed = l.Node(plan.Of.Home).Name, plan.Of.IsLeft()
 	}
 	if plan.Other != nil {
-		offer.Other = new(containers.DescribeCopy(l, plan.Of, plan.Other))
+		offer.Other = new(status.DescribeCopy(l, plan.Of, plan.Other))
 	}
 	if o := plan.Namesake; o != nil {
 		offer.Replaced = map[string]string{offer.Name: string(l.NameOnceLeft(o, plan.Called))}

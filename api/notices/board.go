@@ -118,7 +118,7 @@ func (b *Board) list(r notice.Reader) []notice.Notice {
 }
 
 func (b *Board) findExposures(gets func(owner string) bool) map[string]notice.Exposure {
-	view := b.ViewStandbys()
+	view := b.View()
 	return ledger.See(b.Cfg.Log, func(l *ledger.Ledger) map[string]notice.Exposure { return notice.FindExposures(l, view, gets) })
 }
 

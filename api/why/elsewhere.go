@@ -12,6 +12,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -36,7 +37,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	var volumes []*ledger.Object
 	var matters, isTied bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !p.Displaced
+		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !c.Container.Is(ledger.Old)
 		if p.Waits() {
 			volumes = follow.ListVolumes(l, p)
 		}
@@ -67,7 +68,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		way.exists = true
 	case p.IsDoneJob(), p.Waits() && p.Turn.Roam != nil:
 	case !way.exists:
-		way.says += " " + capitalize(err.Error()) + "."
+		way.says += " " + status.Capitalize(err.Error()) + "."
 	case way.isStuck, !a.Hosts.Answers(p.Node):
 	case resumes:
 		way.says += fmt.Sprintf(" Unless host %s takes it first, it moves with its files to another host with free resources%s.", a.Hosts.Name(p.Node), describeDelay(at))
@@ -96,7 +97,7 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 	way := wayOut{exists: len(volumes) > 0}
 	var names []string
 	for _, o := range volumes {
-		if o.Transfer == nil { // see explainVolumes
+		if o.Transfer == nil { // otherwise its status says so
 			names = append(names, o.Name)
 		}
 	}
@@ -111,10 +112,11 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 		home := a.Hosts.Name(o.Home)
 		switch {
 		case staysForGood(v):
-			way.exists, way.says = false, way.says+" "+capitalize(v.Why)+"."
+			way.exists, way.says = false, way.says+" "+status.Capitalize(v.Why)+"."
 		case !a.Hosts.Answers(o.Home):
 			way.isStuck = true
-			way.says += fmt.Sprintf(" Volume %s is on host %s, which does not answer%s.", o.Name, home, a.adviseRestore(p, o))
+			advice := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return status.AdviseVolume(l, p, o) })
+			way.says += fmt.Sprintf(" Volume %s is on host %s, which does not answer%s.", o.Name, home, advice)
 		case v.Stay == fleet.StayOff, !may:
 			why := "the setting volume_follow is off"
 			if !may {
@@ -127,7 +129,7 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 		case v.Stay == fleet.StayUnmeasured:
 			way.says += fmt.Sprintf(" Volume %s is on host %s, and can follow it once it has waited as long as the copy would take.", o.Name, home)
 		default:
-			way.says += " " + capitalize(v.Why) + ", so it can follow only later."
+			way.says += " " + status.Capitalize(v.Why) + ", so it can follow only later."
 		}
 	}
 	return way
@@ -146,23 +148,6 @@ func (a *Explainer) adviseVolumeMove(p *ledger.Placement, o *ledger.Object) (wor
 		}
 	})
 	return words
-}
-
-// adviseRestore returns the end of a sentence about a volume whose host does not answer, or "". No container that mounts the
-// old volume gets the restored one.
-func (a *Explainer) adviseRestore(p *ledger.Placement, o *ledger.Object) string {
-	again := "create the container again under a new name"
-	if p.Job != nil {
-		again = "submit the job again under a new name"
-	}
-	switch restore := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseVolumeRestore(o.Name) }); {
-	case o.IsLeft():
-		return ". To use the volume that has replaced it, " + again
-	case restore != "" && p.Name != "":
-		return restore + ". After that, " + again
-	default:
-		return restore
-	}
 }
 
 // findNewWayOut is findWayOut for a create. If there is a way, it also returns the reservation as the queue would treat it.
@@ -203,42 +188,6 @@ func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node st
 	}
 }
 
-// explainVolumes returns sentences about those volumes of a container that are moving, and those that its next start needs.
-func (a *Explainer) explainVolumes(c *fleet.Call, p *ledger.Placement) (says string) {
-	away := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) })
-	away = slices.DeleteFunc(away, func(o *ledger.Object) bool { return !a.SeesOf(c, o.Owner) })
-	names := a.CallVolumes(c)
-	moving := a.DescribeTransfers(c.Context(), away, names)
-	for _, o := range away {
-		pin := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Pin { return l.FindPin(o, p.Node, p) })
-		switch m, moves := moving[o.Name]; {
-		case moves:
-			says += " Its " + m.String() + "."
-		case p.Waits(): // see findVolumesWay
-		case !a.Hosts.Answers(o.Home):
-			says += names.InText(fmt.Sprintf(" Its volume %s is on host %s, which does not answer%s.", o.Name, a.Hosts.Name(o.Home), a.adviseRestore(p, o)))
-		case pin != nil && !p.Displaced && pin.Kind == ledger.PinUser:
-			says += fmt.Sprintf(` Its volume %s is in use on host %s: "ddocker start --move %s" starts the container there.`, names.Of(o.Name), a.Hosts.Name(pin.Node), p.Name)
-		default:
-			says += fmt.Sprintf(" Its volume %s is on host %s, and has to move to host %s before it starts there.", names.Of(o.Name), a.Hosts.Name(o.Home), a.Hosts.Name(p.Node))
-		}
-	}
-	if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return findOldVolume(l, p) }); o != nil && a.SeesOf(c, o.Owner) {
-		says += fmt.Sprintf(" It mounts the old volume %s, and not a restored or new one with that volume's former name.", names.Of(o.Name))
-	}
-	return says
-}
-
-// findOldVolume returns a volume that has given its name up while a container in service has kept it, or nil.
-func findOldVolume(l *ledger.Ledger, p *ledger.Placement) *ledger.Object {
-	for _, name := range p.Volumes {
-		if o := l.Object(ledger.Volume, name); o.IsLeft() && !p.Displaced {
-			return o
-		}
-	}
-	return nil
-}
-
 // explainLastMove returns a sentence about the latest move of a job, which may have happened unasked, or "".
 func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
 	was := p.Migrated
@@ -260,5 +209,3 @@ func describeDelay(at time.Time) string {
 	}
 	return ""
 }
-
-func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

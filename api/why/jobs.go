@@ -8,10 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
-	"ddocker/api/standby"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -39,14 +37,14 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	sees, running := a.Sight(c), standing.Running(nil)
+	sees, running := a.Sight(c), status.Runs(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
 		running = a.containers.AskHolders(c.Context(), members)
 	}
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
-		view.standings = standing.NewView(l, running, time.Now())
+		view.standings = status.NewStandings(l, running, time.Now())
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.members[c.Ref])
 		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
@@ -113,12 +111,12 @@ type jobsView struct {
 	awaiting  map[ledger.JobKey][]string     // see [ledger.Ledger.Awaiting]
 	members   map[string][]*ledger.Placement // by job, sorted by index
 	lost      map[*ledger.Placement]*ledger.Record
-	standings *standing.View
+	standings *status.Standings
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
 	v := &jobsView{ledger: l, gate: l.GateAt(time.Now()), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
-		lost: map[*ledger.Placement]*ledger.Record{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: standing.NewView(l, nil, time.Now())}
+		lost: map[*ledger.Placement]*ledger.Record{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: status.NewStandings(l, nil, time.Now())}
 	lost := l.Records(ledger.Lost)
 	for i := range lost {
 		p := lost[i].Placement
@@ -143,8 +141,16 @@ func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jo
 func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.Member) {
 	job.Name = name
 	counts := map[protocol.JobState]*int{protocol.JobWaits: &job.Waits, protocol.JobRuns: &job.Runs, protocol.JobDone: &job.Done, protocol.JobFailed: &job.Failed, protocol.JobStopped: &job.Stopped}
+	var starved, unreachable string // notes about the first such member
 	for _, p := range v.members[name] {
-		m := v.describeMember(p)
+		s := v.statusOf(p)
+		m := v.describeMember(&s)
+		switch isOpen := m.State == protocol.JobRuns || m.State == protocol.JobWaits; {
+		case m.State == protocol.JobDone && m.OutOfMemory:
+			starved = cmp.Or(starved, m.Name+": "+m.Why)
+		case isOpen && s.Has(protocol.ConditionUnreachable):
+			unreachable = cmp.Or(unreachable, m.Name+": "+m.Why)
+		}
 		if members = append(members, m); m.Blocked != nil {
 			job.Blocked, job.BlockedMembers = cmp.Or(job.Blocked, m.Blocked), job.BlockedMembers+1
 		}
@@ -178,21 +184,11 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
 	}
 	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
-	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.State == protocol.JobDone && m.OutOfMemory }); at >= 0 {
-		job.Note = cmp.Or(job.Note, members[at].Name+": "+starvedProcess)
-	}
-	if at := slices.IndexFunc(v.members[name], v.lacksHost); at >= 0 {
-		job.Note = cmp.Or(job.Note, members[at].Name+": "+members[at].Why)
-	}
+	job.Note = cmp.Or(job.Note, starved, unreachable)
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
 	return job, members
-}
-
-// lacksHost reports whether a member runs on a host that does not answer, or can start only when that host is back.
-func (v *jobsView) lacksHost(p *ledger.Placement) bool {
-	return v.lost[p] == nil && !v.answers(p.Node) && (p.Waits() && p.NeedsItsHost() || v.progress.StateOf(p) == protocol.JobRuns)
 }
 
 // rankStop returns how urgent a stop is, which may be nil.
@@ -203,63 +199,82 @@ func rankStop(s *protocol.Stop) int {
 	return 1 + slices.Index([]protocol.StopStage{protocol.StopStopped, protocol.StopStopping, protocol.StopNoticed}, s.Stage)
 }
 
-func (v *jobsView) describeMember(p *ledger.Placement) protocol.Member {
-	m := protocol.Member{Name: p.Name, ID: p.Container, Index: p.Job.Index, Values: p.Job.Values, State: v.progress.StateOf(p), Retried: p.Job.Retried, FailedOver: standby.FindLast(p)}
-	m.HasRun, m.Blocked = p.HasRun(), v.progress.Blocked(p)
+// statusOf returns the status of a member, without asking its host.
+func (v *jobsView) statusOf(p *ledger.Placement) status.Status {
+	if lost := v.lost[p]; lost != nil {
+		return status.Of(v.ledger, status.Facts{Record: *lost})
+	}
+	facts := status.Facts{Record: v.ledger.Record(ledger.TargetOf(p))}
+	if !v.answers(p.Node) {
+		facts.Reach = status.HostDown
+	}
+	return status.Of(v.ledger, facts)
+}
+
+func (v *jobsView) describeMember(s *status.Status) protocol.Member {
+	p := s.Placement
+	m := protocol.Member{
+		Name: p.Name, ID: p.Container, Host: s.Host, Index: p.Job.Index, Values: p.Job.Values, Retried: p.Job.Retried,
+		State: v.progress.StateOf(p), Blocked: v.progress.Blocked(p), HasRun: p.HasRun(), FailedOver: status.LastFailover(p),
+	}
 	m.TimedOut = m.State == protocol.JobFailed && p.HasTimedOut()
-	loss, lost := v.lost[p]
-	if lost {
-		m.Host = loss.Host
-	} else {
-		m.Host, m.Standing = v.ledger.Node(p.Node).Name, standing.Hide(v.standings.Of(p), v.sees)
+	if s.Phase != status.Lost {
+		m.Standing = status.HideStanding(v.standings.Of(p), v.sees)
 	}
-	if p.End != nil {
-		if m.Ended = p.End.At; p.End.Cause != ledger.CausePreempted {
-			m.ExitCode = &p.End.Code
+	isRequeuedRank := m.State == protocol.JobWaits && p.Gang() != nil && p.Gang().Bound // a queued gang has no End
+	switch end := s.End; {
+	case end != nil:
+		m.Started, m.Ended = p.Woke, end.At
+		m.PeakMemory, m.PeakGPUMemory = end.Peak.Memory, end.Peak.GPUMemory
+		m.OutOfMemory = end.Starved || s.Has(protocol.ConditionOutOfMemory)
+		if !s.Has(protocol.ConditionPreempted) {
+			m.ExitCode = &end.Code
 		}
-		m.OutOfMemory = p.End.Starved || p.End.Cause == ledger.CauseMemory
-		m.PeakMemory, m.PeakGPUMemory = p.End.Peak.Memory, p.End.Peak.GPUMemory
-	}
-	isRequeuedRank := m.State == protocol.JobWaits && p.Gang() != nil && p.Gang().Bound // a gang in line has no End
-	if p.End != nil || m.State == protocol.JobRuns || isRequeuedRank {
+	case s.Phase == status.Lost && p.State() == ledger.StateHolding: // it ran until then
+		m.Started, m.Ended = p.Woke, s.Since
+	case m.State == protocol.JobRuns, isRequeuedRank:
 		m.Started = p.Woke
-	}
-	if lost && p.End == nil && p.State() == ledger.StateHolding { // it ran until then
-		m.Started, m.Ended = p.Woke, loss.Since
 	}
 	if p.Gang() != nil {
 		m.Why = v.explainInGang(p, m.State)
 	}
-	switch {
-	case m.Why != "":
-	case p.IsMigrating() && (m.State == protocol.JobWaits || m.State == protocol.JobRuns):
-		m.Why = "moving to host " + nameOf(v.ledger, p.Target())
-	case m.State == protocol.JobWaits && !lost && v.ledger.AwaitsFiles(p):
-		m.Why = "its volume is moving to host " + m.Host
-	case m.State == protocol.JobStopped && v.ledger.KeepsTransfers() && findOldVolume(v.ledger, p) != nil:
-		m.Why = `it mounts an old volume: see "ddocker why ` + p.Name + `"`
-	case m.State == protocol.JobWaits:
-		if m.Why = v.explainBar(p); m.Why == "" && v.lacksHost(p) {
-			m.Why = "host " + m.Host + " does not answer"
-		} else if m.Why == "" && p.Waits() {
-			m.Why = describeLeave(v.ledger, p, v.answers)
-		}
-	case m.State == protocol.JobRuns && !v.answers(p.Node):
-		m.Why = "host " + m.Host + " does not answer"
-	case m.State == protocol.JobDone && m.OutOfMemory:
-		m.Why = starvedProcess
-	case m.State != protocol.JobFailed:
-	case lost && (p.State() != ledger.StateResting || p.Gang() != nil):
-		m.Why = "lost with host " + m.Host
-		if v.ledger.CopyOf(p) != nil {
-			m.Why += `; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(p) + `"`
-		}
-	case p.Why != "":
-		m.Why = "could not start: " + fleet.ParseSentence(v.ledger, p.Why).For(v.sees)
-	default:
-		m.Why = containers.DescribeFailure(p)
-	}
+	m.Why = cmp.Or(m.Why, v.explainMember(s, m.State))
 	return m
+}
+
+// explainMember says why a member is in its state, or returns "".
+func (v *jobsView) explainMember(s *status.Status, state protocol.JobState) string {
+	p, notes := s.Placement, strings.Join(protocol.ListNotes(s.Conditions), "; ")
+	switch state {
+	case protocol.JobRuns:
+		return cmp.Or(s.Text(protocol.ConditionMoving, protocol.ConditionUnreachable), notes)
+	case protocol.JobDone:
+		return s.Text(protocol.ConditionStarved)
+	case protocol.JobStopped:
+		return s.Text(protocol.ConditionOldVolume)
+	case protocol.JobFailed:
+		return v.explainFailure(s)
+	}
+	why := cmp.Or(s.Text(protocol.ConditionMoving, protocol.ConditionAwaitsFiles), v.explainBar(p), s.Text(protocol.ConditionUnreachable))
+	if why == "" && p.Waits() {
+		why = describeLeave(v.ledger, p, v.answers)
+	}
+	return cmp.Or(why, notes)
+}
+
+func (v *jobsView) explainFailure(s *status.Status) string {
+	p := s.Placement
+	hadEnded := p.State() == ledger.StateResting && p.Gang() == nil
+	if lost := s.Text(protocol.ConditionLost); lost != "" && !hadEnded {
+		if v.ledger.CopyOf(p) != nil {
+			lost += `; it has a backup: see "ddocker backup ` + v.ledger.CopyRef(p) + `"`
+		}
+		return lost
+	}
+	if why := s.StartFailure(); why != "" {
+		return "could not start: " + fleet.ParseSentence(v.ledger, why).For(v.sees)
+	}
+	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionExitCode))
 }
 
 // explainBar says which other jobs a container waits for, or returns "" if it waits only for room.

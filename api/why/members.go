@@ -12,10 +12,6 @@ import (
 	"ddocker/protocol"
 )
 
-// starvedProcess is said of a member that is done although the kernel has killed one of its processes. That may have been
-// the training before a pipe, or a helper that the program did not need.
-const starvedProcess = "a process ran out of memory"
-
 // addDetails asks the hosts for the peaks of the members that run, and for the last lines of those that have failed. The
 // caller sees these members, and so may read their logs. A host that is late or too old adds nothing.
 func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member) {

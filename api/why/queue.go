@@ -9,7 +9,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -48,7 +48,7 @@ func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
 			w.Why = w.why.owner
 		}
 		if rows[i] = w.Waiting; onlyOwn {
-			rows[i].Prospect = standing.HideProspect(w.Prospect, sees)
+			rows[i].Prospect = status.HideProspect(w.Prospect, sees)
 		}
 	}
 	return rows
@@ -60,7 +60,7 @@ func (a *Explainer) Line() []Waiter {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		known := map[string]outlook{} // many ask for the same
 		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		view, gate, kept, line := standing.NewView(l, nil, now), l.Gate(), l.KeptHosts(), l.Line(now)
+		view, gate, kept, line := status.NewStandings(l, nil, now), l.Gate(), l.KeptHosts(), l.Line(now)
 		keepers := slices.DeleteFunc(slices.Clone(line), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
 		for _, p := range line {
 			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
@@ -121,6 +121,12 @@ func (a *Explainer) Line() []Waiter {
 			}
 			if rows = append(rows, Waiter{row, why}); all.lacks {
 				noteUnaided(l, p, &rows[len(rows)-1], now)
+			}
+		}
+		for i, p := range line {
+			for _, note := range protocol.ListNotes(status.OfPlacement(l, p).Conditions) {
+				rows[i].Why += "; " + note
+				rows[i].why.owner += "; " + note
 			}
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -24,11 +24,11 @@ func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledg
 	})
 	running, sees := a.AskRunning(c.Context(), func(string) bool { return len(nodes) > 0 }), a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		view := standing.NewView(l, running, time.Now())
+		view := status.NewStandings(l, running, time.Now())
 		for _, h := range x.Hosts {
 			for i := range h.InWay {
 				if p := l.PlacementOf(h.InWay[i].ID); p != nil {
-					h.InWay[i].Standing = standing.Hide(view.Of(p), sees)
+					h.InWay[i].Standing = status.HideStanding(view.Of(p), sees)
 				}
 			}
 		}
@@ -38,7 +38,7 @@ func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledg
 			}
 		}
 		is := view.Prospect(w)
-		if x.Prospect = standing.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
+		if x.Prospect = status.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
 			for i := range x.Hosts {
 				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.Turn.Earmarked, n.Node) {
 					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)

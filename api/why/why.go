@@ -2,7 +2,6 @@ package why
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -10,11 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
-
 	"ddocker/api/cards"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
@@ -30,63 +28,9 @@ func never(hosts []protocol.HostReason) bool {
 // shownInWay is the largest number of containers that are named for one host.
 const shownInWay = 3
 
-// explainContainer says why a container runs where it does, or why it waits.
-func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error {
-	c.Request = c.WithContext(fleet.AsDryRun(c.Context()))
-	t, away := c.Container.Target, (*fleet.Absence)(nil)
-	if c.Container.Is(ledger.Lost) || !t.Placement.HasTurn() {
-		r, err := a.ReachToRead(c, t)
-		if err != nil {
-			return err
-		}
-		t, away = r.Target, r.Away
-	}
-	p := t.Placement
-	if p == nil {
-		return wire.Refusef(http.StatusConflict, "container %s was created with plain docker on host %s, so the cluster has not scheduled it", t.Name, a.Hosts.Name(t.Node))
-	}
-	x := protocol.Explanation{Name: p.Name, Wants: describeWants(&p.Request), Size: new(wish.CountRequested(&p.Request)), Hosts: []protocol.HostReason{}}
-	if x.Verdict = protocol.VerdictLater; !p.Rests() {
-		x.Verdict, x.Host = protocol.VerdictNow, a.Hosts.Name(p.Node)
-	}
-	if away != nil && (away.IsLost || !p.IsMigrating()) {
-		return a.explainAbsence(w, c, &x, t, away)
-	}
-	if p.IsMigrating() {
-		if p.IsFailingOver() {
-			a.explainFailover(c, &x, t)
-			x.Says = strings.TrimSpace(x.Says)
-		} else {
-			x.Says = a.explainMove(c.Context(), p)
-		}
-		wire.Reply(w, http.StatusOK, x)
-		return nil
-	}
-	now, sees := time.Now(), a.Sight(c)
-	if !p.Waits() {
-		x.Standing = a.containers.ReadStandings(c, p)[0]
-	}
-	if !p.Rests() {
-		x.Says = fmt.Sprintf("It is on host %s.", a.Hosts.Name(p.Node))
-		if has := wish.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
-			x.Says = fmt.Sprintf("It is on host %s, with %s.", a.Hosts.Name(p.Node), has)
-		}
-		if p.Spare && x.Standing == nil {
-			x.Says += " It is marked --spare, so it may be stopped when others need its resources."
-		}
-		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if l.AwaitsFiles(p) {
-				x.Verdict, x.Host = protocol.VerdictLater, ""
-				x.Says += " It can start only when its volumes have arrived."
-			}
-			x.Says += explainLastMove(l, p) + explainRuledOut(l, p)
-			explainNetworks(&x, l, p, sees)
-		})
-		x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
-		a.explainFailover(c, &x, t)
-		wire.Reply(w, http.StatusOK, x)
-		return nil
-	}
+// explainResting says where a container that holds no resources could run.
+func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
+	p, now, sees := s.Placement, time.Now(), a.Sight(c)
 	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
@@ -129,12 +73,12 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 		if p.Waits() && never(x.Hosts) {
 			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
 		} else {
-			x.Says = a.standing(l, p, now, sees) + explainShared(l, &r.Request, may)
+			x.Says = a.standing(l, s, now, sees) + explainShared(l, &r.Request, may)
 		}
 		if x.Says += explainLastMove(l, p); p.Waits() && p.Turn.Roam != nil && awaited == nil {
 			x.Says += " It can run on any host: " + roamWords + "."
 		}
-		explainNetworks(&x, l, p, sees)
+		explainNetworks(x, l, p, sees)
 		if p.Gang() == nil && !isDown {
 			if on := l.RoomAgain(p, r, now, a.answering(may)); on != "" {
 				x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
@@ -142,20 +86,10 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 			x.Change = a.change(l, r, p, may, now)
 		}
 	})
-	if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, t) {
+	if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
-	if needsItsHost := p.Waits() && p.IsMade() && p.NeedsItsHost(); needsItsHost && a.IsMachineSilent(p.Node) {
-		x.Says += " It cannot start" + a.explainSilence(t, &fleet.Absence{Host: a.Hosts.Name(p.Node)})
-	}
-	explainUnsuited(&x, &r.Request)
-	x.Says = a.explainEnd(c.Context(), p) + x.Says + a.explainVolumes(c, p) + a.explainGang(c, p) + a.explainHost(c, t) + a.explainRefusedStart(c, t) + a.explainBackup(p)
-	a.explainFailover(c, &x, t)
-	a.explainTurns(c, &x, p)
-	a.markStopped(c, &x)
-	a.nameVolumes(c, &x)
-	wire.Reply(w, http.StatusOK, x)
-	return nil
+	explainUnsuited(x, &r.Request)
 }
 
 // describeWants returns what a request asks for, in words that follow "wants".
@@ -181,96 +115,23 @@ func judgeHardLimit(over *ledger.Refusal) protocol.Verdict {
 	return protocol.VerdictNever
 }
 
-// explainEnd returns a sentence that says why the container's last run has failed or its present one may, or "".
-func (a *Explainer) explainEnd(ctx context.Context, p *ledger.Placement) string {
-	if e := p.PresentExcess(); e != nil {
-		words, typed := e.Remedy(p)
-		if e.Stopped {
-			return fmt.Sprintf(`It was stopped, because it used %s beside another container: %s "%s". `, e.Describe(), words, typed)
-		}
-		return fmt.Sprintf(`It uses %s, and will be stopped if another container runs on that GPU: %s "%s". `, e.Describe(), words, typed)
-	}
-	end := p.End
-	if p.IsStopping() || p.WasPreempted() { // its exit code means nothing
-		return ""
-	}
-	if end == nil && !p.HasTurn() { // it may not rest yet, or never
-		var in struct{ State container.State }
-		if a.Inspect(ctx, p.Node, p.Container, &in) != nil || in.State.Status != container.StateExited && in.State.Status != container.StateCreated {
-			return ""
-		}
-		if end = (&ledger.End{Code: in.State.ExitCode}); in.State.Status == container.StateCreated {
-			end = p.EndBeforeMove()
-		} else if in.State.OOMKilled {
-			end.Cause = ledger.CauseMemory
-		}
-	}
-	switch {
-	case end != nil && end.Cause == ledger.CauseEngine:
-		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted. "
-	case end != nil && end.Cause == ledger.CauseTimeLimit && p.Job != nil:
-		return fmt.Sprintf("It was stopped at its time limit of %s, and its next run gets that time again. ", protocol.FormatDuration(end.Limit))
-	case end != nil && end.Starved:
-		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory. "
-	case end == nil || end.Code == 0 || end.Cause == ledger.CauseGang:
-		return ""
-	case end.Cause == ledger.CauseMemory:
-		return fmt.Sprintf("It ran out of memory and ended with exit code %d: it needs a higher --memory. ", end.Code)
-	case end.Cause == ledger.CauseGPU:
-		return fmt.Sprintf(`It lost its GPU and ended with exit code %d: see "ddocker doctor". `, end.Code)
-	}
-	what := "It has"
-	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return p.HasTurn() && l.KeepsTransfers() || l.AwaitsFiles(p) }) {
-		what = "Its previous run"
-	}
-	return fmt.Sprintf(`%s ended with exit code %d: see "ddocker logs %s". `, what, end.Code, p.Name)
-}
-
-// explainHost returns one more sentence for the owner and admins if something ties the container to its host, or "".
-func (a *Explainer) explainHost(c *fleet.Call, t ledger.Target) string {
-	h := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Holdup { return l.HoldupOf(t.Placement) })
-	if h.Stays() && !t.Placement.IsMigrating() && a.ReadsEnv(c, t) {
-		return fmt.Sprintf(" Its host is drained, but it stays there: %s.", a.CallVolumes(c).InText(h.Why.For(a.Sight(c))))
-	}
-	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.VolumesAway(t.Placement)) > 0 && !t.Placement.HasTurn() }) {
-		return "" // it can move to its volume
-	}
-	r := &t.Placement.Request
-	if r.HostReason == "" || h != nil || t.Placement.Waits() && t.Placement.Turn.Roam != nil || r.Host != a.Hosts.Name(t.Node) || len(a.Hosts.All()) == 1 || !a.ReadsEnv(c, t) {
-		return ""
-	}
-	return fmt.Sprintf(" It is tied to host %s: %s.", r.Host, a.CallVolumes(c).InText(r.HostReason))
-}
-
-// explainRefusedStart returns more sentences for the owner and admins if the container's host would refuse to start
-// it, or "".
-func (a *Explainer) explainRefusedStart(c *fleet.Call, t ledger.Target) string {
-	if !a.ReadsEnv(c, t) || t.Container == "" || !a.Hosts.Answers(t.Node) {
-		return ""
-	}
-	if a.Local.CheckPrivileges(t.Placement) == nil && !a.IsStartRefused(c.Context(), t.Node, t.Container) {
-		return ""
-	}
-	return fmt.Sprintf(` It has a privilege, mount, network or volume that its owner may not use, so host %s refuses its next start: `+
-		`"ddocker start %s" names the cause. If a restart policy starts such a container, the host kills it (exit code 137).`, a.Hosts.Name(t.Node), t.Placement.Name)
-}
-
 // reservationOf returns what a placement asks for, as a new container would.
 func reservationOf(p *ledger.Placement) *ledger.Reserve {
 	return &ledger.Reserve{Request: p.Request, Owner: p.Owner, Account: p.Account, Replaces: p.ID, Time: p.Time, Spare: p.Spare, Apart: p.Apart, Job: p.Job}
 }
 
 // standing says in a sentence where a container stands.
-func (a *Explainer) standing(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees func(owner string) bool) string {
-	if !p.Waits() {
-		if p.Why != "" {
-			return "It left the queue but could not start: " + fleet.ParseSentence(l, p.Why).For(sees) + "."
+func (a *Explainer) standing(l *ledger.Ledger, s *status.Status, now time.Time, sees func(owner string) bool) string {
+	p := s.Placement
+	if s.Phase != status.Queued {
+		if s.Has(protocol.ConditionStartFailed) {
+			return ""
 		}
 		h := l.Host(p.Node)
 		where := "It is not running, and its files are on host " + h.Name
 		switch {
-		case p.Displaced:
-			return where + ". " + explainLeftover(l, p)
+		case s.Is(ledger.Old):
+			return where + "."
 		case !l.CouldHold(p.Node, reservationOf(p)), h.Closed == "" && !l.CouldWake(p):
 			return where + ", which could not take it even if it were empty."
 		case !a.Hosts.Answers(p.Node):
@@ -713,41 +574,6 @@ func otherModels(l *ledger.Ledger, r *sched.Request) (models []string) {
 		}
 	}
 	return models
-}
-
-// explainBackup returns a sentence about a placement's backup, or "".
-func (a *Explainer) explainBackup(p *ledger.Placement) string {
-	switch is := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.Backup { return containers.DescribeBackup(l, p) }); {
-	case is == nil:
-		return ""
-	case is.Suspended:
-		return fmt.Sprintf(` It gets no new backups while its volume is on another host: see "ddocker backup %s".`, p.Name)
-	case !is.Failing.IsZero():
-		return fmt.Sprintf(` Its backups are failing: see "ddocker backup %s".`, p.Name)
-	case is.Consistency == protocol.Inconsistent:
-		return fmt.Sprintf(` Host %s has an inconsistent backup of it: see "ddocker backup %s".`, is.Host, p.Name)
-	case is.Host != "":
-		return fmt.Sprintf(" Host %s has a backup of it, which is renewed every %s.", is.Host, is.Every)
-	}
-	return " Its first backup is not complete yet."
-}
-
-// explainMove says how far the move of a container has come.
-func (a *Explainer) explainMove(ctx context.Context, p *ledger.Placement) string {
-	from, to := a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
-	what, how := fmt.Sprintf("It is moving from host %s to host %s", from, to), "its files are being copied"
-	if from == to {
-		what = "It is being resized on host " + to
-	}
-	if m := a.guide.Moves.DescribeMove(ctx, p); m.Bytes > 0 && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
-		what += fmt.Sprintf(" (%d%%)", min(100, 100*m.Received/m.Bytes))
-	}
-	if p.IsFrozen() {
-		how = "it is stopped while the last changes are copied"
-	} else if p.Migration.Early {
-		how = "its files are being copied, and it keeps running until the deadline of the drain"
-	}
-	return fmt.Sprintf(`%s: %s. Watch the progress with "ddocker move %s %s", or cancel with "ddocker move --cancel %[3]s".`, what, how, p.Name, to)
 }
 
 // explainNetworks adds each network of the placement that spans several hosts.

@@ -257,3 +257,6 @@ func (l *Ledger) resolveListed(ref string) (Target, *Refusal) {
 	}
 	return t, refusal
 }
+
+// NodeName returns the name of a node, also after it has left, or else its ID.
+func (l *Ledger) NodeName(id string) string { return l.nodeName(id) }

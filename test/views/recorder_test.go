@@ -18,6 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"ddocker/api/apitest"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
@@ -202,7 +203,7 @@ func (r *recorder) askDoctor() []protocol.Complaint {
 	cluster := &doctor.Cluster{Self: &doctor.Host{}, Leader: true}
 	empty := &doctor.Cluster{Self: &doctor.Host{}, Leader: true}
 	r.n3.Replica.View(func(l *ledger.Ledger) {
-		missing, backups := doctor.FindMissing(l), doctor.FindBackupFaults(l, time.Now())
+		missing, backups := doctor.FindMissing(l), status.FindBackupFaults(l, time.Now())
 		for _, n := range l.Nodes() {
 			host := doctor.Host{ID: n.Node, Name: n.Name, Alive: r.n3.API.Cfg.Alive(n.Node)}
 			empty.Hosts = append(empty.Hosts, new(host))
@@ -229,7 +230,7 @@ func (r *recorder) add(all answers, view string, text []byte) {
 }
 
 // ignored matches the fields that say nothing about the state of a container or volume.
-var ignored = regexp.MustCompile(`/(I[dD]|Names?|Image\w*|Created\w*|Command|Args|Path|Pid|Size|Type|Wants|Bytes|Driver|Scope|Mount\w+|` +
+var ignored = regexp.MustCompile(`/(I[dD]|Names?|Code|Image\w*|Created\w*|Command|Args|Path|Pid|Size|Type|Wants|Bytes|Driver|Scope|Mount\w+|` +
 	`\w*Config|NetworkSettings|GraphDriver|Labels|Platform)$|^page/(Time|Stamp|User|Admin|Line)$|` +
 	`^page/Hosts/\w+/(Address|Version|Role|Cards|Cores|\w*Memory|FreeMilliCPU|State)$`)
 

@@ -3,9 +3,10 @@ package notice
 import (
 	"time"
 
-	"ddocker/api/standby"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // backupPatience is how long backups must fail to be news, unless they are more frequent.
@@ -26,7 +27,7 @@ func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Noti
 	if c := l.CopyOf(s); c != nil {
 		text = say("backups of %s have been failing for %s, and the last good one is %s old", is.Title(), sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
 	}
-	at, text := first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", command(ledger.BackupCommand(is.Kind)+" "+is.Name))
+	at, text := first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", advice.Command(ledger.BackupCommand(is.Kind)+" "+is.Name))
 	if p, ok := s.(*ledger.Placement); ok {
 		return tellOwner(p, protocol.NoticeBackup, at, text)
 	}
@@ -49,23 +50,23 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", old.Host, past.Name, old.Name)
 		}
 		if p := past.Successor; p != nil && r.Sees(p.Owner) {
-			origin, last := say("was restored from a backup, and is missing what was written after that backup"), standby.FindLast(p)
+			origin, last := say("was restored from a backup, and is missing what was written after that backup"), status.LastFailover(p)
 			hasFailedOver := last != nil && last.From == old.Host
 			if hasFailedOver && last.Backup.IsZero() {
 				origin = say("was recreated from its image when it failed over")
 			}
 			text = text.then(". %s on %s %s", p.Name, l.Node(p.Node).Name, origin)
 			if hasFailedOver && past.End != nil && past.End.At.Before(last.At) {
-				text = text.then(". The old one had already ended with exit code %d, which the cluster could not know. If the new one is not needed: %s", past.End.Code, command("ddocker stop "+p.Name))
+				text = text.then(". The old one had already ended with exit code %d, which the cluster could not know. If the new one is not needed: %s", past.End.Code, advice.Command("ddocker stop "+p.Name))
 			}
 		}
 		if past.AwaitsHeir {
-			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", command("docker compose up -d"))
+			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", advice.Command("docker compose up -d"))
 		} else if old.Is(ledger.GivenUp) || !past.Copied.IsZero() && past.Successor == nil { // compose may have recreated its successor
 			text = text.then(". It was given up or replaced, so its files may exist nowhere else")
 		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
-			command("ddocker cp "+old.Name+":PATH ."), command("ddocker rm -v "+old.Name))
+			advice.Command("ddocker cp "+old.Name+":PATH ."), advice.Command("ddocker rm -v "+old.Name))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + past.Container, Event: protocol.NoticeBoth, At: old.Since, User: old.Owner(), Container: old.Name, Text: text})
 	}
 	return list
@@ -80,7 +81,7 @@ func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 			continue
 		}
 		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", string(o.Called()), was.To).
-			then(". If a host still has the old volume, %s lists that volume under a name that ends with its host's", command("ddocker volume ls"))
+			then(". If a host still has the old volume, %s lists that volume under a name that ends with its host's", advice.Command("ddocker volume ls"))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/volume/" + o.Name, Event: protocol.NoticeBoth, At: was.At, User: o.Owner, Text: text})
 	}
 	return list

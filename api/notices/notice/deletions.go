@@ -9,6 +9,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 const (
@@ -35,7 +36,7 @@ type loss struct {
 	ledger.Deletion
 	isLost  bool
 	remains remains
-	advice  Text
+	wayBack Text
 }
 
 // listDeletions tells owners of the containers and volumes that have gone without their command.
@@ -49,7 +50,7 @@ func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 	alike, backups := map[likeness][]loss{}, sync.OnceValue(func() map[string]*ownersBackups { return listBackupsByOwner(l) })
 	for _, one := range findLosses(l, r, now) {
 		has := cmp.Or(backups()[one.Owner], &ownersBackups{})
-		one.remains, one.advice = findWayBack(l, &one, has)
+		one.remains, one.wayBack = findWayBack(l, &one, has)
 		if one.Stage != "" && one.remains != ownBackup && hasHeir(l, &one, has) {
 			continue
 		}
@@ -148,7 +149,7 @@ func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) 
 					ref = ledger.Short(c.ID())
 				}
 				return ownBackup, say("Its backup is kept: restore it with %s, or read it with %s",
-					command("ddocker volume restore "+ref), command("ddocker volume cp --from-backup "+ref+":/PATH ."))
+					advice.RestoreVolume(ref), advice.ReadVolumeBackup(ref))
 			}
 		}
 	}
@@ -161,9 +162,9 @@ func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) 
 		if !isOwn && !d.IsVolumeIn(c) {
 			continue
 		}
-		ways := say("read it with %s", command("ddocker cp --from-backup "+l.CopyRef(p)+":PATH ."))
+		ways := say("read it with %s", advice.ReadBackup(l.CopyRef(p)))
 		if !p.IsDoneJob() {
-			ways = say("restore it with %s, or %s", command("ddocker start --from-backup "+l.CopyRef(p)), ways)
+			ways = say("restore it with %s, or %s", advice.Restore(l.CopyRef(p)), ways)
 		}
 		for _, v := range c.Volumes {
 			if o := l.Object(ledger.Volume, v.Name); o != nil && o.Index < c.Index && !o.IsLeft() {
@@ -177,10 +178,10 @@ func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) 
 	}
 	const kept = "It has no backup, but no files were deleted: when the host is up, %s lists it as %s"
 	if old, unknown := l.Find(d.Container, ledger.Stranded); unknown == nil {
-		return filesOnHost, say(kept, command("ddocker ps -a"), ledger.NameWithHost(old.Name, old.Host))
+		return filesOnHost, say(kept, advice.Command("ddocker ps -a"), ledger.NameWithHost(old.Name, old.Host))
 	}
 	if old := l.LeftVolume(d.Key); d.Kind == ledger.Volume && old != nil && old.Index == d.Index {
-		return filesOnHost, say(kept, command("ddocker volume ls"), string(old.Called()))
+		return filesOnHost, say(kept, advice.Command("ddocker volume ls"), string(old.Called()))
 	}
 	return nothingRemains, say("There is no backup of it")
 }
@@ -194,29 +195,29 @@ func tellLosses(all []loss, mayBeMore bool) Notice {
 		names, hosts = append(names, all[i].Name), append(hosts, all[i].Host)
 	}
 	on := sayNames(slices.Compact(slices.Sorted(slices.Values(hosts))))
-	what, advice := say("%s %s on %s was", first.Kind, first.Name, on), first.advice
+	what, wayBack := say("%s %s on %s was", first.Kind, first.Name, on), first.wayBack
 	if len(all) > 1 {
 		what = say("%d of your %ss on %s (%s) were", len(all), first.Kind, on, sayNames(names))
 		if mayBeMore {
 			what = say("at least %s", what)
 		}
-		advice = map[remains]Text{
+		wayBack = map[remains]Text{
 			nothingRemains:   say("There is no backup of them"),
-			ownBackup:        say("%s lists their backups. For example, %s: %s", command(ledger.BackupCommand(first.Kind)), first.Name, advice),
-			containersBackup: say("%s lists the backups with their files. For example, %s: %s", command("ddocker backup"), first.Name, advice),
-			filesOnHost:      say("Their hosts keep them. For example, %s: %s", first.Name, advice),
+			ownBackup:        say("%s lists their backups. For example, %s: %s", advice.Command(ledger.BackupCommand(first.Kind)), first.Name, wayBack),
+			containersBackup: say("%s lists the backups with their files. For example, %s: %s", advice.Command("ddocker backup"), first.Name, wayBack),
+			filesOnHost:      say("Their hosts keep them. For example, %s: %s", first.Name, wayBack),
 		}[first.remains]
 	} else if first.Kind == ledger.KindContainer {
 		n.Container = first.Name
 	}
 	switch {
 	case first.isLost:
-		n.Text = say("%s lost with the host or its Docker data, and may come back with that. %s", what, advice)
+		n.Text = say("%s lost with the host or its Docker data, and may come back with that. %s", what, wayBack)
 	case first.By == "":
 		n.At = n.At.Add(unaskedTime) // when it became news
-		n.Text = say("%s removed, probably with the host's own Docker. %s", what, advice)
+		n.Text = say("%s removed, probably with the host's own Docker. %s", what, wayBack)
 	default:
-		n.Text = say("%s removed by %s. %s", what, first.By, advice)
+		n.Text = say("%s removed by %s. %s", what, first.By, wayBack)
 	}
 	return n
 }

@@ -4,8 +4,10 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // lastCall is how long before a drain's deadline the owners are told once more.
@@ -53,7 +55,7 @@ func tellMoved(p *ledger.Placement) []Notice {
 
 func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
 	h := l.HoldupOf(p)
-	if h == nil || h.Kind == ledger.HoldupCancelled || p.IsFrozen() {
+	if h == nil || h.Kind == ledger.HoldupCancelled || status.OfPlacement(l, p).Phase == status.Moving {
 		return nil
 	}
 	e, host, at := l.EvacuationOf(p), l.Node(p.Node).Name, h.At
@@ -74,14 +76,14 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 		return nil
 	case e.Due.IsZero():
 		return tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
-			say("runs on %s, which %s has drained: it will move with its files once it stops. To move it now: %s", host, e.By, command("ddocker move "+p.Name)))
+			say("runs on %s, which %s has drained: it will move with its files once it stops. To move it now: %s", host, e.By, advice.Command("ddocker move "+p.Name)))
 	}
 	if again := e.Due.Add(-lastCall); !again.After(now) {
 		at = latest(at, again)
 	}
 	told := tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
 		say("runs on %s, which %s has drained: it will be stopped, moved and restarted %s, and what is only in memory is lost. To choose the moment: %s",
-			host, e.By, when, command("ddocker move "+p.Name)))
+			host, e.By, when, advice.Command("ddocker move "+p.Name)))
 	told[0].Due = e.Due
 	return told
 }

@@ -3,16 +3,18 @@ package notice
 import (
 	"time"
 
-	"ddocker/api/standby"
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // exposedTime is how long a container must be unprotected, or late for its failover, for that to be news.
 const exposedTime = time.Minute
 
 // tellFailover tells of a container's latest failover.
-func tellFailover(l *ledger.Ledger, p *ledger.Placement) []Notice {
+func tellFailover(l *ledger.Ledger, s *status.Status) []Notice {
+	p := s.Placement
 	f := p.LastFailover()
 	if m := p.Migrated; m != nil && m.Resumed && !p.IsMigrating() && m.At.After(f.At) {
 		text := say("%s stays on %s, which was back before the replacement had started. The replacement was removed, with any changes that you made to it", p.Name, m.From)
@@ -21,8 +23,8 @@ func tellFailover(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	if f.Restarted && !f.Started.IsZero() {
 		return tellOwner(p, protocol.NoticeFailedOver, f.At, say("%s went down with %s or its Docker Engine, and was restarted there with its files", p.Name, f.From))
 	}
-	last := standby.FindLast(p)
-	if last == nil || p.Displaced {
+	last := status.LastFailover(p)
+	if last == nil || s.Is(ledger.Old) {
 		return nil
 	}
 	text := say("%s has failed over to %s, because %s stopped answering", p.Name, last.To, last.From)
@@ -38,9 +40,9 @@ func tellFailover(l *ledger.Ledger, p *ledger.Placement) []Notice {
 		text = text.then(". It was restored from a backup that was %s old, and lacks what was written after that", sayLength(last.At.Sub(last.Backup)))
 	}
 	if ref := l.FindNewerCopy(p, last.Backup, last.At); ref != "" {
-		text = text.then(". A newer, inconsistent backup was kept: read it with %s", command("ddocker cp --from-backup "+ref+":PATH ."))
+		text = text.then(". A newer, inconsistent backup was kept: read it with %s", advice.ReadBackup(ref))
 	}
-	return tellOwner(p, protocol.NoticeFailedOver, last.At, text.then(". See %s", command("ddocker why "+p.Name)))
+	return tellOwner(p, protocol.NoticeFailedOver, last.At, text.then(". See %s", advice.Command("ddocker why "+p.Name)))
 }
 
 // Exposure is a running container that failover does not protect.
@@ -59,13 +61,13 @@ func (e Exposure) event() protocol.NoticeEvent {
 }
 
 // FindExposures returns the exposures of the containers whose owners get notices, by their topics.
-func FindExposures(l *ledger.Ledger, view standby.View, gets func(owner string) bool) map[string]Exposure {
+func FindExposures(l *ledger.Ledger, view status.View, gets func(owner string) bool) map[string]Exposure {
 	found := map[string]Exposure{}
 	for _, p := range l.Copied() {
 		if !gets(p.Owner) {
 			continue
 		}
-		is := view.Describe(l, p)
+		is := view.Failover(l, p)
 		if is == nil || is.State != protocol.FailoverUnprotected && is.Due.IsZero() {
 			continue
 		}
@@ -102,7 +104,7 @@ func (t *Troubles) ListExposures(found map[string]Exposure, now time.Time) (list
 		if one.Why != "" {
 			text = text.then(", because %s", one.Why)
 		}
-		list = append(list, tellOwner(p, one.event(), e.Told, text.then(". See %s", command("ddocker why "+p.Name)))...)
+		list = append(list, tellOwner(p, one.event(), e.Told, text.then(". See %s", advice.Command("ddocker why "+p.Name)))...)
 	}
 	return list
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 )
 
@@ -15,7 +16,7 @@ func TestTheLaterOfARestartAndAFailoverThatWasTakenBackIsTold(t *testing.T) {
 			Name: "web", Failovers: []ledger.Failover{{At: at, Started: at, From: "h1", To: "h1", Restarted: true}},
 			Migrated: &ledger.Migrated{At: at.Add(later), From: "h1", Resumed: true},
 		}
-		if got := tellFailover(ledger.New(), p); len(got) != 1 || !strings.HasPrefix(got[0].Text.String(), want) {
+		if got := tellFailover(ledger.New(), new(status.OfPlacement(ledger.New(), p))); len(got) != 1 || !strings.HasPrefix(got[0].Text.String(), want) {
 			t.Errorf("taken back %v after the restart: %v", later, got)
 		}
 	}

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // submitTime is how long after its newest member a sweep may still get more. The first ones can have ended by then.
@@ -24,14 +26,15 @@ func findEnding(l *ledger.Ledger, job *protocol.Job) (e ending) {
 		at := m.Ended
 		t, refusal := l.Resolve(m.Name)
 		if p := t.Placement; refusal == nil && p != nil && p.Job != nil && p.Job.Name == job.Name {
+			s := status.OfPlacement(l, p)
 			if g := p.Gang(); g != nil {
 				o := cmp.Or(g.Outcome, &ledger.Outcome{})
-				e.calledOff = e.calledOff || p.Stopped || p.Waits() || o.Kind == ledger.OutcomeStopped
+				e.calledOff = e.calledOff || s.StoppedByUser || p.Waits() || o.Kind == ledger.OutcomeStopped
 				if o.Kind == ledger.OutcomeSilent && o.Rank == p.Rank() {
 					at = time.Time{} // it ends when its host is back, which is no second end of the job
 				}
 			}
-			if m.State == protocol.JobFailed && p.End != nil && p.End.Cause == ledger.CauseMemory {
+			if m.State == protocol.JobFailed && s.Has(protocol.ConditionOutOfMemory) {
 				e.starved++
 			}
 			at, e.created = latest(at, p.Woke), latest(e.created, p.Created)
@@ -77,7 +80,7 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 		if job.Size() > 1 && job.Note != "" {
 			n.Text = n.Text.then("; %s", job.Note)
 		}
-		n.Text = n.Text.then(". See %s", command("ddocker jobs "+job.Name))
+		n.Text = n.Text.then(". See %s", advice.Command("ddocker jobs "+job.Name))
 	} else if job.Note != "" { // a process may have run out of memory
 		n.Text = n.Text.then("; %s", job.Note)
 	}
@@ -88,7 +91,7 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 func tellBlocked(job *protocol.Job) Notice {
 	text, separator := say("job %s is blocked: it %s", job.Name, job.Blocked.String()), say(". ")
 	for _, r := range job.Blocked.ListRemedies(job.Name) {
-		text, separator = text.then("%s%s %s", separator, command(r.Command), say(r.Effect)), say("; ")
+		text, separator = text.then("%s%s %s", separator, advice.Command(r.Command), say(r.Effect)), say("; ")
 	}
 	return Notice{Topic: "blocked/" + job.Name, Event: protocol.NoticeBlocked, At: job.Blocked.Since, User: job.User, Container: job.Name, Job: job.Name, Text: text}
 }

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // How long a container must have stood in line for its start to be news. A gang stands there while its members are made.
@@ -36,7 +38,8 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
-				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(p, r), tellFailure(p), tellBackupFailure(l, p, now), tellFailover(l, p))...)
+				s := status.OfPlacement(l, p)
+				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
 			}
 		}
 	}
@@ -91,7 +94,7 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 	}
 	text := say("%s %s and will be preempted for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
 	if by.Reason.NeedsNotice() {
-		text = text.then(". To keep it running: %s", command("ddocker keep "+p.NameInLine()))
+		text = text.then(". To keep it running: %s", advice.Command("ddocker keep "+p.NameInLine()))
 	}
 	told := tellOwner(p, protocol.NoticeMakeWay, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
@@ -99,8 +102,12 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 }
 
 // tellMadeWay tells of a stop that is over. A gang's is over when it stands in line again.
-func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
-	if !p.WasPreempted() || p.Stopped || p.Gang() != nil && (p.Rank() != 0 || !p.HasTurn()) {
+func tellMadeWay(s *status.Status, r Reader) []Notice {
+	p := s.Placement
+	if !p.WasPreempted() || s.StoppedByUser {
+		return nil
+	}
+	if speaksForGang := p.Gang() == nil || p.Rank() == 0 && p.HasTurn(); !speaksForGang {
 		return nil
 	}
 	by, at := p.Preemption, p.Preemption.At
@@ -113,7 +120,7 @@ func tellMadeWay(p *ledger.Placement, r Reader) []Notice {
 	if p.HasTurn() {
 		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in the queue"))
 	}
-	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(". To start it again: %s", command("ddocker start --wait "+p.Name)))
+	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(". To start it again: %s", advice.Command("ddocker start --wait "+p.Name)))
 }
 
 func sayWaiter(by *ledger.Preemption, r Reader) Text {
@@ -139,14 +146,15 @@ func sayFormerReason(r ledger.Reason) Text {
 }
 
 // tellFailure tells of a container that is no job, and has ended in a way that its owner does not expect.
-func tellFailure(p *ledger.Placement) []Notice {
-	switch why := command("ddocker why " + p.Name); {
-	case p.Job != nil, p.State() != ledger.StateResting, p.Stopped:
-	case p.Why != "":
+func tellFailure(s *status.Status) []Notice {
+	p := s.Placement
+	switch why := advice.Command("ddocker why " + p.Name); {
+	case p.Job != nil, p.State() != ledger.StateResting, s.StoppedByUser:
+	case s.Has(protocol.ConditionStartFailed):
 		return tellOwner(p, protocol.NoticeFailed, p.Woke, say("%s left the queue but could not start. See %s", p.Name, why))
-	case p.End != nil && p.End.Cause == ledger.CauseMemory:
+	case s.Has(protocol.ConditionOutOfMemory):
 		return tellOwner(p, protocol.NoticeMemory, p.End.At, say("%s has run out of memory. See %s", p.Name, why))
-	case p.End != nil && p.End.Cause == ledger.CauseGPU:
+	case s.Has(protocol.ConditionGPULost):
 		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has lost its GPU. See %s", p.Name, why))
 	}
 	return nil

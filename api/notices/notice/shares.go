@@ -3,6 +3,7 @@ package notice
 import (
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // listExcesses tells of containers that are above their share, or were stopped for that. The first one speaks for a job.
@@ -16,7 +17,7 @@ func listExcesses(l *ledger.Ledger, r Reader, hasEnded map[string]bool) (list []
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.SelectOn(node, func(p *ledger.Placement) bool { return p.PresentExcess() != nil && r.Gets(p.Owner) }) {
 			event := protocol.NoticeAboveShare
-			if p.Excess.Stopped {
+			if p.Excess.IsStop() {
 				event = protocol.NoticeOutgrown
 			}
 			n := tellOwner(p, event, p.Excess.At, sayExcess(p.Excess, p.Name, p))[0]
@@ -40,8 +41,8 @@ func sayExcess(e *ledger.Excess, name string, p *ledger.Placement) Text {
 	format := "%s uses %s, and will be stopped if another container runs on that GPU: %s %s"
 	if p == nil {
 		format = "%s was stopped and removed (--rm), because it used %s: %s %s"
-	} else if e.Stopped {
+	} else if e.IsStop() {
 		format = "%s was stopped, because it used %s: %s %s"
 	}
-	return say(format, name, e.Describe(), say(words), command(typed))
+	return say(format, name, e.Describe(), say(words), advice.Command(typed))
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"ddocker/protocol/advice"
 )
 
 // maxValue bounds a value in a text, in characters.
@@ -15,9 +17,6 @@ type Text struct {
 	format string
 	args   []any
 }
-
-// command is a value that the reader can type.
-type command string
 
 // say returns a Text. Among the arguments, a string is a value, and a Text is a part of the sentence.
 func say(format string, args ...any) Text { return Text{format, args} }
@@ -41,7 +40,7 @@ func (t Text) write(quoteValue, quoteCommand func(string) string) string {
 			args[i] = arg.write(quoteValue, quoteCommand)
 		case string:
 			args[i] = quoteValue(tidy(arg))
-		case command:
+		case advice.Command:
 			args[i] = quoteCommand(tidy(string(arg)))
 		default:
 			args[i] = arg

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 const (
@@ -97,7 +98,7 @@ func (t *Troubles) NoteChecks(complaints []protocol.Complaint, now time.Time) (c
 
 // List returns the notices for the administrators, in no order.
 func (t *Troubles) List(now time.Time) (list []Notice) {
-	doctor := command("ddocker doctor")
+	doctor := advice.Command("ddocker doctor")
 	for name, e := range t.Hosts {
 		if !e.Began.IsZero() && !e.Told.IsZero() && now.Sub(e.Began) >= downTime {
 			text := say("host %s is down: it has not answered for %s. See %s", name, sayLength(now.Sub(e.Began)), doctor)

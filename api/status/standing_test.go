@@ -1,4 +1,4 @@
-package standing_test
+package status_test
 
 import (
 	"net/http"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/standing"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -21,11 +21,11 @@ func TestAStandingHasOnlyReasonsThatCanStopTheContainer(t *testing.T) {
 		w.RunAs("bob", "db", apitest.BodyWithGPUs(1, `,"com.docker.compose.project":"shop"`, ""))
 		w.RunAs("bob", "tiny", apitest.Busybox)
 		check := func(what, name string, says *protocol.Activity, want *protocol.Standing) {
-			p, running := w.Placement(name), standing.Running{}
+			p, running := w.Placement(name), status.Runs{}
 			if says != nil {
 				running.Add(map[string]protocol.Activity{p.Container: *says}, time.Now())
 			}
-			got := ledger.See(w.Hosts[0].Replica, func(l *ledger.Ledger) *protocol.Standing { return standing.NewView(l, running, time.Now()).Of(p) })
+			got := ledger.See(w.Hosts[0].Replica, func(l *ledger.Ledger) *protocol.Standing { return status.NewStandings(l, running, time.Now()).Of(p) })
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: got %s, want %s", what, wire.Raw(got), wire.Raw(want))
 			}

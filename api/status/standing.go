@@ -1,4 +1,4 @@
-package standing
+package status
 
 import (
 	"slices"
@@ -18,11 +18,11 @@ type Run struct {
 	AutoRemove  bool
 }
 
-// Running has the runs by the IDs of their containers. It lacks those of hosts that have not answered.
-type Running map[string]Run
+// Runs has the runs by the IDs of their containers. It lacks those of hosts that have not answered.
+type Runs map[string]Run
 
 // Add adds the answer that a host has given at this time.
-func (r Running) Add(activities map[string]protocol.Activity, at time.Time) {
+func (r Runs) Add(activities map[string]protocol.Activity, at time.Time) {
 	for id, a := range activities {
 		run := Run{AutoRemove: a.AutoRemove}
 		if a.Asleep > 0 {
@@ -32,21 +32,22 @@ func (r Running) Add(activities map[string]protocol.Activity, at time.Time) {
 	}
 }
 
-// View is the standings at one moment. It is valid as long as its ledger does not change.
-type View struct {
+// Standings says how close containers are to being preempted, and which are preempted for those in the queue.
+// It is valid as long as its ledger does not change.
+type Standings struct {
 	ledger  *ledger.Ledger
 	quotas  *ledger.Quotas
-	running Running
+	running Runs
 	now     time.Time
 }
 
-// NewView returns a View. If running is nil, its standings have only what the ledger knows: Kept and Stop.
-func NewView(l *ledger.Ledger, running Running, now time.Time) *View {
-	return &View{l, l.Quotas(), running, now}
+// NewStandings returns the standings at one moment. If running is nil, they have only what the ledger knows: Kept and Stop.
+func NewStandings(l *ledger.Ledger, running Runs, now time.Time) *Standings {
+	return &Standings{l, l.Quotas(), running, now}
 }
 
 // All returns the standings that are not nil, by the IDs of their placements.
-func (v *View) All() map[string]*protocol.Standing {
+func (v *Standings) All() map[string]*protocol.Standing {
 	all := map[string]*protocol.Standing{}
 	for _, h := range v.ledger.Hosts() {
 		for _, p := range v.ledger.Placed(h.ID) {
@@ -59,7 +60,7 @@ func (v *View) All() map[string]*protocol.Standing {
 }
 
 // Of returns the standing of a placement, or nil if there is nothing to say.
-func (v *View) Of(p *ledger.Placement) *protocol.Standing {
+func (v *Standings) Of(p *ledger.Placement) *protocol.Standing {
 	eviction := v.evictionOf(p)
 	if (v.quotas == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
 		return nil
@@ -80,7 +81,7 @@ func (v *View) Of(p *ledger.Placement) *protocol.Standing {
 }
 
 // addClocks adds what depends on the hosts' answers. What holds for a gang holds for all of its members.
-func (v *View) addClocks(s *protocol.Standing, p *ledger.Placement) {
+func (v *Standings) addClocks(s *protocol.Standing, p *ledger.Placement) {
 	together := v.ledger.Together(p)
 	var since time.Time
 	works := false
@@ -131,7 +132,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // stopOf returns nil also for a notice that has lost its waiter: it is about to be taken back.
-func (v *View) stopOf(p *ledger.Placement) *protocol.Stop {
+func (v *Standings) stopOf(p *ledger.Placement) *protocol.Stop {
 	by := p.Preemption
 	if by == nil || p.IsNoticed() && v.ledger.WaiterOf(p) == nil {
 		return nil
@@ -144,7 +145,7 @@ func (v *View) stopOf(p *ledger.Placement) *protocol.Stop {
 }
 
 // Prospect returns who makes way for an entry of the line, or why none does. It is nil if there is nothing to say.
-func (v *View) Prospect(w *ledger.Placement) *protocol.Prospect {
+func (v *Standings) Prospect(w *ledger.Placement) *protocol.Prospect {
 	var is protocol.Prospect
 	if w.IsEarmarked() {
 		for _, p := range v.ledger.LeavingFor(w.ID) {
@@ -167,7 +168,7 @@ func (v *View) Prospect(w *ledger.Placement) *protocol.Prospect {
 }
 
 // findEnds returns Ends and Latest of a prospect whose notices are over. Only its host knows a container's stop timeout.
-func (v *View) findEnds(w *ledger.Placement) (ends, latest time.Time) {
+func (v *Standings) findEnds(w *ledger.Placement) (ends, latest time.Time) {
 	for _, p := range v.ledger.LeavingFor(w.ID) {
 		signalled := v.now.UTC().Truncate(time.Second)
 		if p.IsStopping() {
@@ -181,8 +182,8 @@ func (v *View) findEnds(w *ledger.Placement) (ends, latest time.Time) {
 	return latest, latest
 }
 
-// Hide returns a standing, which may be nil, without the names that a reader may not see.
-func Hide(s *protocol.Standing, sees func(owner string) bool) *protocol.Standing {
+// HideStanding returns a standing, which may be nil, without the names that a reader may not see.
+func HideStanding(s *protocol.Standing, sees func(owner string) bool) *protocol.Standing {
 	if s == nil || s.Stop == nil {
 		return s
 	}
@@ -191,7 +192,7 @@ func Hide(s *protocol.Standing, sees func(owner string) bool) *protocol.Standing
 	return &seen
 }
 
-// HideStop is [Hide] for a stop.
+// HideStop is [HideStanding] for a stop.
 func HideStop(stop *protocol.Stop, sees func(owner string) bool) *protocol.Stop {
 	if stop == nil || sees(stop.User) {
 		return stop
@@ -199,7 +200,7 @@ func HideStop(stop *protocol.Stop, sees func(owner string) bool) *protocol.Stop 
 	return &protocol.Stop{Stage: stop.Stage, Reason: stop.Reason, At: stop.At}
 }
 
-// HideProspect is [Hide] for a prospect.
+// HideProspect is [HideStanding] for a prospect.
 func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol.Prospect {
 	if is == nil {
 		return nil
@@ -216,7 +217,7 @@ func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol
 
 // HasWay reports whether there would be room for a container that lacks it, on enough of the nodes, if all made way
 // that have a reason to. W stands in line, or has no ID and no ports. Others in line may come first.
-func (v *View) HasWay(w *ledger.Placement, nodes []string) bool {
+func (v *Standings) HasWay(w *ledger.Placement, nodes []string) bool {
 	gone := func(p *ledger.Placement) bool {
 		s := v.Of(p)
 		return s != nil && slices.ContainsFunc(s.Reasons, func(r protocol.Reason) bool { return ledger.MayPreempt(w, p, ledger.Reason(r)) })

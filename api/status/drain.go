@@ -1,4 +1,4 @@
-package standing
+package status
 
 import (
 	"ddocker/consensus/ledger"
@@ -14,7 +14,7 @@ func DescribeOrder(e *ledger.Evacuation) *protocol.DrainOrder {
 }
 
 // evictionOf returns nil unless a drain waits for the container, or cannot move it.
-func (v *View) evictionOf(p *ledger.Placement) *protocol.Eviction {
+func (v *Standings) evictionOf(p *ledger.Placement) *protocol.Eviction {
 	h := v.ledger.HoldupOf(p)
 	if h == nil || p.IsFrozen() || !h.Stays() && p.Rests() {
 		return nil

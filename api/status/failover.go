@@ -1,8 +1,4 @@
-// Package standby says whether containers would fail over, and why not. Lists, explanations, notices, metrics and doctor all
-// take their words from here.
-//
-// It decides nothing and asks no host: the rules are those of [ledger.Ledger.ProtectionOf], and the caller says who answers.
-package standby
+package status
 
 import (
 	"fmt"
@@ -13,19 +9,11 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
-// View is what one node knows beside the ledger.
-type View struct {
-	Alive    func(node string) bool
-	Machines silence.Machines
-	Voters   []string // empty if they are not known
-	Now      time.Time
-	IsExact  bool // for a single container: see [ledger.Ledger.EstimateProtection]
-}
-
-// Describe returns the failover of a placement, which may be lost or nil. It is nil without failover.
-func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover {
+// Failover returns the failover of a placement, which may be lost or nil. It is nil without failover.
+func (v View) Failover(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover {
 	if !p.FailsOver() {
 		return nil
 	}
@@ -34,7 +22,7 @@ func (v View) Describe(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 		find = l.ProtectionOf
 	}
 	protection := find(p, v.Now)
-	is := &protocol.Failover{Delay: wish.FormatBackup(p.Failover), Last: FindLast(p)}
+	is := &protocol.Failover{Delay: wish.FormatBackup(p.Failover), Last: LastFailover(p)}
 	if n := l.Node(protection.Standby); n != nil {
 		is.Standby = n.Name
 	}
@@ -112,7 +100,7 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 }
 
 func adviseRestore(p *ledger.Placement) string {
-	return `if the host is dead, "ddocker start --from-backup ` + p.Name + `" restores the newest backup`
+	return fmt.Sprintf("if the host is dead, %s restores the newest backup", advice.Restore(p.Name))
 }
 
 // WhyNoQuorum says why the cluster could not decide a failover without the placement's host, or returns "".
@@ -124,8 +112,8 @@ func (v View) WhyNoQuorum(p *ledger.Placement) string {
 	return `the cluster has no quorum without its host (that takes three hosts or more, with most voters up: see "ddocker nodes")`
 }
 
-// FindLast returns the latest failover that has given the placement a new container, or nil.
-func FindLast(p *ledger.Placement) *protocol.FailedOver {
+// LastFailover returns the latest failover that has given the placement a new container, or nil.
+func LastFailover(p *ledger.Placement) *protocol.FailedOver {
 	for i, f := range slices.Backward(p.Failovers) {
 		if isUnderWay := p.IsFailingOver() && i == len(p.Failovers)-1; f.Why == "" && !f.Restarted && !isUnderWay {
 			return &protocol.FailedOver{From: f.From, To: f.To, At: f.At, Backup: f.Copied}

@@ -1,0 +1,69 @@
+package status
+
+import (
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// copyPatience is how late a copy may be without a complaint. A keeper makes one copy at a time.
+const copyPatience = time.Hour
+
+// BackupFault is a backup that does not protect its container or volume as it should.
+type BackupFault struct {
+	Kind        ledger.Kind
+	Name, Owner string
+	Failure     *ledger.BackupFailure // nil if it is only late
+	Copied      time.Time             // zero if there is no copy
+	// Inconsistent says that the copies are on time, but inconsistent. Copied is then the time of the last consistent one.
+	Inconsistent bool
+	Done         bool // the container is a job that has succeeded
+	// Away is the volume whose move has suspended a container's backup, or "".
+	Away string
+}
+
+// FindBackupFaults returns the backups that fail, are late, are suspended or stay inconsistent, by the nodes that have the originals.
+func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
+	faults := map[string][]BackupFault{}
+	called := l.AdminVolumeNames()
+	for _, s := range l.Subjects() {
+		b, is := s.BackupRecord(), s.Thing()
+		if b == nil || b.IsTurnedOff() {
+			continue
+		}
+		p, isContainer := s.(*ledger.Placement)
+		fault, late := BackupFault{Kind: is.Kind, Name: is.Name, Owner: is.Owner, Failure: b.Failure, Done: isContainer && p.IsDoneJob()}, false
+		if !isContainer {
+			fault.Name = string(called.Of(is.Key))
+		}
+		if c := l.CopyOf(s); c != nil {
+			fault.Copied = c.At
+			late = now.Sub(c.At) > max(b.Every, 2*c.Took)+2*c.Took+copyPatience && !l.CopiesAway(p, c)
+		} else if l.IsBackupDue(s, now) {
+			late = now.Sub(s.BackupBegan()) > copyPatience
+		}
+		if !late && fault.Failure == nil {
+			fault.Copied, fault.Inconsistent = staysInconsistent(l, s, now)
+		}
+		if o := l.SuspendedBy(p); o != nil {
+			fault.Away = string(called.Of(o.Name))
+		}
+		if late || fault.Failure != nil || fault.Inconsistent || fault.Away != "" {
+			faults[s.Holder()] = append(faults[s.Holder()], fault)
+		}
+	}
+	return faults
+}
+
+// staysInconsistent reports whether a backup has gone a whole period without a consistent copy, and returns the time of the last one.
+func staysInconsistent(l *ledger.Ledger, s ledger.Subject, now time.Time) (last time.Time, stays bool) {
+	if c := l.CopyOf(s); c == nil || c.Consistency != protocol.Inconsistent {
+		return time.Time{}, false
+	}
+	sound, _ := l.ChooseCopy(s, true) // the refusal says that there is none
+	if sound == nil {
+		return time.Time{}, now.Sub(s.BackupBegan()) > copyPatience
+	}
+	return sound.At, now.Sub(sound.At) > s.Copying().Every+copyPatience
+}

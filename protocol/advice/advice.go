@@ -1,0 +1,24 @@
+// Package advice spells the commands that lead to a backup. The ledger, the API, doctor and the command line all recommend them.
+package advice
+
+// Command is a command line that a user can type.
+type Command string
+
+// String returns the command in quotes, as sentences have it.
+func (c Command) String() string { return `"` + string(c) + `"` }
+
+// Restore replaces a container by its backup, and starts it.
+func Restore(container string) Command { return Command("ddocker start --from-backup " + container) }
+
+// ReadBackup copies files out of a container's backup.
+func ReadBackup(container string) Command {
+	return Command("ddocker cp --from-backup " + container + ":PATH .")
+}
+
+// RestoreVolume replaces a volume by its backup.
+func RestoreVolume(volume string) Command { return Command("ddocker volume restore " + volume) }
+
+// ReadVolumeBackup copies files out of a volume's backup.
+func ReadVolumeBackup(volume string) Command {
+	return Command("ddocker volume cp --from-backup " + volume + ":/PATH .")
+}
