@@ -5,7 +5,7 @@
 //	go run ./test/bench -rows place,pick    only these rows
 //	go run ./test/bench -strict             a missed target is an error
 //
-// It prints the table of docs/dev/performance.md. Absolute times depend mostly on the machine, so the
+// It prints the figures of docs/dev/performance.md. Absolute times depend mostly on the machine, so the
 // results are ratios wherever there is something to compare with. Both sides take turns in one run:
 // if the machine becomes slower, both become slower.
 //

@@ -197,7 +197,7 @@ func TestPagesForUsersHaveTheUsualWords(t *testing.T) {
 	inner := regexp.MustCompile(`\b(in line|ma[kd](e|es|ing) way|anew|asleep|sleeps|cards?|mend|spreads|no room|ledger|holder|keeper|placement)\b`)
 	for name, p := range manual(t) {
 		if words := inner.FindAllString(p.prose, -1); words != nil {
-			t.Errorf("%s says %q: see the glossary in docs/dev/architecture.md", name, words)
+			t.Errorf("%s says %q: use the words that users know, such as GPU, queue, idle, preempt and host", name, words)
 		}
 	}
 }
