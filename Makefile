@@ -43,7 +43,7 @@ MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|
 # Packages that need root for every test.
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
-SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/wish test/docs test/week)
+SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/wish test/docs test/house test/week)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
@@ -87,7 +87,7 @@ check: tools
 	go vet -tags "$(TAGS)" ./...
 	go run ./test/crossvet darwin-arm64 windows-amd64 linux-arm64
 	$(LESS_GC) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
-	go test -count=1 -vet=off -run '^TestHouse' .
+	go test -count=1 -vet=off -run '^TestHouse' ./test/house
 
 # -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
 # Most of the time goes into compiling all that imports the changed package, so quick does not optimize.

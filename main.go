@@ -14,6 +14,7 @@ import (
 	"github.com/moby/term"
 
 	"ddocker/cli"
+	"ddocker/cli/command"
 	"ddocker/cli/platform"
 )
 
@@ -25,7 +26,7 @@ var infoTemplate string
 
 func main() {
 	stdin, stdout, stderr := term.StdStreams() // on Windows, this turns escape sequences on
-	env := cli.Env{
+	env := command.Env{
 		Args: os.Args[1:], Stdin: stdin, Stdout: stdout, Stderr: stderr,
 		Getenv: os.Getenv, Version: version, Template: infoTemplate, System: platform.This,
 	}

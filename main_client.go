@@ -2,7 +2,7 @@
 
 package main
 
-import "ddocker/cli"
+import "ddocker/cli/command"
 
 // completeEnv leaves the agent out: it needs Linux, and cgo for NVIDIA's library.
-func completeEnv(env *cli.Env) { env.ClientOnly = true }
+func completeEnv(env *command.Env) { env.ClientOnly = true }

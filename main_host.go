@@ -8,7 +8,7 @@ import (
 
 	"ddocker/agent"
 	"ddocker/api/wish"
-	"ddocker/cli"
+	"ddocker/cli/command"
 	"ddocker/cli/setup"
 )
 
@@ -16,7 +16,7 @@ import (
 var embedded embed.FS
 
 // completeEnv adds the agent, and what setup needs to install this program on other hosts.
-func completeEnv(env *cli.Env) {
+func completeEnv(env *command.Env) {
 	env.Packaging, _ = fs.Sub(embedded, "packaging") // fails only for a name that is no path
 	env.ReadHosts, env.PauseFile = readHosts, setup.PauseFile
 	env.Extra, env.Offline, env.CheckAlone = agent.Commands(version), agent.OfflineCommands(), agent.CheckAlone

@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"ddocker/cli"
+	"ddocker/cli/command"
 )
 
 var update = flag.Bool("update", false, "rewrite the command reference")
 
 func TestCommandReferenceIsUpToDate(t *testing.T) {
 	const page, mostWords = "docs/reference/commands.md", 3000
-	env := cli.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: url.Values{}.Get}
+	env := command.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: url.Values{}.Get}
 	completeEnv(&env)
 	want := cli.Reference(env)
 	if words := len(strings.Fields(want)); words > mostWords {

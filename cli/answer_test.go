@@ -1,7 +1,6 @@
-package cli
+package cli_test
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -10,6 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ddocker/cli"
+	"ddocker/cli/clitest"
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
 	"ddocker/protocol"
 )
 
@@ -18,8 +21,8 @@ func TestEveryCommandThatShowsSomethingHasAFormat(t *testing.T) {
 	acts := strings.Fields("activate add chown commit connect create demote disconnect first install kill label leave login logout pause promote prune " +
 		"rename replicate restart restore retry revoke rm rmi role rotate snapshot start stop tag transfer-leader uninstall unpause update wait")
 	passesOn := strings.Fields("attach bash build cp debug exec export fetch fish forward import load logs pull push run save ssh template web zsh")
-	root, seen := newRoot(&app{Env: Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
-	visit(root, func(c *cobra.Command) {
+	root, seen := cli.NewRoot(&command.App{Env: command.Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
+	syntax.Visit(root, func(c *cobra.Command) {
 		isGroup := c.HasSubCommands() && !c.HasLocalFlags()
 		isExempt := slices.Contains(acts, c.Name()) || slices.Contains(passesOn, c.Name())
 		switch {
@@ -38,28 +41,28 @@ func TestEveryCommandThatShowsSomethingHasAFormat(t *testing.T) {
 func TestJSONHasNumbersBooleansAndTimes(t *testing.T) {
 	const at = `"2026-03-04T12:00:00Z"`
 	const backup = `"Every":"1d","Host":"h3","At":` + at + `,"Bytes":1200,"Consistency":"consistent"`
-	g := newAgent(t)
+	g := clitest.NewAgent(t)
 	for route, answer := range map[string]string{
-		"/images/json":                               `[{"Id":"sha256:0123456789abcdef","Size":1234567,"Created":1772625600,"RepoTags":["a:1"],"Ddocker":{"Hosts":["h1"],"Away":["h2"],"Replicas":2}}]`,
-		"/containers/nb/json":                        `{"NetworkSettings":{"Ports":{"80/tcp":[{"HostIp":"0.0.0.0","HostPort":"8080"}],"53/udp":[{"HostPort":"53"}]}}}`,
-		"/containers/nb/top":                         `{"Titles":["PID","CMD"],"Processes":[["7","sleep 9"]]}`,
-		"/containers/nb/changes":                     `[{"Path":"/a","Kind":1}]`,
-		protocol.PathBackups:                         `[{"Name":"nb","ID":"0123456789abcdef",` + backup + `}]`,
-		protocol.FillPath(protocol.PathBackup, "nb"): `{` + backup + `,"Why":"disk full"}`,
-		protocol.FillPath(protocol.PathMove, "nb"):   `{"name":"nb","from":"h1","to":"h2","running":true,"bytes":5,"files":2,"warnings":["no /data"]}`,
-		evacuationPath("h1"):                         `{"Host":"h1","Order":{"Due":` + at + `},"Containers":[{"Name":"nb","State":"moved","To":"h2"}]}`,
-		protocol.PathKeys:                            `{"Nodes":[{"Node":"h1","Signs":true,"Expires":` + at + `}],"Rotations":[{"kind":"ca","stage":"trust"}]}`,
-		"GET " + protocol.PathTokens:                 `[{"ID":"t","Uses":3,"Expires":` + at + `}]`,
-		"POST " + protocol.PathTokens:                `{"ID":"t","Token":"secret","Uses":3,"Expires":` + at + `}`,
-		protocol.PathUsers:                           `[{"Name":"al","Role":"admin","Keys":2,"Created":` + at + `}]`,
-		protocol.PathUserKeys:                        `[{"ID":"k","Expires":` + at + `}]`,
-		protocol.PathRaft:                            `{"Term":4,"LastContact":"1.5s"}`,
-		protocol.PathSettings:                        "{\n  \"type\": {\"b\": [1], \"a\": [2]}\n}\n",
-		protocol.PathTrial:                           `{"Limited":true,"Silent":["h2"],"Touched":[{"Name":"nb","Standing":{"Reasons":["time"],"Stop":{"At":` + at + `}}}]}`,
-		protocol.PathUsage:                           `{"Rows":[{"User":"al","Held":3600}],"Missing":[{"Host":"h2"}]}`,
-		protocol.PathNotices:                         `[{"Event":"done","At":` + at + `,"Job":"lr"}]`,
+		"/images/json":                                   `[{"Id":"sha256:0123456789abcdef","Size":1234567,"Created":1772625600,"RepoTags":["a:1"],"Ddocker":{"Hosts":["h1"],"Away":["h2"],"Replicas":2}}]`,
+		"/containers/nb/json":                            `{"NetworkSettings":{"Ports":{"80/tcp":[{"HostIp":"0.0.0.0","HostPort":"8080"}],"53/udp":[{"HostPort":"53"}]}}}`,
+		"/containers/nb/top":                             `{"Titles":["PID","CMD"],"Processes":[["7","sleep 9"]]}`,
+		"/containers/nb/changes":                         `[{"Path":"/a","Kind":1}]`,
+		protocol.PathBackups:                             `[{"Name":"nb","ID":"0123456789abcdef",` + backup + `}]`,
+		protocol.FillPath(protocol.PathBackup, "nb"):     `{` + backup + `,"Why":"disk full"}`,
+		protocol.FillPath(protocol.PathMove, "nb"):       `{"name":"nb","from":"h1","to":"h2","running":true,"bytes":5,"files":2,"warnings":["no /data"]}`,
+		protocol.FillPath(protocol.PathEvacuation, "h1"): `{"Host":"h1","Order":{"Due":` + at + `},"Containers":[{"Name":"nb","State":"moved","To":"h2"}]}`,
+		protocol.PathKeys:                                `{"Nodes":[{"Node":"h1","Signs":true,"Expires":` + at + `}],"Rotations":[{"kind":"ca","stage":"trust"}]}`,
+		"GET " + protocol.PathTokens:                     `[{"ID":"t","Uses":3,"Expires":` + at + `}]`,
+		"POST " + protocol.PathTokens:                    `{"ID":"t","Token":"secret","Uses":3,"Expires":` + at + `}`,
+		protocol.PathUsers:                               `[{"Name":"al","Role":"admin","Keys":2,"Created":` + at + `}]`,
+		protocol.PathUserKeys:                            `[{"ID":"k","Expires":` + at + `}]`,
+		protocol.PathRaft:                                `{"Term":4,"LastContact":"1.5s"}`,
+		protocol.PathSettings:                            "{\n  \"type\": {\"b\": [1], \"a\": [2]}\n}\n",
+		protocol.PathTrial:                               `{"Limited":true,"Silent":["h2"],"Touched":[{"Name":"nb","Standing":{"Reasons":["time"],"Stop":{"At":` + at + `}}}]}`,
+		protocol.PathUsage:                               `{"Rows":[{"User":"al","Held":3600}],"Missing":[{"Host":"h2"}]}`,
+		protocol.PathNotices:                             `[{"Event":"done","At":` + at + `,"Job":"lr"}]`,
 	} {
-		g.answers(route, http.StatusOK, answer)
+		g.Answers(route, http.StatusOK, answer)
 	}
 	for command, fields := range map[string][]string{
 		"images":                   {`"ID":"0123456789ab"`, `"FullID":"sha256:0123456789abcdef"`, `"CreatedTime":"2026-03-0`, `"SizeBytes":1234567,"HostNames":["h1"],"AwayHosts":["h2"],"WantedCopies":2`},
@@ -81,37 +84,14 @@ func TestJSONHasNumbersBooleansAndTimes(t *testing.T) {
 		"usage":                    {`"HeldHours":1`, `"MissingHosts":["h2"]`},
 		"notices":                  {`"Job":"lr","CreatedTime":` + at},
 	} {
-		got := g.runs(t, "{}", strings.Fields(command+" --format json")...)
-		if got.code != 0 || !strings.HasPrefix(got.stdout, "{") || strings.Count(got.stdout, "\n") != 1 {
+		got := g.Runs(t, "{}", strings.Fields(command+" --format json")...)
+		if got.Code != 0 || !strings.HasPrefix(got.Stdout, "{") || strings.Count(got.Stdout, "\n") != 1 {
 			t.Errorf("%s printed no single object: %+v", command, got)
 		}
-		wantWords(t, got.stdout, fields...)
+		clitest.WantWords(t, got.Stdout, fields...)
 	}
-	g.runs(t, "", "port", "nb", "81", "--format", "json").wants(t, 1, "", "no public port '81'")
+	g.Runs(t, "", "port", "nb", "81", "--format", "json").Wants(t, 1, "", "no public port '81'")
 	for _, command := range []string{"move nb", "config apply -", "node drain h1", "setup info.json"} {
-		g.runs(t, "", strings.Fields(command+" --format json")...).wants(t, 125, "", "--format needs")
+		g.Runs(t, "", strings.Fields(command+" --format json")...).Wants(t, 125, "", "--format needs")
 	}
-}
-
-func TestAuditLeavesOutNothingInSilence(t *testing.T) {
-	entry := func(user string) string { return asJSON(protocol.AuditEntry{User: user, Owner: "bob"}) + "\n" }
-	g := newAgent(t)
-	g.answers(protocol.PathAudit, http.StatusOK, strings.Repeat(entry("bob"), auditTail-1)+entry(protocol.ClusterUser))
-	wantWords(t, g.runs(t, "", "audit").stderr, "newest 100 entries", "--tail all")
-	g.runs(t, "", "audit", "-n", "100", "--user", "carol", "--json").wants(t, 0, "")
-	g.runs(t, "", "audit", "--user", protocol.ClusterUser, "--format", "{{.User}}").wants(t, 0, "(cluster)\n")
-	if !g.received("GET /ddocker/audit?tail=all&user=%28cluster%29") {
-		t.Errorf("--format did not ask for all entries: %q", g.asked)
-	}
-	g.runs(t, "", "audit", "-n", "x").wants(t, 125, "", "invalid --tail")
-
-	old := newAgent(t)
-	old.HandleFunc(protocol.PathAudit, func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("tail") == "all" {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-		fmt.Fprint(w, strings.Repeat(entry("bob"), oldAuditTail))
-	})
-	old.runs(t, "", "audit", "--format", "{{.User}}").wants(t, 1, strings.Repeat("bob\n", oldAuditTail), "older entries are missing")
 }

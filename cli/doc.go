@@ -1,7 +1,8 @@
 // Package cli is ddocker's command line: every command except the agent, with its flags, help,
-// questions and output. Only the program's main uses it:
+// questions and output. This package has the root command, the help and the manual pages; the commands
+// are in the packages below cli/command. Only the program's main uses it:
 //
-//	os.Exit(cli.Execute(context.Background(), cli.Env{
+//	os.Exit(cli.Execute(context.Background(), command.Env{
 //		Args:     os.Args[1:],
 //		Stdin:    os.Stdin,
 //		Stdout:   os.Stdout,
@@ -17,7 +18,7 @@
 // and /ddocker/ routes where it has none. So any other client of that API can do everything that a
 // command can do.
 //
-// The commands that work differently on a cluster are implemented here. All others are docker's own
+// The commands that work differently on a cluster are in cli/command. All others are docker's own
 // code, imported from its packages and run on the same connection (see docker.go). They behave the
 // same through docker and through ddocker.
 //
@@ -25,7 +26,7 @@
 // two exceptions: the dialogue of "ddocker create" on a terminal, and the messages of pull, push,
 // load and import, which docker also prints to standard output.
 //
-// Both streams escape what could control a terminal: see escape.go. A command that passes on a container's own output
+// Both streams escape what could control a terminal: see package console. A command that passes on a container's own output
 // asks for the raw stream.
 //
 // Exit codes are docker's:

@@ -5,7 +5,7 @@ import (
 	"strings"
 	_ "unsafe" // for go:linkname
 
-	"github.com/docker/cli/cli/command"
+	dockercommand "github.com/docker/cli/cli/command"
 	_ "github.com/docker/cli/cli/command/builder"
 	_ "github.com/docker/cli/cli/command/container"
 	_ "github.com/docker/cli/cli/command/image"
@@ -15,6 +15,17 @@ import (
 	_ "github.com/docker/cli/cli/command/volume"
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/command/container"
+	"ddocker/cli/command/dashboard"
+	"ddocker/cli/command/image"
+	"ddocker/cli/command/job"
+	"ddocker/cli/command/login"
+	"ddocker/cli/command/system"
+	"ddocker/cli/command/volume"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
 )
 
 // registered returns the constructors of the commands that docker's packages above have registered.
@@ -22,7 +33,7 @@ import (
 // stack: they add 15 ms to every start of this program and 12 MB to the binary.
 //
 //go:linkname registered github.com/docker/cli/internal/commands.Commands
-func registered() []func(command.Cli) *cobra.Command
+func registered() []func(dockercommand.Cli) *cobra.Command
 
 // dockerGroup is one section of the help, and the docker commands in it.
 type dockerGroup struct {
@@ -48,7 +59,7 @@ func dockerGroups() []dockerGroup {
 }
 
 // dockerCommands returns docker's commands as docker defines them, by their names.
-func dockerCommands(docker command.Cli) map[string]*cobra.Command {
+func dockerCommands(docker dockercommand.Cli) map[string]*cobra.Command {
 	all := map[string]*cobra.Command{}
 	for _, construct := range registered() {
 		c := construct(docker)
@@ -59,8 +70,8 @@ func dockerCommands(docker command.Cli) map[string]*cobra.Command {
 
 // addDocker adds docker's commands to root, on this program's connection. Plug-ins, their hooks and
 // telemetry belong to docker's main program and are not included.
-func (a *app) addDocker(root *cobra.Command) {
-	docker, prepare := a.dockerCLI()
+func addDocker(a *command.App, root *cobra.Command) {
+	docker, prepare := container.DockerCLI(a)
 	if slices.Contains(a.Args, cobra.ShellCompRequestCmd) || slices.Contains(a.Args, cobra.ShellCompNoDescRequestCmd) {
 		prepare() // PreRunE does not run for completion, which needs the connection
 	}
@@ -68,58 +79,58 @@ func (a *app) addDocker(root *cobra.Command) {
 	for _, group := range dockerGroups() {
 		for _, name := range group.names {
 			c := all[name]
-			visit(c, func(c *cobra.Command) {
-				c.PreRunE = func(c *cobra.Command, _ []string) error { return a.ready(c, docker, prepare) }
-				a.adopt(c)
-				extendGPUs(c)
-				a.extendRun(c)
-				a.extendLogs(c)
+			syntax.Visit(c, func(c *cobra.Command) {
+				c.PreRunE = func(c *cobra.Command, _ []string) error { return ready(a, c, docker, prepare) }
+				adopt(a, c)
+				container.ExtendGPUs(c)
+				container.ExtendRun(a, c)
+				job.ExtendLogs(a, c)
 			})
 			addGroup(root, group.title, c)
 		}
 	}
-	a.extend(docker, all["cp"], all["container"], all["image"])
-	a.extendLogin(all["login"])
-	a.extendLogout(all["logout"])
-	a.extendTop(all["top"])
-	a.extendVolume(docker, all["volume"], all["cp"])
+	extend(a, docker, all["cp"], all["container"], all["image"])
+	login.ExtendLogin(a, all["login"])
+	login.ExtendLogout(a, all["logout"])
+	dashboard.ExtendTop(a, all["top"])
+	volume.Extend(a, docker, all["volume"], all["cp"])
 	for _, group := range []string{"system", "container", "network", "volume", "image", "builder"} {
 		if prune, _, err := all[group].Find([]string{"prune"}); err == nil {
-			a.extendPrune(docker, prune)
+			system.ExtendPrune(a, docker, prune)
 		}
 	}
-	a.addListFormats(root)
-	a.addListFormats(all["container"])
+	container.AddListFormats(a, root)
+	container.AddListFormats(a, all["container"])
 	if df, _, err := all["system"].Find([]string{"df"}); err == nil {
-		a.extendDiskUsage(df)
+		system.ExtendDiskUsage(a, df)
 	}
-	all["pull"].Args = cobra.MatchAll(all["pull"].Args, checkRegistryName)
-	all["push"].Args = cobra.MatchAll(all["push"].Args, checkRegistryName)
+	all["pull"].Args = cobra.MatchAll(all["pull"].Args, image.CheckRegistryName)
+	all["push"].Args = cobra.MatchAll(all["push"].Args, image.CheckRegistryName)
 	all["pull"].Short = "Download an image from another host or a registry"
 	all["system"].Short = "Show disk usage, events and information, or remove unused data"
 }
 
 // extend adds to docker's commands what only a cluster can do.
-func (a *app) extend(docker command.Cli, cp, container, image *cobra.Command) {
-	a.extendCopy(docker, cp)
-	for _, c := range container.Commands() {
+func extend(a *command.App, docker dockercommand.Cli, cp, containerGroup, imageGroup *cobra.Command) {
+	container.ExtendCopy(a, docker, cp)
+	for _, c := range containerGroup.Commands() {
 		switch c.Name() {
 		case "cp":
-			a.extendCopy(docker, c)
+			container.ExtendCopy(a, docker, c)
 		case "stats":
-			container.RemoveCommand(c)
-			container.AddCommand(newStats(a))
+			containerGroup.RemoveCommand(c)
+			containerGroup.AddCommand(container.NewStats(a))
 		}
 	}
-	own := a.imageCommands()
-	for _, c := range image.Commands() {
+	own := image.Commands(a)
+	for _, c := range imageGroup.Commands() {
 		if slices.ContainsFunc(own, func(o *cobra.Command) bool { return o.Name() == c.Name() }) {
-			image.RemoveCommand(c)
+			imageGroup.RemoveCommand(c)
 		} else if c.Name() == "pull" || c.Name() == "push" {
-			c.Args = cobra.MatchAll(c.Args, checkRegistryName)
+			c.Args = cobra.MatchAll(c.Args, image.CheckRegistryName)
 		}
 	}
-	image.AddCommand(own...)
+	imageGroup.AddCommand(own...)
 }
 
 // rawCommands are those of docker's that print a container's output or an archive, or draw on the terminal.
@@ -137,18 +148,18 @@ func printsRaw(c *cobra.Command) bool {
 
 // ready runs before each of docker's commands. It fails if the command cannot work: the host is
 // invalid, docker's configuration cannot be read, or the engines are too old.
-func (a *app) ready(c *cobra.Command, docker *command.DockerCli, prepare func() error) error {
-	if _, err := a.hosts(); err != nil {
+func ready(a *command.App, c *cobra.Command, docker *dockercommand.DockerCli, prepare func() error) error {
+	if _, err := a.Hosts(); err != nil {
 		return err
 	}
-	a.onlyShows = c.Name() == "port" || c.Name() == "inspect"
+	a.OnlyShows = c.Name() == "port" || c.Name() == "inspect"
 	if printsRaw(c) {
 		// These options cannot fail.
-		command.WithOutputStream(raw(a.Stdout))(docker)
-		command.WithErrorStream(raw(a.Stderr))(docker)
+		dockercommand.WithOutputStream(console.Raw(a.Stdout))(docker)
+		dockercommand.WithErrorStream(console.Raw(a.Stderr))(docker)
 	}
 	if c.Name() == "cp" { // its summary names the target of a link in the container
-		command.WithErrorStream(lineEscaper{a.Stderr})(docker)
+		dockercommand.WithErrorStream(console.LineEscaper{Escaped: a.Stderr})(docker)
 	}
 	// Docker's commands log the error of a wait. Without colours, the logger quotes it.
 	logrus.SetFormatter(&logrus.TextFormatter{DisableColors: true, DisableTimestamp: true})
@@ -156,27 +167,19 @@ func (a *app) ready(c *cobra.Command, docker *command.DockerCli, prepare func() 
 		return err
 	}
 	go exitOnThirdSignal(c.Context(), docker)
-	return supported(c, docker.CurrentVersion)
+	return container.Supported(c, docker.CurrentVersion)
 }
 
 // adopt adapts a command of docker to this program: its name in texts, its handling of subcommands,
 // and -H.
-func (a *app) adopt(c *cobra.Command) {
+func adopt(a *command.App, c *cobra.Command) {
 	c.Use = strings.ReplaceAll(c.Use, "docker ", "ddocker ")
 	c.Long = strings.ReplaceAll(c.Long, "docker ", "ddocker ")
 	c.Example = strings.ReplaceAll(c.Example, "docker ", "ddocker ")
 	if c.HasSubCommands() {
-		c.Args, c.RunE, c.PreRunE = cobra.ArbitraryArgs, runGroup, nil
+		c.Args, c.RunE, c.PreRunE = cobra.ArbitraryArgs, syntax.RunGroup, nil
 	}
 	if c.Flags().ShorthandLookup("H") != nil {
-		c.Flags().StringVar(&a.host, "host", "", "Agent to connect to; the short form -H works before the command only: ddocker -H HOST "+c.Name())
-	}
-}
-
-// visit calls do for a command and for all commands below it.
-func visit(c *cobra.Command, do func(*cobra.Command)) {
-	do(c)
-	for _, sub := range c.Commands() {
-		visit(sub, do)
+		c.Flags().StringVar(&a.Host, "host", "", "Agent to connect to; the short form -H works before the command only: ddocker -H HOST "+c.Name())
 	}
 }

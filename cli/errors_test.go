@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"context"
@@ -11,10 +11,14 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"ddocker/cli"
+	"ddocker/cli/clitest"
+	"ddocker/cli/command"
 )
 
 func TestACommandLineThatIsWrongLeavesWithDockersCode(t *testing.T) {
-	g := newAgent(t)
+	g := clitest.NewAgent(t)
 	for _, c := range []struct {
 		args string
 		code int
@@ -29,34 +33,34 @@ func TestACommandLineThatIsWrongLeavesWithDockersCode(t *testing.T) {
 		{"raft statsu", 1, "Error: unknown command: ddocker raft statsu, did you mean status?\n"},
 		{"-H ftp://h1 ps", 1, `Error: "ftp://h1" is not a host: write a socket's path`},
 	} {
-		g.runs(t, "", strings.Fields(c.args)...).wants(t, c.code, "", c.want)
+		g.Runs(t, "", strings.Fields(c.args)...).Wants(t, c.code, "", c.want)
 	}
 }
 
 func TestAnAgentThatIsNotThereIsToldOnce(t *testing.T) {
 	for _, args := range []string{"ps", "images", "rm a b c", "logs a", "nodes", "exec a ls", "create --type x --ports 0 --name a b"} {
-		r := execute(t, unread{t}, map[string]string{"DDOCKER_HOST": "unix:///nosuch.sock"}, strings.Fields(args)...)
-		r.stderr = strings.TrimPrefix(r.stderr, "Start to create\n")
+		r := clitest.Execute(t, clitest.Unread{T: t}, map[string]string{"DDOCKER_HOST": "unix:///nosuch.sock"}, strings.Fields(args)...)
+		r.Stderr = strings.TrimPrefix(r.Stderr, "Start to create\n")
 		const want = "Error: cannot reach the ddocker agent at unix:///nosuch.sock: is it running? " +
 			`If this machine is not one of the cluster's hosts, log in with "ddocker login ssh://HOST". ` +
 			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker setup"` + "\n"
-		if r.code == 0 || r.stdout != "" || r.stderr != want {
-			t.Errorf("%s: exit code %d, stdout %q, stderr:\n%s\nwant:\n%s", args, r.code, r.stdout, r.stderr, want)
+		if r.Code == 0 || r.Stdout != "" || r.Stderr != want {
+			t.Errorf("%s: exit code %d, stdout %q, stderr:\n%s\nwant:\n%s", args, r.Code, r.Stdout, r.Stderr, want)
 		}
 	}
 }
 
 func TestAConnectionThatBreaksIsTold(t *testing.T) {
-	g := newAgent(t)
+	g := clitest.NewAgent(t)
 	g.HandleFunc("/", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	for _, args := range []string{"ps", "logs a"} {
-		g.runs(t, "", strings.Fields(args)...).wants(t, 1, "", "Error: the ddocker agent closed the connection (EOF): check the result")
+		g.Runs(t, "", strings.Fields(args)...).Wants(t, 1, "", "Error: the ddocker agent closed the connection (EOF): check the result")
 	}
 }
 
 func TestAnAgentThatHangsIsTold(t *testing.T) {
 	hung := &url.Error{Op: "Get", URL: "http://ddocker/v1.47/containers/json", Err: context.DeadlineExceeded}
-	if got := describe(fmt.Errorf("list: %w", hung)); !strings.HasPrefix(got, "the ddocker agent did not answer in time") {
+	if got := command.Describe(fmt.Errorf("list: %w", hung)); !strings.HasPrefix(got, "the ddocker agent did not answer in time") {
 		t.Error(got)
 	}
 }
@@ -65,7 +69,7 @@ func TestAnExtraCommandSpeaksForItself(t *testing.T) {
 	other := &url.Error{Op: "Post", URL: "https://gpu1:7722/join", Err: context.DeadlineExceeded}
 	extra := &cobra.Command{Use: "agent", RunE: func(*cobra.Command, []string) error { return fmt.Errorf("join gpu1: %w", other) }}
 	var stderr strings.Builder
-	code := Execute(t.Context(), Env{Args: []string{"agent"}, Stdin: unread{t}, Stdout: io.Discard, Stderr: &stderr,
+	code := cli.Execute(t.Context(), command.Env{Args: []string{"agent"}, Stdin: clitest.Unread{T: t}, Stdout: io.Discard, Stderr: &stderr,
 		Getenv: func(string) string { return "" }, Extra: []*cobra.Command{extra}})
 	if want := "Error: join gpu1: Post \"https://gpu1:7722/join\": context deadline exceeded\n"; code != 1 || stderr.String() != want {
 		t.Errorf("exit code %d, stderr %q, want %q", code, &stderr, want)
@@ -73,11 +77,11 @@ func TestAnExtraCommandSpeaksForItself(t *testing.T) {
 }
 
 func TestARefusalThatIsNotJSONIsShownAsItIs(t *testing.T) {
-	g := newAgent(t)
-	g.answers("GET /ddocker/nodes", http.StatusServiceUnavailable, "no leader: 2 of 3 voters are down\n")
-	g.answers("GET /ddocker/raft", http.StatusBadGateway, "")
-	g.runs(t, "", "nodes").wants(t, 1, "", "Error: no leader: 2 of 3 voters are down\n")
-	g.runs(t, "", "raft", "status").wants(t, 1, "", "Error: 502 Bad Gateway\n")
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/nodes", http.StatusServiceUnavailable, "no leader: 2 of 3 voters are down\n")
+	g.Answers("GET /ddocker/raft", http.StatusBadGateway, "")
+	g.Runs(t, "", "nodes").Wants(t, 1, "", "Error: no leader: 2 of 3 voters are down\n")
+	g.Runs(t, "", "raft", "status").Wants(t, 1, "", "Error: 502 Bad Gateway\n")
 }
 
 func TestAFileThatEndsEarlyIsNoFaultOfAnAgent(t *testing.T) {
@@ -87,12 +91,12 @@ func TestAFileThatEndsEarlyIsNoFaultOfAnAgent(t *testing.T) {
 	}
 	extra := &cobra.Command{Use: "agent", RunE: func(*cobra.Command, []string) error { return fmt.Errorf("config.json: %w", io.ErrUnexpectedEOF) }}
 	env := map[string]string{"DOCKER_CONFIG": dir, "HOME": dir, "DDOCKER_HOST": dir + "/socket"}
-	for _, command := range []string{"agent", "context uninstall"} {
+	for _, typed := range []string{"agent", "context uninstall"} {
 		var stderr strings.Builder
-		code := Execute(t.Context(), Env{Args: strings.Fields(command), Stdin: unread{t}, Stdout: io.Discard, Stderr: &stderr,
+		code := cli.Execute(t.Context(), command.Env{Args: strings.Fields(typed), Stdin: clitest.Unread{T: t}, Stdout: io.Discard, Stderr: &stderr,
 			Getenv: func(name string) string { return env[name] }, Extra: []*cobra.Command{extra}})
 		if code != 1 || !strings.Contains(stderr.String(), "config.json") {
-			t.Errorf("%s: exit code %d, stderr %q", command, code, &stderr)
+			t.Errorf("%s: exit code %d, stderr %q", typed, code, &stderr)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
 
@@ -13,10 +14,10 @@ import (
 const hostile = "a\x1b[2J\r\u009b\u202ez"
 
 func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
-	g := newAgent(t)
+	g := clitest.NewAgent(t)
 	answer := func(route string, status int, value any) {
 		text, _ := json.Marshal(value)
-		g.answers("GET "+route, status, string(text))
+		g.Answers("GET "+route, status, string(text))
 	}
 	type object = map[string]any
 	labels := object{"note": hostile}
@@ -30,16 +31,16 @@ func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
 	answer("/ddocker/why/nb", http.StatusOK, protocol.Explanation{Says: hostile + "\nforged"})
 	answer(protocol.PathQueue, http.StatusOK, []protocol.Waiting{{Name: "nb", Why: hostile}})
 	refusal, _ := json.Marshal(object{"message": hostile})
-	g.answers("POST /containers/nb/start", http.StatusInternalServerError, string(refusal))
+	g.Answers("POST /containers/nb/start", http.StatusInternalServerError, string(refusal))
 	created, _ := json.Marshal(object{"Id": "1", "Warnings": []string{hostile}})
-	g.answers("POST /containers/create", http.StatusCreated, string(created))
+	g.Answers("POST /containers/create", http.StatusCreated, string(created))
 	for _, line := range []string{
 		"container start nb", "container create busybox",
 		"ps -a", "ps --format {{.Labels}}", "ps --format json", "inspect nb", "inspect -f {{.Config.Labels}} nb", "inspect bad", "why nb", "queue", "events",
 		"top nb", "diff nb", "container inspect -f {{.Config.Labels}} nb", "container ls --format {{.Labels}}", "volume ls --format {{.Labels}}",
 	} {
-		r := g.runs(t, "", strings.Fields(line)...)
-		if all := r.stdout + r.stderr; strings.ContainsAny(all, "\x1b\r\u009b\u202e") || strings.Contains(all, "\nforged") || !strings.Contains(all, `\u009b\u202ez`) {
+		r := g.Runs(t, "", strings.Fields(line)...)
+		if all := r.Stdout + r.Stderr; strings.ContainsAny(all, "\x1b\r\u009b\u202e") || strings.Contains(all, "\nforged") || !strings.Contains(all, `\u009b\u202ez`) {
 			t.Errorf("%s prints %q", line, all)
 		}
 	}
@@ -47,52 +48,28 @@ func TestNoTextOfAnotherUserControlsTheTerminal(t *testing.T) {
 	var inspected []struct {
 		Config struct{ Labels map[string]string }
 	}
-	if err := json.Unmarshal([]byte(g.runs(t, "", "inspect", "nb").stdout), &inspected); err != nil || inspected[0].Config.Labels["note"] != hostile {
+	if err := json.Unmarshal([]byte(g.Runs(t, "", "inspect", "nb").Stdout), &inspected); err != nil || inspected[0].Config.Labels["note"] != hostile {
 		t.Errorf("the JSON has %+v, %v", inspected, err)
 	}
-	g.runs(t, "", "ps", "--format", `{{"\033[32m"}}{{.Label "note"}}`+"\x1b[0m").wants(t, 0, "\x1b[32ma?[2J?\\u009b\\u202ez\x1b[0m\n")
-}
-
-func TestAPipeGetsTheSeparatorsOfTheUsersTemplate(t *testing.T) {
-	g := newAgent(t)
-	g.answers("GET /containers/json", http.StatusOK, `[{"Id":"1","Names":["/nb"],"Labels":{"note":"\u001b[2J\u0007"}}]`)
-	for spelled, want := range map[string]string{`{{"\x00"}}`: "\x00", `{{"\037"}}`: "\x1f", "\x1f": "\x1f", `{{"\r"}}\n`: "\r\n", `{{"\\a"}}`: `\a`} {
-		format := `{{.Label "note"}}` + spelled
-		g.runs(t, "", "ps", "--format", format).wants(t, 0, "?[2J?"+want+"\n")
-		g.runs(t, "", "container", "ls", "--format", format).wants(t, 0, "?[2J?"+want+"\n")
-		if own := findOwnControls([]string{format}, true); len(own) > 0 {
-			t.Errorf("%q reaches a terminal", own)
-		}
-	}
-}
-
-func TestTheSummaryOfACopyIsEscapedAndItsProgressIsNot(t *testing.T) {
-	var out strings.Builder
-	w := lineEscaper{newEscaper(&out, nil)}
-	w.Write([]byte("\x1b[2K1kB"))
-	w.Write([]byte(" to nb:/\x1b[2J\n"))
-	if want := "\x1b[2K1kB to nb:/?[2J\n"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
-	}
+	g.Runs(t, "", "ps", "--format", `{{"\033[32m"}}{{.Label "note"}}`+"\x1b[0m").Wants(t, 0, "\x1b[32ma?[2J?\\u009b\\u202ez\x1b[0m\n")
 }
 
 func TestTheOutputOfAContainerStaysRaw(t *testing.T) {
-	g := newAgent(t)
-	g.answers("GET /containers/nb/json", http.StatusOK, `{"Id":"nb","Config":{"Tty":true}}`)
+	g := clitest.NewAgent(t)
+	g.Answers("GET /containers/nb/json", http.StatusOK, `{"Id":"nb","Config":{"Tty":true}}`)
 	for _, route := range []string{"logs", "export"} {
-		g.answers("GET /containers/nb/"+route, http.StatusOK, hostile+"\xff")
-		g.runs(t, "", route, "nb").wants(t, 0, hostile+"\xff")
-		g.runs(t, "", "container", route, "nb").wants(t, 0, hostile+"\xff")
+		g.Answers("GET /containers/nb/"+route, http.StatusOK, hostile+"\xff")
+		g.Runs(t, "", route, "nb").Wants(t, 0, hostile+"\xff")
+		g.Runs(t, "", "container", route, "nb").Wants(t, 0, hostile+"\xff")
 	}
 }
 
-func TestACharacterIsEscapedWhereverTheWritesEnd(t *testing.T) {
-	var out strings.Builder
-	e := newEscaper(&out, nil)
-	for _, b := range []byte("界\u202e\x9b\xe2\x1b\n") {
-		e.Write([]byte{b})
-	}
-	if want := "界\\u202e???\n"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
+func TestAPipeGetsTheSeparatorsOfTheUsersTemplate(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /containers/json", http.StatusOK, `[{"Id":"1","Names":["/nb"],"Labels":{"note":"\u001b[2J\u0007"}}]`)
+	for spelled, want := range map[string]string{`{{"\x00"}}`: "\x00", `{{"\037"}}`: "\x1f", "\x1f": "\x1f", `{{"\r"}}\n`: "\r\n", `{{"\\a"}}`: `\a`} {
+		format := `{{.Label "note"}}` + spelled
+		g.Runs(t, "", "ps", "--format", format).Wants(t, 0, "?[2J?"+want+"\n")
+		g.Runs(t, "", "container", "ls", "--format", format).Wants(t, 0, "?[2J?"+want+"\n")
 	}
 }

@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"ddocker/cli"
+	"ddocker/cli/command"
 )
 
 func ExampleExecute() {
-	cli.Execute(context.Background(), cli.Env{
+	cli.Execute(context.Background(), command.Env{
 		Args:    []string{"--version"},
 		Stdin:   strings.NewReader(""),
 		Stdout:  os.Stdout,

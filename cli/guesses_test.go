@@ -1,14 +1,15 @@
-package cli
+package cli_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
+	"ddocker/cli"
+	"ddocker/cli/clitest"
 )
 
 func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
-	g := newAgent(t)
+	g := clitest.NewAgent(t)
 	for _, c := range []struct {
 		args string
 		code int
@@ -45,29 +46,9 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 		{"--gpus 1 run a", 125, "unknown flag: --gpus\nWrite the command first"},
 		{"ps --gres 1", 125, "unknown flag: --gres\n\nUsage"},
 	} {
-		g.runs(t, "", strings.Fields(c.args)...).wants(t, c.code, "", c.want)
+		g.Runs(t, "", strings.Fields(c.args)...).Wants(t, c.code, "", c.want)
 	}
 	for _, args := range []string{"help sinfo", "sinfo --help"} {
-		g.runs(t, "", strings.Fields(args)...).wants(t, 0, everydayHelp, `"ddocker nodes"`)
-	}
-}
-
-func TestAdviceIsForWhatIsMissingAndNamesWhatExists(t *testing.T) {
-	root := wholeTree()
-	for _, guess := range commandGuesses() {
-		wantRealCommands(t, root, guess.advice)
-		for typed := range strings.SplitSeq(guess.typed, ",") {
-			if _, rest, _ := root.Find(strings.Fields(typed)); len(rest) == 0 {
-				t.Errorf("%q is a command", typed)
-			}
-		}
-	}
-	for _, guess := range flagGuesses() {
-		wantRealCommands(t, root, guess.advice)
-		applies := false
-		visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.beside) != nil })
-		if !applies {
-			t.Errorf("no command has --%s", guess.beside)
-		}
+		g.Runs(t, "", strings.Fields(args)...).Wants(t, 0, cli.EverydayHelp, `"ddocker nodes"`)
 	}
 }

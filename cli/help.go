@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
-	"github.com/docker/cli/cli/command"
+	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
 )
 
 // everydayHelp is the first page of the help. It has to fit a screen of 40 lines.
@@ -61,7 +65,7 @@ const (
 	adminTitle     = "Administration"
 )
 
-func newHelp(a *app) *cobra.Command {
+func newHelp(a *command.App) *cobra.Command {
 	all := false
 	c := &cobra.Command{
 		Use:   "help [OPTIONS] [COMMAND]",
@@ -69,11 +73,11 @@ func newHelp(a *app) *cobra.Command {
 		Args:  cobra.ArbitraryArgs,
 		ValidArgsFunction: func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			topic, _, _ := c.Root().Find(args)
-			return commandNames(topic), cobra.ShellCompDirectiveNoFileComp
+			return syntax.CommandNames(topic), cobra.ShellCompDirectiveNoFileComp
 		},
 		Run: func(c *cobra.Command, args []string) {
 			topic, rest, _ := c.Root().Find(args) // every command checks its own arguments, so this cannot fail
-			a.writeHelp(topic, rest, all)
+			writeHelp(a, topic, rest, all)
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "List all commands, or all options of the command")
@@ -82,9 +86,9 @@ func newHelp(a *app) *cobra.Command {
 
 // writeHelp prints the help of c, which args have followed on the command line. Without all, the two longest kinds of
 // pages show only what most users need.
-func (a *app) writeHelp(c *cobra.Command, args []string, all bool) {
-	if needsCommand(c) && len(args) > 0 {
-		a.warn(unknownCommand(c, args[0]))
+func writeHelp(a *command.App, c *cobra.Command, args []string, all bool) {
+	if syntax.NeedsCommand(c) && len(args) > 0 {
+		a.Warn(syntax.UnknownCommand(c, args[0]))
 	}
 	if !c.HasParent() && !all {
 		io.WriteString(a.Stdout, everydayHelp)
@@ -95,8 +99,8 @@ func (a *app) writeHelp(c *cobra.Command, args []string, all bool) {
 
 // commandHelp returns the help of one command, in docker's layout.
 func commandHelp(c *cobra.Command, all bool) string {
-	blocks := []string{fill("Usage:  " + useLine(c))}
-	for text := range strings.SplitSeq(strings.TrimSpace(firstOf(c.Long, c.Short)), "\n\n") {
+	blocks := []string{fill("Usage:  " + syntax.UseLine(c))}
+	for text := range strings.SplitSeq(strings.TrimSpace(cmp.Or(c.Long, c.Short)), "\n\n") {
 		blocks = append(blocks, fill(text))
 	}
 	section := func(title, body string) {
@@ -112,9 +116,9 @@ func commandHelp(c *cobra.Command, all bool) string {
 	if c.HasSubCommands() {
 		blocks = append(blocks, fill("Run '"+c.CommandPath()+" COMMAND --help' for more information on a command."))
 	}
-	if !hasRunFlags(c) {
-		section("Options", flagList(shownFlags(c.LocalFlags())))
-		section("Global options", flagList(shownFlags(c.InheritedFlags())))
+	if !syntax.HasRunFlags(c) {
+		section("Options", flagList(syntax.ShownFlags(c.LocalFlags())))
+		section("Global options", flagList(syntax.ShownFlags(c.InheritedFlags())))
 		return strings.Join(blocks, "\n\n") + "\n"
 	}
 	cluster, common, other := splitRunFlags(c)
@@ -122,23 +126,20 @@ func commandHelp(c *cobra.Command, all bool) string {
 	section("Common Docker options", flagList(common))
 	if all {
 		section("Other Docker options", flagList(other))
-		section("Global options", flagList(shownFlags(c.InheritedFlags())))
+		section("Global options", flagList(syntax.ShownFlags(c.InheritedFlags())))
 	} else {
-		blocks = append(blocks, fill(fmt.Sprintf("Run 'ddocker help --all %s' to see Docker's other options.", commandWords(c))))
+		blocks = append(blocks, fill(fmt.Sprintf("Run 'ddocker help --all %s' to see Docker's other options.", syntax.CommandWords(c))))
 	}
 	return strings.Join(blocks, "\n\n") + "\n"
 }
 
-// hasRunFlags reports whether c takes the hundred flags with which docker describes a container.
-func hasRunFlags(c *cobra.Command) bool { return c.Flags().Lookup("entrypoint") != nil }
-
 // splitRunFlags sorts the flags of such a command: the resources and whatever docker's run lacks, the few of docker's
 // that everybody needs, and the rest.
 func splitRunFlags(c *cobra.Command) (cluster, common, other []*pflag.Flag) {
-	docker := dockerCommands(new(command.DockerCli))["run"].Flags()
+	docker := dockerCommands(new(dockercommand.DockerCli))["run"].Flags()
 	everyday := []string{"detach", "env", "interactive", "name", "publish", "rm", "tty", "volume", "workdir"}
 	var resources []*pflag.Flag
-	for _, f := range shownFlags(c.LocalFlags()) {
+	for _, f := range syntax.ShownFlags(c.LocalFlags()) {
 		switch {
 		case f.Name == "gpus", f.Name == "cpus", f.Name == "memory":
 			resources = append(resources, f)
@@ -153,32 +154,10 @@ func splitRunFlags(c *cobra.Command) (cluster, common, other []*pflag.Flag) {
 	return append(resources, cluster...), common, other
 }
 
-// shownFlags leaves out the hidden flags, and docker's flags for Windows containers.
-func shownFlags(flags *pflag.FlagSet) (shown []*pflag.Flag) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && !slices.Contains(f.Annotations["ostype"], "windows") {
-			shown = append(shown, f)
-		}
-	})
-	return shown
-}
-
-// shownCommands leaves out the hidden subcommands of c.
-func shownCommands(c *cobra.Command) []*cobra.Command {
-	return slices.DeleteFunc(slices.Clone(c.Commands()), func(sub *cobra.Command) bool { return !sub.IsAvailableCommand() })
-}
-
-func commandNames(c *cobra.Command) (names []string) {
-	for _, sub := range shownCommands(c) {
-		names = append(names, sub.Name())
-	}
-	return names
-}
-
 // commandList lists the subcommands of c that are in one group.
 func commandList(c *cobra.Command, group string) string {
 	var rows []helpRow
-	for _, sub := range shownCommands(c) {
+	for _, sub := range syntax.ShownCommands(c) {
 		if sub.GroupID == group {
 			rows = append(rows, helpRow{fmt.Sprintf("  %-10s", sub.Name()), sub.Short})
 		}
@@ -221,33 +200,4 @@ func flagText(f *pflag.Flag) string {
 		return fmt.Sprintf("%s (default %q)", usage, f.DefValue)
 	}
 	return usage + " (default " + f.DefValue + ")"
-}
-
-// needsCommand reports whether the first argument of c can only be the name of a subcommand.
-func needsCommand(c *cobra.Command) bool {
-	bare := c.HasSubCommands() && strings.TrimSuffix(c.Use, " COMMAND") == c.Name()
-	return bare && c.ValidateArgs([]string{"word"}) == nil // one that refuses arguments does something by itself
-}
-
-// useLine returns the whole usage line, such as "ddocker ps [OPTIONS]".
-func useLine(c *cobra.Command) string {
-	if needsCommand(c) {
-		return c.CommandPath() + " COMMAND"
-	}
-	return c.CommandPath() + strings.TrimPrefix(c.Use, c.Name())
-}
-
-// commandWords returns the path of c without the program's name, such as "jobs rm".
-func commandWords(c *cobra.Command) string {
-	return strings.TrimSpace(strings.TrimPrefix(c.CommandPath(), "ddocker"))
-}
-
-// firstOf returns the first text that is not empty, or "".
-func firstOf(texts ...string) string {
-	for _, text := range texts {
-		if text != "" {
-			return text
-		}
-	}
-	return ""
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
 )
 
 var (
@@ -22,8 +25,8 @@ var (
 )
 
 func TestNoExampleOfTheHelpHarmsOthersWhenAnAdministratorPastesIt(t *testing.T) {
-	root, seen := newRoot(&app{Env: Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
-	visit(root, func(c *cobra.Command) {
+	root, seen := NewRoot(&command.App{Env: command.Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
+	syntax.Visit(root, func(c *cobra.Command) {
 		for line := range strings.Lines(c.Example) {
 			ownOnly := strings.Contains(line, "jobs prune") || strings.Contains(line, "--dry-run")
 			if !disruptive.MatchString(line) || ownOnly {

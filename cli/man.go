@@ -5,13 +5,16 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
 )
 
 // newMan returns the hidden command that writes the manual pages, for packages. Their text is that
 // of --help.
-func newMan(a *app) *cobra.Command {
+func newMan(a *command.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "man DIRECTORY", Short: "Write the manual pages", Hidden: true, Args: arguments(1, 1),
+		Use: "man DIRECTORY", Short: "Write the manual pages", Hidden: true, Args: syntax.Arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -1,15 +1,17 @@
-package cli
+package cli_test
 
 import (
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ddocker/cli/clitest"
 )
 
 func TestEveryCommandHasAManualPage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man")
-	newAgent(t).runs(t, "", "man", dir).wants(t, 0, "", "")
+	clitest.NewAgent(t).Runs(t, "", "man", dir).Wants(t, 0, "", "")
 	for name, says := range map[string]string{"ddocker-create.1": "--gpus", "ddocker-image-replicate.1": "--hosts", "ddocker-history.1": "-H"} {
 		page, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil || !strings.Contains(string(page), says) || strings.Contains(string(page), "[flags]") {

@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/cli/cli/command"
+	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
 )
 
 const referenceHead = `# Commands
@@ -27,11 +30,11 @@ type commandPage struct {
 
 // Reference returns the manual's page of all commands, in Markdown. It describes what is ddocker's own, and only names
 // what docker's manual describes. env.Args must be empty.
-func Reference(env Env) string {
-	root := newRoot(&app{Env: env})
+func Reference(env command.Env) string {
+	root := NewRoot(&command.App{Env: env})
 	r := &commandPage{docker: map[string]*cobra.Command{}, uses: map[string]int{}}
-	for _, top := range dockerCommands(new(command.DockerCli)) {
-		visit(top, func(c *cobra.Command) { r.docker[c.CommandPath()] = c })
+	for _, top := range dockerCommands(new(dockercommand.DockerCli)) {
+		syntax.Visit(top, func(c *cobra.Command) { r.docker[c.CommandPath()] = c })
 	}
 	for _, c := range descendants(root) {
 		for _, f := range r.ownFlags(c) {
@@ -42,7 +45,7 @@ func Reference(env Env) string {
 	for _, group := range root.Groups() {
 		fmt.Fprintf(r, "\n## %s\n\n", group.Title)
 		var unchanged []string
-		for _, top := range shownCommands(root) {
+		for _, top := range syntax.ShownCommands(root) {
 			if top.GroupID == group.ID {
 				unchanged = append(unchanged, r.writeTree(top)...)
 			}
@@ -64,7 +67,7 @@ func (r *commandPage) writeTree(top *cobra.Command) (unchanged []string) {
 	var below []string
 	for _, c := range append([]*cobra.Command{top}, descendants(top)...) {
 		switch {
-		case needsCommand(c):
+		case syntax.NeedsCommand(c):
 		case c.Name() == "prune" && top.Name() != "jobs": // they share their flags, and a page
 			if top.Name() == "system" {
 				r.WriteString("- `system|container|volume|network|image|builder prune`: See [pruning](pruning.md).\n")
@@ -87,10 +90,10 @@ func (r *commandPage) writeCommand(c *cobra.Command) {
 	var named []*pflag.Flag
 	var described []string
 	own := r.ownFlags(c)
-	for _, f := range shownFlags(c.LocalFlags()) {
+	for _, f := range syntax.ShownFlags(c.LocalFlags()) {
 		switch entry := optionEntry(f); {
 		case !slices.Contains(own, f):
-			if !hasRunFlags(c) {
+			if !syntax.HasRunFlags(c) {
 				named = append(named, f)
 			}
 		case r.uses[entry] == 1:
@@ -102,7 +105,7 @@ func (r *commandPage) writeCommand(c *cobra.Command) {
 			}
 		}
 	}
-	usage, _, _ := strings.Cut(useLine(c), "\n")
+	usage, _, _ := strings.Cut(syntax.UseLine(c), "\n")
 	usage = strings.NewReplacer("ddocker ", "", " [OPTIONS]", "").Replace(usage)
 	fmt.Fprintln(r, strings.TrimSpace(fmt.Sprintf("- `%s`: %s. %s", usage, c.Short, optionNames(named))))
 	for _, entry := range described {
@@ -112,19 +115,19 @@ func (r *commandPage) writeCommand(c *cobra.Command) {
 
 // ownFlags returns the flags of c that docker's manual does not describe.
 func (r *commandPage) ownFlags(c *cobra.Command) []*pflag.Flag {
-	if hasRunFlags(c) {
+	if syntax.HasRunFlags(c) {
 		cluster, _, _ := splitRunFlags(c)
 		return cluster
 	}
-	original := r.docker[commandWords(c)]
-	return slices.DeleteFunc(shownFlags(c.LocalFlags()), func(f *pflag.Flag) bool {
+	original := r.docker[syntax.CommandWords(c)]
+	return slices.DeleteFunc(syntax.ShownFlags(c.LocalFlags()), func(f *pflag.Flag) bool {
 		return f.Name == "host" || original != nil && original.Flags().Lookup(f.Name) != nil
 	})
 }
 
 // isDockers reports whether docker has the command, and ddocker has added nothing to its help.
 func (r *commandPage) isDockers(c *cobra.Command) bool {
-	original := r.docker[commandWords(c)]
+	original := r.docker[syntax.CommandWords(c)]
 	return original != nil && c.Short == original.Short && (c.Example == "") == (original.Example == "") && len(r.ownFlags(c)) == 0
 }
 
@@ -135,7 +138,7 @@ func isSecondName(c *cobra.Command) bool {
 
 // descendants returns all commands below c that the help shows.
 func descendants(c *cobra.Command) (all []*cobra.Command) {
-	for _, sub := range shownCommands(c) {
+	for _, sub := range syntax.ShownCommands(c) {
 		all = append(append(all, sub), descendants(sub)...)
 	}
 	return all

@@ -12,8 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/cli/cli/command"
+	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
 )
 
 // interruption is the cause of a context that a signal ended.
@@ -52,7 +54,7 @@ func interrupted(ctx context.Context) int {
 const signalGrace = 2 * time.Second
 
 // handlesSignals reports whether a command passes signals on, or has work to finish or undo after a signal.
-func (a *app) handlesSignals(c *cobra.Command) bool {
+func handlesSignals(a *command.App, c *cobra.Command) bool {
 	ofAgent := slices.Concat(append(slices.Collect(maps.Values(a.Offline)), a.Extra)...)
 	if slices.Contains(ofAgent, c) || slices.Contains(ofAgent, c.Parent()) {
 		return true
@@ -78,7 +80,7 @@ func exitIfStuck(ctx context.Context, done <-chan struct{}, lingers *atomic.Bool
 
 // exitOnThirdSignal ends the program at the third signal, like docker's main does. An attached run
 // passes signals on to its container, which may ignore them.
-func exitOnThirdSignal(ctx context.Context, streams command.Streams) {
+func exitOnThirdSignal(ctx context.Context, streams dockercommand.Streams) {
 	<-ctx.Done()
 	if interrupted(ctx) == 0 {
 		return

@@ -1,7 +1,6 @@
-package cli
+package cli_test
 
 import (
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,22 +8,10 @@ import (
 
 	"github.com/mattn/go-runewidth"
 
+	"ddocker/cli/clitest"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
-
-// showsOnTerminal returns what a command shows on a terminal of 80 columns.
-func (g *agent) showsOnTerminal(t *testing.T, args ...string) string {
-	t.Helper()
-	u := g.sitsDown(t, args...)
-	go func() {
-		code := <-u.exit
-		io.WriteString(u.tty, "\x00")
-		u.exit <- code
-	}()
-	u.waitsFor("\x00")
-	u.leavesWith(0)
-	return strings.TrimSuffix(u.screen(), "\x00")
-}
 
 const (
 	memberName = "resnet-finetune-imagenet-12"
@@ -32,15 +19,15 @@ const (
 )
 
 // wordyCluster has long texts in all its lists. The caller is ann.
-func wordyCluster(t *testing.T) *agent {
-	g, began := newAgent(t), time.Now().Add(-3*time.Hour)
+func wordyCluster(t *testing.T) *clitest.Agent {
+	g, began := clitest.NewAgent(t), time.Now().Add(-3*time.Hour)
 	size := &protocol.Resources{MilliCPU: 500, Memory: 1 << 30, GPUs: 2}
 	job := protocol.Job{Name: "resnet-finetune-imagenet", User: "christopher", Created: began, Failed: 1, Note: longWhy, Hosts: []string{"gpu-server-01", "gpu-server-02"},
 		Members: []protocol.Member{{Name: memberName, Host: "gpu-server-01", Values: strings.Repeat("学習率=1 ", 20), State: protocol.JobRuns, Why: longWhy}}}
 	for route, answer := range map[string]any{
 		protocol.PathAccount: protocol.Account{User: "ann"},
 		protocol.PathQueue: []protocol.Waiting{
-			{Name: memberName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &farAhead, Why: longWhy},
+			{Name: memberName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &clitest.FarAhead, Why: longWhy},
 			{Name: "nb", User: "ann", Since: began, Size: size},
 		},
 		protocol.PathNodes: []protocol.Node{{Name: "gpu-server-01", Address: "192.168.100.101:7722", State: "drained", Role: "nonvoter", Cores: 128, FreeMilliCPU: 1500,
@@ -53,9 +40,9 @@ func wordyCluster(t *testing.T) *agent {
 		"/containers/json": []any{map[string]any{"Id": strings.Repeat("ab", 32), "Names": []string{memberName}, "Image": "code.ddocker/christopher:7b535478aa84a916", "Status": "Exited (137) 5 minutes ago",
 			"Ddocker": protocol.ContainerExtra{Node: "gpu-server-01", Owner: "christopher", Type: "12 cpus,64g mem,2 A100", Size: size, Ports: []string{"0.0.0.0:25000->8888/tcp"}, Why: longWhy, Failure: protocol.FailureMemory}}},
 	} {
-		g.answers("GET "+route, http.StatusOK, asJSON(answer))
+		g.Answers("GET "+route, http.StatusOK, clitest.AsJSON(answer))
 	}
-	g.answers("GET "+protocol.PathGPUs, http.StatusOK, fourCards())
+	g.Answers("GET "+protocol.PathGPUs, http.StatusOK, clitest.FourCards())
 	return g
 }
 
@@ -72,15 +59,15 @@ func TestEverydayTablesFitEightyColumns(t *testing.T) {
 		"nvidia-smi":                    {"pid 312 python (1024 MiB), db", "host h3 does not answer"},
 		"why nb":                        {longWhy, "never", "ddocker move --start --gpus 1 nb gpu-server-02"},
 	} {
-		screen := g.showsOnTerminal(t, strings.Fields(command)...)
-		wantWords(t, strings.Join(strings.Fields(screen), " "), words...)
+		screen := g.ShowsOnTerminal(t, strings.Fields(command)...)
+		clitest.WantWords(t, strings.Join(strings.Fields(screen), " "), words...)
 		for line := range strings.SplitSeq(screen, "\n") {
 			if runewidth.StringWidth(line) > 80 {
 				t.Errorf("%s is too wide:\n%s", command, screen)
 			}
 		}
 		args := strings.Fields(command + " --no-trunc")
-		if screen, piped := g.showsOnTerminal(t, args...), g.runs(t, "", args...).stdout; screen != piped {
+		if screen, piped := g.ShowsOnTerminal(t, args...), g.Runs(t, "", args...).Stdout; screen != piped {
 			t.Errorf("%q on a terminal:\n%s\npiped:\n%s", args, screen, piped)
 		}
 	}
@@ -96,40 +83,38 @@ func TestScriptsGetNumbersAndWholeAnswers(t *testing.T) {
 		"why up": {`{"Host":""`, `"Verdict":"now","RunsOn":"h1"`},
 		"top":    {`"GPUs":[{"Bus"`, `"Queue":[{"Name"`, `"Containers":[{`, `"Jobs":[{`, `"Hosts":[{`},
 	} {
-		wantWords(t, g.runs(t, "", strings.Fields(command+" --format json")...).stdout, words...)
+		clitest.WantWords(t, g.Runs(t, "", strings.Fields(command+" --format json")...).Stdout, words...)
 	}
-	g.runs(t, "", "why", "nb", "--format", "{{.Verdict}}").wants(t, 0, "later\n")
-	g.answers("GET /ddocker/why/old", http.StatusOK, `{"Name":"old"}`)
-	g.answers("GET /containers/old/json", http.StatusOK, `{"State":{"Running":true}}`)
-	g.runs(t, "", "why", "old", "--format", "{{.Verdict}}").wants(t, 0, "now\n")
-	g.runs(t, "", "why", "nb", "--format", "{{.Host}}").wants(t, 0, "gpu-server-01\ncpu\n")
-	g.runs(t, "", "why", "up", "--format", "{{.Host}}").wants(t, 0, "")
-	g.runs(t, "", "nodes", "--format", "table {{.CoresFree}}").wants(t, 0, "CORESFREE\n1.5\n")
-	if screen, piped := g.showsOnTerminal(t, "ps", "--format", "json"), g.runs(t, "", "ps", "--format", "json").stdout; screen != piped {
+	g.Runs(t, "", "why", "nb", "--format", "{{.Verdict}}").Wants(t, 0, "later\n")
+	g.Answers("GET /ddocker/why/old", http.StatusOK, `{"Name":"old"}`)
+	g.Answers("GET /containers/old/json", http.StatusOK, `{"State":{"Running":true}}`)
+	g.Runs(t, "", "why", "old", "--format", "{{.Verdict}}").Wants(t, 0, "now\n")
+	g.Runs(t, "", "why", "nb", "--format", "{{.Host}}").Wants(t, 0, "gpu-server-01\ncpu\n")
+	g.Runs(t, "", "why", "up", "--format", "{{.Host}}").Wants(t, 0, "")
+	g.Runs(t, "", "nodes", "--format", "table {{.CoresFree}}").Wants(t, 0, "CORESFREE\n1.5\n")
+	if screen, piped := g.ShowsOnTerminal(t, "ps", "--format", "json"), g.Runs(t, "", "ps", "--format", "json").Stdout; screen != piped {
 		t.Errorf("JSON on a terminal:\n%s\npiped:\n%s", screen, piped)
 	}
-	if got := asJSON(parseSweptValues(`a=1 b="x \"y\" z=2" c= d=e=f`)); got != `{"a":"1","b":"x \"y\" z=2","c":"","d":"e=f"}` {
-		t.Errorf("swept values: %s", got)
-	}
+
 }
 
 func TestListsShowOneUsersRows(t *testing.T) {
 	g := wordyCluster(t)
 	for _, flag := range []string{"--mine", "--me", "-u ann", "--filter user=ann", "--filter owner=ann", "--filter label=ddocker.owner=ann"} {
-		g.runs(t, "", strings.Fields("queue --format {{.Position}}{{.Name}} "+flag)...).wants(t, 0, "2nb\n")
-		g.runs(t, "", strings.Fields("jobs -q "+flag)...).wants(t, 0, "mine\n")
+		g.Runs(t, "", strings.Fields("queue --format {{.Position}}{{.Name}} "+flag)...).Wants(t, 0, "2nb\n")
+		g.Runs(t, "", strings.Fields("jobs -q "+flag)...).Wants(t, 0, "mine\n")
 		ps := wordyCluster(t)
-		query, _ := filterQuery([]string{"label=ddocker.owner=ann"})
+		query, _ := table.FilterQuery([]string{"label=ddocker.owner=ann"})
 		if strings.HasSuffix(flag, "ann") && !strings.Contains(flag, "label=") {
 			query.Set(protocol.QueryAccounts, "1")
 		}
-		if ps.runs(t, "", strings.Fields("ps "+flag)...); !ps.received("GET /containers/json?" + query.Encode()) {
-			t.Errorf("ps %s asked %q", flag, ps.asked)
+		if ps.Runs(t, "", strings.Fields("ps "+flag)...); !ps.Received("GET /containers/json?" + query.Encode()) {
+			t.Errorf("ps %s asked %q", flag, ps.Asked)
 		}
 	}
-	g.runs(t, "", "ps", "-q", "--user", "").wants(t, 125, "", "name is empty")
-	g.runs(t, "", "jobs", "--mine", "--user", "bob").wants(t, 125, "", "either --mine or")
-	g.runs(t, "", "queue", "--filter", "name=x").wants(t, 125, "", "use --mine or --user NAME")
+	g.Runs(t, "", "ps", "-q", "--user", "").Wants(t, 125, "", "name is empty")
+	g.Runs(t, "", "jobs", "--mine", "--user", "bob").Wants(t, 125, "", "either --mine or")
+	g.Runs(t, "", "queue", "--filter", "name=x").Wants(t, 125, "", "use --mine or --user NAME")
 }
 
 func TestWhoamiShowsQuotaAndUse(t *testing.T) {
@@ -138,11 +123,11 @@ func TestWhoamiShowsQuotaAndUse(t *testing.T) {
 		Containers: []protocol.NowContainer{{Name: "nb", Owner: "ann", State: "running"}, {Name: "his", Owner: "bob", State: "running"}, {Name: "old", Owner: "ann", State: "exited"},
 			{Name: "extra", Owner: "ann", State: "running", Standing: &protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonSpare}}}},
 	}}}
-	g := newAgent(t)
-	g.answers(protocol.PathNow, http.StatusOK, asJSON(now))
-	g.answers(protocol.PathAccount, http.StatusOK, asJSON(protocol.Account{User: "ann", Role: "user", Held: protocol.Resources{MilliCPU: 2500, Memory: 3 << 30, GPUs: 2},
+	g := clitest.NewAgent(t)
+	g.Answers(protocol.PathNow, http.StatusOK, clitest.AsJSON(now))
+	g.Answers(protocol.PathAccount, http.StatusOK, clitest.AsJSON(protocol.Account{User: "ann", Role: "user", Held: protocol.Resources{MilliCPU: 2500, Memory: 3 << 30, GPUs: 2},
 		Limits: &protocol.UserLimits{GPUs: new(1), GPUsUsed: 2, HardGPUs: new(4), Idle: 90 * time.Minute}}))
-	g.runs(t, "", "whoami").wants(t, 0, `User:       ann
+	g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 2 running, 2 queued
 In use:     2 GPUs, 2.5 cores, 3GiB of memory
@@ -150,22 +135,22 @@ GPU quota:  2 of 1 used: over quota, so your newest container can be preempted
 Hard limit: 0 of 4 GPUs used by --rm and compose containers
 Idle limit: a container can be preempted after being idle for 1h30m
 `)
-	old := newAgent(t)
-	old.answers(protocol.PathNow, http.StatusOK, asJSON(now))
-	old.answers(protocol.PathSettings, http.StatusOK, `{"Limits":{"*":{"GPUs":1,"HardGPUs":2,"Time":60000000000},"ann":{"GPUs":3,"HardGPUs":-1}}}`)
-	old.answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
-	old.answers("/", http.StatusNotFound, `{"message":"page not found"}`)
-	old.runs(t, "", "whoami", "--format", "json").wants(t, 0, `{"User":"ann","Role":"user","IsAdmin":false,"ContainersRunning":2,"ContainersQueued":2,"GPUsUsed":2,"CoresUsed":null,`+
+	old := clitest.NewAgent(t)
+	old.Answers(protocol.PathNow, http.StatusOK, clitest.AsJSON(now))
+	old.Answers(protocol.PathSettings, http.StatusOK, `{"Limits":{"*":{"GPUs":1,"HardGPUs":2,"Time":60000000000},"ann":{"GPUs":3,"HardGPUs":-1}}}`)
+	old.Answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
+	old.Answers("/", http.StatusNotFound, `{"message":"page not found"}`)
+	old.Runs(t, "", "whoami", "--format", "json").Wants(t, 0, `{"User":"ann","Role":"user","IsAdmin":false,"ContainersRunning":2,"ContainersQueued":2,"GPUsUsed":2,"CoresUsed":null,`+
 		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null,`+
 		`"ExactGPUs":{"Held":2,"Quota":3,"HardLimit":null,"QuotaUsed":1,"HardLimitUsed":0}}`+"\n")
-	old.runs(t, "", "queue", "-q", "--mine").wants(t, 0, "hers\n")
+	old.Runs(t, "", "queue", "-q", "--mine").Wants(t, 0, "hers\n")
 }
 
 func TestWhyRewordsItsFixedPhrasesOnlyOnATerminal(t *testing.T) {
-	g := newAgent(t)
-	g.answers("POST /ddocker/why", http.StatusOK, `{"Hosts":[{"Host":"h1","Free":"room","Lacks":"a core to share"}]}`)
-	g.runs(t, "", "why", "--cpus", "1", "--format", "{{.Host}} {{.Free}}, {{.Lacks}}").wants(t, 0, "h1 room, a core to share\n")
-	if screen := g.showsOnTerminal(t, "why", "--cpus", "1"); !strings.Contains(screen, "one must stay shared") || strings.Contains(screen, "room") {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/why", http.StatusOK, `{"Hosts":[{"Host":"h1","Free":"room","Lacks":"a core to share"}]}`)
+	g.Runs(t, "", "why", "--cpus", "1", "--format", "{{.Host}} {{.Free}}, {{.Lacks}}").Wants(t, 0, "h1 room, a core to share\n")
+	if screen := g.ShowsOnTerminal(t, "why", "--cpus", "1"); !strings.Contains(screen, "one must stay shared") || strings.Contains(screen, "room") {
 		t.Errorf("a terminal shows:\n%s", screen)
 	}
 }

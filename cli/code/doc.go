@@ -4,5 +4,5 @@
 //	layer, err := tree.Pack(ctx)             // their contents as they are now
 //
 // The same files give the same layer, whatever their times and owners are. The package does not know the
-// cluster: package cli sends the layer.
+// cluster: package image sends the layer.
 package code

@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/cli/turns"
+	"ddocker/cli/queuetext"
 	"ddocker/protocol"
 )
 
@@ -17,7 +17,7 @@ import (
 type Picture struct {
 	protocol.Now
 	jobs  map[string]protocol.Job // all of them, by name; set by after
-	words turns.Words
+	words queuetext.Words
 }
 
 // after returns the whole picture, given the one before: a partial answer has only what changed.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ddocker/cli/platform"
-	"ddocker/cli/turns"
+	"ddocker/cli/queuetext"
 	"ddocker/protocol"
 )
 
@@ -29,7 +29,7 @@ type Screen struct {
 	Out     io.Writer
 	Unicode bool // it shows more than ASCII
 	// Words is for Print. The live screen is always plain.
-	Words turns.Words
+	Words queuetext.Words
 	// Size returns the present size in characters.
 	Size func() (height, width int)
 	// Fetch returns what has changed since the picture with that stamp, or everything for "".

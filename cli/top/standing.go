@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/cli/turns"
+	"ddocker/cli/queuetext"
 	"ddocker/protocol"
 )
 
@@ -81,7 +81,7 @@ func (p *Picture) warnOfStops() string {
 	})
 	next := stops[name]
 	text := name + " " + p.words.DescribeStop(next, p.Time)
-	if next.Stage == protocol.StopNoticed && turns.NeedsNotice(next.Reason) {
+	if next.Stage == protocol.StopNoticed && queuetext.NeedsNotice(next.Reason) {
 		text += fmt.Sprintf(`; "ddocker keep %s" keeps it`, name)
 	}
 	if len(stops) > 1 {

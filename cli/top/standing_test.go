@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/cli/turns"
+	"ddocker/cli/queuetext"
 	"ddocker/protocol"
 )
 
@@ -33,7 +33,7 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 		}},
 	}}
 	var out strings.Builder
-	if err := (&Screen{Out: &out, Words: turns.Stable}).Print(p); err != nil {
+	if err := (&Screen{Out: &out, Words: queuetext.Stable}).Print(p); err != nil {
 		t.Fatal(err)
 	}
 	v := &view{picture: p.after(Picture{}), open: &openJob{name: "lr", members: []protocol.Member{{Name: "lr-2"}, {Name: "lr-3", Standing: &protocol.Standing{Stop: stopped}}}}}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/go-units"
 
-	"ddocker/cli/turns"
+	"ddocker/cli/queuetext"
 	"ddocker/protocol"
 )
 
@@ -28,7 +28,7 @@ type cell struct {
 	job  string // the job that its row opens
 }
 
-func tables(w turns.Words) [4]table {
+func tables(w queuetext.Words) [4]table {
 	titles := func(text string) []string { return strings.Split(text, ",") }
 	return [...]table{
 		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), cardRows},
@@ -97,7 +97,7 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 				continue
 			}
 			switch {
-			case p.words == turns.Stable:
+			case p.words == queuetext.Stable:
 			case c.State == "waiting":
 				c.State, c.Status = "queued", ""
 			case c.State == "starting" && !c.Moving: // its status only repeats that

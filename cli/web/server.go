@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ddocker/cli/wayin"
+	"ddocker/cli/access"
 	"ddocker/protocol"
 )
 
@@ -33,7 +33,7 @@ const ticketLife = 2 * time.Minute
 
 // Config is what the command line gives to the server. All fields are required.
 type Config struct {
-	wayin.Cluster
+	access.Cluster
 	// Send sends a request without a body to the agent. A refusal is an error, whose status and kind Status and
 	// Kind return.
 	Send   func(ctx context.Context, method, path string, query url.Values) (*http.Response, error)
@@ -64,13 +64,13 @@ type Server struct {
 	issued   time.Time
 	redeemed atomic.Bool
 	creating sync.RWMutex // each create holds it for reading
-	services *wayin.Services
+	services *access.Services
 	routes   *http.ServeMux
 }
 
 // New returns a server with a new key. The ports that it forwards are closed when ctx ends.
 func New(ctx context.Context, cfg Config) *Server {
-	s := &Server{Config: cfg, key: rand.Text(), ticket: rand.Text(), issued: time.Now(), services: wayin.NewServices(ctx, cfg.Cluster, cfg.News), routes: http.NewServeMux()}
+	s := &Server{Config: cfg, key: rand.Text(), ticket: rand.Text(), issued: time.Now(), services: access.NewServices(ctx, cfg.Cluster, cfg.News), routes: http.NewServeMux()}
 	page, _ := fs.Sub(embedded, "page") // fails only for an invalid name
 	s.routes.Handle("GET /", http.FileServerFS(page))
 	s.routes.HandleFunc("POST /key", s.redeem)
@@ -97,7 +97,7 @@ func (s *Server) Addresses(at net.Addr) (lasting, once string) {
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, BaseContext: func(net.Listener) context.Context { return ctx }}
 	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(&wayin.OwnListener{Listener: l, News: s.News}) }()
+	go func() { ended <- server.Serve(&access.OwnListener{Listener: l, News: s.News}) }()
 	select {
 	case err := <-ended:
 		return err

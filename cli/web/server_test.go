@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/cli/wayin"
+	"ddocker/cli/access"
 	"ddocker/protocol"
 )
 
 // echoServer returns a server whose agent answers with the request.
 func echoServer(t *testing.T) *Server {
 	return New(t.Context(), Config{
-		Cluster: wayin.Cluster{Describe: error.Error},
+		Cluster: access.Cluster{Describe: error.Error},
 		Send: func(_ context.Context, method, path string, query url.Values) (*http.Response, error) {
 			if strings.Contains(path, "theirs") {
 				return nil, errors.New("it belongs to bob")

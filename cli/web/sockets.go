@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/pkg/stdcopy"
 
-	"ddocker/cli/wayin"
+	"ddocker/cli/access"
 )
 
 // logTail is how many earlier lines of a log are shown.
@@ -35,7 +35,7 @@ func (s *Server) socket(serve func(ctx context.Context, page *websocket.Conn, na
 
 func (s *Server) watchServices(ctx context.Context, page *websocket.Conn, name string) error {
 	ctx = page.CloseRead(ctx)
-	return s.services.Watch(ctx, name, func(list []wayin.Service) bool { return wsjson.Write(ctx, page, list) == nil })
+	return s.services.Watch(ctx, name, func(list []access.Service) bool { return wsjson.Write(ctx, page, list) == nil })
 }
 
 // screen is where the page shows a container's output. A browser takes messages without limit, so the page says
@@ -53,7 +53,7 @@ type wish struct {
 }
 
 // newScreen starts to read the page's messages. Keys and sizes go to the shell, which may be nil.
-func newScreen(ctx context.Context, page *websocket.Conn, shell *wayin.Shell) *screen {
+func newScreen(ctx context.Context, page *websocket.Conn, shell *access.Shell) *screen {
 	present, gone := context.WithCancel(ctx)
 	s := &screen{present, page, make(chan struct{}, 4)}
 	// A program may read no keys until its output is shown. So they wait here: 16 MiB of the page's messages.
@@ -134,7 +134,7 @@ func (s *Server) logs(ctx context.Context, page *websocket.Conn, name string) er
 func (s *Server) terminal(ctx context.Context, page *websocket.Conn, name string) error {
 	attended, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	shell, err := wayin.OpenShell(attended, s.Cluster, name)
+	shell, err := access.OpenShell(attended, s.Cluster, name)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Words for how close a container is to making way, and for who makes way for one in line. They are those of
-// package cli/turns. A standing is undefined if there is nothing to say, and with an older agent.
+// package cli/queuetext. A standing is undefined if there is nothing to say, and with an older agent.
 import { clock, facts, minutesSince, until } from './parts.js';
 import { state } from './state.js';
 

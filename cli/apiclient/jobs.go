@@ -1,0 +1,192 @@
+package apiclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/containerd/errdefs"
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+// ChangeMembers calls change for all names, a few at once. The error names the first that has failed, and how many have.
+// A container that is gone is no failure.
+func ChangeMembers(names []string, change func(name string) error) error {
+	return ChangeMembersBy(AtOnce, names, change)
+}
+
+// ChangeMembersBy is ChangeMembers with so many at once.
+func ChangeMembersBy(together int, names []string, change func(name string) error) error {
+	errs := make([]error, len(names))
+	var group errgroup.Group
+	group.SetLimit(together)
+	for i, name := range names {
+		group.Go(func() error {
+			errs[i] = change(name)
+			return nil
+		})
+	}
+	group.Wait()
+	var first error
+	failed := 0
+	for i, err := range errs {
+		if err == nil || errdefs.IsNotFound(err) && RefusalKind(err) != protocol.KindNoRoute {
+			continue
+		}
+		if failed++; first == nil {
+			first = fmt.Errorf("%s: %w", names[i], err)
+		}
+	}
+	if failed > 1 {
+		return fmt.Errorf("%w; and %s", first, console.Count(failed-1, "more member"))
+	}
+	return first
+}
+
+// endMembers calls end for the members that wait, and then for those that run, whose places the others would get.
+func endMembers(job *protocol.Job, end func(name string) error) error {
+	return errors.Join(ChangeMembers(job.ListMembers(protocol.JobWaits), end), ChangeMembers(job.ListMembers(protocol.JobRuns), end))
+}
+
+// StopJob returns when all members have ended. Those of a sweep are all signalled first, so that they share one grace.
+func (c *Connection) StopJob(ctx context.Context, job *protocol.Job, grace *int) error {
+	if job.Nodes > 0 || job.Runs <= AtOnce {
+		return endMembers(job, func(name string) error { return c.Stop(ctx, name, grace) })
+	}
+	query := url.Values{protocol.QueryDetach: {"1"}}
+	if grace != nil {
+		query.Set("t", strconv.Itoa(*grace))
+	}
+	begun := endMembers(job, func(name string) error {
+		return c.SendPatiently(ctx, "/containers/"+name+"/stop", query)
+	})
+	return cmp.Or(begun, ChangeMembers(job.ListMembers(protocol.JobRuns), func(name string) error { return c.Stop(ctx, name, nil) }))
+}
+
+// RemoveJob removes all members of a job, the queued ones first.
+func (c *Connection) RemoveJob(ctx context.Context, job *protocol.Job, o *RmOptions) error {
+	remove := func(name string) error { return c.Remove(ctx, name, o) }
+	return errors.Join(endMembers(job, remove), ChangeMembers(job.ListMembers(protocol.JobDone, protocol.JobFailed, protocol.JobStopped), remove))
+}
+
+// Jobs returns the jobs that the caller may see, without their members.
+func (c *Connection) Jobs(ctx context.Context) (all []protocol.Job, err error) {
+	err = c.Get(ctx, protocol.PathJobs, nil, &all)
+	return all, explainNoJobs(err)
+}
+
+// MarkOwn sets Own of the jobs that an older agent has described. It asks who the caller is only then.
+func (c *Connection) MarkOwn(ctx context.Context, jobs []protocol.Job) error {
+	if !slices.ContainsFunc(jobs, func(j protocol.Job) bool { return j.Own == nil && j.User != "" }) {
+		return nil
+	}
+	var now protocol.Now
+	if err := c.Get(ctx, protocol.PathNow, nil, &now); err != nil {
+		return err
+	}
+	for i := range jobs {
+		jobs[i].Own = new(jobs[i].User == now.User)
+	}
+	return nil
+}
+
+// Job returns the job with this name.
+func (c *Connection) Job(ctx context.Context, name string) (protocol.Job, error) {
+	return c.AskJob(ctx, name, nil)
+}
+
+// AskJob is [Connection.Job] with a query.
+func (c *Connection) AskJob(ctx context.Context, name string, query url.Values) (job protocol.Job, err error) {
+	if !JobName.MatchString(name) {
+		return job, fmt.Errorf(`%q is not the name of a job: "ddocker jobs" lists them`, name)
+	}
+	err = c.Get(ctx, protocol.FillPath(protocol.PathJob, name), query, &job)
+	return job, explainNoJobs(err)
+}
+
+func explainNoJobs(err error) error {
+	if RefusalKind(err) == protocol.KindNoRoute {
+		return errors.New("the agent is too old for jobs: " + AdviseUpgrade)
+	}
+	return err
+}
+
+// shortHex matches a name that an agent would also take for the start of some container's ID.
+var shortHex = regexp.MustCompile(`^[0-9a-f]{1,11}$`)
+
+// OnContainerOrJob calls onContainer, or onJob if a job has the name and no container does.
+func (c *Connection) OnContainerOrJob(ctx context.Context, name string, onContainer func() error, onJob func(*protocol.Job) error) error {
+	if shortHex.MatchString(name) {
+		if job, err := c.Job(ctx, name); err == nil {
+			var found struct{ Name string }
+			err := c.Get(ctx, "/containers/"+name+"/json", nil, &found)
+			refusal, refused := errors.AsType[*APIError](err)
+			isUnsure := err != nil && (!refused || refusal.Status >= http.StatusInternalServerError)
+			switch isSingle := len(job.Members) == 1 && job.Members[0].Name == name; {
+			case isUnsure && !isSingle:
+				return err // a container with that name may exist
+			case !isUnsure && found.Name != "/"+name: // no ID begins like that, or one, or several
+				return onJob(&job)
+			}
+		}
+	}
+	failed := onContainer()
+	if !errdefs.IsNotFound(failed) {
+		return failed
+	}
+	job, err := c.Job(ctx, name)
+	if err != nil {
+		return failed
+	}
+	return onJob(&job)
+}
+
+// GangNamed returns the job with --nodes that has this name, if a request for a container of that name has failed
+// with err because there is none. Otherwise it returns nil.
+func (c *Connection) GangNamed(ctx context.Context, name string, err error) *protocol.Job {
+	if !errdefs.IsNotFound(err) {
+		return nil
+	}
+	if job, err := c.Job(ctx, name); err == nil && job.Nodes > 0 {
+		return &job
+	}
+	return nil
+}
+
+// IsMember reports whether a container is known to belong to a job.
+func (c *Connection) IsMember(ctx context.Context, name string) bool {
+	config, err := c.ContainerConfig(ctx, name)
+	return err == nil && config.Labels[protocol.LabelJob] != ""
+}
+
+// Standing returns the position in line, from 1, of the container with this ID or name, and its entry. The
+// position is 0 if it does not wait.
+func (c *Connection) Standing(ctx context.Context, id string) (position int, w protocol.Waiting, err error) {
+	line, err := c.Queue(ctx)
+	if err != nil {
+		return 0, w, err
+	}
+	at := slices.IndexFunc(line, func(w protocol.Waiting) bool { return w.ID == id || w.Name == id })
+	if at < 0 {
+		return 0, w, nil
+	}
+	return at + 1, line[at], nil
+}
+
+// JobName is Docker's rule for the names of containers, with the cluster's limit for jobs.
+var JobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
+
+// Queue lists the queued containers in their order.
+func (c *Connection) Queue(ctx context.Context) (line []protocol.Waiting, err error) {
+	err = c.Get(ctx, protocol.PathQueue, nil, &line)
+	return line, err
+}

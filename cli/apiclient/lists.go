@@ -1,0 +1,37 @@
+package apiclient
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/docker/docker/api/types/image"
+
+	"ddocker/protocol"
+)
+
+// ImageSummary is one element of /images/json, with the cluster's additions.
+type ImageSummary struct {
+	image.Summary
+	Ddocker protocol.ImageExtra
+}
+
+// Images lists the images that the query selects.
+func (c *Connection) Images(ctx context.Context, query url.Values) ([]ImageSummary, error) {
+	var list []ImageSummary
+	err := c.Get(ctx, "/images/json", query, &list)
+	return list, err
+}
+
+// Nodes lists the hosts.
+func (c *Connection) Nodes(ctx context.Context) ([]protocol.Node, error) {
+	var list []protocol.Node
+	err := c.Get(ctx, protocol.PathNodes, nil, &list)
+	return list, err
+}
+
+// Cards lists the GPUs of all hosts.
+func (c *Connection) Cards(ctx context.Context) ([]protocol.Card, error) {
+	var list []protocol.Card
+	err := c.Get(ctx, protocol.PathGPUs, nil, &list)
+	return list, err
+}

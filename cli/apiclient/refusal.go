@@ -1,0 +1,127 @@
+package apiclient
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/containerd/errdefs"
+
+	"ddocker/protocol"
+)
+
+// KindWaits is no refusal: it is the kind of the answer to a create whose container stands in line.
+const KindWaits protocol.Kind = "waits"
+
+// AdviseUpgrade ends the sentences about an agent that lacks something.
+const AdviseUpgrade = `an admin can upgrade it with "ddocker setup --upgrade"`
+
+// KindOf returns the kind of an answer. Text is its message, or the warnings of a create.
+func KindOf(status int, h http.Header, text string) protocol.Kind {
+	switch {
+	case h.Get(protocol.HeaderWaits) == "true":
+		return KindWaits
+	case h.Get(protocol.HeaderWaits) != "", h.Get(protocol.HeaderRefusal) != "":
+		return protocol.Kind(h.Get(protocol.HeaderRefusal))
+	}
+	return parseKind(status, text)
+}
+
+// passingLack matches a refusal for lack of room in which some host lacks only what containers give back.
+var passingLack = regexp.MustCompile(`(?s)(no host (has .*? free|can take a container): | cannot start on host .*?, and )` +
+	`.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`)
+
+// parseKind tells the kind from the text, for a host of release 533faef or before, which sends no header.
+func parseKind(status int, text string) protocol.Kind {
+	switch {
+	case status == http.StatusServiceUnavailable && passingLack.MatchString(text):
+		return protocol.KindFull
+	case status == http.StatusNotFound && strings.HasPrefix(text, "page not found"): // also a plain engine's words
+		return protocol.KindNoRoute
+	case status == http.StatusCreated && strings.Contains(text, " waits for room"):
+		return KindWaits
+	}
+	return ""
+}
+
+// APIError is an error response of a route, with the agent's own message.
+type APIError struct {
+	Status  int
+	Kind    protocol.Kind
+	Message string
+}
+
+// Error returns the agent's message.
+func (e *APIError) Error() string { return e.Message }
+
+// Unwrap lets errdefs.IsNotFound recognize a missing object.
+func (e *APIError) Unwrap() error {
+	if e.Status == http.StatusNotFound {
+		return errdefs.ErrNotFound
+	}
+	return nil
+}
+
+// RefusalKind returns the kind of the refusal that err is or wraps, or "".
+func RefusalKind(err error) protocol.Kind {
+	if refusal, ok := errors.AsType[*APIError](err); ok {
+		return refusal.Kind
+	}
+	return ""
+}
+
+// IsFull reports whether the cluster has no room for a container, and may have some later.
+func IsFull(err error) bool { return RefusalKind(err) == protocol.KindFull }
+
+// AnswerHead is the status and the headers of an answer, which Docker's client keeps to itself.
+type AnswerHead struct {
+	Status int
+	Header http.Header
+}
+
+type headKey struct{}
+
+// Record returns a context whose requests through Docker's clients leave the head of their last answer in h.
+func (h *AnswerHead) Record(ctx context.Context) context.Context {
+	return context.WithValue(ctx, headKey{}, h)
+}
+
+// WithKind returns an error of Docker's client as an *APIError if the cluster has no room.
+func (h *AnswerHead) WithKind(err error) error {
+	if err == nil {
+		return nil
+	}
+	if kind := KindOf(h.Status, h.Header, err.Error()); kind == protocol.KindFull || kind == protocol.KindUnfit {
+		return &APIError{h.Status, kind, err.Error()}
+	}
+	return err
+}
+
+// HeadRecorder is the transport of Docker's client.
+type HeadRecorder struct{ http.RoundTripper }
+
+// RoundTrip sends the request, and records the head of the answer if the request's context asks for it.
+func (t HeadRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := t.RoundTripper.RoundTrip(r)
+	if err == nil {
+		RecordHead(answer)
+	}
+	return answer, err
+}
+
+// RecordHead stores the status and headers of a response, if its request's context comes from [AnswerHead.Record].
+func RecordHead(answer *http.Response) {
+	if h, ok := answer.Request.Context().Value(headKey{}).(*AnswerHead); ok {
+		*h = AnswerHead{answer.StatusCode, answer.Header}
+	}
+}
+
+// ErrOldAgent stands for a route that the agent does not know.
+var ErrOldAgent = errors.New(`the agent that you use is too old for this, or is a plain Docker Engine: see "ddocker version", or name another agent with -H HOST`)
+
+// Waits reports whether the answer to a create says that the container stands in line.
+func (h *AnswerHead) Waits(warnings []string) bool {
+	return KindOf(h.Status, h.Header, strings.Join(warnings, "\n")) == KindWaits
+}

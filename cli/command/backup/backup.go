@@ -1,0 +1,230 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
+	"ddocker/cli/queuetext"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// FlagUsage is the help text of --backup.
+const FlagUsage = "Back up its files and volumes to another host this often, such as 24h"
+
+// Kind is what differs between the backups of containers and those of volumes.
+type Kind struct {
+	// idle completes "run this command while …".
+	noun, command, idle         string
+	listPath, path, ArchivePath string
+}
+
+// OfContainers returns the words and paths for backups of containers.
+func OfContainers() Kind {
+	return Kind{"container", "ddocker backup", "the container is stopped or writes nothing", protocol.PathBackups, protocol.PathBackup, protocol.PathBackupArchive}
+}
+
+// NewCommand returns the command "ddocker backup".
+func NewCommand(a *command.App) *cobra.Command {
+	return AddRun(a, OfContainers(), completion.ContainerNames, &cobra.Command{
+		Use:   "backup [NAME [TIME | now | off]]",
+		Short: "List backups, or back up a container to another host",
+		Long: "With a TIME from 10m to 366d, back up the container's files and unshared volumes to another host at that interval. " +
+			"\"now\" makes a backup at once and waits for it. \"off\" stops the backups and deletes them.\n\n" +
+			"If files keep changing during a backup, the backup is marked inconsistent, and the last consistent backup is kept too. " +
+			"With --pause, this and later backups pause the container for a moment instead.\n\n" +
+			"Without a NAME, list your backups. The backup of a lost container stays after \"ddocker rm\", until you use \"off\".\n\n" +
+			"If the container's host is dead, \"ddocker start --from-backup\" restores the container. \"ddocker cp --from-backup\" reads single files. " +
+			"To back up the cluster's settings and users, see \"ddocker raft snapshot\".",
+		Example: "  ddocker backup nb 24h\n  ddocker backup db 24h --pause\n  ddocker backup nb now\n  ddocker backup nb",
+	})
+}
+
+// AddRun completes the command for the backups of a kind.
+func AddRun(a *command.App, kind Kind, names completion.NameSource, c *cobra.Command) *cobra.Command {
+	var force bool
+	var list table.Listing
+	c.Args, c.ValidArgsFunction = syntax.Named(0, 2, 1), completion.Backup(a, names)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		cluster, err := a.Connect()
+		if err != nil {
+			return err
+		}
+		query, err := readPause(c, cluster, args)
+		switch {
+		case err != nil:
+		case len(args) == 0:
+			err = listBackups(c.Context(), a, cluster, kind, list)
+		case len(args) == 2 && args[1] == "off":
+			err = endBackup(c.Context(), a, cluster, kind, args[0], force, list)
+		default:
+			err = backUp(c.Context(), a, cluster, kind, args[0], strings.Join(args[1:], ""), query, list)
+		}
+		return kind.ExplainOldAgent(err)
+	}
+	c.Flags().BoolVar(&force, "force", false, `With "off": delete even the last copy of the files`)
+	c.Flags().Bool("pause", false, pauseUsage)
+	list.FormatFlag(c)
+	list.TruncFlag(c)
+	return c
+}
+
+// ExplainOldAgent rewords the refusal of an agent that lacks such backups. Other errors stay as they are.
+func (k Kind) ExplainOldAgent(err error) error {
+	switch {
+	case apiclient.RefusalKind(err) != protocol.KindNoRoute:
+		return err
+	case k == OfVolumes():
+		return errors.New("the agent is too old for backups of volumes: " + apiclient.AdviseUpgrade)
+	}
+	return errors.New("the agent is too old for backups: " + apiclient.AdviseUpgrade)
+}
+
+func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, kind Kind, name, what string, query url.Values, l table.Listing) (err error) {
+	path, is := protocol.FillPath(kind.path, name), protocol.Backup{}
+	switch {
+	case what == "" && len(query) == 0:
+		err = cluster.Decode(ctx, http.MethodGet, path, nil, &is)
+	case what == "now":
+		query.Set("now", "1")
+		if err = cluster.AwaitAnswer(ctx, path, query, nil, &is); err == nil && is.Why != "" {
+			err = errors.New("the backup of " + name + " failed: " + console.OneLine(is.Why))
+		}
+	default:
+		if what != "" {
+			query.Set("every", what)
+		}
+		err = cluster.Decode(ctx, http.MethodPost, path, query, &is)
+	}
+	if err == nil || kind == OfVolumes() { // the name of a volume never means an earlier one while a newer one has it
+		defer TellLastCopies(ctx, a, cluster, kind, name)
+	}
+	if err != nil {
+		return err
+	}
+	if l.IsPlain() {
+		writeBackup(a.Stdout, kind, name, &is, time.Now())
+		return nil
+	}
+	list, listed := []protocol.ListedBackup{}, protocol.ListedBackup{Name: name}
+	cluster.Get(ctx, kind.listPath, nil, &list) // an older agent has no such list
+	if i := findBackup(list, name, &is); i >= 0 {
+		listed = list[i]
+	}
+	listed.Backup = is
+	return table.Write(a.Stdout, backupTable(kind), l, []backupRow{newBackupRow(&listed, l.Words(a.Stdout))})
+}
+
+// findBackup returns the index of a container's backup in the list, or -1. A lost container may have the same name.
+func findBackup(list []protocol.ListedBackup, ref string, is *protocol.Backup) int {
+	return slices.IndexFunc(list, func(b protocol.ListedBackup) bool {
+		return (b.Name == ref || strings.HasPrefix(b.ID, ref)) && b.At.Equal(is.At)
+	})
+}
+
+func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now time.Time) {
+	state := "There is no backup yet."
+	if is.Host != "" {
+		state = fmt.Sprintf("%s has %s, %s.", is.Host, DescribeCopy(is.At, now), table.DiskSize(is.Bytes))
+	}
+	period := "is backed up every " + is.Every
+	if is.Every == "off" {
+		period = fmt.Sprintf(`gets no more backups, because the setting volume_backup is off. Its backup will be deleted, unless you run "%s %s 24h"`, kind.command, name)
+	}
+	if m := is.Awaits; m != nil {
+		period = fmt.Sprintf("gets no new backups, because its volume %s has moved to %s", m.Volume, m.From)
+	}
+	fmt.Fprintln(w, console.OneLine(fmt.Sprintf("%s %s. %s", name, period, state)))
+	if m := is.Awaits; m != nil {
+		fmt.Fprintln(w, console.OneLine(fmt.Sprintf(`"ddocker volume backup %s %s" backs up the volume where it is. The backups of %s resume at its next start, or after "ddocker volume move %[1]s %[4]s".`,
+			m.Volume, is.Every, name, m.To)))
+	}
+	for _, line := range judgeCopy(kind, name, is, now) {
+		fmt.Fprintln(w, console.OneLine(line))
+	}
+	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
+		fmt.Fprintln(w, console.OneLine("Not in the backup, because these paths are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
+	}
+	for _, o := range is.Omitted {
+		fmt.Fprintln(w, "Not in the backup: "+console.OneLine(o.String()))
+	}
+	if !is.Failing.IsZero() && !is.Suspended {
+		fmt.Fprintln(w, console.OneLine("Backups have been failing since "+queuetext.FormatClock(is.Failing, now)+": "+is.Why))
+	}
+}
+
+// judgeCopy returns the lines that say how far the newest copy can be trusted.
+func judgeCopy(kind Kind, name string, is *protocol.Backup, now time.Time) (lines []string) {
+	if is.Damaged {
+		lines = append(lines, "The backup is damaged: "+is.Host+" has lost some of its files.")
+	}
+	if is.AtHome {
+		lines = append(lines, name+" has moved to the host of its backup. Until another host has made a new one, a disk failure there would destroy both.")
+	}
+	switch {
+	case is.Host == "":
+	case is.Consistency == "":
+		lines = append(lines, "The backup is unverified: an older ddocker did not check whether files changed while they were copied.")
+	case is.Consistency == protocol.Inconsistent:
+		kept := "There is no consistent backup."
+		if c := is.Sound; c != nil {
+			kept = fmt.Sprintf("%s also keeps %s, %s, which is %s.", c.Host, DescribeCopy(c.At, now), table.DiskSize(c.Bytes), RateCopy(c.Consistency, c.Damaged))
+			if c.AtHome {
+				kept += " " + name + " is on the same host, so a disk failure there would destroy both."
+			}
+		}
+		lines = append(lines, "The backup is inconsistent: "+is.Changed+" changed during the backup, so a database may be corrupt.", kept,
+			fmt.Sprintf(`For a consistent backup, run "%s %s now" while %s.`, kind.command, name, kind.idle))
+	}
+	return append(lines, describePause(kind.command+" "+name, is)...)
+}
+
+// RateCopy returns one word for a copy.
+func RateCopy(consistency protocol.Consistency, damaged bool) string {
+	if damaged {
+		return "damaged"
+	}
+	return cmp.Or(string(consistency), "unverified")
+}
+
+// DescribeCopy returns "the backup from 03:10 (6 hours old)".
+func DescribeCopy(at, now time.Time) string {
+	return fmt.Sprintf("the backup from %s (%s old)", queuetext.FormatClock(at, now), strings.ToLower(units.HumanDuration(now.Sub(at))))
+}
+
+// Note returns what a list says about a container's backup: that it fails, or that its copy may be needed.
+func Note(x *protocol.ContainerExtra, words queuetext.Words, now time.Time) []string {
+	switch b := x.Backup; {
+	case b == nil:
+	case b.Host != "" && (x.Unreachable || x.Lost):
+		return []string{words.Choose("backup from ", "copy of ") + queuetext.FormatClock(b.At, now) + " on " + b.Host}
+	case b.Suspended:
+		return []string{"backup suspended"}
+	case !b.Failing.IsZero():
+		return []string{"backup fails"}
+	case b.Consistency == protocol.Inconsistent:
+		return []string{"backup inconsistent"}
+	}
+	return nil
+}
+
+// OfVolumes returns the words and paths for backups of volumes.
+func OfVolumes() Kind {
+	return Kind{"volume", "ddocker volume backup", "no container writes to the volume", protocol.PathVolumeBackups, protocol.PathVolumeBackup, protocol.PathVolumeBackupArchive}
+}

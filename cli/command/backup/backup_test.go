@@ -1,0 +1,190 @@
+package backup_test
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"ddocker/cli/clitest"
+	"ddocker/protocol"
+)
+
+func TestBackupShowsChangesAndEnds(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/containers/nb/backup", http.StatusOK, clitest.AsJSON(protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Bytes: 12e8}, Lacks: []string{"/sets"}}))
+	g.Answers("/ddocker/containers/full/backup", http.StatusOK, clitest.AsJSON(protocol.Backup{Every: "24h", Failing: clitest.LongAgo, Why: "no room"}))
+	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
+		clitest.WantWords(t, g.Runs(t, "", args...).Stdout, "nb is backed up every 24h. gpu3 has the backup from 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
+	}
+	g.Runs(t, "", "backup", "nb", "off").Wants(t, 0, "nb has no backup now.\n")
+	for _, request := range []string{"POST /ddocker/containers/nb/backup?every=24h", "POST /ddocker/containers/nb/backup?now=1", "DELETE /ddocker/containers/nb/backup"} {
+		if !g.Received(request) {
+			t.Errorf("%s is not among %q", request, g.Changes())
+		}
+	}
+	g.Runs(t, "", "backup", "full").Wants(t, 0, "full is backed up every 24h. There is no backup yet.\nBackups have been failing since 4 Mar 12:00: no room\n")
+	g.Runs(t, "", "backup", "full", "now").Wants(t, 1, "", "the backup of full failed: no room")
+
+	g.Features = ""
+	if got := g.Runs(t, "", "run", "-d", "--backup", "24h", "busybox"); got.Code == 0 {
+		t.Error("an older agent got --backup")
+	} else {
+		clitest.WantWords(t, got.Stderr, "the agent is too old for --backup")
+	}
+}
+
+// withDeadHost returns an agent that starts nb only after its copy has been revived.
+func withDeadHost(t *testing.T) (g *clitest.Agent, revived *atomic.Bool) {
+	g, revived = clitest.NewAgent(t), &atomic.Bool{}
+	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
+		if revived.Load() {
+			w.WriteHeader(http.StatusNoContent)
+		} else {
+			http.Error(w, "its host does not answer", http.StatusServiceUnavailable)
+		}
+	})
+	g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
+		revived.Store(r.Method == http.MethodPost && r.FormValue("copy") == "7")
+		io.WriteString(w, clitest.AsJSON(protocol.Revival{Name: "nb", From: "gpu2", Since: clitest.LongAgo, Copy: 7, To: "gpu3", At: clitest.LongAgo, Empty: []string{"sets"}}))
+	})
+	return g, revived
+}
+
+func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
+	for answer, code := range map[string]int{"\n": 1, "y\n": 0} {
+		g, revived := withDeadHost(t)
+		u := g.SitsDown(t, "start", "nb")
+		u.WaitsFor("Volume sets is shared with other containers and is not in the backup")
+		u.WaitsFor("gpu2 does not answer (since 4 Mar 12:00). Restore the backup from 4 Mar 12:00 (")
+		u.WaitsFor(" old) on gpu3? (default: no): ")
+		u.Types(answer)
+		if u.LeavesWith(code); revived.Load() != (code == 0) {
+			t.Errorf("after %q the agent got %q", answer, g.Changes())
+		}
+	}
+	g, revived := withDeadHost(t)
+	if g.Runs(t, "y\n", "start", "nb").Wants(t, 1, "", `"ddocker start --from-backup nb" restores the backup from 4 Mar 12:00`); revived.Load() {
+		t.Error("the copy was taken without a terminal")
+	}
+	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
+}
+
+func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
+	g, old := clitest.NewAgent(t), protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Bytes: 12e8}, LacksVolume: true}
+	g.Answers(protocol.PathBackups, http.StatusOK, clitest.AsJSON([]protocol.ListedBackup{
+		{Name: "nb", ID: "1111111111119999", Owner: "kim", State: protocol.BackupPresent, Backup: protocol.Backup{Every: "24h"}},
+		{Name: "nb", ID: "2222222222229999", Owner: "kim", State: protocol.BackupRemoved, Backup: old},
+	}))
+	g.HandleFunc("/ddocker/containers/nb/backup", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && r.FormValue("force") == "" {
+			w.Header().Set(protocol.HeaderRefusal, string(protocol.KindLastCopy))
+			http.Error(w, "it may be the last copy", http.StatusConflict)
+			return
+		}
+		io.WriteString(w, clitest.AsJSON(protocol.Backup{Every: "24h"}))
+	})
+	g.Runs(t, "", "backup", "--format", "{{.ID}} {{.State}} {{.Host}} {{.Size}}:{{.Note}}").
+		Wants(t, 0, "111111111111 present - -:\n222222222222 removed gpu3 1.2GB:a volume is not in the copy\n")
+	clitest.WantWords(t, g.Runs(t, "", "backup", "nb").Stderr, "The removed container nb (222222222222) has the backup from", `"ddocker start --from-backup 222222222222"`)
+
+	if g.Runs(t, "y\n", "backup", "nb", "off").Wants(t, 1, "", "it may be the last copy"); g.Received("DELETE /ddocker/containers/nb/backup?force=1") {
+		t.Error("the last copy was removed without a terminal")
+	}
+	u := g.SitsDown(t, "backup", "nb", "off")
+	u.WaitsFor("[y/N] ")
+	u.Types("y\n")
+	u.LeavesWith(0)
+	g.Runs(t, "", "backup", "nb", "off", "--force").Wants(t, 0, "nb has no backup now.\n")
+}
+
+func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/containers/nb/revive", http.StatusOK, clitest.AsJSON(protocol.Revival{
+		Name: "nb", From: "gpu2", Lost: true, Copy: 7, To: "gpu3", At: clitest.LongAgo, Newer: "abcdef0123", Replaced: map[string]string{"data": "data-replaced"},
+	}))
+	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
+		g.Answers(path, http.StatusNoContent, "")
+	}
+	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "will be stopped and renamed to nb-replaced-abcdef", "will be kept as data-replaced")
+	want := []string{
+		"POST /containers/abcdef0123/stop", "POST /containers/abcdef0123/rename?name=nb-replaced-abcdef",
+		"POST /ddocker/containers/nb/revive?copy=7&earlier=true", "POST /containers/nb/start",
+	}
+	if got := g.Changes(); !slices.Equal(got, want) {
+		t.Errorf("the agent got %q", got)
+	}
+}
+
+func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
+	serve := func() (*clitest.Agent, *atomic.Value) {
+		g, taken := clitest.NewAgent(t), &atomic.Value{}
+		g.Answers("POST /containers/nb/start", http.StatusNoContent, "")
+		g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
+			older := &protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Consistency: protocol.Consistent}
+			offer := protocol.Revival{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: clitest.LongAgo, Consistency: protocol.Inconsistent, Other: older}
+			if r.FormValue(protocol.QueryConsistent) == "true" {
+				offer.Copy, offer.Consistency = 7, protocol.Consistent
+			}
+			taken.Store(r.FormValue("copy"))
+			io.WriteString(w, clitest.AsJSON(offer))
+		})
+		return g, taken
+	}
+	for answer, want := range map[string]string{"\n": "8", "y\n": "7"} {
+		g, taken := serve()
+		u := g.SitsDown(t, "start", "--from-backup", "nb")
+		u.WaitsFor("Use the older backup? (default: no): ")
+		u.Types(answer)
+		if u.LeavesWith(0); taken.Load() != want {
+			t.Errorf("after %q the copy %v was started", answer, taken.Load())
+		}
+	}
+	g, taken := serve()
+	if g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "--consistent restores it", "This backup is inconsistent"); taken.Load() != "8" {
+		t.Errorf("a script got the copy %v", taken.Load())
+	}
+	if g.Runs(t, "", "start", "--from-backup", "--consistent", "nb").Wants(t, 0, "nb\n", "nb is on gpu3 now"); taken.Load() != "7" {
+		t.Errorf("--consistent got the copy %v", taken.Load())
+	}
+}
+
+func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/containers/db/backup", http.StatusOK, clitest.AsJSON(protocol.Backup{
+		Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Consistency: protocol.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
+		Sound: &protocol.Copy{Host: "gpu2", At: clitest.LongAgo, Consistency: protocol.Consistent, AtHome: true}, Omitted: []protocol.Omission{{Path: "/hf", Why: protocol.OmitCache}},
+	}))
+	clitest.WantWords(t, g.Runs(t, "", "backup", "db").Stdout, "The backup is damaged", "The backup is inconsistent: bank.db in /data changed", "gpu2 also keeps the backup",
+		"db is on the same host", "Not in the backup: /hf (a cache")
+}
+
+func TestABackupOnTheHostOfItsVolumeIsPointedOut(t *testing.T) {
+	g := clitest.NewAgent(t)
+	is := protocol.Backup{Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Consistency: protocol.Consistent, AtHome: true}}
+	g.Answers("/ddocker/volumes/home/backup", http.StatusOK, clitest.AsJSON(is))
+	g.Answers(protocol.PathVolumeBackups, http.StatusOK, clitest.AsJSON([]protocol.ListedBackup{{Name: "home", Backup: is}}))
+	clitest.WantWords(t, g.Runs(t, "", "volume", "backup", "home").Stdout, "home has moved to the host of its backup")
+	clitest.WantWords(t, g.Runs(t, "", "volume", "backup").Stdout, "backup on the same host")
+}
+
+func TestBackupSaysThatAVolumeHasLeftItsContainer(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/containers/nb/backup", http.StatusOK, clitest.AsJSON(protocol.Backup{
+		Every: "10m", Suspended: true, Awaits: &protocol.VolumeMove{Volume: "work", From: "gpu2", To: "gpu1"},
+	}))
+	clitest.WantWords(t, g.Runs(t, "", "backup", "nb").Stdout, "nb gets no new backups, because its volume work has moved to gpu2.",
+		`"ddocker volume backup work 10m"`, `"ddocker volume move work gpu1"`)
+}
+
+func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/volumes/home/restore", http.StatusOK, clitest.AsJSON(protocol.Revival{Name: "home", Copy: 7, To: "gpu3", At: clitest.LongAgo, GivenUp: []string{"nb"}}))
+	g.Runs(t, "", "volume", "restore", "home").Wants(t, 1, "", "give --yes")
+	g.Runs(t, "n\n", "volume", "restore", "home").Wants(t, 1, "", "nothing was restored")
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Errorf("the agent got %q", changes)
+	}
+	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu3 now.\n", "given up: nb", "on gpu3, 0B.")
+}

@@ -1,0 +1,205 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tailscale/hujson"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// configLimit is the largest accepted settings file, in bytes.
+const configLimit = 1 << 20
+
+// sharesInSettings matches a type with a share, which an older agent would take for a GPU model, and a quota with a fraction.
+var sharesInSettings = regexp.MustCompile(`:\[[0-9.]+,[0-9.]+,"([^"]|\\")*\bshare *=|gpus":[0-9]+\.[0-9]*[1-9]`)
+
+// NewConfig returns the command "ddocker config".
+func NewConfig(a *command.App) *cobra.Command {
+	var format table.AnswerFormat
+	show := &cobra.Command{
+		Use:               "show [OPTIONS]",
+		Short:             "Print the cluster's settings in the format of info.json",
+		Example:           "  ddocker config show > info.json",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, _ []string) error { return showConfig(c.Context(), a, format) },
+	}
+	format.Flag(show)
+	dryRun := false
+	apply := &cobra.Command{
+		Use:     "apply [OPTIONS] FILE",
+		Short:   "Apply the settings in a file, or from standard input (-)",
+		Example: "  ddocker config apply --dry-run info.json\n  ddocker config apply info.json",
+		Args:    syntax.Arguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if format != "" && !dryRun {
+				return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
+			}
+			return applyConfig(c.Context(), a, args[0], dryRun, format)
+		},
+	}
+	format.Flag(apply)
+	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Only check the file, and list what its limits could preempt")
+	template := &cobra.Command{
+		Use:               "template",
+		Short:             "Print an example info.json with explanations",
+		Example:           "  ddocker config template > info.json",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, _ []string) error {
+			_, err := io.WriteString(a.Stdout, a.Template)
+			return err
+		},
+	}
+	return syntax.NewGroup("config", "Show or change the cluster's settings", show, apply, template)
+}
+
+func showConfig(ctx context.Context, a *command.App, format table.AnswerFormat) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	text, err := cluster.Read(ctx, http.MethodGet, protocol.PathSettings, url.Values{"format": {"file"}}, nil)
+	if err != nil {
+		return err
+	}
+	switch format {
+	case "":
+		_, err = a.Stdout.Write(text)
+		return err
+	case "json":
+		return format.Print(a.Stdout, json.RawMessage(text)) // it keeps the order of the types, which is that of their menu
+	}
+	var settings any
+	if err := apiclient.Understand(protocol.PathSettings, text, &settings); err != nil {
+		return err
+	}
+	return format.Print(a.Stdout, settings)
+}
+
+func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, format table.AnswerFormat) error {
+	text, err := readConfig(a, file)
+	if err != nil {
+		return err
+	}
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	if bare, _ := hujson.Minimize(slices.Clone(text)); sharesInSettings.Match(bare) { // the agent names mistakes of syntax
+		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureShares, "types with a share of a GPU, and quotas with fractions"); err != nil {
+			return err
+		}
+	}
+	path := protocol.PathSettings
+	if dryRun {
+		path = protocol.PathTrial
+	}
+	answer, err := cluster.Read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
+	var refusal *apiclient.APIError
+	if errors.As(err, &refusal) && refusal.Status == http.StatusBadRequest {
+		return fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", file, err)
+	}
+	if dryRun && apiclient.RefusalKind(err) == protocol.KindNoRoute {
+		return errors.New("nothing was changed: the agent is too old for --dry-run, and for limits: " + apiclient.AdviseUpgrade)
+	}
+	if dryRun && err == nil {
+		return writeTrial(a, file, answer, format)
+	}
+	if err != nil {
+		return err
+	}
+	var applied protocol.Settings
+	if json.Unmarshal(answer, &applied) == nil {
+		for _, warning := range applied.Warnings {
+			fmt.Fprintln(a.Stderr, "WARNING: "+warning)
+		}
+	}
+	fmt.Fprintln(a.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
+	return nil
+}
+
+// trialAnswer is what settings would do, as --format sees it.
+type trialAnswer struct {
+	HasLimits              bool
+	Containers             []trialRow
+	MissingHosts, Warnings []string `json:",omitempty"`
+}
+
+// trialRow is a container that could be preempted.
+type trialRow struct {
+	Name, User, Host, Reason, Now string
+	Reasons                       []protocol.Reason
+	IsPreempted                   bool      // with the queue as it is
+	StopTime                      time.Time `json:",omitzero"`
+}
+
+// writeTrial says what the settings of a file would do.
+func writeTrial(a *command.App, file string, answer []byte, format table.AnswerFormat) error {
+	var trial protocol.Trial
+	if err := apiclient.Understand(protocol.PathTrial, answer, &trial); err != nil {
+		return err
+	}
+	for _, warning := range trial.Warnings {
+		a.Warn(warning)
+	}
+	if len(trial.Silent) > 0 {
+		a.Warn("containers on these hosts were not checked, because the hosts do not answer or run an older ddocker: " + strings.Join(trial.Silent, ", "))
+	}
+	words := table.Listing{Format: string(format)}.Words(a.Stdout)
+	rows, now, preempted := []trialRow{}, time.Now(), 0
+	for _, c := range trial.Touched {
+		one, stop := trialRow{Name: c.Name, User: table.Dash(c.User), Host: c.Host, Now: words.Choose("keeps running", "runs on"), Reasons: c.Standing.Reasons}, c.Standing.Stop
+		if c.Standing.Stop = nil; stop != nil {
+			one.Now, one.IsPreempted, one.StopTime = words.DescribeStop(stop, now), true, stop.At
+			preempted++
+		}
+		one.Reason = table.Dash(words.Note(&c.Standing, now))
+		rows = append(rows, one)
+	}
+	if format != "" {
+		return format.Print(a.Stdout, trialAnswer{trial.Limited, rows, trial.Silent, trial.Warnings})
+	}
+	says := fmt.Sprintf("These limits make %s preemptible. For the containers that are queued now, %d would be preempted.", console.Count(len(rows), "container"), preempted)
+	if !trial.Limited {
+		says = "The file sets no limits, so no container would be preempted."
+	} else if len(rows) == 0 {
+		says = "With these limits, no container could be preempted now."
+	}
+	if fmt.Fprintf(a.Stdout, "Nothing was changed; %s has no mistakes. %s\n", file, says); len(rows) == 0 {
+		return nil
+	}
+	return table.Write(a.Stdout, table.Layout{
+		Columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}\t{{.Now}}",
+		Titles:  table.Titles{"Name": "NAME", "User": "USER", "Host": "HOST", "Reason": "REASON", "Now": "WITH THE PRESENT LINE"},
+		Screen: []table.Column{
+			{Title: "NAME", Cell: "{{.Name}}"}, {Title: "USER", Cell: "{{.User}}"}, {Title: "HOST", Cell: "{{.Host}}"},
+			{Title: "REASON", Cell: "{{.Reason}}"}, {Title: "WITH THE CURRENT QUEUE", Cell: "{{.Now}}", Prose: true},
+		},
+	}, table.Listing{}, rows)
+}
+
+func readConfig(a *command.App, file string) ([]byte, error) {
+	text, err := a.ReadLimited(file, configLimit)
+	if err != nil {
+		return nil, fmt.Errorf("read the settings: %w", err)
+	}
+	return text, nil
+}

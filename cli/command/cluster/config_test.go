@@ -1,0 +1,40 @@
+package cluster_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ddocker/cli/clitest"
+	"ddocker/cli/command/cluster"
+)
+
+func TestConfigShowsAppliesAndExplains(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc("GET /ddocker/settings", func(w http.ResponseWriter, r *http.Request) {
+		w.Write([]byte("settings as " + r.URL.Query().Get("format") + "\n"))
+	})
+	g.Runs(t, "", "config", "show").Wants(t, 0, "settings as file\n")
+	g.Runs(t, "", "config", "template").Wants(t, 0, "// a template\n{}\n")
+
+	file := filepath.Join(t.TempDir(), "info.json")
+	if err := os.WriteFile(file, []byte(`{"start_port_num": 1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g.HandleFunc("POST /ddocker/settings", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("name") == "-" {
+			http.Error(w, "-:1:2: /x: unknown field\n-:1:5: /y: unknown field", http.StatusBadRequest)
+		}
+	})
+	g.Runs(t, "", "config", "apply", file).Wants(t, 0, "", "Applied the settings")
+	var sent map[string]int
+	if g.Body(t, "POST /ddocker/settings", &sent); sent["start_port_num"] != 1 {
+		t.Errorf("sent %v", sent)
+	}
+	g.Runs(t, "{x,y}", "config", "apply", "-").Wants(t, 1, "",
+		"Error: nothing was changed, because - has mistakes:\n-:1:2: /x: unknown field\n-:1:5: /y: unknown field\n")
+	g.Runs(t, "", "config", "apply", "/nosuch").Wants(t, 1, "", "Error: read the settings: open /nosuch")
+	g.Runs(t, strings.Repeat(" ", cluster.ConfigLimit+1), "config", "apply", "-").Wants(t, 1, "", "more than 1048576 bytes")
+}

@@ -1,0 +1,8 @@
+package cluster
+
+const (
+	AuditTail     = auditTail
+	ConfigLimit   = configLimit
+	OldAuditTail  = oldAuditTail
+	SnapshotLimit = snapshotLimit
+)

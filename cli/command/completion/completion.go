@@ -1,0 +1,188 @@
+package completion
+
+import (
+	"context"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// completionTimeout bounds how long a press of the Tab key waits for the cluster.
+const completionTimeout = 2 * time.Second
+
+// plainBash follows cobra's script for bash. It splits the command line where the package bash-completion is missing.
+const plainBash = `
+declare -F _get_comp_words_by_ref >/dev/null || __ddocker_init_completion() {
+    read -ra words <<<"${COMP_LINE:0:COMP_POINT}x" # the x keeps an empty last word
+    cword=$((${#words[@]} - 1))
+    cur=${words[cword]%x}
+    words[cword]=$cur
+}
+`
+
+// NewCommand returns the command "ddocker completion".
+func NewCommand() *cobra.Command {
+	shell := func(name string, generate func(c *cobra.Command) error) *cobra.Command {
+		return &cobra.Command{
+			Use:               name,
+			Short:             "Print the completion script for " + name,
+			Args:              syntax.Arguments(0, 0),
+			ValidArgsFunction: cobra.NoFileCompletions,
+			RunE:              func(c *cobra.Command, _ []string) error { return generate(c) },
+		}
+	}
+	group := syntax.NewGroup("completion", "Print a shell's completion script",
+		shell("bash", func(c *cobra.Command) error {
+			defer io.WriteString(c.OutOrStdout(), plainBash)
+			return c.Root().GenBashCompletionV2(c.OutOrStdout(), true)
+		}),
+		shell("zsh", func(c *cobra.Command) error { return c.Root().GenZshCompletion(c.OutOrStdout()) }),
+		shell("fish", func(c *cobra.Command) error { return c.Root().GenFishCompletion(c.OutOrStdout(), true) }),
+	)
+	group.Example = "  source <(ddocker completion bash)\n" +
+		"  ddocker completion fish > ~/.config/fish/completions/ddocker.fish"
+	return group
+}
+
+// NameSource returns the cluster's names of one kind.
+type NameSource func(ctx context.Context, c *apiclient.Connection) ([]string, error)
+
+// Names completes the first most arguments, or all if most is 0, with names from the
+// cluster. It leaves out names that are already typed.
+func Names(a *command.App, most int, source NameSource) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if most > 0 && len(args) >= most {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		cluster, err := a.Connect()
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
+		defer cancel()
+		names, err := source(ctx, cluster)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(args, name) })
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// ContainerNames lists the containers in any state.
+func ContainerNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	return namesWhere(ctx, c, func(*apiclient.ContainerSummary) bool { return true })
+}
+
+// RunningNames lists the running containers.
+func RunningNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool { return s.State == container.StateRunning })
+}
+
+// StoppedNames lists the containers that do not run.
+func StoppedNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool { return s.State != container.StateRunning })
+}
+
+// StoppableNames lists the containers on which a stop has an effect.
+func StoppableNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool {
+		return s.State == container.StateRunning || s.Ddocker.Waits > 0
+	})
+}
+
+// namesWhere returns the names of containers. Only an administrator gets those of other users.
+func namesWhere(ctx context.Context, c *apiclient.Connection, want func(*apiclient.ContainerSummary) bool) ([]string, error) {
+	list, err := c.Containers(ctx, url.Values{"all": {"1"}})
+	var caller protocol.Now
+	all := c.Get(ctx, protocol.PathNow, nil, &caller) != nil || caller.Admin // an older agent does not say who asks
+	var names []string
+	for _, found := range list.Rows {
+		if want(&found) && (all || found.Ddocker.Owner == caller.User) {
+			names = append(names, table.JoinNames(found.Names))
+		}
+	}
+	return names, err
+}
+
+// Backup completes a container or volume, and then what to do with its backup.
+func Backup(a *command.App, names NameSource) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 1 {
+			return []string{"now", "off", "24h"}, cobra.ShellCompDirectiveNoFileComp
+		}
+		return Names(a, 1, names)(c, args, typed)
+	}
+}
+
+// Move completes a container or volume, and then a host.
+func Move(a *command.App, names NameSource) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return Names(a, 1, names)(c, args, typed)
+		}
+		return Names(a, 2, NodeNames)(c, args, typed)
+	}
+}
+
+// GPURequests returns a value of --gpus for one GPU of any model, and of each model in the cluster.
+func GPURequests(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	nodes, err := c.Nodes(ctx)
+	requests := []string{"1"}
+	for _, n := range nodes {
+		for _, gpu := range n.GPUs {
+			// A dash matches a space, and needs no quotes.
+			request := "1:" + strings.ReplaceAll(strings.TrimPrefix(gpu.Model, "NVIDIA "), " ", "-")
+			if gpu.Model != "" && !slices.Contains(requests, request) {
+				requests = append(requests, request)
+			}
+		}
+	}
+	return requests, err
+}
+
+// ImageNames returns the names of all images, in the order of the cluster's list.
+func ImageNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	images, err := c.Images(ctx, nil)
+	var names []string
+	for _, image := range images {
+		for _, name := range image.RepoTags {
+			if name != "<none>:<none>" && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, err
+}
+
+// NodeNames lists the hosts.
+func NodeNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	nodes, err := c.Nodes(ctx)
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names, err
+}
+
+// TypeNames returns the cluster's service types in the order of the menu.
+func TypeNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	var settings protocol.Settings
+	err := c.Get(ctx, protocol.PathSettings, nil, &settings)
+	var names []string
+	for _, t := range settings.Types {
+		names = append(names, t.Name)
+	}
+	return names, err
+}

@@ -1,0 +1,84 @@
+package container
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/image"
+	"ddocker/cli/syntax"
+	"ddocker/protocol"
+)
+
+// stamp is the layout of dates in default names and tags.
+const stamp = "20060102-150405"
+
+// NewCommit returns the command "ddocker commit".
+func NewCommit(a *command.App) *cobra.Command {
+	o := &container.CommitOptions{}
+	var secretFlags []string
+	c := &cobra.Command{
+		Use:   "commit [OPTIONS] CONTAINER IMAGE[:TAG]",
+		Short: "Create a new image from a container's changes",
+		Long: "Create a new image from a container's changes.\n\n" +
+			"Without a tag, the image is tagged with the current time. The command fails if\n" +
+			"another image already has the name.\n\n" +
+			"The image gets the container's variables, but not the values of its secrets. The\n" +
+			"command warns of other variables whose names look like secrets.",
+		Example: "  ddocker commit abc python3_cuda\n" +
+			"  ddocker commit -m 'numpy added' abc python3_cuda:numpy",
+		Args:              syntax.Named(2, 2, 1),
+		ValidArgsFunction: completion.Names(a, 1, completion.ContainerNames),
+		RunE: func(c *cobra.Command, args []string) error {
+			names, err := secretNames(secretFlags)
+			if err != nil {
+				return err
+			}
+			if len(names) > 0 {
+				o.Changes = append(o.Changes, "LABEL "+protocol.LabelSecrets+"="+strings.Join(names, ","))
+			}
+			o.Reference = args[1]
+			return runCommit(c.Context(), a, args[0], *o, len(names) > 0)
+		},
+	}
+	c.Flags().StringVarP(&o.Author, "author", "a", "", `Author (e.g., "John Hannibal Smith <hannibal@a-team.com>")`)
+	c.Flags().StringVarP(&o.Comment, "message", "m", "", "Commit message")
+	c.Flags().StringArrayVarP(&o.Changes, "change", "c", nil, "Apply Dockerfile instruction to the created image")
+	c.Flags().StringArrayVar(&secretFlags, "secret", nil, "Keep the value of the variable `NAME` out of the image, too")
+	c.Flags().BoolVarP(&o.Pause, "pause", "p", true, "Pause container during commit")
+	return c
+}
+
+func runCommit(ctx context.Context, a *command.App, name string, o container.CommitOptions, hasSecrets bool) error {
+	if _, tag := image.SplitTag(o.Reference); tag == "" {
+		o.Reference += ":" + time.Now().Format(stamp)
+		if _, err := image.ParseName(o.Reference); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Stderr, "Committing to "+o.Reference)
+	}
+	cluster, err := a.Connect()
+	if err == nil && hasSecrets {
+		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureSecrets, "--secret")
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
+	defer cancel()
+	var head apiclient.AnswerHead
+	done, err := cluster.Docker.ContainerCommit(head.Record(ctx), name, o)
+	if err != nil {
+		return err
+	}
+	a.PassWarning(head.Header)
+	fmt.Fprintln(a.Stdout, done.ID)
+	return nil
+}

@@ -1,0 +1,66 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command/backup"
+	"ddocker/protocol"
+)
+
+const consistentUsage = "With --from-backup: use the last consistent backup"
+
+// backupSource has the flags with which cp reads a backup in place of its container.
+type backupSource struct {
+	fromBackup, consistent bool
+
+	kind      backup.Kind
+	container string
+	head      apiclient.AnswerHead // of the last answer about the source
+}
+
+// backupKey is the key of a context's *backupSource.
+type backupKey struct{}
+
+func (b *backupSource) addFlags(c *cobra.Command) {
+	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the backup of the source")
+	c.Flags().BoolVar(&b.consistent, "consistent", false, consistentUsage)
+}
+
+// reading returns the context for the requests that read the source. Container is empty for a path on this machine.
+func (b *backupSource) reading(ctx context.Context, container string) (context.Context, error) {
+	switch {
+	case b.consistent && !b.fromBackup:
+		return nil, errors.New("--consistent needs --from-backup")
+	case !b.fromBackup:
+		return ctx, nil
+	case container == "":
+		return nil, errors.New("--from-backup reads a backup: write the source as CONTAINER:PATH")
+	}
+	b.container = container
+	return context.WithValue(b.head.Record(ctx), backupKey{}, b), nil
+}
+
+// redirectToBackup sends a request for a container's archive to its backup, if its context says so. Docker's cp then does
+// all else as usual.
+func redirectToBackup(r *http.Request) {
+	if b, ok := r.Context().Value(backupKey{}).(*backupSource); ok && strings.HasSuffix(r.URL.Path, "/archive") {
+		query := r.URL.Query()
+		query.Set(protocol.QueryConsistent, strconv.FormatBool(b.consistent))
+		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(b.kind.ArchivePath, b.container), "", query.Encode()
+	}
+}
+
+// explain words the refusal of an agent that cannot read backups.
+func (b *backupSource) explain(err error) error {
+	if err != nil && b.head.Header != nil && apiclient.KindOf(b.head.Status, b.head.Header, err.Error()) == protocol.KindNoRoute {
+		return errors.New("the agent is too old for cp --from-backup: " + apiclient.AdviseUpgrade)
+	}
+	return err
+}

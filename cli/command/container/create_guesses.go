@@ -1,0 +1,182 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+)
+
+var (
+	// noImage matches what cannot name an image: a path, or a whole command in quotes.
+	noImage = regexp.MustCompile(`^(\.|/|~|[A-Za-z]:\\)|\s`)
+	// script matches the name of a file that users run.
+	script = regexp.MustCompile(`(?i)^[^:@]+\.(py|sh|bash|r|jl|ipynb|sbatch|slurm)$`)
+	// programs begin a command, and Docker Hub has no images of these names.
+	programs = []string{
+		"python3", "ipython", "pytest", "pip", "uv", "conda", "jupyter", "torchrun", "accelerate", "deepspeed", "mpirun", "srun", "Rscript",
+		"sh", "make", "nvidia-smi", "echo", "sleep", "ls", "env", "hostname",
+	}
+	// wallTime matches a time limit as Slurm writes it.
+	wallTime = regexp.MustCompile(`^(\d+-)?\d+:\d\d(:\d\d)?$`)
+	// hostName matches a value of --host that could also be one of --node.
+	hostName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_.-]*$`)
+)
+
+// looksLikeCommand reports whether the word in the place of the image is more likely the start of the command.
+func (o *CreateOptions) looksLikeCommand() bool {
+	if script.MatchString(o.Image) {
+		_, err := os.Stat(o.Image)
+		return err == nil || !strings.Contains(o.Image, "/") // registries have names such as neilpang/acme.sh
+	}
+	return slices.Contains(programs, o.Image)
+}
+
+// lacksInterpreter reports whether the image is named like an interpreter, and the command is only its arguments.
+// Docker Hub has the images python and bash, but they cannot run such a command.
+func (o *CreateOptions) lacksInterpreter() bool {
+	if o.Image != "python" && o.Image != "bash" || len(o.Command) == 0 {
+		return false
+	}
+	first := o.Command[0]
+	if !script.MatchString(first) {
+		return o.Image == "python" && strings.HasPrefix(first, "-")
+	}
+	file, err := os.Stat(first)
+	return path.Base(first) == first || err == nil && file.Mode()&0o111 == 0
+}
+
+// checkImageNamed refuses a command line in which the image was forgotten. An image that the cluster has is accepted
+// under any name, if it can run the command. Without a cluster, only the words count.
+func (o *CreateOptions) checkImageNamed(ctx context.Context, c *cobra.Command, cluster *apiclient.Connection) error {
+	words := strings.Join(append([]string{o.Image}, o.Command[:min(len(o.Command), 1)]...), " ")
+	if len(o.Command) > 1 {
+		words += " ..."
+	}
+	forgotten := fmt.Errorf("%q looks like a command, not an image. Name the image before the command: %s [OPTIONS] IMAGE %s\n"+
+		`"ddocker images" lists the cluster's images`, o.Image, c.CommandPath(), words)
+	if noImage.MatchString(o.Image) {
+		return forgotten
+	}
+	needsEntrypoint := o.lacksInterpreter() && !c.Flags().Changed("entrypoint")
+	if !needsEntrypoint && !o.looksLikeCommand() {
+		return nil
+	}
+	if cluster != nil {
+		ctx, cancel := context.WithTimeout(ctx, apiclient.ReadTimeout)
+		defer cancel()
+		image, err := cluster.Docker.ImageInspect(ctx, o.Image)
+		cannotRun := needsEntrypoint && image.Config != nil && len(image.Config.Entrypoint) == 0
+		if !errdefs.IsNotFound(err) && !cannotRun {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w. If you do mean an image, write %s:latest", forgotten, o.Image)
+}
+
+// CheckNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node.
+func CheckNames(a *command.App, c *cobra.Command, o *CreateOptions) error {
+	if c.Flags().Changed("node") && len(o.Hosts) == 0 { // mostly from a variable that was not set
+		return errors.New(`--node is empty: name a host, as "ddocker nodes" lists them`)
+	}
+	if err := checkFailover(a, c, o); err != nil {
+		return err
+	}
+	warnOfHostFlag(a, c)
+	cluster, err := a.Connect()
+	if err == nil {
+		err = o.checkImageNamed(c.Context(), c, cluster)
+	}
+	if err == nil {
+		err = o.checkHosts(c.Context(), cluster)
+	}
+	return err
+}
+
+// warnOfHostFlag warns if --host NAME stands among the container's flags. Before the command's name it is meant as it works.
+func warnOfHostFlag(a *command.App, c *cobra.Command) {
+	flags := a.Args[:len(a.Args)-c.Flags().NArg()]
+	flags = flags[slices.Index(flags, c.Name())+1:]
+	isHost := func(word string) bool {
+		return word == "--host" || strings.HasPrefix(word, "--host=") || strings.HasPrefix(word, "-H")
+	}
+	if hostName.MatchString(a.Host) && slices.ContainsFunc(flags, isHost) && !c.Flags().Changed("node") {
+		a.Warn(fmt.Sprintf("--host only chooses the agent that ddocker connects to. To run the container on %[1]s, use --node %[1]s", a.Host))
+	}
+}
+
+// WarnOfSlurmHabits warns of sbatch's short flags, which docker reads as something else, and of #SBATCH lines.
+func WarnOfSlurmHabits(a *command.App, c *cobra.Command, o *CreateOptions) {
+	const fewestShares = 128 // docker's default weight is 1024
+	flags := c.Flags()
+	if n, _ := flags.GetInt64("cpu-shares"); n > 0 && n < fewestShares {
+		a.Warn(fmt.Sprintf("-c is docker's --cpu-shares, and reserves no cores. For cores, use --cpus %d", n))
+	}
+	if flags.Changed("tty") && wallTime.MatchString(o.Image) {
+		limit := "--time"
+		if flags.Lookup("time-limit") != nil {
+			limit = "--time-limit"
+		}
+		a.Warn(fmt.Sprintf("-t is docker's --tty. For a time limit, use %[1]s, as in %[1]s 2h", limit))
+	}
+	if ports := flags.Lookup("publish").Value.String(); flags.Changed("publish") && !strings.ContainsAny(ports, "0123456789") {
+		a.Warn("-p is docker's --publish. The cluster has no partitions: choose hardware with --gpus 1:MODEL or --type")
+	}
+	if dir, _ := flags.GetString("workdir"); hostName.MatchString(dir) && o.Code.Sends() {
+		if _, err := os.Stat(filepath.Join(o.Code.Dir, dir)); err != nil {
+			a.Warn(fmt.Sprintf("-w is docker's --workdir, and your code has no directory %[1]s. To choose a host, use --node %[1]s", dir))
+		}
+	}
+	for _, word := range o.Command[:min(len(o.Command), 2)] { // "./run.sh", or "bash run.sh"
+		if o.Code.Sends() && hasSbatchLines(filepath.Join(o.Code.Dir, word)) {
+			a.Warn("the #SBATCH lines of " + word + " are not read: pass --gpus, --cpus, --memory, --time-limit and --each before the image")
+		}
+	}
+}
+
+// rareFlags are the flags of submit that programs rarely have.
+var rareFlags = []string{"after", "after-any", "dry-run", "end-with-rank0", "follow", "gpus", "no-code", "retries", "time-limit"}
+
+// WarnOfLateFlags warns of a flag of ddocker that stands in the command. After the command's first word, only --each and
+// rareFlags count.
+func WarnOfLateFlags(a *command.App, c *cobra.Command, command []string) {
+	flags := c.Flags()
+	for i, word := range command {
+		word, _, _ = strings.Cut(word, "=")
+		name, isLong := strings.CutPrefix(word, "--")
+		isLate := isLong && slices.Contains(rareFlags, name) && !flags.Changed(name)
+		if i == 0 && !flags.Changed("entrypoint") {
+			isLate = isLong && flags.Lookup(name) != nil || slices.Contains([]string{"--", "-e", "-f", "-v"}, word)
+		}
+		if isLate || word == "--each" {
+			a.Warn(word + " comes after the image, so it is passed to the container. Put ddocker's flags before the image")
+			return
+		}
+	}
+}
+
+// hasSbatchLines reports whether a file begins like a script for sbatch.
+func hasSbatchLines(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	head, _ := io.ReadAll(io.LimitReader(file, 4096))
+	return strings.Contains("\n"+string(head), "\n#SBATCH ")
+}

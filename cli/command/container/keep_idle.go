@@ -1,0 +1,101 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
+	"ddocker/cli/queuetext"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// keptRow is the outcome of a keep, as templates and --format json see it.
+type keptRow struct {
+	Name, Message string
+	KeptCount     int
+	IsExempt      bool // it is never preempted
+	table.PreemptionFields
+}
+
+// NewKeep returns the command "ddocker keep".
+func NewKeep(a *command.App) *cobra.Command {
+	l := &table.Listing{}
+	c := &cobra.Command{
+		Use:   "keep [OPTIONS] NAME [NAME...] [TIME]",
+		Short: "Keep an idle or long-running container from being preempted",
+		Long: "Say that you still need a running container, or all running members of a job. This resets the idle time and the " +
+			"time limit, and cancels a pending preemption. With a TIME from 1m to 30d, the container is not preempted for either " +
+			"reason for at least that long.\n\n" +
+			"Other users see how often a container was kept. A container that is spare, or over its owner's GPU quota, can be preempted anyway.",
+		Example:           "  ddocker keep nb\n  ddocker keep nb train 8h",
+		Args:              syntax.Named(1, -1, -1),
+		ValidArgsFunction: completion.Names(a, 0, keepableNames),
+		RunE: func(c *cobra.Command, names []string) error {
+			query := url.Values{}
+			if last := len(names) - 1; last > 0 && syntax.LengthOfTime.MatchString(names[last]) {
+				query.Set("for", names[last])
+				names = names[:last]
+			} else if last > 0 && syntax.BareNumber.MatchString(names[last]) {
+				return fmt.Errorf("the time %s lacks a unit: write %[1]sm, %[1]sh or %[1]sd", names[last])
+			}
+			if err := table.Write(io.Discard, table.Layout{}, *l, []keptRow(nil)); err != nil { // a bad template must change nothing
+				return err
+			}
+			cluster, err := a.Connect()
+			if err != nil {
+				return err
+			}
+			return a.Each(c.Context(), names, func(name string) error { return runKeep(c.Context(), a, cluster, name, query, *l) })
+		},
+	}
+	c.Flags().StringVar(&l.Format, "format", "", "Format output: 'json', or a Go template")
+	return c
+}
+
+func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, query url.Values, l table.Listing) error {
+	var s protocol.Standing
+	err := cluster.Decode(ctx, http.MethodPost, protocol.FillPath(protocol.PathKeep, name), query, &s)
+	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
+		return errors.New("the agent is too old for keep, and a cluster with such a host preempts no container: " + apiclient.AdviseUpgrade)
+	} else if err != nil {
+		return err
+	}
+	now := time.Now()
+	says := "Kept " + name
+	if !s.KeptUntil.IsZero() {
+		says += " until " + queuetext.FormatClock(s.KeptUntil, now)
+	}
+	if says += ". " + queuetext.ExplainOutlook(&s, name, now); s.Exempt != "" {
+		says = name + " does not need to be kept: it is never preempted, because " + queuetext.DescribeExemption(s.Exempt) + "."
+	}
+	if says = console.OneLine(strings.TrimSpace(says)); !l.IsPlain() {
+		return table.Write(a.Stdout, table.Layout{}, l, []keptRow{{name, says, s.Kept, s.Exempt != "", table.NewPreemptionFields(&s, nil)}})
+	}
+	fmt.Fprintln(a.Stdout, says)
+	return nil
+}
+
+// keepableNames returns the names of the containers and jobs that run.
+func keepableNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	names, err := completion.RunningNames(ctx, c)
+	all, _ := c.Jobs(ctx) // an older agent has none
+	for _, j := range all {
+		if j.Runs > 0 && j.Size()+j.Nodes > 1 {
+			names = append(names, j.Name)
+		}
+	}
+	return names, err
+}

@@ -1,0 +1,148 @@
+package container
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/image"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+// completeOptions asks for the options that no flag has set. It reads nothing if all are set. A command that says
+// what to run may stand in a loop, whose input is not meant for it: unless a person waits for it, it takes the defaults.
+func completeOptions(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *CreateOptions, out io.Writer) error {
+	p := &console.Prompt{In: bufio.NewReader(byteReader{a.Stdin}), Out: out, Typed: console.IsTerminal(a.Stdin)}
+	bare := !o.Sized && o.ServiceType == "" && len(o.Command) == 0
+	if o.Image != "" && (!p.Typed && !bare || o.Detach) {
+		p = &console.Prompt{In: bufio.NewReader(strings.NewReader("\n\n\n\n")), Out: io.Discard}
+	}
+	steps := []func(context.Context, *apiclient.Connection, *CreateOptions, *console.Prompt) error{AskType, askPorts, askImage}
+	for _, step := range steps {
+		if err := step(ctx, cluster, o, p); err != nil {
+			return err
+		}
+	}
+	return askName(ctx, a, o, p)
+}
+
+// byteReader reads byte by byte, so that what follows the last answer is left for the next command.
+type byteReader struct{ io.Reader }
+
+func (r byteReader) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(1, len(p))]) }
+
+// AskType settles the type of a container whose flags give no size, and asks the user if necessary.
+func AskType(ctx context.Context, cluster *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {
+	if o.Sized {
+		return nil
+	}
+	chosen, err := strconv.Atoi(o.ServiceType)
+	named := o.ServiceType != "" && err != nil
+	menu, err := completion.TypeNames(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	if len(menu) == 0 {
+		return errors.New(`the cluster has no service types: give --cpus and --memory, or ask an admin to add types with "ddocker config apply FILE"`)
+	}
+	switch {
+	case o.ServiceType == "":
+		console.PrintMenu(p.Out, "Service types.", menu)
+		q := console.Question{Text: "Select one of types (default: 0): ", Flag: "--type"}
+		if chosen, err = console.Ask(ctx, p, q, console.NumberBelow(len(menu), 0)); err != nil {
+			return err
+		}
+	case slices.ContainsFunc(menu, func(t string) bool { return strings.EqualFold(t, o.ServiceType) }):
+		return nil // found by name; the name may be a number
+	case named:
+		return fmt.Errorf("there is no type %q: the types are 0 to %d, %s", o.ServiceType, len(menu)-1, strings.Join(menu, "; "))
+	case chosen < 0 || chosen >= len(menu):
+		return fmt.Errorf("there is no type number %d: the types are 0 to %d, %s", chosen, len(menu)-1, strings.Join(menu, "; "))
+	}
+	o.ServiceType = menu[chosen]
+	return nil
+}
+
+func askPorts(ctx context.Context, _ *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {
+	if o.Ports != "" {
+		return nil
+	}
+	h := o.Request.HostConfig
+	if mode := h.NetworkMode; len(h.PortBindings) > 0 || h.PublishAllPorts || mode.IsHost() || mode.IsNone() || mode.IsContainer() {
+		o.Ports = "0"
+		return nil
+	}
+	fmt.Fprintln(p.Out, "Ports let you reach servers in the container, such as Jupyter. The cluster\n"+
+		"picks free port numbers, and your servers must listen on those. 0 means none.")
+	q := console.Question{Text: "Input the number of ports (default: 1): ", Flag: "--ports"}
+	n, err := console.Ask(ctx, p, q, console.NumberBelow(protocol.MaxPorts+1, 1))
+	o.Ports = strconv.Itoa(n)
+	return err
+}
+
+func askImage(ctx context.Context, cluster *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {
+	if o.Image != "" {
+		return nil
+	}
+	images, err := completion.ImageNames(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	if images = slices.DeleteFunc(images, image.IsCodeImage); len(images) == 0 {
+		return errors.New(`no host has an image: get one with "ddocker pull NAME"`)
+	}
+	console.PrintMenu(p.Out, "Docker Images.", images)
+	fmt.Fprintln(p.Out, "Enter the number of an image.")
+	q := console.Question{Text: "Select one of types (default: 0): ", Flag: "--image"}
+	chosen, err := console.Ask(ctx, p, q, console.NumberBelow(len(images), 0))
+	if err != nil {
+		return err
+	}
+	o.Image = images[chosen]
+	return nil
+}
+
+func askName(ctx context.Context, a *command.App, o *CreateOptions, p *console.Prompt) (err error) {
+	if o.Name == "" {
+		name := SafeName(UserName(a)) + "_" + time.Now().Format(stamp)
+		q := console.Question{Text: "Input Container name (default: " + name + "): ", Flag: "--name"}
+		o.Name, err = console.Ask(ctx, p, q, console.TextOr(name))
+		o.defaultName = o.Name == name
+	}
+	return err
+}
+
+// UserName returns the name of the user who runs the program.
+func UserName(a *command.App) string {
+	name := a.Getenv(a.System.UserVariable())
+	if known, err := user.Current(); name == "" && err == nil {
+		name = known.Username
+	}
+	return cmp.Or(name, "user")
+}
+
+// SafeName replaces the characters that docker does not allow in a container's name.
+func SafeName(name string) string {
+	safe := []byte(name)
+	for i, b := range safe {
+		switch {
+		case 'a' <= b && b <= 'z', 'A' <= b && b <= 'Z', '0' <= b && b <= '9':
+		case i > 0 && (b == '.' || b == '-' || b == '_'):
+		default:
+			safe[i] = 'x'
+		}
+	}
+	return string(safe)
+}

@@ -1,0 +1,48 @@
+package container_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/clitest"
+	"ddocker/protocol"
+)
+
+func TestWaitingIsAdvisedOnlyWhereItHelps(t *testing.T) {
+	const full, small = "no host has 2 cores free: h1 has 1 core free", "no host has 9 cores free: h1 has only 4 cores in all"
+	for _, c := range []struct {
+		kind    protocol.Kind
+		message string
+		advised bool
+	}{
+		{protocol.KindFull, small, true}, // the kind decides
+		{"unfit", full, false},
+		{"", full, true},
+		{"", small, false},
+	} {
+		g := clitest.NewAgent(t)
+		g.Refuses("POST /containers/create", c.kind, c.message)
+		g.Refuses("POST /containers/abc/start", c.kind, c.message)
+		want := "Error: " + c.message + "\n"
+		if c.advised {
+			want = "Error: " + c.message + ". Add --wait to join the queue\n"
+		}
+		for line, code := range map[string]int{"create --cpus 2 --ports 0 --name abc ubuntu sh": 125, "run ubuntu": 125, "start abc": 1, "start --time 2h abc": 1} {
+			g.Runs(t, "", strings.Fields(line)...).Wants(t, code, "", want)
+		}
+	}
+}
+
+func TestTheHeaderSaysWhetherANewContainerWaits(t *testing.T) {
+	const warning = `abc waits for room, 1st in line: see "ddocker queue"`
+	for _, c := range []struct {
+		header, warnings string
+		waits            bool
+	}{{"true", "", true}, {"false", warning, false}, {"", warning, true}, {"", "", false}} {
+		if got := apiclient.KindOf(http.StatusCreated, http.Header{protocol.HeaderWaits: {c.header}}, c.warnings); (got == apiclient.KindWaits) != c.waits {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

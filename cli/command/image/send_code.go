@@ -1,0 +1,129 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/docker/docker/pkg/progress"
+	"github.com/docker/docker/pkg/streamformatter"
+	"github.com/docker/go-units"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/code"
+	"ddocker/cli/command"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+const (
+	// A directory with more than LargeCode bytes needs a confirmation. Agents take no more than maxCode.
+	LargeCode = 100 * units.MB
+	maxCode   = 2 * units.GB
+)
+
+// IsCodeImage reports whether an image holds a directory that --code has sent.
+func IsCodeImage(name string) bool { return strings.HasPrefix(name, protocol.CodePrefix) }
+
+// SendCode returns the name of an image that has the tree at [code.Dir] on top of the base image. It prints the
+// tree's warnings, and pulls the base if the cluster lacks it.
+func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, tree *code.Tree, baseImage string, terms PullTerms) (image string, err error) {
+	for _, warning := range tree.Warnings {
+		a.Warn(warning)
+	}
+	if err := CheckCodeSize(ctx, a, tree); err != nil {
+		return "", err
+	}
+	layer, err := tree.Pack(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer layer.Close()
+	for _, warning := range layer.Warnings {
+		a.Warn(warning)
+	}
+	query, note := DescribeCode(tree, layer, baseImage)
+	var known protocol.CodeImage
+	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &known) })
+	if image = known.Name; err == nil && image == "" {
+		image, err = uploadCode(ctx, a, cluster, query, layer)
+	}
+	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
+		return "", errors.New("the agent is too old to receive a directory: " + apiclient.AdviseUpgrade)
+	}
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprintf(a.Stderr, "Sent %s, %s%s.\n", console.Count(layer.Files, "file"), FormatCodeSize(layer.Bytes), note)
+	return image, nil
+}
+
+// DescribeCode returns the query of [protocol.PathCode] for a layer, and a note with its commit.
+func DescribeCode(tree *code.Tree, layer *code.Layer, baseImage string) (query url.Values, note string) {
+	commit := tree.Commit
+	if short := commit[:min(7, len(commit))]; tree.Changed {
+		commit, note = commit+"-dirty", " (commit "+short+" with changes)"
+	} else if commit != "" {
+		note = " (commit " + short + ")"
+	}
+	return url.Values{"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit}}, note
+}
+
+// CheckCodeSize returns an error if the tree is too large, or large and not confirmed. It asks only a person.
+func CheckCodeSize(ctx context.Context, a *command.App, tree *code.Tree) error {
+	if tree.Bytes <= LargeCode || tree.Confirmed && tree.Bytes <= maxCode {
+		return nil
+	}
+	fmt.Fprintf(a.Stderr, "%q has %s to send. The largest parts:\n", tree.Root, FormatCodeSize(tree.Bytes))
+	for _, part := range tree.Largest(5) {
+		fmt.Fprintf(a.Stderr, "%10s  %q\n", FormatCodeSize(part.Bytes), part.Path)
+	}
+	const advice = "list the files that jobs do not need in " + code.IgnoreFile + ", and mount data with -v"
+	if tree.Bytes > maxCode {
+		return fmt.Errorf("nothing was sent, because the limit is %s: %s", FormatCodeSize(maxCode), advice)
+	}
+	if console.IsTerminal(a.Stdin) && console.IsTerminal(a.Stderr) {
+		if yes, err := a.Confirm(ctx, false, "All of it goes into an image."); yes || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("nothing was sent, because it is more than %s: %s; or give --yes to send it all", FormatCodeSize(LargeCode), advice)
+}
+
+// FormatCodeSize returns a size in decimal units, such as "1.5 MB".
+func FormatCodeSize(bytes int64) string {
+	return strings.Replace(units.CustomSize("%.1f %s", float64(bytes), 1000, []string{"B", "kB", "MB", "GB", "TB"}), ".0 ", " ", 1)
+}
+
+// uploadCode sends the layer, and returns the name of the image that the cluster has made of it.
+func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, layer *code.Layer) (string, error) {
+	var made protocol.CodeImage
+	err := apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
+		body := watch(layer)
+		if console.IsTerminal(a.Stderr) {
+			body = progress.NewProgressReader(io.NopCloser(body), streamformatter.NewProgressOutput(console.Raw(a.Stderr)), layer.Size(), "", "Sending")
+		}
+		target := url.URL{Scheme: "http", Host: apiclient.AgentName, Path: protocol.PathCode, RawQuery: query.Encode()}
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), io.NopCloser(body))
+		if err != nil {
+			return err
+		}
+		request.ContentLength = layer.Size()
+		answer, err := cluster.Do(request)
+		if err != nil {
+			return err
+		}
+		defer answer.Body.Close()
+		text, err := io.ReadAll(io.LimitReader(answer.Body, apiclient.AnswerLimit))
+		if err != nil {
+			return err
+		}
+		return apiclient.Understand(protocol.PathCode, text, &made)
+	})
+	return made.Name, err
+}

@@ -1,0 +1,127 @@
+package batch
+
+import (
+	"archive/tar"
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ddocker/cli/platform"
+)
+
+// pack returns an archive of entries such as "dir/", "file=content", "link->target" and "hard=>file".
+func pack(entries ...string) []byte {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for _, entry := range entries {
+		h, content := &tar.Header{Typeflag: tar.TypeFifo, Name: entry, Mode: 0o4555}, ""
+		if name, target, ok := strings.Cut(entry, "->"); ok {
+			h.Typeflag, h.Name, h.Linkname = tar.TypeSymlink, name, target
+		} else if name, target, ok := strings.Cut(entry, "=>"); ok {
+			h.Typeflag, h.Name, h.Linkname = tar.TypeLink, name, target
+		} else if h.Name, content, ok = strings.Cut(entry, "="); ok {
+			h.Typeflag, h.Size = tar.TypeReg, int64(len(content))
+		} else if strings.HasSuffix(entry, "/") {
+			h.Typeflag = tar.TypeDir
+		}
+		w.WriteHeader(h)
+		w.Write([]byte(content))
+	}
+	w.Close()
+	return archive.Bytes()
+}
+
+// target returns a new directory "in" that has a file "other" beside it, and a function that lists both.
+func target(t *testing.T) (*os.Root, func() string) {
+	outer := t.TempDir()
+	os.Mkdir(filepath.Join(outer, "in"), 0o777)
+	os.WriteFile(filepath.Join(outer, "other"), []byte("mine"), 0o666)
+	root, err := os.OpenRoot(filepath.Join(outer, "in"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { root.Close() })
+	return root, func() string {
+		var found []string
+		fs.WalkDir(os.DirFS(outer), ".", func(name string, d fs.DirEntry, _ error) error {
+			if info, _ := d.Info(); info.Mode()&fs.ModeSetuid != 0 {
+				t.Errorf("%s has the mode %v", name, info.Mode())
+			}
+			if !d.IsDir() {
+				content, _ := os.ReadFile(filepath.Join(outer, name))
+				found = append(found, name+"="+string(content))
+			}
+			return nil
+		})
+		return strings.Join(found, " ")
+	}
+}
+
+func TestUnpackWritesADirectorysContentOrTheFile(t *testing.T) {
+	root, list := target(t)
+	for _, archive := range [][]byte{
+		pack("out/", "out/a é=old"),
+		pack("out/", "out/a é=1", "out/d/", "out/d/b=2", "out/d/last->../a é", "out/same=>out/d/b"),
+		pack("log=3"),
+		pack("/", "/top=4"),
+	} {
+		if u, err := Unpack(bytes.NewReader(archive), root, platform.Linux, Selection{}); len(u.Skipped) > 0 || err != nil {
+			t.Errorf("skipped %q, %v", u.Skipped, err)
+		}
+	}
+	const want = "in/a é=1 in/d/b=2 in/d/last=1 in/log=3 in/same=2 in/top=4 other=mine"
+	if _, err := Unpack(bytes.NewReader(pack("log=broken off")[:515]), root, platform.Linux, Selection{}); err == nil || list() != want {
+		t.Errorf("after %v there is %s", err, list())
+	}
+}
+
+func TestUnpackStaysInItsDirectory(t *testing.T) {
+	root, list := target(t)
+	odd := []string{"../other=x", "out/../../other=x", "/other=x", "out/up->..", "out/abs->/", "out/hard=>../other", "out/here/far->../other", "out/pipe"}
+	root.Symlink("../other", "was")
+	u, err := Unpack(bytes.NewReader(pack(slices.Concat([]string{"out/", "out/here->.", "out/was=new"}, odd)...)), root, platform.Linux, Selection{})
+	if len(u.Skipped) != len(odd) || err != nil {
+		t.Errorf("skipped %q, %v", u.Skipped, err)
+	}
+	root.Symlink("..", "way")
+	if _, err := Unpack(bytes.NewReader(pack("out/", "out/way/other=x")), root, platform.Linux, Selection{}); err == nil {
+		t.Error("it wrote through a link that leads out")
+	}
+	if got := list(); got != "in/here= in/was=new in/way= other=mine" {
+		t.Errorf("there is %s", got)
+	}
+}
+
+func TestUnpackGoesOnAfterANameThatWindowsRefuses(t *testing.T) {
+	root, list := target(t)
+	u, err := Unpack(bytes.NewReader(pack("out/", "out/10:30/log=1", "out/why?=2", "out/z=3")), root, platform.Windows, Selection{})
+	if got := list(); len(u.Skipped) != 2 || err != nil || got != "in/z=3 other=mine" {
+		t.Errorf("skipped %q, %v; there is %s", u.Skipped, err, got)
+	}
+}
+
+func TestUnpackTakesWhatAPatternSelects(t *testing.T) {
+	root, list := target(t)
+	archive := pack("ck/", "ck/e1/", "ck/e1/w=1", "ck/e1/best->w", "ck/e2/best.d/", "ck/e2/best.d/x=2", "ck/e2/best.hard=>ck/e1/w", "ck/best.d->e2/best.d", "ck/best.far->/data")
+	u, err := Unpack(bytes.NewReader(archive), root, platform.Linux, Selection{Pattern: "**/best*"})
+	if err != nil || !slices.Equal(u.Links, []string{"e1/best", "e2/best.hard"}) || !slices.Equal(u.Skipped, []string{"ck/best.far"}) {
+		t.Errorf("%+v, %v", u, err)
+	}
+	Unpack(bytes.NewReader(pack("w=1")), root, platform.Linux, Selection{As: "e1/best"})
+	Unpack(bytes.NewReader(pack("e3/", "e3/w=3")), root, platform.Linux, Selection{As: "last"})
+	if got := list(); got != "in/best.d= in/e1/best=1 in/e2/best.d/x=2 in/last/w=3 other=mine" {
+		t.Errorf("there is %s", got)
+	}
+}
+
+func TestSplitPattern(t *testing.T) {
+	for text, want := range map[string]string{"out/*.json": "out/ *.json", "./*/m": " */m", "/*": "/ *", "../a/b/**/c/": "../a/b/ **/c", "a/b": " a/b"} {
+		if dir, pattern := SplitPattern(text); dir+" "+pattern != want {
+			t.Errorf("%s gives %q and %q", text, dir, pattern)
+		}
+	}
+}

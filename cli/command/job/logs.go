@@ -1,0 +1,196 @@
+package job
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	timetypes "github.com/docker/docker/api/types/time"
+	"github.com/docker/docker/pkg/stdcopy"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/job/batch"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+// ExtendLogs lets docker's logs take the name of a job, and show the progress bars of a member.
+func ExtendLogs(a *command.App, c *cobra.Command) {
+	run := c.RunE
+	if c.Name() != "logs" || run == nil {
+		return
+	}
+	c.Long = "Fetch the logs of a container. With the name of a job, fetch the logs of all its members."
+	c.RunE = func(c *cobra.Command, args []string) error {
+		cluster, err := a.Connect()
+		if err != nil {
+			return err
+		}
+		ctx, text := c.Context(), func(flag string) string { return c.Flag(flag).Value.String() }
+		o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
+		onContainer := func() error {
+			if !o.Follow || o.Timestamps || text("details") == "true" || !cluster.IsMember(ctx, args[0]) {
+				return run(c, args)
+			}
+			log := newFollower(a, cluster).logOf(args[0])
+			return copyLog(ctx, cluster, args[0], log.resume("", o), log.stdout, log.stderr)
+		}
+		return cluster.OnContainerOrJob(ctx, args[0], onContainer, func(job *protocol.Job) error { return showJobLogs(ctx, a, cluster, job, o) })
+	}
+}
+
+// showJobLogs shows the logs of a job's members. Those of a sweep have nothing to do with each other, so they come one
+// after the other. Those that run together are merged by their hosts' clocks. With Follow, it then goes on as submit does.
+func showJobLogs(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job, o container.LogsOptions) error {
+	f, follows := newFollower(a, cluster), o.Follow && o.Until == ""
+	f.stamped, o.Follow = o.Timestamps, false
+	members := slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !hasLog(&m) })
+	if len(members) == 0 {
+		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
+	}
+	var failed error
+	for together := range slices.Chunk(members, max(1, job.Nodes)) {
+		for i, err := range f.mergeLogs(ctx, job, together, o) {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			m, log := together[i], f.logOf(together[i].Name)
+			if log.whole, log.ended = err == nil && m.State != protocol.JobRuns, m.Ended; log.whole || !follows {
+				log.endLines()
+			}
+			if err != nil {
+				f.a.Complain(fmt.Errorf("%s: %w", m.Name, err))
+				failed = exitWith(1)
+			}
+			if log.stdout.at.IsZero() && log.stderr.at.IsZero() && (o.Since != "" || o.Tail == "0") {
+				log.stdout.at = log.asked // the lines that were left out must not come later
+			}
+		}
+	}
+	if follows {
+		_, err := f.follow(ctx, job.Name)
+		return cmp.Or(err, failed)
+	}
+	if job.FailedFirst != "" {
+		fmt.Fprintln(a.Stderr, console.OneLine(batch.DescribeEnd(job)))
+	}
+	return failed
+}
+
+// logEntry is an entry of a member's log, with its time, on its way to its stream.
+type logEntry struct {
+	at   time.Time
+	text []byte
+	to   *logStream
+}
+
+// mergeLogs shows what the members' logs have now, in the order of time. It returns the error of each.
+func (f *follower) mergeLogs(ctx context.Context, job *protocol.Job, members []protocol.Member, o container.LogsOptions) []error {
+	var reading sync.WaitGroup
+	sources, failures := make([]chan logEntry, len(members)), make([]error, len(members))
+	for i, m := range members {
+		sources[i] = make(chan logEntry, 64)
+		sendTo := func(stream *logStream) writerFunc {
+			return func(entry []byte) error {
+				at, _ := cutTime(entry)
+				sources[i] <- logEntry{at, bytes.Clone(entry), stream}
+				return nil
+			}
+		}
+		log := f.logOf(m.Name)
+		o := log.resume(logPrefix(job, &m), o)
+		reading.Go(func() {
+			defer close(sources[i])
+			failures[i] = copyLog(ctx, f.cluster, m.Name, o, sendTo(log.stdout), sendTo(log.stderr))
+		})
+	}
+	mergeByTime(sources)
+	reading.Wait()
+	return failures
+}
+
+// mergeByTime shows the entries of sources that are each in order, and holds one entry of each.
+func mergeByTime(sources []chan logEntry) {
+	type head struct {
+		logEntry
+		rest chan logEntry
+	}
+	var heads []head
+	next := func(source chan logEntry) {
+		if e, open := <-source; open {
+			at, _ := slices.BinarySearchFunc(heads, e.at.Add(1), func(h head, at time.Time) int { return h.at.Compare(at) })
+			heads = slices.Insert(heads, at, head{e, source})
+		}
+	}
+	for _, source := range sources {
+		next(source)
+	}
+	for len(heads) > 0 {
+		first := heads[0]
+		heads = heads[1:]
+		first.to.Write(first.text) // an error of the output ends the program
+		next(first.rest)
+	}
+}
+
+// cutTime returns the time of a log's entry, or zero if it has none, and its text.
+func cutTime(entry []byte) (time.Time, []byte) {
+	stamp, text, _ := bytes.Cut(entry, []byte(" "))
+	at, err := time.Parse(time.RFC3339Nano, string(stamp))
+	if err != nil {
+		return time.Time{}, entry
+	}
+	return at, text
+}
+
+// copyLog writes each entry of a container's log with one call. With Timestamps and Follow it also writes previews: see
+// [protocol.QueryLive].
+func copyLog(ctx context.Context, c *apiclient.Connection, name string, o container.LogsOptions, stdout, stderr io.Writer) (err error) {
+	query := url.Values{protocol.QueryLive: {"1"}, "tail": {cmp.Or(o.Tail, "all")}}
+	for key, on := range map[string]bool{"stdout": o.ShowStdout, "stderr": o.ShowStderr, "timestamps": o.Timestamps, "follow": o.Follow} {
+		query.Set(key, strconv.FormatBool(on))
+	}
+	for key, typed := range map[string]string{"since": o.Since, "until": o.Until} {
+		if typed == "" {
+			continue
+		}
+		at, err := timetypes.GetTimestamp(typed, time.Now())
+		if err != nil {
+			return fmt.Errorf("invalid value for %q: %w", key, err)
+		}
+		query.Set(key, at)
+	}
+	answer, err := c.Send(ctx, http.MethodGet, "/containers/"+name+"/logs", query, nil)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	stream := bufio.NewReaderSize(answer.Body, 64<<10)
+	first, err := stream.Peek(1)
+	if err == nil && first[0] <= byte(stdcopy.Systemerr) {
+		_, err = stdcopy.StdCopy(stdout, stderr, stream)
+		return err
+	}
+	for err == nil || err == bufio.ErrBufferFull { // the log of a terminal has no frames
+		var line []byte
+		if line, err = stream.ReadSlice('\n'); len(line) > 0 {
+			stdout.Write(line)
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/container"
+	"ddocker/cli/command/image"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+type retryOptions struct {
+	stopped bool
+	code    container.CodeFlags
+}
+
+func newJobsRetry(a *command.App) *cobra.Command {
+	o := &retryOptions{}
+	c := newJobsChange(a, "retry [OPTIONS]", "Queue the failed members again", func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
+		return runRetry(ctx, a, cluster, job, o)
+	})
+	c.Long = c.Short + ". Each member restarts with the files that it has written. NAME is a job, or one of its members.\n\n" +
+		"With --code, these members and the queued ones get the directory as it is now. " +
+		"So do queued jobs from the same directory that run after this job. Running and done members keep their code."
+	c.PreRunE = func(c *cobra.Command, names []string) error {
+		if !c.Flags().Changed("code") {
+			return nil
+		}
+		return checkRetryCode(c.Context(), a, o.code.Dir, names)
+	}
+	f := c.Flags()
+	f.BoolVar(&o.stopped, "stopped", false, "Also retry stopped members")
+	f.StringVar(&o.code.Dir, "code", "", "Send the current directory again, or `DIR`")
+	f.Lookup("code").NoOptDefVal = "."
+	f.BoolVar(&o.code.Yes, "yes", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
+	return c
+}
+
+func runRetry(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job, o *retryOptions) (err error) {
+	if job.Blocked != nil && job.Failed+job.Stopped == 0 && !o.code.Sends() {
+		return errors.New("job " + console.OneLine(job.Blocked.Explain(job.Name)))
+	}
+	defer tellIfBlocked(ctx, a, cluster, job.Name)
+	names := ListRetried(job, o.stopped)
+	if job.Stopped > 0 && !o.stopped && job.FailedFirst == "" {
+		defer fmt.Fprintf(a.Stderr, "Add --stopped to also retry the %s that someone stopped.\n", console.Count(job.Stopped, "member"))
+	}
+	var missed error // of members that are lost, or have started meanwhile
+	if o.code.Sends() && len(names)+job.Waits > 0 {
+		sent, err := resendCode(ctx, a, cluster, job, o.code)
+		if err != nil {
+			return err
+		}
+		var given []string
+		if given, missed = giveCode(ctx, cluster, append(job.ListMembers(protocol.JobWaits), names...), sent); len(given) == 0 {
+			return missed
+		}
+		tellNewCode(a, job, len(given))
+		passCodeOn(ctx, a, cluster, job, sent)
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(given, name) })
+		if tellHidden(ctx, a, cluster, listStarted(job, given), sent.tree) {
+			return errors.Join(missed, refuseHidden(job, len(names) > 0, o.stopped))
+		}
+	}
+	again, err := RetryMembers(ctx, cluster, job, names)
+	switch {
+	case again > 0 && err == nil:
+		fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", console.Count(again, "member"), job.Name)
+	case again > 0, missed != nil, job.HasGivenUp():
+	case !o.code.Sends():
+		fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)
+	case job.Waits == 0:
+		fmt.Fprintf(a.Stderr, "Job %s has no failed or queued members, so nothing was sent.\n", job.Name)
+	}
+	if job.HasGivenUp() {
+		a.Warn(console.OneLine(job.Note))
+	}
+	return errors.Join(missed, err)
+}
+
+// ListRetried returns the members that a retry queues again. Stopped includes those that a user has stopped.
+func ListRetried(job *protocol.Job, stopped bool) []string {
+	if stopped || job.FailedFirst != "" {
+		return job.ListMembers(protocol.JobFailed, protocol.JobStopped)
+	}
+	return job.ListMembers(protocol.JobFailed)
+}
+
+// RetryMembers queues members of a job one by one, so that they run in their order. It returns how many they are.
+func RetryMembers(ctx context.Context, c *apiclient.Connection, job *protocol.Job, names []string) (again int, err error) {
+	if again = len(names); job.Nodes > 0 && again > 0 { // one takes the others along
+		names, again = names[:1], job.Nodes
+	}
+	return again, apiclient.ChangeMembersBy(1, names, func(name string) error {
+		if _, err := c.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathQueueJoin, name), nil, nil); err != nil {
+			return errors.New(command.Describe(err)) // one that is lost with its host is not retried either
+		}
+		return nil
+	})
+}

@@ -1,0 +1,244 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/container"
+	"ddocker/cli/command/job/batch"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// leastMemory is the smallest memory limit that engines take, in bytes.
+const leastMemory = 6 << 20
+
+type submitOptions struct {
+	container.CreateOptions
+	after, afterAny   []string
+	retries, parallel uint
+	timeLimit         string
+	dryRun, follow    bool
+	list              table.Listing
+	nodesFlags
+	sweepFlags
+	key string // with --mpi
+}
+
+// NewSubmit returns the command "ddocker submit".
+func NewSubmit(a *command.App) *cobra.Command {
+	o := &submitOptions{}
+	c := &cobra.Command{
+		Use:   "submit [OPTIONS] IMAGE [COMMAND] [ARG...]",
+		Short: "Run a batch job on a copy of this directory",
+		Long: "Copy the current directory into a container and run the command there, as soon as the resources are free. " +
+			"Files that .gitignore or .ddockerignore name are left out. The command prints the job's name and returns; " +
+			"follow the job with \"ddocker jobs\".\n\n" +
+			"--each makes a sweep: one member for each combination of values, which replace {name} in the command, " +
+			"variables and mounts. --runs takes the values from a file. --nodes makes a multi-node job, in which torchrun needs no flags.",
+		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
+			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
+			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
+			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py",
+		Args:              o.NeedImage,
+		ValidArgsFunction: completion.Names(a, 1, completion.ImageNames),
+		RunE: func(c *cobra.Command, args []string) error {
+			o.TakeArguments(args)
+			if err := checkSubmit(a, c, o); err != nil {
+				return command.Refused(err)
+			}
+			if err := runSubmit(c.Context(), a, o); err != nil || !o.follow || o.dryRun {
+				return command.Refused(err)
+			}
+			return followJob(c.Context(), a, o.Name)
+		},
+	}
+	f := c.Flags()
+	f.SetInterspersed(false)
+	o.Code.Dir = "."
+	container.AddCreateFlags(a, c, &o.CreateOptions)
+	o.sweepFlags.addFlags(f)
+	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
+	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start after this `JOB` has ended, even unsuccessfully")
+	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
+	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
+	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
+	o.nodesFlags.addFlags(f)
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only check the job, and list its members and files")
+	f.StringVar(&o.list.Format, "format", "", "With --dry-run: print 'json', or use a Go template")
+	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and return the job's exit code")
+	f.BoolVarP(&o.Detach, "detach", "d", false, "Has no effect: a job always runs in the background")
+	for _, name := range []string{"wait", "detach", "cidfile", "restart", "rm"} { // a job has the first two, and refuses the others
+		f.MarkHidden(name)
+	}
+	f.Lookup("name").Usage = "Name of the job (default: based on the directory)"
+	c.RegisterFlagCompletionFunc("after", completion.Names(a, 0, jobNames))
+	c.RegisterFlagCompletionFunc("after-any", completion.Names(a, 0, jobNames))
+	return c
+}
+
+// checkSubmit refuses a command line that contradicts itself, and warns of one that is probably not meant as it reads.
+func checkSubmit(a *command.App, c *cobra.Command, o *submitOptions) error {
+	if err := o.checkNodes(c.Flags().Changed("nodes")); err != nil {
+		return err
+	}
+	if err := o.checkTimes(c.Flags().Changed("time-limit")); err != nil {
+		return err
+	}
+	if o.list.Format != "" && !o.dryRun {
+		return errors.New(`--format needs --dry-run. Without it, submit prints only the job's name: pass that to "ddocker jobs --format json"`)
+	}
+	container.WarnOfSlurmHabits(a, c, &o.CreateOptions)
+	container.WarnOfLateFlags(a, c, o.Command)
+	if c.Flags().Changed("runs") && o.runsFile == "" { // mostly from a variable that was not set
+		return errors.New("--runs is empty: name a file")
+	}
+	err := container.CheckNames(a, c, &o.CreateOptions)
+	if o.dryRun && command.IsUnreachable(err) { // the dry run says so
+		return nil
+	}
+	return err
+}
+
+// check refuses what no job can have.
+func (o *submitOptions) check() error {
+	switch h := o.Request.HostConfig; {
+	case o.Name != "" && !apiclient.JobName.MatchString(o.Name), len(o.Name) == 1 && !o.isSweep() && o.nodes == 0:
+		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.Name)
+	case o.Name != unblockWord && slices.ContainsFunc(NewJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.Name }):
+		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.Name)
+	case strings.Contains(o.Image, "{"):
+		return errors.New("all members of a job have the same image: submit a job for each image")
+	case o.retries > protocol.MaxRetries:
+		return fmt.Errorf("--retries is at most %d", protocol.MaxRetries)
+	case len(o.after)+len(o.afterAny) > protocol.MaxAfter:
+		return fmt.Errorf("--after takes at most %d jobs, including those of --after-any", protocol.MaxAfter)
+	case !h.RestartPolicy.IsNone():
+		return errors.New("a job cannot have --restart: use --retries N to restart it after a failure")
+	case h.ContainerIDFile != "":
+		return errors.New("a job cannot have --cidfile: submit prints the job's name on standard output")
+	case h.Memory > 0 && h.Memory < leastMemory:
+		return fmt.Errorf("--memory is %d bytes, and Docker needs at least 6 MB: add a unit, as in -m 32g", h.Memory)
+	case h.AutoRemove:
+		return errors.New(`a job cannot have --rm, because its containers hold the results: remove them later with "ddocker jobs rm"`)
+	}
+	return nil
+}
+
+// runSubmit makes the members of the job, and sets o.name.
+func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
+	if err := container.ReadFlags(ctx, a, &o.CreateOptions); err != nil {
+		return err
+	}
+	points, err := listPoints(a, o)
+	if err = errors.Join(err, o.check()); err != nil {
+		return err
+	}
+	tree, err := o.ScanCode(ctx, a.System)
+	if err != nil {
+		return err
+	}
+	warnOfLauncher(a, o, tree)
+	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job
+		o.Request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
+		o.Request.Config.Labels[protocol.LabelJobDirHash] = hashShort(tree.Root)
+	}
+	if o.dryRun {
+		return rehearse(ctx, a, o, points, tree)
+	}
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	missing, err := prepareJob(ctx, a, cluster, o, points, tree)
+	if err != nil {
+		return err
+	}
+	if o.mpi && len(missing) > 0 {
+		if err := prepareMPI(ctx, a, cluster, o); err != nil {
+			return err
+		}
+	}
+	if err := createMembers(ctx, a, cluster, o, missing, len(points)); err != nil {
+		return err
+	}
+	if !o.follow {
+		if len(o.after) > 0 {
+			tellIfBlocked(ctx, a, cluster, o.Name)
+		}
+		fmt.Fprintln(a.Stdout, o.Name)
+	}
+	return nil
+}
+
+// completeRequest adds what all members have, and last the hash of it all.
+func (o *submitOptions) completeRequest() {
+	config := o.Request.Config
+	o.Wait, o.Ports = true, cmp.Or(o.Ports, "0")
+	const unbuffered = "PYTHONUNBUFFERED" // without a terminal, Python's output would reach the log only at the end
+	if !slices.ContainsFunc(config.Env, func(v string) bool { return v == unbuffered || strings.HasPrefix(v, unbuffered+"=") }) {
+		config.Env = append(config.Env, unbuffered+"=1")
+	}
+	if len(o.after) > 0 {
+		config.Labels[protocol.LabelJobAfter] = strings.Join(o.after, ",")
+	}
+	if len(o.afterAny) > 0 {
+		config.Labels[protocol.LabelJobAfterAny] = strings.Join(o.afterAny, ",")
+	}
+	if o.retries > 0 {
+		config.Labels[protocol.LabelJobRetries] = fmt.Sprint(o.retries)
+	}
+	if o.parallel > 0 {
+		config.Labels[protocol.LabelJobParallel] = fmt.Sprint(min(o.parallel, protocol.MaxMembers))
+	}
+	if o.timeLimit != "" {
+		config.Labels[protocol.LabelJobTimeLimit] = o.timeLimit
+	}
+	o.nodesFlags.labels(config.Labels)
+	public := o.CreateRequest()
+	public.Name, public.Config.Env = "", slices.DeleteFunc(slices.Clone(config.Env), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return slices.Contains(o.secretNames(), name)
+	})
+	submitted := []any{public, o.each}
+	if o.runs != nil {
+		submitted = append(submitted, o.runs)
+	}
+	config.Labels[protocol.LabelSubmit] = hashShort(submitted...)
+}
+
+func (o *submitOptions) secretNames() []string {
+	return strings.Split(o.Request.Config.Labels[protocol.LabelSecrets], ",")
+}
+
+// hashShort returns eight hexadecimal digits that stand for the values.
+func hashShort(values ...any) string {
+	hash := sha256.New()
+	json.NewEncoder(hash).Encode(values) // cannot fail: they are strings and requests
+	return fmt.Sprintf("%x", hash.Sum(nil)[:4])
+}
+
+func (o *submitOptions) memberRequest(p batch.Point) client.ContainerCreateOptions {
+	request := o.CreateRequest()
+	request.Name = o.memberName(p)
+	request.Config, request.HostConfig = o.template().Fill(p)
+	labels := request.Config.Labels
+	if labels[protocol.LabelJob] = o.Name; p.Index > 0 {
+		labels[protocol.LabelJobIndex], labels[protocol.LabelJobValues] = strconv.Itoa(p.Index), p.String()
+	}
+	return request
+}

@@ -1,0 +1,78 @@
+package job
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/container"
+	"ddocker/cli/command/image"
+	"ddocker/cli/command/job/batch"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+)
+
+// createMembers makes a member for each point, and stops at the first failure. Those that were made stay. Size is the
+// number of members that the job is to have.
+func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions, points []batch.Point, size int) error {
+	if len(points) == 0 {
+		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.Name)
+		return nil
+	}
+	var mu sync.Mutex // guards the five below, and standard error
+	mayLackVolumes := false
+	made, waiting, warned, shown := 0, 0, false, console.IsTerminal(a.Stderr) && len(points) > apiclient.AtOnce
+	create := func(ctx context.Context, p batch.Point) error {
+		created, err := container.Create(ctx, cluster, o.memberRequest(p))
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if made++; made == 1 { // the others have the same, but for the one about the share
+			container.PassWarnings(a, created)
+			mayLackVolumes = len(created.Warnings) > 0
+		} else if !warned {
+			a.PassWarning(created.Header)
+		}
+		warned = warned || created.Header.Get(protocol.HeaderWarning) != ""
+		if created.Waits {
+			waiting++
+		}
+		if shown {
+			fmt.Fprintf(console.Raw(a.Stderr), "%d of %d\r", made, len(points))
+		}
+		return nil
+	}
+	// The first goes alone: it may need a pull, and what is wrong with it is wrong with all.
+	if err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() error { return create(ctx, points[0]) }); err != nil {
+		return err
+	}
+	group, rest := errgroup.WithContext(ctx)
+	group.SetLimit(apiclient.AtOnce)
+	for _, p := range points[1:] {
+		group.Go(func() error { return create(rest, p) })
+	}
+	err := group.Wait()
+	switch before := size - len(points); {
+	case err != nil:
+		fmt.Fprintf(a.Stderr, "Job %[1]s has %[2]d of its %[3]d members. To add the others, repeat the command with --name %[1]s. To stop the job, run \"ddocker jobs stop %[1]s\".\n", o.Name, before+made, size)
+	case o.nodes > 0:
+		tellGang(ctx, a, cluster, o.Name)
+	case before > 0:
+		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Added the others: %d running, %d queued.\n", o.Name, before, size, made-waiting, waiting)
+	case size > 1:
+		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d running, %d queued.\n", o.Name, size, made-waiting, waiting)
+	case waiting > 0:
+		fmt.Fprintf(a.Stderr, "Job %[1]s is queued: \"ddocker why %[2]s\" says why.\n", o.Name, protocol.MemberName(o.Name, points[0].Index))
+	case mayLackVolumes && cluster.AwaitsVolumes(ctx, protocol.MemberName(o.Name, points[0].Index)):
+		fmt.Fprintf(a.Stderr, "Job %s starts when its volumes have arrived.\n", o.Name)
+	default:
+		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.Name)
+	}
+	return err
+}

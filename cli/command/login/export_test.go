@@ -1,0 +1,5 @@
+package login
+
+const LoginLimit = loginLimit
+
+var IsFile = isFile

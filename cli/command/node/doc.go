@@ -1,0 +1,2 @@
+// Package node has the commands for hosts and their GPUs: nodes, node, smi, token and leave.
+package node

@@ -1,0 +1,343 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/container/moves"
+	"ddocker/cli/console"
+	"ddocker/cli/queuetext"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+const (
+	// drainPoll is how often a drain is asked how far it has come.
+	drainPoll = time.Second
+	// drainPatience is how long the agent, or a drained host, may be silent while the command waits.
+	drainPatience = time.Minute
+	// shownNames is how many names a sentence about a drain has.
+	shownNames = 50
+)
+
+type drainOptions struct {
+	move, detach, cancel, timed bool
+	by                          string
+	format                      table.AnswerFormat
+}
+
+func newNodeDrain(a *command.App) *cobra.Command {
+	var o drainOptions
+	c := &cobra.Command{
+		Use:   "drain [OPTIONS] NAME [NAME...]",
+		Short: "Stop placing containers on hosts, and optionally move theirs away",
+		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere.\n\n" +
+			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. The owners of running containers get a notice. " +
+			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
+			"The command waits until the hosts are empty. It fails, with a list, if a container or volume cannot move, or a container does not restart.\n\n" +
+			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
+			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
+		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
+		Args:              syntax.Arguments(1, -1),
+		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
+		RunE: func(c *cobra.Command, hosts []string) error {
+			switch o.timed = c.Flags().Changed("by"); {
+			case o.move && o.cancel:
+				return command.ExitError{Code: 125, Err: errors.New("give either --move or --cancel")}
+			case !o.move && (o.timed || o.detach):
+				return command.ExitError{Code: 125, Err: errors.New("--by and --detach need --move")}
+			case !o.move && o.format != "":
+				return command.ExitError{Code: 125, Err: errors.New("--format needs --move")}
+			case o.cancel:
+				return a.EachDone(c.Context(), hosts, http.MethodDelete, protocol.PathEvacuation)
+			case o.move:
+				return evacuate(c.Context(), a, hosts, o)
+			}
+			return a.EachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain)
+		},
+	}
+	c.Flags().BoolVar(&o.move, "move", false, "Move the containers and idle volumes to other hosts")
+	c.Flags().StringVar(&o.by, "by", "", "When to stop and move running containers: 18:00, 2h, a date, now or never")
+	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Do not wait for the moves")
+	c.Flags().BoolVar(&o.cancel, "cancel", false, "Stop moving containers; the hosts stay drained")
+	o.format.Flag(c)
+	return c
+}
+
+func evacuationPath(host string) string {
+	return protocol.FillPath(protocol.PathEvacuation, url.PathEscape(host))
+}
+
+func evacuate(ctx context.Context, a *command.App, hosts []string, o drainOptions) error {
+	print, err := o.format.Printer(a.Stdout)
+	if err != nil {
+		return err
+	}
+	if o.format != "" { // the sentences are progress then
+		aside := *a
+		aside.Stdout, a = a.Stderr, &aside
+	}
+	now, query, hasPassed := time.Now(), url.Values{}, false
+	if o.timed {
+		due, err := syntax.ParseDeadline(o.by, now)
+		if err != nil {
+			return command.ExitError{Code: 125, Err: err}
+		}
+		if query = (url.Values{"by": {protocol.Never}, "typed": {o.by}}); !due.IsZero() {
+			query.Set("by", due.Format(time.RFC3339))
+			hasPassed = due.Before(now)
+		}
+	}
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	if hasPassed {
+		if err := checkRepeated(ctx, cluster, hosts, o.by); err != nil {
+			return err
+		}
+	}
+	for _, host := range hosts[1:] { // so that nothing moves from one of them to the next
+		if _, err := cluster.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNodeDrain, url.PathEscape(host)), nil, nil); err != nil {
+			return err
+		}
+	}
+	all := make([]protocol.Evacuation, len(hosts))
+	for i, host := range hosts {
+		if err := cluster.Decode(ctx, http.MethodPost, evacuationPath(host), query, &all[i]); err != nil {
+			return err
+		}
+		if all[i].Order != nil {
+			fmt.Fprintln(a.Stdout, announceOrder(host, all[i].Order, time.Now()))
+		}
+	}
+	if !o.detach {
+		err = followDrains(ctx, a, cluster, all)
+	}
+	if o.format != "" {
+		for i := range all {
+			err = cmp.Or(print(newDrainRow(&all[i])), err)
+		}
+	}
+	return err
+}
+
+// drainRow is the state of one host's drain, as --format sees it.
+type drainRow struct {
+	Host                string
+	IsDone, IsReachable bool
+	DueTime             time.Time `json:",omitzero"`
+	Containers          []protocol.Evacuee
+	IdleVolumes         []protocol.Evacuee   `json:",omitempty"`
+	Volumes, Backups    []protocol.Belonging `json:",omitempty"`
+}
+
+func newDrainRow(e *protocol.Evacuation) drainRow {
+	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Volumes: e.Volumes, Backups: e.Backups}
+	if e.Order != nil {
+		row.DueTime = e.Order.Due
+		row.IsDone = !slices.ContainsFunc(listEvacuees(e), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+	}
+	return row
+}
+
+// listEvacuees returns the containers of a drain, and its volumes under names such as "volume home".
+func listEvacuees(e *protocol.Evacuation) []protocol.Evacuee {
+	all := slices.Clone(e.Containers)
+	for _, v := range e.IdleVolumes {
+		v.Name = "volume " + moves.ShortenVolume(v.Name)
+		all = append(all, v)
+	}
+	return all
+}
+
+// checkRepeated returns an error unless the hosts have this deadline already. A slip in a date must stop nothing.
+func checkRepeated(ctx context.Context, c *apiclient.Connection, hosts []string, typed string) error {
+	for _, host := range hosts {
+		var e protocol.Evacuation
+		if err := c.Get(ctx, evacuationPath(host), nil, &e); err != nil {
+			return err
+		}
+		if e.Order == nil || e.Order.Typed != typed {
+			return command.ExitError{Code: 125, Err: fmt.Errorf("--by %q is in the past: give a later time, or now", typed)}
+		}
+	}
+	return nil
+}
+
+func announceOrder(host string, o *protocol.DrainOrder, now time.Time) string {
+	if !o.Due.After(now) {
+		return host + " is drained, and " + queuetext.Plain.DescribeOrder(o, now) + "."
+	}
+	return fmt.Sprintf("%s is drained, and its containers will move. Running containers will be stopped and moved on %s, in %s.",
+		host, o.Due.In(now.Location()).Format("Mon 2 Jan at 15:04 MST"), strings.ToLower(units.HumanDuration(o.Due.Sub(now))))
+}
+
+// followDrains prints what happens to each container, until all have moved or cannot.
+func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connection, all []protocol.Evacuation) error {
+	said, heard := map[string]string{}, time.Now()
+	for {
+		var trouble error
+		waits := false
+		for i := range all {
+			switch e := &all[i]; {
+			case e.Order == nil:
+				return fmt.Errorf("the drain of host %s was cancelled", e.Host)
+			case e.IsUnderWay():
+				if waits = true; e.Silent {
+					trouble = fmt.Errorf("host %s does not answer: its containers will move when the host is back", e.Host)
+				}
+			}
+		}
+		for i := range all {
+			printEvacuees(a, &all[i], said, waits)
+		}
+		if !waits {
+			return concludeDrains(a, all)
+		}
+		select {
+		case <-time.After(drainPoll):
+		case <-ctx.Done():
+			fmt.Fprintf(a.Stderr, "The drain continues. Run the command again to follow it, or end it with \"ddocker node drain --cancel %s\".\n", all[0].Host)
+			return ctx.Err()
+		}
+		for i := range all {
+			var next protocol.Evacuation
+			err := cluster.Get(ctx, evacuationPath(all[i].Host), nil, &next)
+			if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status < http.StatusInternalServerError {
+				return err
+			} else if err != nil {
+				trouble = err
+			} else {
+				all[i] = next
+			}
+		}
+		if trouble == nil {
+			heard = time.Now()
+		} else if time.Since(heard) > drainPatience {
+			return trouble
+		}
+	}
+}
+
+// printEvacuees prints a line for each container and volume with news. Said has the last words about each.
+func printEvacuees(a *command.App, e *protocol.Evacuation, said map[string]string, waits bool) {
+	for _, c := range listEvacuees(e) {
+		var news string
+		switch c.State {
+		case protocol.EvacueeRuns:
+			news = "is running, and " + queuetext.DescribeEviction(&protocol.Eviction{Due: e.Order.Due}, time.Now())
+		case protocol.EvacueeMoves:
+			news = "is moving to " + c.To
+		case protocol.EvacueeMoved:
+			if news = "has moved to " + c.To; c.Why != "" {
+				news += ", but did not start again: " + c.Why
+			}
+		case protocol.EvacueeRetried:
+			news = "will be retried: " + c.Why
+		case protocol.EvacueeStays:
+			if waits { // otherwise the list follows at once
+				news = "stays on " + e.Host + ": " + c.Why
+			}
+		}
+		key := e.Host + "/" + c.Name
+		if c.State == protocol.EvacueeMoves && said[key] == "has moved to "+c.To { // its start is being watched
+			continue
+		}
+		if news != "" && news != said[key] {
+			said[key] = news
+			fmt.Fprintln(a.Stdout, console.OneLine(queuetext.NameContainer(c.Name, c.User)+" "+news))
+		}
+	}
+}
+
+// concludeDrains says what is left on the hosts. It fails if that is a container or a volume that could move, or if a container has not started again.
+func concludeDrains(a *command.App, all []protocol.Evacuation) error {
+	type row struct{ Name, User, Host, Reason string }
+	var rows []row
+	var unstarted []string
+	volumes := 0
+	for _, e := range all {
+		before := len(rows)
+		var old []protocol.Belonging
+		for _, c := range e.Containers {
+			if c.Old {
+				old = append(old, protocol.Belonging{Name: c.Name, User: c.User})
+			} else if c.State == protocol.EvacueeStays {
+				rows = append(rows, row{c.Name, table.Dash(c.User), e.Host, c.Why})
+			} else if c.Why != "" {
+				unstarted = append(unstarted, c.Name)
+			}
+		}
+		if len(rows) == before && len(old) == 0 {
+			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
+		}
+		unused := e.Volumes
+		for _, v := range e.IdleVolumes {
+			if v.State == protocol.EvacueeStays {
+				rows, volumes = append(rows, row{"volume " + moves.ShortenVolume(v.Name), table.Dash(v.User), e.Host, v.Why}), volumes+1
+				unused = slices.DeleteFunc(slices.Clone(unused), func(b protocol.Belonging) bool { return b.Name == v.Name })
+			}
+		}
+		printBelongings(a, old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
+		printBelongings(a, unused, "Volumes that stay on "+e.Host, "They keep their files.")
+		printBelongings(a, e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".`)
+	}
+	var failure error
+	if len(unstarted) > 0 {
+		failure = fmt.Errorf(`these containers moved but did not restart: %s. To retry, run "ddocker start %s"`, joinFew(unstarted), unstarted[0])
+	}
+	if len(rows) == 0 {
+		return failure
+	}
+	if failure != nil {
+		a.Complain(failure)
+	}
+	t := table.Layout{Columns: "{{.Name}}\t{{.User}}\t{{.Host}}\t{{.Reason}}", Titles: table.Titles{"Name": "CANNOT GO", "User": "USER", "Host": "HOST", "Reason": "REASON"}}
+	t.Screen = []table.Column{{Title: "CANNOT MOVE", Cell: "{{.Name}}"}, {Title: "USER", Cell: "{{.User}}"}, {Title: "HOST", Cell: "{{.Host}}"}, {Title: "REASON", Cell: "{{.Reason}}", Prose: true}}
+	if err := table.Write(a.Stdout, t, table.Listing{}, rows); err != nil {
+		return err
+	}
+	if volumes == len(rows) {
+		return fmt.Errorf("%s cannot move. The files are safe on the host. To retry now, run the command again", console.Count(volumes, "volume"))
+	}
+	what := console.Count(len(rows)-volumes, "container")
+	if volumes > 0 {
+		what += " and " + console.Count(volumes, "volume")
+	}
+	return fmt.Errorf("%s cannot move. The files are safe on the host: before you update the machine, stop what is left, and start it afterwards. "+
+		"A stop deletes a container that runs with --rm, so ask its owner first. "+
+		"The drain continues, and moves a container as soon as that is possible. To retry now, run the command again", what)
+}
+
+// printBelongings prints a line about a list that is not empty.
+func printBelongings(a *command.App, list []protocol.Belonging, before, after string) {
+	var names []string
+	for _, one := range list {
+		names = append(names, queuetext.NameContainer(moves.ShortenVolume(one.Name), one.User))
+	}
+	if len(names) > 0 {
+		fmt.Fprintln(a.Stdout, console.OneLine(before+": "+joinFew(names)+". "+after))
+	}
+}
+
+func joinFew(names []string) string {
+	if more := len(names) - shownNames; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shownNames], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,66 @@
+package node_test
+
+import (
+	"net/http"
+	"testing"
+
+	"ddocker/cli/clitest"
+)
+
+func TestADrainIsFollowedUntilAllHaveMovedOrCannot(t *testing.T) {
+	t.Parallel()
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[
+		{"Name":"nb","User":"bob","State":"runs"},{"Name":"old","User":"bob","State":"moved","To":"h2"},{"Name":"db","User":"eve","State":"next"}]}`)
+	g.Answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[
+		{"Name":"nb","User":"bob","State":"moved","To":"h3"},{"Name":"old","User":"bob","State":"moved","To":"h2"},{"Name":"db","User":"eve","State":"stays","Why":"it is \u001btied"}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 1, `h1 is drained, and its containers move when they have stopped.
+nb (bob) is running, and moves when stopped
+old (bob) has moved to h2
+nb (bob) has moved to h3
+CANNOT GO   USER   HOST   REASON
+db          eve    h1     it is ?tied
+`, "1 container cannot move. The files are safe on the host")
+}
+
+func TestADrainIsCompleteWithoutAContainerThatWasGivenUp(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Containers":[{"Name":"db-on-h1","User":"eve","State":"stays","Why":"tied","Old":true}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 0, `h1 is drained, and its containers move when they have stopped.
+Containers that were given up or replaced stay on h1: db-on-h1 (eve). They are stopped, and keep their files.
+`)
+}
+
+func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Volumes":[{"Name":"sets","User":"bob"},{"Name":"plain"}],"Backups":[{"Name":"db","User":"eve"}],
+		"Containers":[{"Name":"nb","User":"bob","State":"moved","To":"h2","Why":"no such device\nh2 has no containers left."}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 1, `h1 is drained, and its containers move when they have stopped.
+nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
+h1 has no containers left.
+Volumes that stay on h1: sets (bob), plain. They keep their files.
+Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".
+`, `moved but did not restart: nb. To retry, run "ddocker start nb"`)
+}
+
+func TestTheFlagsOfADrain(t *testing.T) {
+	g := clitest.NewAgent(t)
+	const empty = `{"Host":"h1","Order":{"By":"ann","Due":"2020-01-01T18:00:00Z","Typed":"2020-01-01 18:00"}}`
+	g.Answers("/ddocker/nodes/h1/evacuation", http.StatusOK, empty)
+	for words, flags := range map[string][]string{
+		"need --move": {"--by", "2h"}, "either": {"--move", "--cancel"}, "write it like 18:00": {"--move", "--by", "18"},
+		"is in the past": {"--move", "--by", "2020-01-02 18:00"}, "invalid --by": {"--move", "--by", ""},
+	} {
+		g.Runs(t, "", append([]string{"node", "drain", "h1"}, flags...)...).Wants(t, 125, "", words)
+	}
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Fatalf("refused commands have sent %q", changes)
+	}
+	const drained = "h1 is drained, and its containers move, including the running ones.\n"
+	g.Runs(t, "", "node", "drain", "h1", "--move", "--by", "2020-01-01 18:00").Wants(t, 0, drained+"h1 has no containers left.\n")
+	g.Runs(t, "", "node", "drain", "h1", "--move", "--by", "never", "-d").Wants(t, 0, drained)
+	g.Runs(t, "", "node", "drain", "h1", "--cancel").Wants(t, 0, "h1\n")
+	if !g.Received("POST /ddocker/nodes/h1/evacuation?by=never&typed=never") || !g.Received("DELETE /ddocker/nodes/h1/evacuation") {
+		t.Errorf("sent %q", g.Changes())
+	}
+}

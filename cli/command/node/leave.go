@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
+	"ddocker/protocol"
+)
+
+// NewLeave returns the command "ddocker leave".
+func NewLeave(a *command.App) *cobra.Command {
+	force := false
+	c := &cobra.Command{
+		Use:   "leave [OPTIONS]",
+		Short: "Permanently remove this host from the cluster",
+		Long: "Permanently remove this host, or the host named with -H, from the cluster.\n\n" +
+			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. Docker is not touched.\n\n" +
+			"The command fails while the host has containers: move them first with \"ddocker node drain HOST --move\". " +
+			"With --force they keep running outside the cluster, and are listed as lost. " +
+			"If the host joins again, its containers, volumes, networks and images return to their owners.",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, _ []string) error { return runLeave(c.Context(), a, force) },
+	}
+	c.Flags().BoolVarP(&force, "force", "f", false, "Leave even with containers; they keep running outside the cluster")
+	return c
+}
+
+func runLeave(ctx context.Context, a *command.App, force bool) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	var d protocol.Departure
+	if err := cluster.Get(ctx, protocol.PathLeave, nil, &d); err != nil {
+		return err
+	}
+	printDeparture(a, d)
+	if err := cluster.Decode(ctx, http.MethodPost, protocol.PathLeave, apiclient.Forced(force), &d); err != nil {
+		return err
+	}
+	for _, warning := range d.Warnings {
+		a.Warn(console.OneLine(warning))
+	}
+	fmt.Fprintln(a.Stdout, d.Node)
+	return nil
+}
+
+func newNodeRm(a *command.App) *cobra.Command {
+	force := false
+	c := &cobra.Command{
+		Use:   "rm [OPTIONS] NAME [NAME...]",
+		Short: "Remove lost hosts from the cluster",
+		Long: "Remove hosts that will not come back from the cluster.\n\n" +
+			"Their containers are listed as lost, and the names, ports and GPUs of those containers are released. " +
+			"A container with --failover starts on its standby host at once. \"ddocker start --from-backup\" restores a container that has a backup. " +
+			"\"ddocker rm\" and \"docker compose down\" remove a container from the list, and keep its backup. " +
+			"The names of lost volumes stay taken until you run \"ddocker volume rm\".\n\n" +
+			"Users need not wait for this command: they can give up a container on a dead host with \"ddocker rm -f\".\n\n" +
+			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force.",
+		Example:           "  ddocker node rm HOST",
+		Args:              syntax.Arguments(1, -1),
+		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
+		RunE:              func(c *cobra.Command, args []string) error { return nodeRm(c.Context(), a, force, args) },
+	}
+	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove hosts that are up: their containers keep running outside the cluster")
+	return c
+}
+
+func nodeRm(ctx context.Context, a *command.App, force bool, names []string) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	return a.Each(ctx, names, func(name string) error {
+		var d protocol.Departure
+		if err := cluster.Decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), apiclient.Forced(force), &d); err != nil {
+			return err
+		}
+		printDeparture(a, d)
+		fmt.Fprintln(a.Stdout, name)
+		return nil
+	})
+}
+
+// printDeparture lists what the cluster loses when the host leaves.
+func printDeparture(a *command.App, d protocol.Departure) {
+	var containers []string
+	for _, c := range d.Containers {
+		if !slices.Contains(d.Copied, c.Name) {
+			containers = append(containers, c.Name)
+		}
+	}
+	if len(d.Copied) > 0 {
+		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, strings.Join(d.Copied, ", "))
+	}
+	volumes := slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool { return slices.Contains(d.CopiedVolumes, name) })
+	if len(d.CopiedVolumes) > 0 {
+		fmt.Fprintf(a.Stderr, "Volumes on %s with a backup on another host, for \"ddocker volume restore NAME\": %s\n", d.Node, strings.Join(d.CopiedVolumes, ", "))
+	}
+	for _, of := range []struct {
+		what  string
+		names []string
+	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
+		if len(of.names) > 0 {
+			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, console.OneLine(strings.Join(of.names, ", ")))
+		}
+	}
+}

@@ -1,0 +1,256 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/queuetext"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// Row is one node, as templates and --format json see it.
+type Row struct {
+	Address    string
+	CUDA       string
+	Cards      []protocol.NodeCard
+	Containers string
+	Cores      string
+	Driver     string
+	Engine     string
+	GPUs       string
+	ID         string
+	Memory     string
+	Name       string
+	Reason     string
+	Role       string
+	Shares     string `json:",omitempty"`
+	State      string
+	Store      string
+	Version    string
+
+	IsAlive                           bool
+	ContainerCount                    int
+	CoresFree                         float64
+	CoresTotal, GPUsFree, GPUsTotal   int
+	GPUsShared                        int `json:",omitempty"`
+	MemoryFreeBytes, MemoryTotalBytes int64
+	Labels                            map[string]string
+}
+
+// NewNodes returns the command "ddocker nodes".
+func NewNodes(a *command.App) *cobra.Command {
+	l, verbose := &table.Listing{}, false
+	c := &cobra.Command{
+		Use:   "nodes [OPTIONS]",
+		Short: "List the hosts of the cluster",
+		Long: "List the hosts of the cluster. Cores, memory and GPUs are shown as free/total.\n\n" +
+			"REASON says why a host takes no new containers, or why one of its GPUs is unavailable.\n" +
+			"With --verbose, STORE says how ddocker reads images from the host's Docker Engine, DRIVER\n" +
+			"is the version of NVIDIA's driver, and CUDA the newest CUDA that the driver supports. SHARES\n" +
+			"says whether shares of a GPU are enforced or watched, and what each GPU has free for them.\n\n" +
+			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"Templates for --format can use the fields that --format json shows, such as .Name .State\n" +
+			".GPUsFree .CoresFree .Version.",
+		Example: "  ddocker nodes\n" +
+			"  ddocker nvidia-smi $(ddocker nodes -q)",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, _ []string) error { return runNodes(c.Context(), a, *l, verbose) },
+	}
+	c.Flags().BoolVar(&verbose, "verbose", false, "Also show each host's image store, GPU driver and shares")
+	l.Flags(c, "Only display names")
+	l.TruncFlag(c)
+	return c
+}
+
+func runNodes(ctx context.Context, a *command.App, l table.Listing, verbose bool) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	nodes, err := cluster.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	rows, reasons := make([]Row, len(nodes)), ""
+	at := map[string]string{} // names by address
+	for i, n := range nodes {
+		if other := at[n.Address]; other != "" && n.Address != "" && n.Reason == "" {
+			n.Reason = "has the same address as " + other + ": start its agent with --advertise and an address of its own"
+		}
+		at[n.Address] = n.Name
+		rows[i] = NewRow(n, l.Words(a.Stdout))
+		reasons += rows[i].Reason
+	}
+	t := nodeTable()
+	if reasons != "" {
+		t.Columns += "\t{{.Reason}}"
+	}
+	if verbose {
+		t.Screen = slices.Insert(t.Screen, len(t.Screen)-1,
+			table.Column{Title: "STORE", Cell: "{{.Store}}", Cut: 20, Drop: 1},
+			table.Column{Title: "DRIVER", Cell: "{{.Driver}}", Optional: true, Drop: 1},
+			table.Column{Title: "CUDA", Cell: "{{.CUDA}}", Optional: true, Drop: 1})
+		t.Columns += "\t{{.Store}}"
+		if slices.ContainsFunc(nodes, func(n protocol.Node) bool { return n.Driver != "" }) {
+			t.Columns += "\t{{.Driver}}\t{{.CUDA}}"
+		}
+		if slices.ContainsFunc(rows, func(r Row) bool { return r.Shares != "" }) {
+			t.Columns += "\t{{or .Shares \"-\"}}"
+			t.Screen[len(t.Screen)-1] = table.Column{Title: "SHARES AND REASON", Cell: "{{.Shares}}{{if and .Shares .Reason}}; {{end}}{{.Reason}}", Prose: true}
+		}
+	}
+	return table.Write(a.Stdout, t, l, rows)
+}
+
+func nodeTable() table.Layout {
+	return table.Layout{
+		Columns: "{{.Name}}\t{{.Address}}\t{{.State}}\t{{.Role}}\t{{.Cores}}\t{{.Memory}}\t{{.GPUs}}",
+		Quiet:   "{{.Name}}",
+		Screen: []table.Column{
+			{Title: "NAME", Cell: "{{.Name}}"},
+			{Title: "ADDRESS", Cell: "{{.Address}}", Drop: 6},
+			{Title: "STATE", Cell: "{{.State}}"},
+			{Title: "ROLE", Cell: "{{.Role}}", Drop: 5},
+			{Title: "FREE CORES", Cell: "{{.Cores}}", Drop: 3},
+			{Title: "FREE MEMORY", Cell: "{{.Memory}}", Drop: 4},
+			{Title: "FREE GPUS", Cell: "{{.GPUs}}", Optional: true, Drop: 2},
+			{Title: "REASON", Cell: "{{.Reason}}", Optional: true, Prose: true},
+		},
+		Titles: table.Titles{
+			"Address": "ADDRESS", "Cards": "CARDS", "Containers": "CONTAINERS", "Cores": "CORES", "Engine": "ENGINE",
+			"GPUs": "GPUS", "ID": "ID", "Memory": "MEMORY", "Name": "NAME", "Reason": "REASON",
+			"Role": "ROLE", "Shares": "SHARES", "State": "STATE", "Store": "STORE", "Driver": "DRIVER", "CUDA": "CUDA", "Version": "VERSION",
+		},
+	}
+}
+
+// NewRow returns the node's row; resources are written as free/total.
+func NewRow(n protocol.Node, w queuetext.Words) Row {
+	row := Row{
+		Address:    n.Address,
+		Cards:      n.GPUs,
+		Containers: strconv.Itoa(n.Containers),
+		Cores:      strconv.FormatFloat(table.Cores(n.FreeMilliCPU), 'f', -1, 64) + "/" + strconv.Itoa(n.Cores),
+		CUDA:       table.Dash(n.CUDA),
+		Driver:     table.Dash(n.Driver),
+		Engine:     n.Engine,
+		GPUs:       countModels(n),
+		ID:         n.ID,
+		Memory:     units.BytesSize(float64(n.FreeMemory)) + "/" + units.BytesSize(float64(n.Memory)),
+		Name:       n.Name,
+		Reason:     explainClosed(n, w),
+		Role:       n.Role,
+		Shares:     describeSharing(n.GPUs),
+		State:      n.State,
+		Store:      n.Store,
+		Version:    n.Version,
+
+		IsAlive: n.State == "alive", ContainerCount: n.Containers, CoresFree: table.Cores(n.FreeMilliCPU), CoresTotal: n.Cores,
+		GPUsTotal: len(n.GPUs), MemoryFreeBytes: n.FreeMemory, MemoryTotalBytes: n.Memory, Labels: n.Labels,
+	}
+	for _, card := range n.GPUs {
+		if card.Free {
+			row.GPUsFree++
+		} else if card.Shared > 0 {
+			row.GPUsShared++
+		}
+	}
+	if w == queuetext.Plain && row.GPUsShared > 0 {
+		row.GPUs += fmt.Sprintf(" (%d shared)", row.GPUsShared)
+	}
+	if w == queuetext.Plain {
+		row.Memory, row.GPUs = table.BriefMemory(n.FreeMemory, n.Memory), strings.ReplaceAll(row.GPUs, "GeForce ", "")
+	}
+	if w == queuetext.Plain && n.State == "down" { // nothing is free there, whatever its containers hold
+		row.Cores, row.Memory = "-", "-"
+		if len(n.GPUs) > 0 {
+			row.GPUs = fmt.Sprintf("%d down", len(n.GPUs))
+		}
+	}
+	return row
+}
+
+// countModels counts the free cards and all cards of each model: "1/2 TITAN Xp, 0/1 A100-SXM4-80GB".
+func countModels(n protocol.Node) string {
+	var models []string
+	free, all := map[string]int{}, map[string]int{}
+	for _, card := range n.GPUs {
+		model := cmp.Or(strings.TrimPrefix(card.Model, "NVIDIA "), "GPU")
+		if all[model]++; all[model] == 1 {
+			models = append(models, model)
+		}
+		if card.Free {
+			free[model]++
+		}
+	}
+	for i, model := range models {
+		models[i] = fmt.Sprintf("%d/%d %s", free[model], all[model], model)
+	}
+	return table.Dash(strings.Join(models, ", "))
+}
+
+// describeSharing says how the GPUs take shares, equal ones together: "GPU 0,1 watched: 3.5, 11.5 GiB free; GPU 2 none: ...".
+func describeSharing(cards []protocol.NodeCard) string {
+	var kinds []string
+	indexes, free := map[string][]string{}, map[string][]string{}
+	for _, card := range cards {
+		kind := card.Sharing
+		if card.WhyUnshared != "" {
+			kind = "none: " + card.WhyUnshared
+		} else if card.Reserved {
+			kind += ", reserved for a queued container"
+		}
+		if indexes[kind] = append(indexes[kind], card.Index); len(indexes[kind]) == 1 {
+			kinds = append(kinds, kind)
+		}
+		if card.Sharing != "" {
+			free[kind] = append(free[kind], protocol.FormatGiB(card.FreeForShares))
+		}
+	}
+	for i, kind := range kinds {
+		if len(kinds) > 1 {
+			kinds[i] = "GPU " + strings.Join(indexes[kind], ",") + " " + kind
+		}
+		if len(free[kind]) > 0 {
+			kinds[i] += ": " + strings.Join(free[kind], ", ") + " GiB free"
+		}
+	}
+	return strings.Join(kinds, "; ")
+}
+
+// explainClosed explains why the host, or any of its cards, takes no new containers.
+func explainClosed(n protocol.Node, w queuetext.Words) string {
+	var reasons []string
+	if n.Reason != "" {
+		reasons = append(reasons, n.Reason)
+	}
+	if n.Order != nil {
+		reasons = append(reasons, w.DescribeOrder(n.Order, time.Now()))
+	}
+	differs := func(card protocol.NodeCard) bool { return card.Closed != n.GPUs[0].Closed }
+	if w == queuetext.Plain && len(n.GPUs) > 1 && n.GPUs[0].Closed != "" && !slices.ContainsFunc(n.GPUs, differs) {
+		return strings.Join(append(reasons, "all GPUs "+n.GPUs[0].Closed), "; ")
+	}
+	for _, card := range n.GPUs {
+		if card.Closed != "" {
+			name := card.UUID // without an index, the UUID still tells which card it is
+			if card.Index != "" {
+				name = "GPU " + card.Index
+			}
+			reasons = append(reasons, name+" "+card.Closed)
+		}
+	}
+	return strings.Join(reasons, "; ")
+}

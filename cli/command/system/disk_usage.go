@@ -1,0 +1,197 @@
+package system
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command/formatter"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/command/usage"
+	"ddocker/cli/console"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// diskRow is a row of the table by owner and host.
+type diskRow struct {
+	Host, Owner                                                                                      string
+	Containers, Logs, Volumes, Images, BuildCache, Backups, Total                                    string
+	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, BackupsBytes, TotalBytes int64
+	MissingHosts                                                                                     []string `json:",omitempty"` // whose bytes are not counted, the same in each row
+}
+
+// ExtendDiskUsage adds the bytes of each owner and host to docker's "system df".
+func ExtendDiskUsage(a *command.App, c *cobra.Command) {
+	var by []string
+	c.Short = "Show disk usage, also by owner and host"
+	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs. " +
+		"With --by, show only the second table. With --format but no --by, show only docker's totals.\n\n" +
+		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total, " +
+		"and each size as a number, such as .LogsBytes."
+	c.Example = "  ddocker system df\n  ddocker system df --by owner --format '{{.Owner}} {{.TotalBytes}}'"
+	c.Flags().StringSliceVar(&by, "by", nil, "Group by owner, host or owner,host")
+	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"owner", "host"}, cobra.ShellCompDirectiveNoFileComp))
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		verbose, _ := c.Flags().GetBool("verbose") // docker has defined both
+		format, _ := c.Flags().GetString("format")
+		for i, word := range by {
+			if by[i] = strings.ToLower(strings.TrimSpace(word)); by[i] != "owner" && by[i] != "host" {
+				return fmt.Errorf("invalid --by %q: use owner, host or owner,host", word)
+			}
+		}
+		return diskUsage(c.Context(), a, verbose, format, by)
+	}
+}
+
+func diskUsage(ctx context.Context, a *command.App, verbose bool, format string, by []string) error {
+	used, owned, err := askDiskUsage(ctx, a, verbose)
+	if err != nil {
+		return err
+	}
+	const older = "the agent is an older ddocker or a plain Docker Engine, which does not report disk usage by owner: upgrade it, or ask another host with -H"
+	switch {
+	case owned != nil:
+		for _, m := range owned.Missing {
+			fmt.Fprintf(a.Stderr, "WARNING: sums may be too small: host %s %s\n", console.OneLine(m.Host), console.OneLine(m.Why))
+		}
+	case len(by) > 0:
+		return fmt.Errorf("--by: %s", older)
+	case format == "":
+		fmt.Fprintln(a.Stderr, "WARNING: "+older)
+	}
+	if len(by) > 0 {
+		return writeDisks(a, owned, by, format)
+	}
+	sums := formatter.DiskUsageContext{
+		Context: formatter.Context{Output: a.Stdout, Format: formatter.NewDiskUsageFormat(cmp.Or(format, formatter.TableFormatKey), verbose)},
+		Verbose: verbose, ImageDiskUsage: used.Images, BuildCacheDiskUsage: used.BuildCache, ContainerDiskUsage: used.Containers, VolumeDiskUsage: used.Volumes,
+	}
+	if err := sums.Write(); err != nil || format != "" || owned == nil {
+		return err
+	}
+	if verbose {
+		fmt.Fprint(a.Stdout, "\nLogs space usage:\n\n")
+		if err := writeLogSizes(a, owned); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(a.Stdout)
+	return writeDisks(a, owned, []string{"host", "owner"}, "")
+}
+
+// askDiskUsage gets both answers with one request, because engines read all their directories for each.
+// Owned is nil if the agent does not count by owner.
+func askDiskUsage(ctx context.Context, a *command.App, verbose bool) (used client.DiskUsageResult, owned *protocol.Disks, err error) {
+	tap := &diskTap{RoundTripper: a.Transport()}
+	docker, err := a.DockerClientOver(tap, client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")))
+	if err != nil {
+		return used, nil, err
+	}
+	defer docker.Close()
+	used, err = docker.DiskUsage(ctx, client.DiskUsageOptions{Verbose: verbose})
+	return used, tap.Ddocker, err
+}
+
+// diskTap asks for the cluster's part of the disk usage, and keeps it: Docker's client would drop it.
+type diskTap struct {
+	http.RoundTripper `json:"-"`
+	Ddocker           *protocol.Disks
+}
+
+// RoundTrip sends the request.
+func (t *diskTap) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !strings.HasSuffix(r.URL.Path, "/system/df") {
+		return t.RoundTripper.RoundTrip(r)
+	}
+	r = r.Clone(r.Context())
+	query := r.URL.Query()
+	query.Set(protocol.QueryOwners, "1")
+	r.URL.RawQuery = query.Encode()
+	answer, err := t.RoundTripper.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body) // Docker's client keeps all of it in memory, too
+	if err != nil {
+		return nil, err
+	}
+	json.Unmarshal(text, t) // Docker's client reports invalid JSON
+	answer.Body = io.NopCloser(bytes.NewReader(text))
+	return answer, nil
+}
+
+// sumDisks adds up the rows that are equal in the fields of by. The result is in the order of the hosts, and
+// has the largest first.
+func sumDisks(rows []protocol.DiskRow, by []string) (sums []protocol.DiskRow) {
+	at := map[protocol.DiskRow]int{}
+	for _, r := range rows {
+		var key protocol.DiskRow
+		if slices.Contains(by, "host") {
+			key.Host = r.Host
+		}
+		if slices.Contains(by, "owner") {
+			key.Owner = r.Owner
+		}
+		if _, known := at[key]; !known {
+			at[key], sums = len(sums), append(sums, key)
+		}
+		s := &sums[at[key]]
+		s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache = s.Containers+r.Containers, s.Logs+r.Logs, s.Volumes+r.Volumes, s.Images+r.Images, s.BuildCache+r.BuildCache
+		s.Backups += r.Backups
+	}
+	slices.SortFunc(sums, func(x, y protocol.DiskRow) int {
+		return cmp.Or(cmp.Compare(x.Host, y.Host), cmp.Compare(y.Total(), x.Total()), cmp.Compare(x.Owner, y.Owner))
+	})
+	return sums
+}
+
+func writeDisks(a *command.App, owned *protocol.Disks, by []string, format string) error {
+	var rows []diskRow
+	for _, s := range sumDisks(owned.Rows, by) {
+		rows = append(rows, diskRow{
+			console.OneLine(s.Host), console.OneLine(s.Owner),
+			table.DiskSize(s.Containers), table.DiskSize(s.Logs), table.DiskSize(s.Volumes), table.DiskSize(s.Images), table.DiskSize(s.BuildCache), table.DiskSize(s.Backups), table.DiskSize(s.Total()),
+			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(), usage.ListHosts(owned.Missing),
+		})
+	}
+	t := table.Layout{
+		Columns: "{{.Containers}}\t{{.Logs}}\t{{.Volumes}}\t{{.Images}}\t{{.BuildCache}}\t{{.Total}}",
+		Titles:  table.Titles{"Host": "HOST", "Owner": "OWNER"},
+	}
+	for field, title := range (table.Titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Total": "TOTAL"}) {
+		t.Titles[field], t.Titles[field+"Bytes"] = title, title
+	}
+	if slices.ContainsFunc(owned.Rows, func(r protocol.DiskRow) bool { return r.Backups > 0 }) {
+		t.Columns = strings.Replace(t.Columns, "{{.Total}}", "{{.Backups}}\t{{.Total}}", 1)
+	}
+	if slices.Contains(by, "owner") {
+		t.Columns = `{{or .Owner "-"}}` + "\t" + t.Columns
+	}
+	if slices.Contains(by, "host") {
+		t.Columns = "{{.Host}}\t" + t.Columns
+	}
+	return table.Write(a.Stdout, t, table.Listing{Format: format}, rows)
+}
+
+func writeLogSizes(a *command.App, owned *protocol.Disks) error {
+	type row struct{ Container, Host, Owner, Size string }
+	var rows []row
+	for _, l := range owned.Logs {
+		rows = append(rows, row{console.OneLine(l.Container), console.OneLine(l.Host), cmp.Or(console.OneLine(l.Owner), "-"), table.DiskSize(l.Size)})
+	}
+	return table.Write(a.Stdout, table.Layout{
+		Columns: "{{.Container}}\t{{.Host}}\t{{.Owner}}\t{{.Size}}",
+		Titles:  table.Titles{"Container": "CONTAINER", "Host": "HOST", "Owner": "OWNER", "Size": "SIZE"},
+	}, table.Listing{}, rows)
+}

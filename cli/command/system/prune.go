@@ -1,0 +1,267 @@
+package system
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	dockercommand "github.com/docker/cli/cli/command"
+	"github.com/docker/cli/opts"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// pruneStep is the prune of one kind of thing, with what its dry run has found.
+type pruneStep struct {
+	group, noun, path string
+	plan              protocol.PrunePlan
+}
+
+// listPruneSteps returns the steps of a prune command, in their order.
+func listPruneSteps(c *cobra.Command) []pruneStep {
+	group := c.Parent().Name()
+	volumes, _ := c.Flags().GetBool("volumes") // only "system prune" has the flag
+	return slices.DeleteFunc([]pruneStep{
+		{group: "container", noun: "stopped container", path: protocol.PathPruneContainers},
+		{group: "network", noun: "network", path: protocol.PathPruneNetworks},
+		{group: "volume", noun: "volume", path: protocol.PathPruneVolumes},
+		{group: "image", noun: "image", path: protocol.PathPruneImages},
+		{group: "builder", noun: "build cache", path: protocol.PathPruneBuilds},
+	}, func(s pruneStep) bool {
+		if group == "system" {
+			return s.group == "volume" && !volumes
+		}
+		return s.group != group
+	})
+}
+
+// PrunePreview has the flags of a prune's dry run.
+type PrunePreview struct {
+	table.Listing
+	IsAsked bool
+}
+
+// AddPrunePreview adds --dry-run and --format to a prune command.
+func AddPrunePreview(c *cobra.Command) *PrunePreview {
+	p := &PrunePreview{}
+	c.Flags().BoolVar(&p.IsAsked, "dry-run", false, "Only list what would be removed")
+	p.FormatFlag(c)
+	return p
+}
+
+// Check refuses --format without --dry-run.
+func (p *PrunePreview) Check(c *cobra.Command) error {
+	if p.Format != "" && !p.IsAsked {
+		return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
+	}
+	return nil
+}
+
+// ExtendPrune makes a prune command ask with the result of a dry run, and then remove no more than that.
+func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Command) {
+	var o protocol.Prune
+	preview := AddPrunePreview(c)
+	c.Flags().StringArrayVar(&o.Nodes, "node", nil, "Only prune on this `host`")
+	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
+	if c.Parent().Name() != "builder" { // build caches have no owners
+		c.Flags().BoolVar(&o.Mine, "mine", false, "Only remove your own things")
+		c.Flags().BoolVar(&o.AllUsers, "all-users", false, "Also remove other users' things (administrators only)")
+	}
+	run, isDockers := c.RunE, c.Parent().Name() != "image"
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := preview.Check(c); err != nil {
+			return err
+		}
+		o.DryRun = preview.IsAsked
+		force, _ := c.Flags().GetBool("force") // every prune has the flag
+		hasOwnFlags := o.DryRun || o.Mine || o.AllUsers || len(o.Nodes) > 0
+		if force && !hasOwnFlags {
+			return run(c, args)
+		}
+		steps, err := planPrune(a, docker, c, o)
+		switch isOld := apiclient.RefusalKind(err) == protocol.KindNoRoute; {
+		case isOld && hasOwnFlags:
+			return errors.New("the agent is too old for --dry-run, --mine, --node and --all-users, so nothing was done: " + apiclient.AdviseUpgrade)
+		case isOld:
+			a.Warn("the agent is too old to list what would be removed: an administrator's prune takes the things of all users, on all hosts")
+			return run(c, args)
+		case err != nil:
+			return err
+		}
+		warnOfUnpruned(a, steps)
+		if o.DryRun {
+			return writePrunePlan(a.Stdout, preview.Listing, steps)
+		}
+		if summary := summarizePrune(steps); !force && summary != "" {
+			fmt.Fprintf(a.Stderr, "WARNING! This will remove:\n%s", summary)
+			yes, err := a.AskToContinue(c.Context(), "--force")
+			if isDockers { // docker's own commands take the end of the input for a no
+				err = c.Context().Err()
+			}
+			if !yes {
+				return err
+			}
+		}
+		if isDockers {
+			limited, err := a.DockerClientOver(apiclient.PruneLimiter{RoundTripper: a.Transport()}, client.WithAPIVersion(docker.CurrentVersion()))
+			if err = cmp.Or(err, dockercommand.WithAPIClient(limited)(docker)); err != nil {
+				return err
+			}
+		}
+		c.Flags().Set("force", "true")
+		c.SetContext(apiclient.WithApprovedPrune(c.Context(), o, keysByPath(steps)))
+		return run(c, args)
+	}
+}
+
+// planPrune makes the dry runs of a prune command.
+func planPrune(a *command.App, docker dockercommand.Cli, c *cobra.Command, o protocol.Prune) ([]pruneStep, error) {
+	wanted, version := client.Filters{}, ""
+	if flag, isDockers := c.Flag("filter").Value.(*opts.FilterOpt); isDockers {
+		maps.Copy(wanted, dockercommand.PruneFilters(docker, flag.Value()))
+		version = "/v" + docker.CurrentVersion() // it decides which volumes are anonymous
+	} else {
+		typed, _ := c.Flags().GetStringArray("filter")
+		conditions, err := table.FilterArgs(typed)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range conditions.Keys() {
+			wanted.Add(key, conditions.Get(key)...)
+		}
+	}
+	cluster, err := a.Connect()
+	if err != nil {
+		return nil, err
+	}
+	all, _ := c.Flags().GetBool("all") // false without the flag
+	steps := listPruneSteps(c)
+	o.DryRun = true
+	for i := range steps {
+		step, conditions := &steps[i], wanted.Clone()
+		if step.group == "image" {
+			conditions.Add("dangling", strconv.FormatBool(!all))
+		} else if all && c.Parent().Name() == "volume" {
+			conditions.Add("all", "true")
+		}
+		text, _ := json.Marshal(conditions) // both always encode
+		body, _ := json.Marshal(o)
+		answer, err := cluster.Read(c.Context(), http.MethodPost, version+step.path, url.Values{"filters": {string(text)}}, body)
+		if err == nil {
+			err = apiclient.Understand(step.path, answer, &step.plan)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if step.group == "container" {
+			o.Without = step.keys()
+		}
+	}
+	return steps, nil
+}
+
+func (s *pruneStep) keys() (keys []string) {
+	for _, t := range s.plan.Things {
+		keys = append(keys, t.Key)
+	}
+	return keys
+}
+
+func keysByPath(steps []pruneStep) map[string][]string {
+	keys := map[string][]string{}
+	for _, step := range steps {
+		keys[step.path] = step.keys()
+	}
+	return keys
+}
+
+func warnOfUnpruned(a *command.App, steps []pruneStep) {
+	var away, spared []string
+	for _, step := range steps {
+		away = append(away, step.plan.Away...)
+		if step.plan.Spared > 0 {
+			spared = append(spared, console.Count(step.plan.Spared, step.noun))
+		}
+	}
+	if len(away) > 0 {
+		a.Warn(fmt.Sprintf(`hosts that do not answer are skipped (%s): see "ddocker nodes"`, joinDistinct(away)))
+	}
+	if len(spared) > 0 {
+		fmt.Fprintf(a.Stderr, "Other users keep %s. To list those, too, add --all-users --dry-run.\n", strings.Join(spared, ", "))
+	}
+}
+
+func joinDistinct(names []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
+}
+
+func describeBackupFate(t protocol.Prunable) string {
+	switch {
+	case t.KeepsBackup:
+		return "kept"
+	case t.LosesBackup:
+		return "deleted"
+	}
+	return "-"
+}
+
+func writePrunePlan(w io.Writer, l table.Listing, steps []pruneStep) error {
+	type row struct{ Kind, Name, Owner, Host, Backup string }
+	var rows []row
+	for _, step := range steps {
+		for _, t := range step.plan.Things {
+			rows = append(rows, row{step.group, console.OneLine(t.Name), table.Dash(t.Owner), strings.Join(t.Hosts, ","), describeBackupFate(t)})
+		}
+	}
+	return table.Write(w, table.Layout{Columns: "{{.Kind}}\t{{.Name}}\t{{.Owner}}\t{{.Host}}\t{{.Backup}}"}, l, rows)
+}
+
+// summarizePrune returns a line for each kind of thing and each owner.
+func summarizePrune(steps []pruneStep) (lines string) {
+	const mostNames = 3
+	for _, step := range steps {
+		owned := map[string][]protocol.Prunable{}
+		for _, t := range step.plan.Things {
+			owned[t.Owner] = append(owned[t.Owner], t)
+		}
+		for _, owner := range slices.Sorted(maps.Keys(owned)) {
+			var names, hosts []string
+			backups := map[string]int{}
+			for _, t := range owned[owner] {
+				names, hosts = append(names, console.OneLine(t.Name)), append(hosts, t.Hosts...)
+				backups[describeBackupFate(t)]++
+			}
+			whose := "of " + owner
+			if owner == "" {
+				whose = "without an owner"
+			}
+			lines += fmt.Sprintf("  - %s %s on %s: %s", console.Count(len(names), step.noun), whose, joinDistinct(hosts), joinDistinct(names[:min(len(names), mostNames)]))
+			if len(names) > mostNames {
+				lines += ", ..."
+			}
+			for _, fate := range []string{"kept", "deleted"} {
+				if backups[fate] > 0 {
+					lines += fmt.Sprintf(" (%s will be %s)", console.Count(backups[fate], "backup"), fate)
+				}
+			}
+			lines += "\n"
+		}
+	}
+	return lines
+}

@@ -1,0 +1,87 @@
+package usage
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// request has the flags as they were typed.
+type request struct {
+	Since, Until, User string
+	By                 []string
+}
+
+// Groups returns the fields of a usageRow that By names, in its order.
+func (r *request) Groups() (fields []string, err error) {
+	for _, word := range r.By {
+		field := map[string]string{"user": "User", "model": "Model", "host": "Host", "day": "Day"}[strings.ToLower(strings.TrimSpace(word))]
+		if field == "" {
+			return nil, fmt.Errorf("invalid --by %q: use user, model, host or day, or several with commas", word)
+		}
+		if !slices.Contains(fields, field) {
+			fields = append(fields, field)
+		}
+	}
+	if fields == nil {
+		fields = []string{"User"}
+	}
+	return fields, nil
+}
+
+// Query returns the parameters of /ddocker/usage. Dates and days are those of now's time zone.
+func (r *request) Query(groups []string, now time.Time) (url.Values, error) {
+	query := url.Values{"by": {strings.ToLower(strings.Join(groups, ","))}, "user": {r.User}}
+	for _, flag := range [][2]string{{"since", r.Since}, {"until", r.Until}} {
+		at, ok := moment(flag[1], now.Location())
+		if !ok {
+			return nil, fmt.Errorf("invalid --%s %q: use a time ago such as 12h, 30d or 4w, or a date such as 2006-01, 2006-01-02 or 2006-01-02T15:04", flag[0], flag[1])
+		}
+		query.Set(flag[0], at)
+	}
+	if slices.Contains(groups, "Day") {
+		query["zone"] = shifts(now)
+	}
+	return query, nil
+}
+
+var (
+	longAgo   = regexp.MustCompile(`^([0-9]{1,4})([dwy])$`)
+	timestamp = regexp.MustCompile(`^[0-9]{9,10}$`)
+)
+
+// moment writes a time as the agent reads it. A time ago stays one: the cluster's clock counts.
+func moment(typed string, zone *time.Location) (string, bool) {
+	if typed == "" || timestamp.MatchString(typed) {
+		return typed, true
+	}
+	if m := longAgo.FindStringSubmatch(typed); m != nil {
+		n, _ := strconv.Atoi(m[1])
+		typed = fmt.Sprint(24*n*map[string]int{"d": 1, "w": 7, "y": 365}[m[2]], "h")
+	}
+	if ago, err := time.ParseDuration(typed); err == nil {
+		return typed, ago >= 0
+	}
+	for _, layout := range []string{time.RFC3339, "2006-1-2T15:04:05", "2006-1-2T15:04", "2006-1-2", "2006-1", "2006"} {
+		if at, err := time.ParseInLocation(layout, strings.Replace(typed, " ", "T", 1), zone); err == nil {
+			return at.Format(time.RFC3339), true
+		}
+	}
+	return "", false
+}
+
+// shifts describes now's time zone over the last years. Its name would not do: a program cannot
+// always find it out, and hosts may have no table of zones.
+func shifts(now time.Time) (list []string) {
+	last := 0
+	for at := now.AddDate(-3, 0, 0).Truncate(time.Hour); at.Before(now.AddDate(0, 0, 2)); at = at.Add(30 * time.Minute) {
+		if _, offset := at.Zone(); offset != last {
+			list, last = append(list, fmt.Sprintf("%d:%d", at.Unix(), offset)), offset
+		}
+	}
+	return list
+}

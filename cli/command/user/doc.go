@@ -1,0 +1,2 @@
+// Package user has the commands about users: user, chown, whoami and notices.
+package user

@@ -1,0 +1,219 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/login"
+	"ddocker/cli/console"
+	"ddocker/cli/platform"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// unfitForFile matches the characters of a user's name that a shell or a laptop's file system would mind.
+var unfitForFile = regexp.MustCompile(`[^\pL\pM\pN_.@+-]`)
+
+// NewCommand returns the command "ddocker user".
+func NewCommand(a *command.App) *cobra.Command {
+	role, out, life := "user", "", 365*24*time.Hour
+	add := &cobra.Command{
+		Use:   "add [OPTIONS] NAME",
+		Short: "Add a user, or create another login file for a user",
+		Long: "Add a user, and write a login file that works from any machine. The file is a docker context with a client certificate. " +
+			"Anyone who has the file can act as the user, until you run \"ddocker user rm\" or \"ddocker user keys revoke\".\n\n" +
+			"If the user exists already, the command only creates another certificate.",
+		Example:           "  ddocker user add alice -o alice.tar\n  ddocker login alice.tar\n  docker context import ddocker alice.tar",
+		Args:              syntax.Arguments(1, 1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, args []string) error { return addUser(a, c, args[0], role, out, life) },
+	}
+	add.Flags().StringVar(&role, "role", role, "\"user\", or \"admin\", who can change everyone's objects")
+	add.Flags().StringVarP(&out, "output", "o", "", "File to write, \"-\" for standard output (default NAME.ddocker.tar on a terminal, else \"-\")")
+	add.Flags().DurationVar(&life, "life", life, "How long the certificate is valid")
+	list := &table.Listing{}
+	ls := &cobra.Command{
+		Use: "ls [OPTIONS]", Short: "List the users",
+		Args: syntax.Arguments(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, _ []string) error { return runUsers(c.Context(), a, *list) },
+	}
+	list.Flags(ls, "Only display names")
+	change := &cobra.Command{
+		Use: "role NAME user|admin", Short: "Change the role of a user",
+		Long: "Change the role of a user. A user with an account on this host does not have to be added first.",
+		Args: syntax.Arguments(2, 2), ValidArgsFunction: completion.Names(a, 1, userNames),
+		RunE: func(c *cobra.Command, args []string) error {
+			cluster, err := a.Connect()
+			if err == nil {
+				_, err = cluster.Read(c.Context(), http.MethodPost, protocol.FillPath(protocol.PathUserRole, args[0]), url.Values{"role": {args[1]}}, nil)
+			}
+			return err
+		},
+	}
+	return syntax.NewGroup("user", "Manage the users of the cluster", add, ls, newUserRemove(a), change, newUserKeys(a))
+}
+
+func addUser(a *command.App, c *cobra.Command, name, role, out string, life time.Duration) error {
+	if out == "" && console.IsTerminal(a.Stdout) {
+		out = unfitForFile.ReplaceAllString(name, "_") + ".ddocker.tar"
+	}
+	file, err := newFile(out) // first, because a user whose file cannot be written would be of no use
+	if err != nil {
+		return err
+	}
+	defer file.discard()
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	_, err = cluster.Read(c.Context(), http.MethodPost, protocol.PathUsers, url.Values{"name": {name}, "role": {role}}, nil)
+	var refused *apiclient.APIError
+	if there := errors.As(err, &refused) && refused.Status == http.StatusConflict; there && c.Flags().Changed("role") {
+		return fmt.Errorf("%w: to change the role, run \"ddocker user role %s %s\"", err, console.ShellWord(name), role)
+	} else if err != nil && !there {
+		return err
+	}
+	archive, err := certify(c.Context(), cluster, name, life)
+	if err != nil {
+		return err
+	}
+	if file == nil {
+		_, err = console.Raw(a.Stdout).Write(archive)
+		return err
+	}
+	if err := file.keep(archive); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Stdout, "Wrote %s, which logs in as %s for %s. On the user's machine, run:\n  ddocker login %s    or, with plain docker: docker context import %s %s\n",
+		out, name, units.HumanDuration(life), console.ShellWord(out), login.ContextName, console.ShellWord(out))
+	return nil
+}
+
+// certify creates a new certificate for a user, and returns the archive of a docker context with
+// it.
+func certify(ctx context.Context, cluster *apiclient.Connection, name string, life time.Duration) ([]byte, error) {
+	key, err := login.NewUserKey()
+	if err != nil {
+		return nil, err
+	}
+	cert, secret, err := key.SelfSign(name, time.Now().Add(life))
+	if err != nil {
+		return nil, err
+	}
+	var response protocol.AddedKey
+	path := protocol.FillPath(protocol.PathAddKey, name)
+	if err := cluster.Decode(ctx, http.MethodPost, path, url.Values{"hash": {key.Hash}, "life": {life.String()}}, &response); err != nil {
+		return nil, err
+	}
+	if len(response.Addresses) == 0 {
+		return nil, errors.New("the cluster does not know the address of any host yet: try again in a moment")
+	}
+	for i, address := range response.Addresses {
+		response.Addresses[i] = "tcp://" + address
+	}
+	return login.ContextArchive(response.Addresses, []byte(response.CA), cert, secret)
+}
+
+// secretFile is a file that only its owner can read. It gets its name when it is complete.
+type secretFile struct {
+	*os.File
+	name string
+}
+
+// newFile creates a temporary file next to name. It returns nil if the output goes to standard
+// output.
+func newFile(name string) (*secretFile, error) {
+	if name == "" || name == "-" {
+		return nil, nil
+	}
+	if real, err := filepath.EvalSymlinks(name); err == nil {
+		name = real // a link stays one: what it leads to is replaced
+	}
+	if is, err := os.Stat(name); err == nil && !is.Mode().IsRegular() { // such as /dev/stdout, which must stay what it is
+		f, err := os.OpenFile(name, os.O_WRONLY, 0)
+		return &secretFile{f, name}, err
+	}
+	f, err := platform.CreatePrivateTemp(filepath.Dir(name))
+	if err != nil {
+		var why *os.PathError // err names the temporary file, which the user does not know
+		errors.As(err, &why)
+		return nil, fmt.Errorf("write %s: %w", name, why.Err)
+	}
+	return &secretFile{f, name}, nil
+}
+
+func (f *secretFile) keep(text []byte) error {
+	_, err := f.Write(text)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if f.Name() == f.name {
+		return nil
+	}
+	return os.Rename(f.Name(), f.name)
+}
+
+// discard removes the temporary file, unless keep has renamed it.
+func (f *secretFile) discard() {
+	if f != nil {
+		f.Close() // fails after keep, which has closed it
+		if f.Name() != f.name {
+			os.Remove(f.Name())
+		}
+	}
+}
+
+// userRow is one user, as templates and --format json see it.
+type userRow struct {
+	By, Certificates, Name, Role string
+
+	CertificateCount int
+	IsAdmin          bool
+	CreatedTime      time.Time `json:",omitzero"`
+}
+
+func runUsers(ctx context.Context, a *command.App, l table.Listing) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	var known []protocol.User
+	if err := cluster.Get(ctx, protocol.PathUsers, nil, &known); err != nil {
+		return err
+	}
+	rows := make([]userRow, len(known))
+	for i, u := range known {
+		rows[i] = userRow{cmp.Or(u.By, "-"), strconv.Itoa(u.Keys), u.Name, u.Role, u.Keys, u.Role == "admin", u.Created}
+	}
+	return table.Write(a.Stdout, table.Layout{
+		Columns: "{{.Name}}\t{{.Role}}\t{{.Certificates}}\t{{.By}}",
+		Quiet:   "{{.Name}}",
+		Titles:  table.Titles{"By": "ADDED BY", "Certificates": "CERTIFICATES", "Name": "NAME", "Role": "ROLE"},
+	}, l, rows)
+}
+
+func userNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
+	var known []protocol.User
+	err := c.Get(ctx, protocol.PathUsers, nil, &known)
+	names := make([]string, len(known))
+	for i, u := range known {
+		names[i] = u.Name
+	}
+	return names, err
+}

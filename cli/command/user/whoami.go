@@ -1,0 +1,215 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// userSummary is the answer of whoami, as templates and --format json see it. What is null has no limit, or is unknown.
+type userSummary struct {
+	User, Role                          string
+	IsAdmin                             bool
+	ContainersRunning, ContainersQueued int
+	// CoresUsed and MemoryBytes are unknown to an older agent.
+	GPUsUsed    int
+	CoresUsed   *float64
+	MemoryBytes *int64
+	// Without HasLimits, no container is preempted.
+	HasLimits                          bool
+	GPUQuota, GPUHardLimit             *int
+	GPUQuotaUsed, GPUHardLimitUsed     int
+	IsOverQuota                        bool
+	TimeLimitSeconds, IdleLimitSeconds *int64
+	// ExactGPUs has the fractions that shares and quotas can have. The other numbers are rounded up.
+	ExactGPUs protocol.ExactGPUs
+}
+
+// NewWhoami returns the command "ddocker whoami".
+func NewWhoami(a *command.App) *cobra.Command {
+	l := &table.Listing{}
+	c := &cobra.Command{
+		Use:   "whoami [OPTIONS]",
+		Short: "Show your role, your quota and what you use",
+		Long: "Show your user name and role, what your containers hold, and your limits.\n\n" +
+			"You can use more GPUs than your quota while they are free. Containers over the quota\n" +
+			"are preempted when another user is queued for their GPUs. Spare containers do not count\n" +
+			"toward the quota. Cores and memory count only for containers that ask for them.\n" +
+			"A share counts as its fraction of the GPU; in JSON, only ExactGPUs has fractions.\n\n" +
+			"Templates for --format can use the fields that --format json shows.",
+		Example:           "  ddocker whoami\n  ddocker whoami --format '{{.User}}'",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, err := a.Connect()
+			if err != nil {
+				return err
+			}
+			me, err := askWhoami(c.Context(), cluster)
+			if err != nil {
+				return err
+			}
+			if !l.IsPlain() {
+				return table.Write(a.Stdout, table.Layout{}, *l, []userSummary{me})
+			}
+			_, err = fmt.Fprint(a.Stdout, me.describe())
+			return err
+		},
+	}
+	c.Flags().StringVar(&l.Format, "format", "", "Format output: 'json', or a Go template")
+	return c
+}
+
+// askWhoami returns who the caller is, with the caller's limits and what is in use.
+func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error) {
+	var now protocol.Now
+	if err := c.Get(ctx, protocol.PathNow, nil, &now); err != nil {
+		return userSummary{}, err
+	}
+	var account protocol.Account
+	me := userSummary{User: now.User, IsAdmin: now.Admin}
+	err := c.Get(ctx, protocol.PathAccount, nil, &account)
+	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
+		account, err = guessAccount(ctx, c, &now)
+	} else {
+		me.CoresUsed, me.MemoryBytes = new(table.Cores(account.Held.MilliCPU)), &account.Held.Memory
+	}
+	me.Role, me.GPUsUsed = account.Role, account.Held.GPUs
+	for _, h := range now.Hosts {
+		for _, one := range h.Containers {
+			if one.Owner == me.User && one.State == "running" {
+				me.ContainersRunning++
+			}
+		}
+	}
+	for _, w := range now.Line {
+		if w.User == me.User {
+			me.ContainersQueued += max(1, w.Nodes)
+		}
+	}
+	if l := account.Limits; l != nil {
+		me.HasLimits = true
+		me.GPUQuota, me.GPUQuotaUsed, me.GPUHardLimit, me.GPUHardLimitUsed = l.GPUs, l.GPUsUsed, l.HardGPUs, l.HardGPUsUsed
+		if l.Time > 0 {
+			me.TimeLimitSeconds = new(int64(l.Time.Seconds()))
+		}
+		if l.Idle > 0 {
+			me.IdleLimitSeconds = new(int64(l.Idle.Seconds()))
+		}
+	}
+	me.ExactGPUs = *cmp.Or(account.Exact, &protocol.ExactGPUs{
+		Held: float64(me.GPUsUsed), Quota: toFloat(me.GPUQuota), QuotaUsed: float64(me.GPUQuotaUsed),
+		HardLimit: toFloat(me.GPUHardLimit), HardLimitUsed: float64(me.GPUHardLimitUsed),
+	})
+	me.IsOverQuota = me.GPUQuota != nil && me.ExactGPUs.QuotaUsed > *me.ExactGPUs.Quota
+	return me, err
+}
+
+func toFloat(n *int) *float64 {
+	if n == nil {
+		return nil
+	}
+	return new(float64(*n))
+}
+
+func countGPUs(n float64) string {
+	if n == 1 {
+		return "1 GPU"
+	}
+	return fmt.Sprintf("%g GPUs", n)
+}
+
+// guessAccount puts an account together, without cores and memory, from what an agent tells that lacks the route.
+func guessAccount(ctx context.Context, c *apiclient.Connection, now *protocol.Now) (protocol.Account, error) {
+	var stored struct {
+		Limits map[string]protocol.UserLimits // a negative value means no limit
+	}
+	err := c.Get(ctx, protocol.PathSettings, nil, &stored)
+	own, all := stored.Limits[now.User], stored.Limits["*"]
+	choose := func(own, all *int) *int {
+		if n := cmp.Or(own, all); n != nil && *n >= 0 {
+			return n
+		}
+		return nil
+	}
+	limits := protocol.UserLimits{GPUs: choose(own.GPUs, all.GPUs), HardGPUs: choose(own.HardGPUs, all.HardGPUs), Time: cmp.Or(own.Time, all.Time), Idle: cmp.Or(own.Idle, all.Idle)}
+	account := protocol.Account{User: now.User, Role: "user"}
+	for _, h := range now.Hosts {
+		for _, card := range h.Cards {
+			at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == card.Container })
+			if card.Owner != now.User || at < 0 {
+				continue
+			}
+			account.Held.GPUs++
+			s := cmp.Or(h.Containers[at].Standing, &protocol.Standing{})
+			if !slices.Contains(s.Reasons, protocol.ReasonSpare) {
+				limits.GPUsUsed++
+			}
+			if s.Exempt != "" {
+				limits.HardGPUsUsed++
+			}
+		}
+	}
+	if now.Admin {
+		account.Role = "admin"
+	}
+	if stored.Limits != nil {
+		account.Limits = &limits
+	}
+	return account, err
+}
+
+func (me *userSummary) describe() string {
+	var text strings.Builder
+	line := func(title, format string, values ...any) {
+		fmt.Fprintf(&text, "%-12s%s\n", title+":", console.OneLine(fmt.Sprintf(format, values...)))
+	}
+	gpus := &me.ExactGPUs
+	line("User", "%s", me.User)
+	line("Role", "%s", me.Role)
+	line("Containers", "%d running, %d queued", me.ContainersRunning, me.ContainersQueued)
+	if me.CoresUsed == nil {
+		line("In use", "%s (this agent is too old to count cores and memory)", countGPUs(gpus.Held))
+	} else {
+		noun := "cores"
+		if *me.CoresUsed == 1 {
+			noun = "core"
+		}
+		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
+	}
+	switch {
+	case !me.HasLimits:
+		line("GPU quota", "unlimited (this cluster has no limits, and preempts nothing)")
+	case me.GPUQuota == nil:
+		line("GPU quota", "unlimited")
+	case me.IsOverQuota:
+		line("GPU quota", "%g of %g used: over quota, so your newest container can be preempted", gpus.QuotaUsed, *gpus.Quota)
+	case gpus.QuotaUsed < gpus.Held:
+		line("GPU quota", "%g of %g used (spare containers do not count)", gpus.QuotaUsed, *gpus.Quota)
+	default:
+		line("GPU quota", "%g of %g used", gpus.QuotaUsed, *gpus.Quota)
+	}
+	if me.GPUHardLimit != nil {
+		line("Hard limit", "%g of %s used by --rm and compose containers", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit))
+	}
+	if s := me.TimeLimitSeconds; s != nil {
+		line("Time limit", "a container can be preempted after running for %s", table.BriefDuration(time.Duration(*s)*time.Second))
+	}
+	if s := me.IdleLimitSeconds; s != nil {
+		line("Idle limit", "a container can be preempted after being idle for %s", table.BriefDuration(time.Duration(*s)*time.Second))
+	}
+	return text.String()
+}

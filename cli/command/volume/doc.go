@@ -1,0 +1,2 @@
+// Package volume extends docker's volume commands with backups, copies and moves.
+package volume

@@ -1,0 +1,31 @@
+package volume
+
+import (
+	"context"
+
+	dockercommand "github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+)
+
+// Extend adds the cluster's own subcommands to docker's "volume".
+func Extend(a *command.App, docker dockercommand.Cli, volume, cp *cobra.Command) {
+	if ls, _, err := volume.Find([]string{"ls"}); err == nil {
+		extendVolumeList(a, docker, ls)
+	}
+	if prune, _, err := volume.Find([]string{"prune"}); err == nil {
+		delete(prune.Flag("all").Annotations, "version") // the agent does what old engines cannot
+	}
+	volume.AddCommand(newVolumeMove(a), newVolumeBackup(a), newVolumeRestore(a), newVolumeCopy(a, cp))
+}
+
+func volumeNames(ctx context.Context, c *apiclient.Connection) (names []string, err error) {
+	var list struct{ Volumes []struct{ Name string } }
+	err = c.Get(ctx, "/volumes", nil, &list)
+	for _, v := range list.Volumes {
+		names = append(names, v.Name)
+	}
+	return names, err
+}

@@ -1,0 +1,8 @@
+package cli
+
+const EverydayHelp = everydayHelp
+
+var (
+	CommandHelp = commandHelp
+	FitsHelp    = fitsHelp
+)

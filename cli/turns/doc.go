@@ -1,3 +1,0 @@
-// Package turns puts into words how close a container is to preemption, and why one is queued. The lists
-// of the commands and the screen of top say the same with it.
-package turns

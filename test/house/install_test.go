@@ -1,0 +1,60 @@
+package house
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// installation is a DESTDIR of packaging/install.sh.
+type installation struct {
+	*testing.T
+	root string
+}
+
+// over writes a unit with some replacements, installs, and returns the settings that were kept.
+func (i installation) over(source, prefix string, replacements ...string) string {
+	i.Helper()
+	unit := i.root + "/ddocker" + filepath.Ext(source)
+	text, err := os.ReadFile(source)
+	edited := strings.NewReplacer(replacements...).Replace(string(text))
+	if err := errors.Join(err, os.WriteFile(unit, []byte(edited), 0o644)); err != nil {
+		i.Fatal(err)
+	}
+	out, err := exec.Command("env", "DESTDIR="+i.root, "UNITS=/", "PREFIX="+prefix, "NATIVE=true", "packaging/install.sh", "/dev/null").CombinedOutput()
+	if err != nil {
+		i.Fatalf("%v\n%s", err, out)
+	}
+	if len(replacements) > 0 {
+		if backup, _ := os.ReadFile(unit + ".d/replaced"); string(backup) != edited || !strings.Contains(string(out), "00-before.conf") {
+			i.Errorf("it prints %q, and the backup is %q", out, backup)
+		}
+	}
+	kept, _ := os.ReadFile(unit + ".d/00-before.conf") // there is none without edits
+	return strings.ReplaceAll(string(kept), "# The lines above are from a unit that was replaced.\n", "")
+}
+
+func TestAnInstallationKeepsTheEditsOfUnits(t *testing.T) {
+	const earlier, service, socket = "test/systemd/testdata/before.service", "packaging/ddocker.service", "packaging/ddocker.socket"
+	t.Chdir(root)
+	i := installation{t, t.TempDir()}
+	check := func(what, got, want string) {
+		if got != want {
+			t.Errorf("%s: kept\n%swant\n%s", what, got, want)
+		}
+	}
+	check("an earlier release", i.over(earlier, "/usr/local"), "")
+	check("another prefix", i.over(service, "/opt"), "")
+	kept := "[Unit]\nRequiresMountsFor=/data\n[Service]\nUser=lab\nExecStart=\nExecStart=/usr/local/bin/ddocker agent --data-dir /data\n"
+	for range 2 { // as after an interruption
+		check("edits", i.over(earlier, "/usr/local", "\n", "\r\n", "[Service]", "RequiresMountsFor = /data\n[Service]\n  User=lab",
+			"bin/ddocker agent", "bin/ddocker agent \\\n# why\n  --data-dir /data"), kept)
+	}
+	kept = "[Service]\nRestartSec=9\n" + kept
+	check("more edits", i.over(service, "/usr/local", "RestartSec=2", "RestartSec=9"), kept)
+	check("the program moves", i.over(service, "/usr"), strings.ReplaceAll(kept, "/usr/local", "/usr"))
+	check("the socket", i.over(socket, "/usr", "Stream=/run/ddocker", "Stream=/srv"), "[Socket]\nListenStream=\nListenStream=/srv/ddocker.sock\n")
+}
