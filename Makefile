@@ -33,6 +33,8 @@ VOLUMES ?= 40
 # Tests that crash a process at every possible step. Without the race detector they take a sixth of
 # the time.
 STEPS   := WhicheverStep|TestWhoeverDies
+# The simulator's schedules. sim plays their seeds, and more.
+SCHEDULES := ^TestSimulation
 # The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
 # slower, and the other tests run the same code.
 LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
@@ -58,8 +60,11 @@ SUITES    := test check test-timed sim test-release test-web test-race test-lab-
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
 except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/agent $(1)))
+GOTEST := go test -json -vet=off -timeout 45m
+# $(call progress,PACKAGES) reads the output of GOTEST.
+progress = go run ./test/progress $$(go list -e $(1) | wc -l)
 # $(call gotest,FLAGS,PACKAGES) runs tests, shows their progress and counts them.
-gotest = go test -json -vet=off -timeout 45m $(1) $(2) | go run ./test/progress $$(go list -e $(2) | wc -l)
+gotest = $(GOTEST) $(1) $(2) | $(call progress,$(2))
 # Go compiles a package once for each set of flags, so every target has the same. With -trimpath,
 # other clones and releases share the result, too. A compiler that collects less garbage and writes no
 # debug data needs a quarter less time. Linters and the tests of packages gain, too. The lab's agents keep the usual GOGC.
@@ -105,9 +110,14 @@ test-packages:
 # engine fails instead of being skipped.
 test test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test: override DDOCKER_ENGINES := installed
+# The main job mostly waits, so it runs beside the packages, which are nice. The program is compiled first, or both
+# would compile it. The pipe between them carries nothing: unlike &, it passes Ctrl-C to both and fails if either fails.
 test: tools
-	@test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',$(call except,ddocker/test/e2e ddocker/test/docker))
-	@$(call gotest,-count=1 -run '$(MAIN)',./test/e2e)
+	nice -n 5 go build -o /dev/null .
+	@{ $(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- | \
+	  test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -skip '$(STEPS)|$(SCHEDULES)' \
+	    $(call except,ddocker/test/e2e ddocker/test/docker) 3>&-; \
+	} 3>&1 | $(call progress,$(call except,ddocker/test/docker))
 
 test-all:
 	@test/suites.sh --resume $(SUITES)
@@ -115,7 +125,7 @@ test-all:
 # Elsewhere, property tests draw new cases at each run.
 ci: export RAPID_SEED := 1
 # With Go's own runtime, a schedule runs differently each time. sim plays the same seeds.
-ci: export UNREPLAYED := |^TestSimulation
+ci: export UNREPLAYED := |$(SCHEDULES)
 ci:
 	@test/suites.sh $(CI_SUITES)
 
