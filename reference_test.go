@@ -16,11 +16,16 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the command reference")
 
-func TestCommandReferenceIsUpToDate(t *testing.T) {
-	const page, mostWords = "docs/reference/commands.md", 3000
+// hostEnv returns the surroundings of the program on a host, which has the agent's commands, too.
+func hostEnv() command.Env {
 	env := command.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: url.Values{}.Get}
 	completeEnv(&env)
-	want := cli.Reference(env)
+	return env
+}
+
+func TestCommandReferenceIsUpToDate(t *testing.T) {
+	const page, mostWords = "docs/reference/commands.md", 3000
+	want := cli.Reference(hostEnv())
 	if words := len(strings.Fields(want)); words > mostWords {
 		t.Errorf("%s has %d words, and may have %d", page, words, mostWords)
 	}

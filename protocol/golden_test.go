@@ -44,6 +44,7 @@ var all = []any{
 	protocol.CodeImage{},
 	protocol.SentFile{},
 	protocol.Complaint{},
+	protocol.Condition{},
 	protocol.ContainerExtra{},
 	protocol.Size{},
 	protocol.Departure{},

@@ -43,7 +43,7 @@ func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	}
 	var words []string
 	holders, shares := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
-	sees, stopped := a.Sight(c), a.Stopped(c.Context())
+	sees, stopped := a.Sight(c), a.ListStopped(c.Context())
 	for _, h := range holders {
 		switch {
 		case !sees(h.Owner):
@@ -112,8 +112,8 @@ func Matches(r *sched.Request, c *sched.Card) bool {
 	})
 }
 
-// Stopped returns the states of the containers that are not running, by ID, on the hosts that answer.
-func (a *Cards) Stopped(ctx context.Context) map[string]string {
+// ListStopped returns the states of the containers that are not running, by ID, on the hosts that answer.
+func (a *Cards) ListStopped(ctx context.Context) map[string]string {
 	states := map[string]string{}
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"status": {"created", "exited", "dead"}}.String()}}
 	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, query) {

@@ -15,6 +15,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // backedUpVolume is a volume that a request about backups means.
@@ -157,8 +158,8 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 	if copies := v.Backup.Recorded(); len(copies) > 0 {
 		if !wire.ParseBool(c.URL.Query().Get("force")) && !a.isVolumeShown(c.Context(), v.VolumeRecord) {
 			return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
-				`the backup of volume %s may be the last copy of its files, because no reachable host has them: "ddocker volume restore %s" restores it, `+
-					`and "ddocker volume backup %[2]s off --force" deletes it permanently`, v.name, c.Ref)}
+				`the backup of volume %s may be the last copy of its files, because no reachable host has them: %s restores it, `+
+					`and "ddocker volume backup %s off --force" deletes it permanently`, v.name, advice.RestoreVolume(c.Ref), c.Ref)}
 		}
 		if !v.Is(ledger.Present) {
 			set.Last = copies[0].Stage

@@ -14,6 +14,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // restoreVolume offers to replace a volume by its copy, and with a POST does so.
@@ -28,7 +29,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		if len(v.Backup.Recorded()) == 0 {
 			return conflict("volume %s is present on host %s, so there is nothing to restore", v.name, a.Hosts.Name(v.Home))
 		}
-		return conflict(`volume %s is present on host %s, so its backup is not needed: to get single files back, use "ddocker volume cp --from-backup %[1]s:/PATH ."`, v.name, a.Hosts.Name(v.Home))
+		return conflict(`volume %s is present on host %s, so its backup is not needed: to get single files back, use %s`, v.name, a.Hosts.Name(v.Home), advice.ReadVolumeBackup(v.name))
 	}
 	has, err := a.chooseCopy(c, v.Object)
 	if err != nil {

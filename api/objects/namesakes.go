@@ -7,6 +7,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol/advice"
 )
 
 // WarnOfNamesake returns a warning if the caller has probably meant other files than those of the volume to which a name leads.
@@ -47,7 +48,7 @@ func describeLastCopy(l *ledger.Ledger, owner string, name ledger.VolumeName) st
 	hadName := func(o *ledger.Object) bool { return o.Owner == owner && cmp.Or(o.Formerly, o.Called()) == name }
 	for _, lost := range l.LastVolumeCopies() {
 		if o := lost.Object; hadName(o) {
-			return fmt.Sprintf(`your earlier volume of that name has a backup, which "ddocker volume restore %s" restores`, ledger.Short(o.Backup.Copy.ID()))
+			return fmt.Sprintf("your earlier volume of that name has a backup, which %s restores", advice.RestoreVolume(ledger.Short(o.Backup.Copy.ID())))
 		}
 	}
 	for _, lost := range l.LastCopies() {

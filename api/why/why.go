@@ -274,10 +274,11 @@ func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
 		return
 	}
-	stopped, rule := a.cards.Stopped(c.Context()), ""
+	stopped, rule := a.cards.ListStopped(c.Context()), ""
 	for _, h := range x.Hosts {
 		for i := range h.InWay {
-			if h.InWay[i].Stopped = stopped[h.InWay[i].ID] != ""; h.InWay[i].Stopped {
+			if obstacle := &h.InWay[i]; stopped[obstacle.ID] != "" {
+				obstacle.Stopped = true
 				rule = ` Stopped containers keep their resources until they are removed, unless the settings say "stopped": "rest".`
 			}
 		}
@@ -509,7 +510,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		if p != nil && verb != "" {
 			next = fmt.Sprintf("ddocker %s %s %s", verb, flag, p.Name)
 		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
-			next = fmt.Sprintf("ddocker move --start %s %s %s", flag, p.Name, l.Node(on).Name)
+			next = fmt.Sprintf("ddocker move --start --gpus %s %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name, l.Node(on).Name)
 		} else if p != nil {
 			next = "recreate it with " + flag
 		}

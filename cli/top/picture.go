@@ -29,6 +29,9 @@ func (p Picture) after(old Picture) Picture {
 	if p.Line == nil {
 		p.Line = old.Line
 	}
+	if p.Lost == nil {
+		p.Lost = old.Lost
+	}
 	changed := map[string]protocol.NowHost{}
 	for _, h := range p.Hosts {
 		changed[h.Name] = h

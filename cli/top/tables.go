@@ -93,23 +93,30 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 	}
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
-			if c.Job != "" {
-				continue
+			if c.Job == "" {
+				rows = append(rows, p.containerRow(c, h.Name))
 			}
-			switch {
-			case p.words == queuetext.Stable:
-			case c.State == "waiting":
-				c.State, c.Status = "queued", ""
-			case c.State == "starting" && !c.Moving: // its status only repeats that
-				c.Status = ""
-			}
-			rows = append(rows, []cell{
-				word(c.Name), word(cmp.Or(c.Account, c.Owner)), word(h.Name), word(c.State), word(c.Type), word(c.Image),
-				word(strings.Join(c.Ports, ", ")), word(joinNotes(p.words.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status))),
-			})
 		}
 	}
+	for _, c := range p.Lost {
+		rows = append(rows, p.containerRow(c, c.Host))
+	}
 	return rows
+}
+
+func (p *Picture) containerRow(c protocol.NowContainer, host string) []cell {
+	switch {
+	case p.words == queuetext.Stable:
+	case c.State == "waiting":
+		c.State, c.Status = "queued", ""
+	case c.State == "starting" && !c.Moving: // its status only repeats that
+		c.Status = ""
+	}
+	notes := append([]string{p.words.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status)}, protocol.ListNotes(c.Conditions)...)
+	return []cell{
+		word(c.Name), word(cmp.Or(c.Account, c.Owner)), word(host), word(c.State), word(c.Type), word(c.Image),
+		word(strings.Join(c.Ports, ", ")), word(joinNotes(notes...)),
+	}
 }
 
 func hostRows(p *Picture, _ []rune) (rows [][]cell) {

@@ -15,6 +15,7 @@ import (
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // backupRow is the backup of one container or volume, as templates and --format json see it.
@@ -103,13 +104,14 @@ func TellLastCopies(ctx context.Context, a *command.App, cluster *apiclient.Conn
 			isNamed = true
 		}
 		if isGone && isNamed && b.Host != "" {
-			advice := fmt.Sprintf(`"ddocker start --from-backup %.12s" restores the container`, b.ID)
+			id := fmt.Sprintf("%.12s", b.ID)
+			next := fmt.Sprintf("%s restores the container", advice.Restore(id))
 			if kind == OfVolumes() {
-				advice = fmt.Sprintf(`"ddocker volume restore %.12s" restores it, and "ddocker volume backup %.12[1]s off --force" deletes it`, b.ID)
+				next = fmt.Sprintf(`%s restores it, and "ddocker volume backup %s off --force" deletes it`, advice.RestoreVolume(id), id)
 			} else if b.Done {
-				advice = fmt.Sprintf(`"ddocker cp --from-backup %.12s:PATH ." reads its files`, b.ID)
+				next = fmt.Sprintf("%s reads its files", advice.ReadBackup(id))
 			}
-			fmt.Fprintf(a.Stderr, "The %s %s %s (%.12s) has %s on %s, which is no longer updated: %s.\n", b.State, kind.noun, b.Name, b.ID, DescribeCopy(b.At, time.Now()), b.Host, advice)
+			fmt.Fprintf(a.Stderr, "The %s %s %s (%.12s) has %s on %s, which is no longer updated: %s.\n", b.State, kind.noun, b.Name, b.ID, DescribeCopy(b.At, time.Now()), b.Host, next)
 		}
 	}
 }

@@ -266,6 +266,7 @@ func describeNote(c *apiclient.ContainerSummary, w queuetext.Words, now time.Tim
 	if c.Ddocker.Failure != "" {
 		words = append(words, c.Ddocker.Failure)
 	}
+	words = append(words, protocol.ListNotes(c.Ddocker.Conditions)...)
 	return table.Dash(strings.Join(words, ", "))
 }
 

@@ -20,6 +20,7 @@ import (
 	"ddocker/cli/queuetext"
 	"ddocker/cli/table"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 const fromBackupUsage = "Restore a container from its backup, if it is lost or its host is dead"
@@ -126,9 +127,9 @@ func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *star
 	fate, what := console.OneLine(describeFate(offer, now)), console.OneLine(backup.DescribeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !console.IsTerminal(a.Stdin) {
 		if offer.Done {
-			return fmt.Errorf(`%[1]s: "ddocker cp --from-backup %[2]s:PATH ." reads %[3]s, and "ddocker start --from-backup %[2]s" runs the job again`, fate, offer.Name, what)
+			return fmt.Errorf("%s: %s reads %s, and %s runs the job again", fate, advice.ReadBackup(offer.Name), what, advice.Restore(offer.Name))
 		}
-		return fmt.Errorf(`%s: "ddocker start --from-backup %s" restores %s`, fate, offer.Name, what)
+		return fmt.Errorf("%s: %s restores %s", fate, advice.Restore(offer.Name), what)
 	}
 	for _, gap := range ListGaps(offer) {
 		fmt.Fprintln(a.Stderr, console.OneLine(gap))
@@ -165,7 +166,7 @@ func ListGaps(offer *protocol.Revival) (gaps []string) {
 		gaps = append(gaps, "This backup is inconsistent: files changed while they were copied. Check the data before you rely on it.")
 	}
 	if offer.Done {
-		gaps = append(gaps, fmt.Sprintf(`Job %[1]s has finished. Restoring it runs the job again, which may overwrite its results: "ddocker cp --from-backup %[1]s:PATH ." only reads them.`, offer.Name))
+		gaps = append(gaps, fmt.Sprintf("Job %s has finished. Restoring it runs the job again, which may overwrite its results: %s only reads them.", offer.Name, advice.ReadBackup(offer.Name)))
 	}
 	if offer.Damaged {
 		gaps = append(gaps, "This backup is damaged: "+offer.To+" has lost some of its files.")
@@ -191,7 +192,7 @@ func ListGaps(offer *protocol.Revival) (gaps []string) {
 		gaps = append(gaps, "Volume "+name+" has moved to a host that is up, so it is not restored. "+offer.Name+" mounts that volume, with its present files.")
 	}
 	for _, name := range offer.Outdated {
-		gaps = append(gaps, `A volume has a newer backup of its own, which this restore does not use. Afterwards, "ddocker volume cp --from-backup `+name+`:/PATH ." reads that backup.`)
+		gaps = append(gaps, fmt.Sprintf("A volume has a newer backup of its own, which this restore does not use. Afterwards, %s reads that backup.", advice.ReadVolumeBackup(name)))
 	}
 	for _, name := range offer.Empty {
 		gaps = append(gaps, "Volume "+name+" is shared with other containers and is not in the backup. "+offer.Name+" gets a new anonymous volume instead.")

@@ -16,6 +16,7 @@ import (
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // NewLeave returns the command "ddocker leave".
@@ -103,11 +104,11 @@ func printDeparture(a *command.App, d protocol.Departure) {
 		}
 	}
 	if len(d.Copied) > 0 {
-		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for \"ddocker start --from-backup NAME\": %s\n", d.Node, strings.Join(d.Copied, ", "))
+		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for %s: %s\n", d.Node, advice.Restore("NAME"), strings.Join(d.Copied, ", "))
 	}
 	volumes := slices.DeleteFunc(slices.Clone(d.Volumes), func(name string) bool { return slices.Contains(d.CopiedVolumes, name) })
 	if len(d.CopiedVolumes) > 0 {
-		fmt.Fprintf(a.Stderr, "Volumes on %s with a backup on another host, for \"ddocker volume restore NAME\": %s\n", d.Node, strings.Join(d.CopiedVolumes, ", "))
+		fmt.Fprintf(a.Stderr, "Volumes on %s with a backup on another host, for %s: %s\n", d.Node, advice.RestoreVolume("NAME"), strings.Join(d.CopiedVolumes, ", "))
 	}
 	for _, of := range []struct {
 		what  string

@@ -83,6 +83,11 @@ function describeStatus(c) {
   return !c.Moving && !['waiting', 'starting'].includes(c.State) && (c.Status || c.host.Note);
 }
 
+// shownElsewhere has the conditions that a row shows by its badge, status or standing. It prints the text of any other.
+const shownElsewhere = ['lost', 'moving', 'unreachable', 'start-failed', 'preempted', 'exit-code'];
+
+const listNotes = c => (c.member ? [] : c.Conditions ?? []).filter(({ Code }) => !shownElsewhere.includes(Code)).map(({ Text }) => Text);
+
 // containerRow shows a container, or a member of a job. On those of others, administrators have Logs, Stop and Keep.
 export function containerRow(c, { ports = true } = {}) {
   const href = addressOf(c);
@@ -90,14 +95,14 @@ export function containerRow(c, { ports = true } = {}) {
   const link = (text, to) => h('a.button', { href: to, 'aria-label': text === 'Move' ? 'Move ' + c.Name : `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
   const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus?\b/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'))
     .replace(/([\d.]+)([kmgt]) mem\b/, (_, n, unit) => `${n} ${unit.toUpperCase()}iB`);
-  const waits = c.State === 'waiting';
+  const [waits, lost] = [c.State === 'waiting', c.State === 'lost'];
   return h('li', { key: href, 'data-name': c.Name },
     h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked ? 'blocked' : c.State), ' ',
       (!own || c.Account) && !c.member && person(c.Account || c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
-      h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until))), problem(c.Why),
+      h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until), ...listNotes(c))), problem(c.Why),
       c.LastLine && h('p.soft', 'Last line: ', h('samp', c.LastLine))),
-    manages(c.Owner) && h('div.buttons', link(waits ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),
-      own && c.ID && link('Move', '#/move/' + c.Name), buttons(c)),
+    manages(c.Owner) && h('div.buttons', link(waits || lost ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),
+      own && c.ID && !lost && link('Move', '#/move/' + c.Name), buttons(c)),
     standingLine(c.Standing, c.Name, c.Owner),
     own && ports && c.State === 'running' && services(c));
 }

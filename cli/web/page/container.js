@@ -31,11 +31,11 @@ export function showContainer(name, tab, find) {
   }
 
   function body(c) {
-    if (c.State === 'waiting') {
+    if (c.State === 'waiting' || c.State === 'lost') {
       screen?.close(); // of an earlier run
       screen = null;
       const { value, error } = recent('/ddocker/why/' + c.ID, 1.5);
-      return section('why', 'Why it is queued', null, problem(error), value && h('div.panel', explanation(value)));
+      return section('why', c.State === 'lost' ? 'What happened' : 'Why it is queued', null, problem(error), value && h('div.panel', explanation(value)));
     }
     const runs = c.State === 'running';
     if (!screen || ended && runs && !ran) connect(c);
@@ -76,7 +76,7 @@ export function showContainer(name, tab, find) {
     if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
     return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), failover(c),
-      c.ID && (tab === 'terminal' ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), h('div.side', details(c))))];
+      c.ID && (tab === 'terminal' || c.State === 'lost' ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), h('div.side', details(c))))];
   }
 
   return { title: name, view, leave: () => screen?.close() };

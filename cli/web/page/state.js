@@ -58,12 +58,14 @@ function merge(next) {
     const changed = new Map(next.Hosts.map(host => [host.Name, host]));
     next.Hosts = state.now.Hosts.map(host => changed.get(host.Name) ?? host);
     next.Line ??= state.now.Line;
+    next.Lost ??= state.now.Lost;
   }
   if (!next.JobsPartial) state.jobs.clear();
   for (const job of next.Jobs ?? []) state.jobs.set(job.Name, job);
   const rank = c => ({ running: 0, starting: 1, waiting: 1 })[c.State] ?? 2;
   state.now = next;
-  state.managed = next.Hosts.flatMap(host => host.Containers.filter(c => manages(c.Owner)).map(c => ({ ...c, host })))
+  const lost = (next.Lost ?? []).filter(c => manages(c.Owner)).map(c => ({ ...c, host: { Name: c.Host, Cards: [], Containers: [] } }));
+  state.managed = next.Hosts.flatMap(host => host.Containers.filter(c => manages(c.Owner)).map(c => ({ ...c, host }))).concat(lost)
     .sort((a, b) => rank(a) - rank(b) || byName(a.Name, b.Name));
   state.mine = state.managed.filter(c => c.Owner === next.User);
 }
