@@ -15,7 +15,13 @@ const slowToStop = `rm -f /go; echo started >>/notes; trap 'echo signalled >>/no
 	while true; do sleep 0.1; done`
 
 func TestAnUpgradeMeetsJobsAMoveAndAPreemption(t *testing.T) {
-	old := buildRelease(t, backupRelease)
+	for _, release := range []string{backupRelease, lastRelease} {
+		t.Run(release, func(t *testing.T) { upgradeUnderWork(t, release) })
+	}
+}
+
+func upgradeUnderWork(t *testing.T, release string) {
+	old := buildRelease(t, release)
 	if err := lab.Build(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}

@@ -17,15 +17,16 @@ import (
 	"ddocker/test/lab"
 )
 
-// The oldest and the latest commit that count as released.
+// Commits that count as released.
 const (
 	firstRelease = "30a0a64"
-	lastRelease  = "533faef"
+	beforeJobs   = "533faef"
+	lastRelease  = "60c747f5"
 )
 
-func TestAClusterOfTheLastReleaseIsUpgradedHostByHost(t *testing.T) {
+func TestAClusterWithoutJobsIsUpgradedHostByHost(t *testing.T) {
 	var oldClient, newClient string
-	l := upgrade(t, lastRelease, func(l *lab.Lab, h *lab.Host, old, current string) {
+	l := upgrade(t, beforeJobs, func(l *lab.Lab, h *lab.Host, old, current string) {
 		oldClient, newClient = old, current
 		checkAdvice(t, l, h, old, current)
 		checkPrivacy(t, l, h)
@@ -162,14 +163,7 @@ func upgrade(t *testing.T, release string, mixed func(l *lab.Lab, h *lab.Host, o
 		t.Setenv("DDOCKER_BIN", current)
 		h.StopAgent(t)
 		h.StartAgent(t)
-		for _, other := range l.Hosts() {
-			eventually(t, other.Name()+" sees three hosts", func() string {
-				if out := other.Run("ddocker", "nodes").Stdout; strings.Count(out, "alive") != 3 {
-					return out
-				}
-				return ""
-			})
-		}
+		awaitAllAlive(t, l)
 		serves(t, h, old, fmt.Sprintf("old-%d", i))
 		serves(t, l.Host(i%3+1), current, fmt.Sprintf("new-%d", i))
 		if i != 1 {
@@ -178,6 +172,18 @@ func upgrade(t *testing.T, release string, mixed func(l *lab.Lab, h *lab.Host, o
 	}
 	findOldContainer(t, l)
 	return l
+}
+
+func awaitAllAlive(t *testing.T, l *lab.Lab) {
+	t.Helper()
+	for _, other := range l.Hosts() {
+		eventually(t, other.Name()+" sees three hosts", func() string {
+			if out := other.Run("ddocker", "nodes").Stdout; strings.Count(out, "alive") != 3 {
+				return out
+			}
+			return ""
+		})
+	}
 }
 
 func findOldContainer(t *testing.T, l *lab.Lab) {

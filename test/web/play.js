@@ -432,6 +432,7 @@ const plays = {
 
   async 'hosts, raft and checks'(alice, open) {
     const carol = await open(adminAddress);
+    member('run', '-d', '--name', 'orphan', '-l', 'ddocker.node=h3', 'busybox', 'sleep', '999');
     await click(carol, 'Hosts');
     await click(carol, 'Drain h2');
     await see(alice, '.rack', /h2.*drained.*carol/);
@@ -445,6 +446,15 @@ const plays = {
     await look(carol, 'cluster');
     await click(carol, 'Activate h2');
     await see(carol, '#drained', 'No host is drained');
+  },
+
+  async 'a container that was lost with its host is shown'(alice) {
+    ddocker('node', 'rm', 'h3');
+    await load(alice, new URL('/#/container/orphan', memberAddress).href);
+    await see(alice, '[data-name=orphan]', /lost.*Host removed/);
+    await see(alice, '#why', 'it was on host h3, which was removed');
+    await look(alice, 'lost');
+    await click(alice, 'Overview');
   },
 
   async 'the page says when its agent is away, and goes on'(alice) {
