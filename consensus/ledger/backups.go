@@ -105,7 +105,7 @@ type Deposit struct {
 
 // ofBackups reports whether the command has something of the backups of containers.
 func (c *Command) ofBackups() bool {
-	return c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil || c.Shelve != nil || c.Reserve != nil && c.Reserve.Backup != 0 ||
+	return c.Reserve != nil && c.Reserve.Backup != 0 ||
 		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.Backup != nil })
 }
 

@@ -175,12 +175,12 @@ func (l *Ledger) keepVolumeNames(c *Chown, g gift) *Refusal {
 	return nil
 }
 
-func (l *Ledger) chown(c *Chown, at time.Time) Result {
+func (l *Ledger) chown(c *Chown) Result {
 	g, refusal := l.planChown(c)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	l.chownLost(c, g, at)
+	l.chownLost(c, g, l.at)
 	for _, b := range g.things {
 		if o := g.objects[objectKey{b.Kind, b.Key}]; o != nil && !b.Lost {
 			if l.objects[o.key()] = o; o.Kind == Volume {
@@ -210,7 +210,7 @@ func (l *Ledger) chown(c *Chown, at time.Time) Result {
 		default:
 			p := *l.placements[b.Key]
 			p.Privileges = l.privilegesAfterChown(&p)
-			p.Owner, p.Account, p.Given = c.To, "", at.UTC()
+			p.Owner, p.Account, p.Given = c.To, "", l.at.UTC()
 			l.replace(&p)
 		}
 	}

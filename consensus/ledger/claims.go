@@ -15,7 +15,7 @@ const (
 	claimLife = 24 * time.Hour
 )
 
-func (l *Ledger) claim(c *Claim, at time.Time) Result {
+func (l *Ledger) claim(c *Claim) Result {
 	if !exactName(c.Name) || c.Claim == "" {
 		return refuse(Invalid, "invalid image name %q", c.Name)
 	}
@@ -26,13 +26,13 @@ func (l *Ledger) claim(c *Claim, at time.Time) Result {
 	if old != nil && old.Claim == c.Claim {
 		return Result{Image: old}
 	}
-	if old != nil && (old.Claim == "" || at.Sub(old.Created) < claimLife) {
+	if old != nil && (old.Claim == "" || l.at.Sub(old.Created) < claimLife) {
 		return Result{Refusal: l.imageTaken(old)}
 	}
 	if old == nil && l.claims() >= maxClaims {
 		return refuse(Conflict, "%d images are already being made, which is the maximum: try again later", maxClaims)
 	}
-	i := &Image{Name: c.Name, Owner: c.Owner, Node: c.Node, Created: at.UTC(), Claim: c.Claim, Commit: c.Commit, Index: l.index}
+	i := &Image{Name: c.Name, Owner: c.Owner, Node: c.Node, Created: l.at.UTC(), Claim: c.Claim, Commit: c.Commit, Index: l.index}
 	l.images[c.Name] = i
 	return Result{Image: i}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"ddocker/sched"
@@ -13,7 +14,7 @@ import (
 // Version is the newest version of commands and snapshots that this ddocker reads.
 const Version = 24
 
-// Command is one entry of the log: a version, a request ID, and exactly one verb.
+// Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {
 	Version int `json:"v"`
 	// ID identifies the request. A command with the ID of an earlier one changes nothing and gets
@@ -121,48 +122,15 @@ type Command struct {
 	Inherit *Inherit `json:"inherit,omitempty"`
 }
 
-// ofTrust reports whether the command's verb needs version 5.
-func (c *Command) ofTrust() bool {
-	return c.Raise != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
-		c.Vote != nil || c.Remove != nil || c.Forget != nil || c.Rotate != nil || c.Advance != nil
-}
-
 // Overrides reports whether a late copy of the command would undo, or repeat, what was decided
 // after it. Such a command needs a request ID: see Consensus.Propose.
 func (c *Command) Overrides() bool {
-	return c.Rest != nil || c.Wake != nil || c.ofLine() || c.ofPreemption() || c.Migrate != nil || c.Rename != nil || c.Limit != nil || c.Attach != nil || c.Drain != nil || c.Detain != nil || c.LabelNode != nil || c.Vote != nil ||
-		c.Configure != nil || c.AddToken != nil || c.AddUser != nil || c.ChangeUser != nil || c.RemoveUser != nil || c.AddKey != nil ||
-		c.Chown != nil || c.NameImage != nil || c.Unname != nil || c.Unmade != nil || c.Undefine != nil ||
-		c.Stop != nil || c.Policy != nil || c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Verify != nil || c.Revive != nil ||
-		c.Displace != nil || c.Sight != nil || c.ofLost() || c.Inherit != nil || c.AddLogin != nil || c.RevokeKey != nil || c.Survey != nil || c.Mute != nil ||
-		c.StartTransfer != nil || c.AllowFollow != nil || c.AllowRoam != nil || c.RestoreVolume != nil ||
-		c.CountClient != nil || c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil || c.Outgrow != nil || c.Announce != nil ||
-		c.Release != nil && c.Release.Expired // the container may have returned to its old host since
-}
-
-// ofLine reports whether the command is about the line of containers that wait for room.
-func (c *Command) ofLine() bool {
-	return c.Call != nil || c.Begin != nil || c.Arrange != nil || c.First != nil || c.Terms != nil || c.TakeStart != nil || c.Ready != nil || c.Halt != nil
-}
-
-// ofPreemption reports whether the command is about containers that make way.
-func (c *Command) ofPreemption() bool {
-	return c.Preempt != nil || c.Yield != nil || c.Reprieve != nil || c.Keep != nil
-}
-
-// ofMigration reports whether the command is about containers that move with their files.
-func (c *Command) ofMigration() bool {
-	return c.Migrate != nil || c.Proceed != nil || c.Abort != nil || c.Sweep != nil || c.Wake != nil && c.Wake.Roam != nil
-}
-
-// ofEvacuation reports whether the command is about moving the containers of a drained node.
-func (c *Command) ofEvacuation() bool {
-	return c.Detain != nil || c.Drain != nil && (c.Drain.Move != nil || c.Drain.Stay)
+	return slices.ContainsFunc(c.actions(), func(a *action) bool { return a.needsID })
 }
 
 // Encode encodes a command for the log, with the lowest version that supports it.
 func Encode(c Command) ([]byte, error) {
-	c.Version = since(&c)
+	c.Version = c.Since()
 	data, err := json.Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
@@ -356,6 +324,9 @@ type Release struct {
 	// has asked for the removal after all, a Release without Unasked follows, unless that request breaks off.
 	Unasked bool `json:"unasked,omitempty"`
 }
+
+// mayBeOutdated reports whether the container may be back on its host when a late copy of the command arrives.
+func (c *Release) mayBeOutdated() bool { return c.Expired || c.Unseen }
 
 // Rename gives a placement another container name.
 type Rename struct {

@@ -89,11 +89,6 @@ type ForgetVolume struct {
 	Present bool `json:"present,omitempty"`
 }
 
-// ofLost reports whether the command is about things that were lost and may come back.
-func (c *Command) ofLost() bool {
-	return c.Miss != nil || c.Adopt != nil || c.SettleLostImages != nil || c.ForgetVolume != nil || c.Release != nil && c.Release.Unseen
-}
-
 // ofLastCopies reports whether the command is about copies that outlive their containers or keepers.
 func (c *Command) ofLastCopies() bool {
 	switch {

@@ -71,7 +71,7 @@ func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
 func (c *Command) ofCheckedCopies() bool {
 	discards := c.Revive != nil && c.Revive.Discard
 	judges := c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
-	return c.Verify != nil || discards || judges
+	return discards || judges
 }
 
 // Recorded returns the copies that the backup names, newest first, also those that are missing. The backup may be nil.

@@ -19,7 +19,7 @@
 //
 // The files by subject:
 //
-//	the machine        ledger, command, level, level16, rights, memory, snapshot, restore, refusal, sentence
+//	the machine        ledger, command, verbs, level, level16, rights, memory, snapshot, restore, refusal, sentence
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
 //	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             quotas, hard_limit, preempt, earmarks

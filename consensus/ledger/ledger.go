@@ -294,7 +294,7 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	}
 	l.touched, l.jobsChanged = nil, false
 	endangered := l.listEndangered(&c)
-	result := l.apply(&c, at)
+	result := l.apply(&c)
 	if result.Refusal == nil {
 		l.settleDeletions(&c, endangered)
 	}
@@ -314,203 +314,13 @@ func newer(what string, version int) *Refusal {
 }
 
 // apply carries out the one verb that the command has.
-func (l *Ledger) apply(c *Command, at time.Time) Result {
+func (l *Ledger) apply(c *Command) Result {
 	if refusal := l.refuseChange(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	switch {
-	// Containers and settings.
-	case c.Register != nil:
-		return l.register(c.Register)
-	case c.Observe != nil:
-		return l.observe(c.Observe)
-	case c.Amend != nil:
-		return l.amend(c.Amend)
-	case c.Reserve != nil:
-		return l.reserve(c.Reserve, at)
-	case c.Confirm != nil:
-		return l.confirm(c.Confirm)
-	case c.Confirms != nil:
-		return l.confirmAll(*c.Confirms)
-	case c.Release != nil:
-		return l.releaseReported(c.Release)
-	case c.Announce != nil:
-		return l.announce(c.Announce)
-	case c.Rest != nil:
-		return l.rest(c.Rest)
-	case c.Wake != nil:
-		return l.wake(c.Wake, at)
-	case c.Stop != nil:
-		return l.stopRun(c.Stop)
-	case c.Outgrow != nil:
-		return l.outgrow(c.Outgrow)
-	case c.Policy != nil:
-		return l.setPolicy(c.Policy)
-	case c.Call != nil:
-		return l.call(c.Call, at)
-	case c.Begin != nil:
-		return l.begin(c.Begin)
-	case c.Arrange != nil:
-		return l.arrange(c.Arrange)
-	case c.Unblock != nil:
-		return l.unblock(c.Unblock)
-	case c.ExpectStart != nil:
-		return l.expectStart(c.ExpectStart)
-	case c.First != nil:
-		return l.putFirst(c.First)
-	case c.Terms != nil:
-		return l.setTerms(c.Terms)
-	case c.CountClient != nil:
-		return l.countClient(c.CountClient)
-	case c.TakeStart != nil:
-		return l.takeStart(c.TakeStart)
-	case c.Ready != nil:
-		return l.markReady(c.Ready)
-	case c.Halt != nil:
-		return l.halt(c.Halt)
-	case c.Preempt != nil:
-		return l.preempt(c.Preempt)
-	case c.Yield != nil:
-		return l.yield(c.Yield)
-	case c.Reprieve != nil:
-		return l.reprieve(c.Reprieve)
-	case c.Keep != nil:
-		return l.keep(c.Keep)
-	case c.Migrate != nil:
-		return l.migrate(c.Migrate)
-	case c.Proceed != nil:
-		return l.proceed(c.Proceed)
-	case c.Abort != nil:
-		return l.abortAsked(c.Abort)
-	case c.Sweep != nil:
-		return l.sweep(c.Sweep)
-	case c.SetBackup != nil:
-		return l.setBackup(c.SetBackup)
-	case c.Entrust != nil:
-		return l.entrust(c.Entrust)
-	case c.Deposit != nil:
-		return l.deposit(c.Deposit)
-	case c.Sight != nil:
-		return l.sight(c.Sight)
-	case c.CountLag != nil:
-		return l.countLag(c.CountLag)
-	case c.Verify != nil:
-		return l.verify(c.Verify)
-	case c.Revive != nil:
-		return l.revive(c.Revive)
-	case c.RestoreVolume != nil:
-		return l.restoreVolume(c.RestoreVolume)
-	case c.Displace != nil:
-		return l.giveUp(c.Displace)
-	case c.Shelve != nil:
-		return l.shelve(c.Shelve)
-	case c.Enlist != nil:
-		return l.enlist(c.Enlist)
-	case c.Rename != nil:
-		return l.rename(c.Rename)
-	case c.Limit != nil:
-		return l.limit(c.Limit)
-	case c.Configure != nil:
-		return l.configure(c.Configure)
-
-	// Nodes and tokens.
-	case c.Drain != nil:
-		return l.drain(c.Drain)
-	case c.Detain != nil:
-		return l.detain(c.Detain)
-	case c.LabelNode != nil:
-		return l.labelNode(c.LabelNode)
-	case c.AddToken != nil:
-		return l.addToken(*c.AddToken, at)
-	case c.UseToken != nil:
-		return l.useToken(c.UseToken, at)
-	case c.Revoke != nil:
-		delete(l.tokens, c.Revoke.Hash)
-		return Result{}
-
-	// Images.
-	case c.Claim != nil:
-		return l.claim(c.Claim, at)
-	case c.Unclaim != nil:
-		return l.unclaim(c.Unclaim)
-	case c.NameImage != nil:
-		return l.nameImage(c.NameImage, at)
-	case c.Merge != nil:
-		return l.merge(c.Merge, at)
-	case c.Unname != nil:
-		return l.unname(c.Unname)
-	case c.Evict != nil:
-		return l.evict(c.Evict)
-
-	// Networks and volumes.
-	case c.Define != nil:
-		return l.define(c.Define, at)
-	case c.Made != nil:
-		return l.made(c.Made)
-	case c.Unmade != nil:
-		return l.unmade(c.Unmade)
-	case c.Undefine != nil:
-		return l.undefine(c.Undefine)
-	case c.Attach != nil:
-		return l.attach(c.Attach)
-	case c.Move != nil:
-		return l.move(c.Move)
-	case c.StartTransfer != nil:
-		return l.startTransfer(c.StartTransfer)
-	case c.AdvanceTransfer != nil:
-		return l.advanceTransfer(c.AdvanceTransfer)
-	case c.AbortTransfer != nil:
-		return l.abortTransfer(c.AbortTransfer)
-	case c.AllowFollow != nil:
-		return l.allowFollow(c.AllowFollow)
-	case c.Recode != nil:
-		return l.recode(c.Recode)
-	case c.AllowRoam != nil:
-		return l.allowRoam(c.AllowRoam)
-	case c.Survey != nil:
-		return l.survey(c.Survey)
-	case c.Mute != nil:
-		return l.mute(c.Mute)
-
-	// What was lost and may come back.
-	case c.Miss != nil:
-		return l.miss(c.Miss)
-	case c.Adopt != nil:
-		return l.adopt(c.Adopt)
-	case c.SettleLostImages != nil:
-		return l.settleLostImages(c.SettleLostImages)
-	case c.ForgetVolume != nil:
-		return l.forgetVolume(c.ForgetVolume)
-
-	// Levels, users, membership and keys.
-	case c.Raise != nil:
-		return l.raise(c.Raise)
-	case c.AddUser != nil:
-		return l.addUser(c.AddUser, at)
-	case c.ChangeUser != nil:
-		return l.changeUser(c.ChangeUser)
-	case c.RemoveUser != nil:
-		return l.removeUser(c.RemoveUser)
-	case c.Chown != nil:
-		return l.chown(c.Chown, at)
-	case c.AddKey != nil:
-		return l.addKey(c.AddKey, at)
-	case c.AddLogin != nil:
-		return l.addLogin(c.AddLogin, at)
-	case c.RevokeKey != nil:
-		return l.revokeKey(c.RevokeKey)
-	case c.Vote != nil:
-		return l.vote(c.Vote)
-	case c.Remove != nil:
-		return l.remove(c.Remove, at)
-	case c.Forget != nil:
-		return l.forget(c.Forget)
-	case c.Rotate != nil:
-		return l.rotate(c.Rotate, at)
-	case c.Advance != nil:
-		return l.advance(c.Advance, at)
-	case c.Inherit != nil:
-		return l.inherit(c.Inherit)
+	actions := c.actions()
+	if len(actions) == 0 {
+		return refuse(Invalid, "the command is empty, or this node does not know it: upgrade ddocker on it")
 	}
-	return refuse(Invalid, "the command is empty, or this node does not know it: upgrade ddocker on it")
+	return actions[0].apply(l)
 }

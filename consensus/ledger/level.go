@@ -124,11 +124,11 @@ func (c *Command) hasTraits() bool {
 
 // ofJobs reports whether the command has something of a job, of a container's end or of a client's start.
 func (c *Command) ofJobs() bool {
-	return c.Reserve != nil && (c.Reserve.Job != nil || c.Reserve.Start != "") || c.TakeStart != nil ||
+	return c.Reserve != nil && (c.Reserve.Job != nil || c.Reserve.Start != "") ||
 		c.Rest != nil && (c.Rest.End != nil || c.Rest.Stop) || c.Wake != nil && c.Wake.Start != ""
 }
 
-// ofRuns reports whether the command is a stop, changes a restart policy, or has the number of a run.
+// ofRuns reports whether the command has the number of a run.
 func (c *Command) ofRuns() bool {
 	hasRun := func(v Victim) bool { return v.Run != 0 }
 	switch {
@@ -145,19 +145,19 @@ func (c *Command) ofRuns() bool {
 	case c.Yield != nil:
 		return slices.ContainsFunc(c.Yield.Victims, hasRun)
 	}
-	return c.Stop != nil || c.Policy != nil
+	return false
 }
 
 // ofSpans reports whether the command has something of networks that spread.
 func (c *Command) ofSpans() bool {
-	return c.Survey != nil || c.Mute != nil || c.Configure != nil && c.Configure.SetsNetworks() ||
+	return c.Configure != nil && c.Configure.SetsNetworks() ||
 		c.Define != nil && (len(c.Define.Subnets) > 0 || c.Define.Confined != "") || c.Made != nil && c.Made.Block != 0 ||
 		c.Reserve != nil && (c.Reserve.Spread || len(c.Reserve.Endpoints) > 0) || c.Attach != nil && c.Attach.Endpoint != nil
 }
 
 // ofGangs reports whether the command has something of jobs over several hosts.
 func (c *Command) ofGangs() bool {
-	return c.Ready != nil || c.Halt != nil || c.Reserve != nil && c.Reserve.Job != nil && c.Reserve.Job.Gang != nil ||
+	return c.Reserve != nil && c.Reserve.Job != nil && c.Reserve.Job.Gang != nil ||
 		c.Arrange != nil && len(c.Arrange.More) > 0 || c.Configure != nil && c.Configure.Allows(settings.AllowRDMA)
 }
 
@@ -177,7 +177,7 @@ func (c *Command) ofLevel22() bool {
 	case c.Arrange != nil:
 		return c.Arrange.Soft
 	}
-	return c.Unblock != nil || c.ExpectStart != nil || c.Recode != nil
+	return false
 }
 
 // ofLevel22 is the same for a job, which may be nil.
@@ -190,14 +190,23 @@ func (j *Job) ofLevel22() bool {
 	return ofDependencies || ofRuns || j.TimeLimit > 0 || j.Gang.terms().EndsWithRank0
 }
 
-// since returns the lowest version that supports the command.
-func since(c *Command) int {
+// Since returns the version that all nodes must read before the command may be proposed.
+func (c *Command) Since() int {
+	level := sinceOfFields(c)
+	for _, a := range c.actions() {
+		level = max(level, a.since)
+	}
+	return level
+}
+
+// sinceOfFields returns the lowest version that supports those fields of the command that are newer than its verb.
+func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
-		return max(c.Raise.To, firstLevel+1)
-	case c.ofLags(), c.hasPrivileges(), c.CountClient != nil, c.ofImageMounts():
+		return c.Raise.To
+	case c.ofLags(), c.hasPrivileges(), c.ofImageMounts():
 		return level24
-	case c.Announce != nil, c.Configure != nil && c.Configure.AdminPrune != "":
+	case c.Configure != nil && c.Configure.AdminPrune != "":
 		return level24
 	case c.Reserve != nil && len(c.Reserve.LabVolumes) > 0, c.Undefine != nil && c.Undefine.Index != 0:
 		return level24
@@ -213,35 +222,35 @@ func since(c *Command) int {
 		return level19
 	case c.ofRuns():
 		return level17
-	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies(), c.Enlist != nil:
+	case c.Configure != nil && c.Configure.SetsHardLimits(), c.ofLastCopies(), c.ofCheckedCopies():
 		return level16
-	case c.ofEvacuation(), c.ofMigration(), c.ofBackups():
+	case c.Drain != nil && (c.Drain.Move != nil || c.Drain.Stay):
 		return level15
-	case c.ofPreemption(), c.Configure != nil && c.Configure.SetsTurns():
+	case c.Wake != nil && c.Wake.Roam != nil, c.ofBackups():
+		return level15
+	case c.Configure != nil && c.Configure.SetsTurns():
 		return level14
 	case c.ofSpans(), c.ofGangs(), c.Inherit != nil && c.Inherit.hasSpans():
 		return level13
-	case c.Chown != nil, c.AddUser != nil && needsLevel12(c.AddUser.Name):
+	case c.AddUser != nil && needsLevel12(c.AddUser.Name):
 		return level12
-	case c.ofLost(), c.Inherit != nil, c.AddLogin != nil, c.RevokeKey != nil:
+	case c.Release != nil && c.Release.Unseen:
 		return level12
 	case c.hasTraits(), c.ofJobs():
 		return level12
 	case c.Configure != nil && c.Configure.Relays != nil:
 		return level12
-	case c.Confirms != nil, c.Register != nil && c.Register.About != "":
+	case c.Register != nil && c.Register.About != "":
 		return level11
-	case c.Amend != nil:
-		return level10
-	case c.Rest != nil, c.Wake != nil, c.ofLine(), c.Reserve != nil && c.Reserve.Wait, c.Configure != nil && c.Configure.Stopped != "",
+	case c.Reserve != nil && c.Reserve.Wait, c.Configure != nil && c.Configure.Stopped != "",
 		c.Observe != nil && len(c.Observe.Mounts) > 0:
 		return level8
 	case c.choosesPorts(), c.Observe != nil && c.Observe.tellsAddresses(),
 		c.Configure != nil && c.Configure.Caches != nil,
 		c.Reserve != nil && len(c.Reserve.Mounted) > 0, c.Confirm != nil && c.Confirm.Written:
 		return level7
-	case c.ofTrust(), c.Configure != nil && c.Configure.NeedsLevel5():
-		return 5
+	case c.Configure != nil && c.Configure.NeedsLevel5():
+		return level5
 	}
 	return firstLevel
 }
@@ -259,9 +268,6 @@ func (c *Command) choosesPorts() bool {
 func (o *Observe) tellsAddresses() bool {
 	return len(o.Addresses) > 0 || slices.ContainsFunc(o.Ports, func(s sched.Socket) bool { return s.IP != "" })
 }
-
-// Since returns the version that all nodes must read before the command may be proposed.
-func (c *Command) Since() int { return since(c) }
 
 // At returns the command without the parts that entries of the level cannot contain, as far as the
 // command works without them or they can be sent later. Nodes that read only older versions would
@@ -414,5 +420,5 @@ func (c *Command) ofLevel20() bool {
 	case c.ForgetVolume != nil:
 		return c.ForgetVolume.Present
 	}
-	return c.Sight != nil || c.Displace != nil
+	return false
 }

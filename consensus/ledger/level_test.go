@@ -54,10 +54,10 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Confirm.Written",      // of version 7
 		"Configure.Allow",      // see Settings.NeedsLevel5
 		"Configure.BindRoots",  // likewise
-		"Configure.Caches",     // see since
+		"Configure.Caches",     // see sinceOfFields
 		"Configure.Visibility", // likewise
-		"Configure.Relays",     // see since
-		"Configure.Stopped",    // see since
+		"Configure.Relays",     // see sinceOfFields
+		"Configure.Stopped",    // see sinceOfFields
 		"Move.Beside.Mounted",  // not stored
 		"Move.Beside.Asked",    // not stored
 		"Move.Beside.Caches",   // not stored
@@ -68,21 +68,21 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Observe.Mounts.Address",                   // likewise
 		"Observe.Addresses",                        // see Observe.At
 		"Observe.Ports.IP",                         // likewise
-		"Move.Beside.Request.Requires.Terms",       // see since
-		"Move.Beside.Request.Requires.Variable",    // see since
-		"Reserve.Request.Requires.Terms",           // see since
-		"Reserve.Request.Requires.Variable",        // see since
-		"Register.Capacity.Cards.Traits.Arch",      // see since
-		"Register.Capacity.Cards.Traits.Brand",     // see since
-		"Register.Capacity.Cards.Traits.CUDA",      // see since
-		"Register.Capacity.Cards.Traits.Driver",    // see since
-		"Register.Capacity.Cards.Traits.Unchecked", // see since
+		"Move.Beside.Request.Requires.Terms",       // see sinceOfFields
+		"Move.Beside.Request.Requires.Variable",    // see sinceOfFields
+		"Reserve.Request.Requires.Terms",           // see sinceOfFields
+		"Reserve.Request.Requires.Variable",        // see sinceOfFields
+		"Register.Capacity.Cards.Traits.Arch",      // see sinceOfFields
+		"Register.Capacity.Cards.Traits.Brand",     // see sinceOfFields
+		"Register.Capacity.Cards.Traits.CUDA",      // see sinceOfFields
+		"Register.Capacity.Cards.Traits.Driver",    // see sinceOfFields
+		"Register.Capacity.Cards.Traits.Unchecked", // see sinceOfFields
 
-		"Register.About",         // see since
+		"Register.About",         // see sinceOfFields
 		"Register.Key",           // see Command.At
 		"Register.Speaks",        // see Behind
 		"Release.Unseen",         // see since and Command.At
-		"Release.Unasked",        // see since
+		"Release.Unasked",        // see sinceOfFields
 		"Reserve.Asked",          // see Command.At
 		"Reserve.LabVolumes",     // likewise
 		"Undefine.Index",         // likewise
@@ -91,7 +91,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Reserve.Labels",         // likewise
 		"Reserve.Mounted",        // see since and Command.At
 		"Reserve.Request.Ports.End",
-		"Reserve.Wait",      // see since
+		"Reserve.Wait",      // see sinceOfFields
 		"Reserve.Time",      // see Command.At
 		"Reserve.Spare",     // likewise
 		"Move.Beside.Wait",  // not stored
@@ -100,35 +100,35 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Move.Beside.Start", // not stored
 		"Reserve.Start",     // see since and Command.At
 	}
-	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Configure.OptionsForRun", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see since
+	later = append(later, "Configure.NetworkPort", "Configure.NetworkPlain", "Configure.OptionsForRun", "Made.Block", "Reserve.Spread", "Move.Beside.Spread") // see sinceOfFields
 	later = append(later, "Reserve.Backup", "Move.Beside.Backup", "Reserve.Failover", "Move.Beside.Failover")                                                 // see since; not stored
 	later = append(later, "Reserve.UsualDelay", "Move.Beside.UsualDelay")                                                                                     // likewise
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                                                         // see Command.At
 	later = append(later, "Reserve.Request.Only.Weak", "Reserve.Request.Prefer.Weak", "Move.Beside.Request.Only.Weak", "Move.Beside.Request.Prefer.Weak")     // not in the JSON
-	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see since
-	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see since
+	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see sinceOfFields
+	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see sinceOfFields
 	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
-	later = append(later, "Reserve.Follow", "Move.Beside.Follow", "Configure.VolumeFollow", "Configure.VolumeBackup")                                         // see since
-	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing", "Define.BackedUp")                                        // see since
-	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Reserve.InUse", "Move.Beside.InUse", "Move.Follow")                                        // see since
+	later = append(later, "Reserve.Follow", "Move.Beside.Follow", "Configure.VolumeFollow", "Configure.VolumeBackup")                                         // see sinceOfFields
+	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing", "Define.BackedUp")                                        // see sinceOfFields
+	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Reserve.InUse", "Move.Beside.InUse", "Move.Follow")                                        // see sinceOfFields
 	later = append(later, "Reserve.Barred", "Move.Beside.Barred")                                                                                             // not in the JSON
-	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see since
-	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.Cards.Sharing", "Configure.Types.Share")                        // see since
-	later = append(later, "Configure.AdminPrune")                                                                                                             // see since
-	for _, field := range []string{"Words", "Paths", "User"} {                                                                                                // see since
+	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see sinceOfFields
+	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.Cards.Sharing", "Configure.Types.Share")                        // see sinceOfFields
+	later = append(later, "Configure.AdminPrune")                                                                                                             // see sinceOfFields
+	for _, field := range []string{"Words", "Paths", "User"} {                                                                                                // see sinceOfFields
 		later = append(later, "Reserve.Privileges."+field, "Move.Beside.Privileges."+field)
 	}
-	later = append(later, "Move.Beside.Account", "Move.Beside.Request.GPUs.Share")                        // see since
-	later = append(later, "Observe.Containers.Grant.Share.Bytes", "Observe.Containers.Grant.Share.Total") // see since
+	later = append(later, "Move.Beside.Account", "Move.Beside.Request.GPUs.Share")                        // see sinceOfFields
+	later = append(later, "Observe.Containers.Grant.Share.Bytes", "Observe.Containers.Grant.Share.Total") // see sinceOfFields
 	later = append(later, "Register.Capacity.Cards.Reserved")                                             // not in the JSON
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
-		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see since
+		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see sinceOfFields
 	}
 	for _, at := range []string{"Reserve.Avoids", "Move.Beside.Avoids"} {
 		later = append(later, fields(at, reflect.TypeFor[Avoid]())...) // see since; not stored
 	}
 	for _, at := range []string{"Reserve.ImageMounts", "Move.Beside.ImageMounts"} {
-		later = append(later, fields(at, reflect.TypeFor[ImageMount]())...) // see since
+		later = append(later, fields(at, reflect.TypeFor[ImageMount]())...) // see sinceOfFields
 	}
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored

@@ -500,12 +500,12 @@ func emptied(n *Node) *sched.Host {
 	return &h
 }
 
-func (l *Ledger) call(c *Call, at time.Time) Result {
+func (l *Ledger) call(c *Call) Result {
 	p := l.placements[c.Placement]
 	if !p.standsInLine() || !p.IsMade() {
 		return refuse(Unknown, l.say(notReadyWords), c.Placement)
 	}
-	before := l.aheadOf(p.ID, at)
+	before := l.aheadOf(p.ID, l.at)
 	if refusal := l.refuseBarred(p, before); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -514,11 +514,11 @@ func (l *Ledger) call(c *Call, at time.Time) Result {
 	}
 	misfit := sched.Misfit{Request: &p.Request}
 	for _, h := range l.MayTake(p) {
-		if !slices.Contains(c.Candidates, h.ID) || p.failed(h.ID, at) {
+		if !slices.Contains(c.Candidates, h.ID) || p.failed(h.ID, l.at) {
 			continue
 		}
 		n := l.nodes[h.ID]
-		if r := p.next(h.ID); l.isKept(h.ID, p, &r, at) {
+		if r := p.next(h.ID); l.isKept(h.ID, p, &r, l.at) {
 			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: l.say(keptWords)})
 			continue
 		}

@@ -35,23 +35,23 @@ type RevokeKey struct {
 	Hash string `json:"hash"`
 }
 
-func (l *Ledger) addLogin(c *AddLogin, at time.Time) Result {
+func (l *Ledger) addLogin(c *AddLogin) Result {
 	if _, taken := l.keys[c.Hash]; taken || c.Hash == "" {
 		return refuse(Invalid, "the key has no hash, or is in use already: log in with a new one")
 	}
 	if l.users[c.User] == nil {
-		if r := l.addUser(&AddUser{Name: c.User, Role: Member, By: c.User}, at); r.Refusal != nil {
+		if r := l.addUser(&AddUser{Name: c.User, Role: Member, By: c.User}); r.Refusal != nil {
 			return r
 		}
 	}
 	old := l.users[c.User]
 	u := *old
-	u.Logins = slices.DeleteFunc(slices.Clone(old.Logins), func(k Login) bool { return k.Hash == c.Replaces || !k.Expires.After(at) })
+	u.Logins = slices.DeleteFunc(slices.Clone(old.Logins), func(k Login) bool { return k.Hash == c.Replaces || !k.Expires.After(l.at) })
 	if len(u.Logins) >= maxLogins {
 		return refuse(Conflict, "%s has %d logins, which is the maximum: on host %s, see \"ddocker user keys\", and end one with \"ddocker user keys revoke ID\"",
 			c.User, maxLogins, c.Host)
 	}
-	u.Logins = append(u.Logins, Login{UserKey{c.Hash, at.Add(loginLife).UTC().Truncate(time.Second)}, c.Host, c.Machine})
+	u.Logins = append(u.Logins, Login{UserKey{c.Hash, l.at.Add(loginLife).UTC().Truncate(time.Second)}, c.Host, c.Machine})
 	l.setUser(old, &u)
 	return Result{}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func (l *Ledger) nameImage(c *NameImage, at time.Time) Result {
+func (l *Ledger) nameImage(c *NameImage) Result {
 	i := c.Image
 	if !exactName(i.Name) || i.ID == "" {
 		return refuse(Invalid, "invalid image name %q", i.Name)
@@ -29,12 +29,12 @@ func (l *Ledger) nameImage(c *NameImage, at time.Time) Result {
 	if moves {
 		l.removeName(old, Removal{Moved: l.level >= level7})
 	}
-	named := l.setImage(i, at)
+	named := l.setImage(i, l.at)
 	l.noteHolding(i.Node, i.ID, i.Name, named.Size())
 	return Result{Image: named}
 }
 
-func (l *Ledger) merge(c *Merge, at time.Time) Result {
+func (l *Ledger) merge(c *Merge) Result {
 	n := l.nodes[c.Node]
 	if n == nil {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
@@ -43,7 +43,7 @@ func (l *Ledger) merge(c *Merge, at time.Time) Result {
 		i.Node = c.Node
 		if l.mergeable(n, &i) {
 			l.reclaim(n, &i)
-			l.setImage(i, at)
+			l.setImage(i, l.at)
 		}
 	}
 	l.dropReturnedImages(n)

@@ -135,7 +135,7 @@ func (o *Object) without(node string) *Object {
 	return &n
 }
 
-func (l *Ledger) define(c *Define, at time.Time) Result {
+func (l *Ledger) define(c *Define) Result {
 	if c.Name == "" || (c.Kind != Network && c.Kind != Volume) {
 		return refuse(Invalid, "only a network or a volume with a name can be defined")
 	}
@@ -158,7 +158,7 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 	if len(l.objects) >= maxObjects {
 		return refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects)
 	}
-	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: at.UTC(), Index: l.index}
+	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: l.at.UTC(), Index: l.index}
 	o.Span, o.Confined = l.defineSpan(c)
 	l.inheritName(o)
 	if l.objects[key] = o; o.Kind == Volume {

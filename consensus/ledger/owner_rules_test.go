@@ -19,7 +19,7 @@ func TestPrivilegesAreCheckedAgainstThePresentSettings(t *testing.T) {
 		if err := l.CheckPrivileges(&Placement{Owner: c.owner, Privileges: c.has}); (err != nil) != c.forbidden {
 			t.Errorf("%+v: %v", c, err)
 		}
-		if got := since(&Command{Reserve: &Reserve{Privileges: c.has}}); got != level24 {
+		if got := (&Command{Reserve: &Reserve{Privileges: c.has}}).Since(); got != level24 {
 			t.Errorf("%+v needs level %d", c.has, got)
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"ddocker/sched"
 )
 
-func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
+func (l *Ledger) reserve(c *Reserve) Result {
 	if c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil {
 		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
 	}
-	p, refusal := l.decide(c, at)
+	p, refusal := l.decide(c, l.at)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -21,7 +21,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		p.Recreates = c.Replaces
 	}
 	if job != nil && turn == nil {
-		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
+		p.Turn, p.Woke = &Turn{Since: l.at.UTC(), Rank: l.at.UTC()}, l.at.UTC()
 		l.beginRun(p)
 	} else if job != nil {
 		turn.Rank = l.rankMember(job, turn.Rank)
@@ -326,9 +326,9 @@ func (l *Ledger) replace(p *Placement) Result {
 	return Result{Placement: p}
 }
 
-func (l *Ledger) confirmAll(all Confirms) (result Result) {
-	for i := range all {
-		result.Refusal = cmp.Or(result.Refusal, l.confirm(&all[i]).Refusal)
+func (l *Ledger) confirmAll(all *Confirms) (result Result) {
+	for _, c := range *all {
+		result.Refusal = cmp.Or(result.Refusal, l.confirm(&c).Refusal)
 	}
 	return result
 }

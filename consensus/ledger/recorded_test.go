@@ -3,6 +3,7 @@ package ledger
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -62,8 +63,12 @@ func replayLog(t *testing.T, recorded string) string {
 		stamp, command, _ := strings.Cut(rest, " ")
 		index, badIndex := strconv.ParseUint(number, 10, 64)
 		at, badTime := time.Parse(time.RFC3339Nano, stamp)
-		if err := errors.Join(badIndex, badTime); err != nil {
+		var c Command
+		if err := errors.Join(badIndex, badTime, json.Unmarshal([]byte(command), &c)); err != nil {
 			t.Fatal(err)
+		}
+		if c.Since() != c.Version {
+			t.Errorf("this entry would now get version %d: %s", c.Since(), line)
 		}
 		code := Code("ok")
 		if refusal := l.Apply(index, at, []byte(command)).Refusal; refusal != nil {

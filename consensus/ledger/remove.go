@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Limits of what is remembered about removed nodes. Beyond them the oldest are forgotten; the
@@ -16,7 +15,7 @@ const (
 	maxGone = 1024
 )
 
-func (l *Ledger) remove(c *Remove, at time.Time) Result {
+func (l *Ledger) remove(c *Remove) Result {
 	if refusal := l.mayRemove(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -35,12 +34,12 @@ func (l *Ledger) remove(c *Remove, at time.Time) Result {
 	for _, p := range l.Placed(c.Node) {
 		l.releaseLost(p)
 		if p.Container != "" || l.maybeMade(p) {
-			lost = append(lost, Lost{Placement: *p, Host: n.Name, At: at.UTC(), Left: c.Left})
+			lost = append(lost, Lost{Placement: *p, Host: n.Name, At: l.at.UTC(), Left: c.Left})
 		}
 	}
 	l.addLost(lost...)
 	l.deleteNode(l.nodes[c.Node])
-	gone := append(slices.Clone(l.gone), Departed{ID: n.Node, Name: n.Name, At: at.UTC(), By: cmp.Or(c.By, unnamedUser), Left: c.Left})
+	gone := append(slices.Clone(l.gone), Departed{ID: n.Node, Name: n.Name, At: l.at.UTC(), By: cmp.Or(c.By, unnamedUser), Left: c.Left})
 	l.gone, l.spilled = gone[max(0, len(gone)-maxGone):], true
 	return Result{}
 }

@@ -246,7 +246,7 @@ func chosenPorts(r *sched.Request, g *sched.Grant, ranges bool) (ports []sched.B
 	return ports
 }
 
-func (l *Ledger) wake(c *Wake, at time.Time) Result {
+func (l *Ledger) wake(c *Wake) Result {
 	old := l.placements[c.Placement]
 	if old == nil || old.Node != c.Node {
 		return refuse(Unknown, l.say(goneWords), c.Placement)
@@ -276,7 +276,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	if old.Waits() && !c.Runs {
 		return refuse(Full, l.say(queuedWords), old.Name)
 	}
-	grant, lack, ok := l.regain(old, at)
+	grant, lack, ok := l.regain(old, l.at)
 	if c.Runs {
 		grant, lack, ok = l.Regain(old)
 	}
@@ -290,7 +290,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return Result{Refusal: refusal}
 	}
 	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
-		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
+		p.Turn = &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
 		return l.replace(&p)
 	}
 	if !ok {
@@ -301,7 +301,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
 	l.noteRun(&p)
-	p.Woke, p.Turn, p.Start = at.UTC(), nil, ""
+	p.Woke, p.Turn, p.Start = l.at.UTC(), nil, ""
 	p.Waited = 0
 	return l.awake(&p, grant)
 }

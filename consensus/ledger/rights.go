@@ -1,17 +1,23 @@
 package ledger
 
+import "reflect"
+
 // MayPropose refuses a command that node from may not propose. Only the node itself can report on
 // its machine, its engine and its containers. Any node may propose what users ask for, because
 // users may contact any node. No node may propose an entry that other nodes cannot read.
 //
 // The leader calls it before it appends the command to the log.
 func (l *Ledger) MayPropose(from string, c *Command) *Refusal {
-	if need := max(c.Version, since(c)); need > l.level {
+	if need := max(c.Version, c.Since()); need > l.level {
 		return &Refusal{Code: Invalid, Message: "node " + l.nodeName(from) + " proposed a command that not all nodes can read"}
 	}
-	nodes, rest := l.soleProposers(withoutCommon(*c))
-	if rest != (Command{}) || *c == (Command{Version: c.Version, ID: c.ID}) {
+	actions := c.actions()
+	if len(actions) == 0 {
 		return &Refusal{Code: Invalid, Message: "node " + l.nodeName(from) + " proposed a command that nodes may not propose"}
+	}
+	var nodes []string
+	for _, a := range actions {
+		nodes = append(nodes, a.proposers(l)...)
 	}
 	for _, node := range nodes {
 		if node != from {
@@ -21,176 +27,80 @@ func (l *Ledger) MayPropose(from string, c *Command) *Refusal {
 	return nil
 }
 
-// withoutCommon returns the command without the verbs that every node may propose.
-func withoutCommon(c Command) Command {
-	c.Version, c.ID = 0, ""
-	c.Reserve, c.Rename, c.Move, c.Attach, c.Forget = nil, nil, nil, nil, nil
-	c.Configure, c.Drain, c.LabelNode, c.Vote, c.Raise = nil, nil, nil, nil, nil
-	c.AddToken, c.UseToken, c.Revoke = nil, nil, nil
-	c.AddUser, c.ChangeUser, c.RemoveUser, c.AddKey, c.AddLogin, c.RevokeKey = nil, nil, nil, nil, nil, nil
-	c.Claim, c.Unclaim, c.Unname, c.Define, c.Undefine, c.ForgetVolume = nil, nil, nil, nil, nil, nil
-	c.First, c.Terms, c.TakeStart, c.Chown, c.Halt = nil, nil, nil, nil, nil
-	c.Inherit, c.Keep, c.Migrate, c.Abort, c.Displace = nil, nil, nil, nil, nil
-	c.SetBackup, c.RestoreVolume, c.Stop, c.Announce = nil, nil, nil, nil
-	c.Unblock, c.ExpectStart, c.Recode, c.CountClient = nil, nil, nil, nil
-	c.StartTransfer, c.AllowFollow, c.AllowRoam = nil, nil, nil
-	if c.AbortTransfer != nil && c.AbortTransfer.Node == "" {
-		c.AbortTransfer = nil
-	}
-	if c.Revive != nil && c.Revive.Standby == "" {
-		c.Revive = nil
-	}
-	// Only the leader proposes these, but the leader may have changed since.
-	c.Call, c.Arrange, c.Rotate, c.Advance = nil, nil, nil, nil
-	if c.Preempt = nil; c.Reprieve != nil && c.Reprieve.Node == "" {
-		c.Reprieve = nil
-	}
-	if c.Release != nil && c.Release.Expired && c.Release.Node == "" {
-		c.Release = nil // its proposer gives up its own reservation; the ledger checks that there is no container
-	}
-	if c.Remove != nil && !c.Remove.Left {
-		c.Remove = nil
-	}
-	if c.NameImage != nil && c.NameImage.Image.Node == "" {
-		c.NameImage = nil // the ledger checks that some node has listed the image
-	}
-	return c
+// anyNode lets every node propose a verb. That includes the leader's verbs, because the leader may have changed since.
+func anyNode[T any](*Ledger, *T) []string { return nil }
+
+// itsNode lets only the node in the verb's field Node propose it.
+func itsNode[T any](_ *Ledger, c *T) []string {
+	return []string{reflect.ValueOf(c).Elem().FieldByName("Node").Interface().(string)}
 }
 
-// soleProposers returns the nodes that alone may propose the verbs in the command, and the command
-// without these verbs.
-func (l *Ledger) soleProposers(c Command) (nodes []string, rest Command) {
-	says := func(node string) { nodes = append(nodes, node) }
-	if r := c.Register; r != nil {
-		says(r.Node)
+// itsNodeIfAny is itsNode, but lets every node propose the verb if it names no node.
+func itsNodeIfAny[T any](l *Ledger, c *T) []string {
+	if nodes := itsNode(l, c); nodes[0] != "" {
+		return nodes
 	}
-	if o := c.Observe; o != nil {
-		says(o.Node)
+	return nil
+}
+
+func proposersOfConfirm(l *Ledger, c *Confirm) []string { return l.holderOf(c.Placement, c.Node) }
+
+func proposersOfLimit(l *Ledger, c *Limit) []string { return l.holderOf(c.Placement, "") }
+
+func proposersOfConfirms(_ *Ledger, all *Confirms) (nodes []string) {
+	for _, c := range *all {
+		nodes = append(nodes, c.Node)
 	}
-	if a := c.Amend; a != nil {
-		says(a.Node)
+	return nodes
+}
+
+func proposersOfRelease(l *Ledger, c *Release) []string {
+	if c.Expired && c.Node == "" {
+		return nil // the proposer gives up its own reservation; the ledger checks that there is no container
 	}
-	if r := c.Remove; r != nil {
-		says(r.Node)
+	return l.holderOf(c.Placement, c.Node)
+}
+
+func proposersOfRest(_ *Ledger, c *Rest) []string {
+	if c.Quit {
+		return nil
 	}
-	if s := c.Survey; s != nil {
-		says(s.Node)
+	return []string{c.Node}
+}
+
+func proposersOfWake(_ *Ledger, c *Wake) []string {
+	if c.Wait {
+		return nil
 	}
-	if m := c.Mute; m != nil {
-		says(m.Node)
+	return []string{c.Node}
+}
+
+func proposersOfRemove(_ *Ledger, c *Remove) []string {
+	if !c.Left {
+		return nil
 	}
-	c.Register, c.Observe, c.Amend, c.Remove, c.Survey, c.Mute = nil, nil, nil, nil, nil, nil
-	if o := c.Confirm; o != nil {
-		nodes = append(nodes, l.holderOf(o.Placement, o.Node)...)
+	return []string{c.Node}
+}
+
+func proposersOfRevive(_ *Ledger, c *Revive) []string {
+	if c.Standby == "" {
+		return nil
 	}
-	if all := c.Confirms; all != nil {
-		for _, o := range *all {
-			says(o.Node)
-		}
+	return []string{c.Standby}
+}
+
+func proposersOfNameImage(_ *Ledger, c *NameImage) []string {
+	if c.Image.Node == "" {
+		return nil // the ledger checks that some node has listed the image
 	}
-	if r := c.Release; r != nil {
-		nodes = append(nodes, l.holderOf(r.Placement, r.Node)...)
+	return []string{c.Image.Node}
+}
+
+func proposersOfMade(l *Ledger, c *Made) []string {
+	if l.mayReportMade(c) {
+		return nil
 	}
-	if o := c.Limit; o != nil {
-		nodes = append(nodes, l.holderOf(o.Placement, "")...)
-	}
-	if r := c.Rest; r != nil && !r.Quit {
-		says(r.Node)
-	}
-	if w := c.Wake; w != nil && !w.Wait {
-		says(w.Node)
-	}
-	if b := c.Begin; b != nil {
-		says(b.Node)
-	}
-	if r := c.Ready; r != nil {
-		says(r.Node)
-	}
-	c.Confirm, c.Confirms, c.Release, c.Limit, c.Rest, c.Wake, c.Begin, c.Ready = nil, nil, nil, nil, nil, nil, nil, nil
-	if p := c.Policy; p != nil {
-		says(p.Node)
-	}
-	if o := c.Outgrow; o != nil {
-		says(o.Node)
-	}
-	c.Policy, c.Outgrow = nil, nil
-	if y := c.Yield; y != nil {
-		says(y.Node)
-	}
-	if r := c.Reprieve; r != nil {
-		says(r.Node)
-	}
-	if p := c.Proceed; p != nil {
-		says(p.Node)
-	}
-	if s := c.Sweep; s != nil {
-		says(s.Node)
-	}
-	c.Yield, c.Reprieve, c.Proceed, c.Sweep = nil, nil, nil, nil
-	if d := c.Detain; d != nil {
-		says(d.Node)
-	}
-	if a := c.AbortTransfer; a != nil {
-		says(a.Node)
-	}
-	if a := c.AdvanceTransfer; a != nil {
-		says(a.Node)
-	}
-	c.Detain, c.AdvanceTransfer, c.AbortTransfer = nil, nil, nil
-	if e := c.Entrust; e != nil {
-		says(e.Node)
-	}
-	if d := c.Deposit; d != nil {
-		says(d.Node)
-	}
-	if v := c.Verify; v != nil {
-		says(v.Node)
-	}
-	if s := c.Shelve; s != nil {
-		says(s.Node)
-	}
-	if e := c.Enlist; e != nil {
-		says(e.Node)
-	}
-	c.Entrust, c.Deposit, c.Verify, c.Shelve, c.Enlist = nil, nil, nil, nil, nil
-	if s := c.Sight; s != nil {
-		says(s.Node)
-	}
-	if r := c.Revive; r != nil {
-		says(r.Standby)
-	}
-	if lag := c.CountLag; lag != nil {
-		says(lag.Node)
-	}
-	c.Sight, c.Revive, c.CountLag = nil, nil, nil
-	if i := c.NameImage; i != nil {
-		says(i.Image.Node)
-	}
-	if m := c.Merge; m != nil {
-		says(m.Node)
-	}
-	if e := c.Evict; e != nil {
-		says(e.Node)
-	}
-	c.NameImage, c.Merge, c.Evict = nil, nil, nil
-	if m := c.Made; m != nil && !l.mayReportMade(m) {
-		says(m.Node)
-	}
-	if u := c.Unmade; u != nil {
-		says(u.Node)
-	}
-	c.Made, c.Unmade = nil, nil
-	if m := c.Miss; m != nil {
-		says(m.Node)
-	}
-	if a := c.Adopt; a != nil {
-		says(a.Node)
-	}
-	if s := c.SettleLostImages; s != nil {
-		says(s.Node)
-	}
-	c.Miss, c.Adopt, c.SettleLostImages = nil, nil, nil
-	return nodes, c
+	return []string{c.Node}
 }
 
 // holderOf returns the node that holds the placement: node if it is not empty, otherwise the holder

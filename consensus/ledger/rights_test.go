@@ -168,7 +168,6 @@ func TestANodeProposesOnlyWhatIsForItToSay(t *testing.T) {
 }
 
 func TestEveryVerbHasARuleForWhoProposesIt(t *testing.T) {
-	l := told(t)
 	shape := reflect.TypeFor[Command]()
 	for i := range shape.NumField() {
 		f := shape.Field(i)
@@ -186,11 +185,6 @@ func TestEveryVerbHasARuleForWhoProposesIt(t *testing.T) {
 		}
 		if said == 0 {
 			t.Errorf("%s is in no row of rights", f.Name)
-		}
-		c := Command{}
-		reflect.ValueOf(&c).Elem().Field(i).Set(reflect.New(f.Type.Elem()))
-		if _, rest := l.soleProposers(withoutCommon(c)); rest != (Command{}) {
-			t.Errorf("nobody may propose %s: see MayPropose", f.Name)
 		}
 	}
 }

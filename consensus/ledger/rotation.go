@@ -79,7 +79,7 @@ const (
 	keptGossipKeys  = 1
 )
 
-func (l *Ledger) rotate(c *Rotate, at time.Time) Result {
+func (l *Ledger) rotate(c *Rotate) Result {
 	switch {
 	case c.Kind != AuthorityKey && c.Kind != GossipKey:
 		return refuse(Invalid, "the cluster has no secret %q: it has %q and %q", c.Kind, AuthorityKey, GossipKey)
@@ -99,11 +99,11 @@ func (l *Ledger) rotate(c *Rotate, at time.Time) Result {
 	if c.Kind == GossipKey {
 		l.spilled = false
 	}
-	l.rotations = append(list, Rotation{Kind: c.Kind, ID: c.ID, Data: c.Data, By: c.By, Index: l.index, Began: at.UTC(), Stage: Install})
+	l.rotations = append(list, Rotation{Kind: c.Kind, ID: c.ID, Data: c.Data, By: c.By, Index: l.index, Began: l.at.UTC(), Stage: Install})
 	return Result{}
 }
 
-func (l *Ledger) advance(c *Advance, at time.Time) Result {
+func (l *Ledger) advance(c *Advance) Result {
 	i := slices.IndexFunc(l.rotations, func(r Rotation) bool { return r.Kind == c.Kind && r.ID == c.ID })
 	if i < 0 {
 		return refuse(Unknown, "the %[2]s key has no rotation %[1]s", c.ID, c.Kind)
@@ -117,7 +117,7 @@ func (l *Ledger) advance(c *Advance, at time.Time) Result {
 		return refuse(Invalid, "a rotation cannot go from stage %q to %q", now.Stage, c.To)
 	}
 	if now.Stage = c.To; now.Stage == Done {
-		now.Ended = at.UTC()
+		now.Ended = l.at.UTC()
 	}
 	l.rotations = slices.Clone(l.rotations)
 	l.rotations[i] = now

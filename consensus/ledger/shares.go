@@ -115,8 +115,6 @@ func (c *Command) ofLevel23() bool {
 		return slices.ContainsFunc(c.Inherit.Containers, func(lost Lost) bool { return lost.Placement.ofLevel23() })
 	case c.Observe != nil:
 		return slices.ContainsFunc(c.Observe.Containers, func(o Outsider) bool { return !o.Grant.Share.IsZero() })
-	case c.Outgrow != nil:
-		return true
 	case c.Rest != nil:
 		return c.Rest.End != nil && c.Rest.End.Cause == CauseShare
 	case c.Arrange != nil:

@@ -183,7 +183,7 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	for i := 0; ; i++ {
 		c := place(fmt.Sprint("p", i), fmt.Sprint("web", i), sched.Request{})
 		c.Reserve.Networks, c.Reserve.Spread, c.Reserve.Candidates = []string{"net"}, true, []string{fmt.Sprint("n", i%2+1)}
-		result := l.reserve(c.Reserve, start())
+		result := l.reserve(c.Reserve)
 		if result.Refusal != nil {
 			if !strings.Contains(result.Refusal.Message, "no available addresses on network net (172.31.255.192/26)") {
 				t.Error(result.Refusal)
@@ -205,7 +205,7 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	}{{"a", "n2", false}, {"b", "n1", true}, {"c", "n1", false}} {
 		r := place(c.id, c.id, sched.Request{}).Reserve
 		r.Networks, r.Spread, r.Candidates = []string{"net"}, true, []string{c.node}
-		if p := l.reserve(r, start()).Placement; (p != nil) != c.shares || p != nil && p.Endpoint("net").Addresses[0] != got[2] {
+		if p := l.reserve(r).Placement; (p != nil) != c.shares || p != nil && p.Endpoint("net").Addresses[0] != got[2] {
 			t.Errorf("beside a resting container on n1, %s on %s gets %+v", c.id, c.node, p)
 		}
 	}

@@ -30,7 +30,7 @@ func (c *Command) ofLags() bool {
 	hasLag := func(lost Lost) bool {
 		return slices.ContainsFunc(lost.Placement.Backup.Recorded(), func(c *Copy) bool { return c.Lag != Lag{} })
 	}
-	return c.CountLag != nil || c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, hasLag)
+	return c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, hasLag)
 }
 
 // keepsLag reports whether the copies of a placement, which may be nil, have a Lag.

@@ -131,8 +131,7 @@ func (c *Command) ofTransfers() bool {
 	if c.Wake != nil && c.Wake.Roam != nil {
 		return slices.ContainsFunc(c.Wake.Roam.Volumes, stays)
 	}
-	isStep := c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil
-	return isStep || c.AllowFollow != nil || c.AllowRoam != nil
+	return false
 }
 
 // Turn returns the node that has to do the present stage.

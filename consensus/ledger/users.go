@@ -31,7 +31,7 @@ func invalidUser(name string) Result {
 
 func (r Role) known() bool { return r == Admin || r == Member }
 
-func (l *Ledger) addUser(c *AddUser, at time.Time) Result {
+func (l *Ledger) addUser(c *AddUser) Result {
 	switch {
 	case l.level < level12 && (!plainUser.MatchString(c.Name) || c.Name == rootName || c.Name == unnamedUser):
 		return refuse(Invalid, "invalid user name %q: use 1 to 64 letters, digits, dots, dashes and underscores, and not %q", c.Name, rootName)
@@ -46,7 +46,7 @@ func (l *Ledger) addUser(c *AddUser, at time.Time) Result {
 	case len(l.users) >= maxUsers:
 		return refuse(Conflict, "the cluster already has %d users, which is the maximum: remove some", maxUsers)
 	}
-	l.users[c.Name] = &User{Name: c.Name, Role: c.Role, By: c.By, Created: at.UTC()}
+	l.users[c.Name] = &User{Name: c.Name, Role: c.Role, By: c.By, Created: l.at.UTC()}
 	return Result{}
 }
 
@@ -80,12 +80,12 @@ func (l *Ledger) removeUser(c *RemoveUser) Result {
 	return Result{}
 }
 
-func (l *Ledger) addKey(c *AddKey, at time.Time) Result {
+func (l *Ledger) addKey(c *AddKey) Result {
 	old := l.users[c.User]
 	switch owner, taken := l.keys[c.Key.Hash]; {
 	case old == nil:
 		return noUser(c.User)
-	case c.Key.Hash == "" || !c.Key.Expires.After(at):
+	case c.Key.Hash == "" || !c.Key.Expires.After(l.at):
 		return refuse(Invalid, "the key has no hash, or has expired")
 	case taken && owner != c.User:
 		return refuse(Conflict, "the key belongs to another user")
@@ -93,7 +93,7 @@ func (l *Ledger) addKey(c *AddKey, at time.Time) Result {
 	u := *old
 	u.Keys = slices.Clone(old.Keys)
 	u.Keys = append(slices.DeleteFunc(u.Keys, func(k UserKey) bool {
-		return k.Hash == c.Key.Hash || !k.Expires.After(at)
+		return k.Hash == c.Key.Hash || !k.Expires.After(l.at)
 	}), c.Key)
 	u.Keys = u.Keys[max(0, len(u.Keys)-maxKeys):]
 	l.setUser(old, &u)

@@ -62,7 +62,7 @@ func (c *Command) ofVolumeBackups() bool {
 	case c.Inherit != nil:
 		return slices.ContainsFunc(c.Inherit.Objects, func(o LostObject) bool { return o.Object.Backup != nil || o.Object.NoBackup })
 	}
-	return c.RestoreVolume != nil
+	return false
 }
 
 // BackedUpVolumes returns the volumes that have a Backup, sorted by name.
