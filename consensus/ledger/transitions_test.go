@@ -1,0 +1,155 @@
+package ledger
+
+// transition says that a command may lead from one state, or one presence, to another. By is the name
+// of its field in [Command], or "Gang" for what any command may do to the members of a gang. "Abort" is any
+// command that aborts the placement's migration.
+type transition[T State | Presence] struct {
+	by       string
+	from, to T
+}
+
+// stateTransitions returns every way in which a command changes the state of a placement. The tests
+// check each command that they apply against this list and the next one.
+func stateTransitions() []transition[State] {
+	return []transition[State]{
+		{"Reserve", StateNone, StateHolding},
+		{"Reserve", StateNone, StateWaiting}, // with Wait, if there is no room
+		{"Reserve", StateNone, StateCalled},  // a job that finds room
+
+		{"Rest", StateHolding, StateResting}, // the container has ended
+		{"Rest", StateHolding, StateWaiting}, // a job has failed and is retried, or it or a spare container has made way
+		{"Rest", StateWaiting, StateResting}, // with Quit
+		{"Rest", StateCalled, StateResting},  // the container did not start
+		{"Rest", StateCalled, StateWaiting},  // the same, with Again
+		{"Rest", StateResting, StateWaiting}, // it has made way for one that could not start
+
+		{"Stop", StateWaiting, StateResting},
+		{"Stop", StateCalled, StateHolding}, // after the switch of a migration
+
+		{"Wake", StateResting, StateHolding},
+		{"Wake", StateResting, StateWaiting}, // with Wait
+		{"Wake", StateWaiting, StateHolding}, // with Runs: it was started outside the cluster
+
+		{"Call", StateWaiting, StateCalled},
+		{"Begin", StateCalled, StateHolding},
+
+		{"Move", StateResting, StateHolding}, // a move always comes with a grant
+		{"Move", StateWaiting, StateCalled},
+
+		{"Proceed", StateResting, StateHolding}, // the switch of a migration, to room on the target
+		{"Proceed", StateWaiting, StateCalled},
+		{"Proceed", StateHolding, StateCalled}, // its end: the container is started
+		{"Proceed", StateHolding, StateResting},
+		{"Rest", StateCalled, StateHolding}, // with Quit, after the switch
+
+		{"Abort", StateHolding, StateCalled}, // the container is started again on its source
+		{"Abort", StateHolding, StateResting},
+		{"Abort", StateCalled, StateWaiting},
+
+		{"Revive", StateHolding, StateResting}, // on the host that has its copy
+		{"Revive", StateWaiting, StateResting},
+		{"Revive", StateCalled, StateResting},
+		{"Revive", StateNone, StateResting},   // it was lost
+		{"Abort", StateResting, StateHolding}, // it is as it was before that
+		{"Abort", StateResting, StateWaiting},
+		{"Abort", StateResting, StateCalled},
+		{"Abort", StateResting, StateNone},
+
+		{"Revive", StateHolding, StateWaiting}, // a failover without a backup
+		{"Revive", StateCalled, StateWaiting},
+		{"Revive", StateNone, StateWaiting},
+		{"Abort", StateWaiting, StateHolding},
+		{"Abort", StateWaiting, StateCalled},
+		{"Abort", StateWaiting, StateNone},
+		{"Revive", StateWaiting, StateHolding}, // a failover with a backup
+		{"Revive", StateCalled, StateHolding},
+		{"Revive", StateNone, StateHolding},
+		{"Abort", StateHolding, StateWaiting},
+		{"Abort", StateHolding, StateNone},
+		{"Sight", StateHolding, StateCalled},   // it has gone down with its machine, which is back
+		{"Shelve", StateWaiting, StateHolding}, // its failover is taken back
+		{"Shelve", StateResting, StateHolding},
+
+		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
+		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile
+		{"Release", StateHolding, StateNone},
+		{"Release", StateResting, StateNone},
+		{"Release", StateWaiting, StateNone},
+		{"Release", StateCalled, StateNone},
+
+		{"Remove", StateCalled, StateWaiting}, // the removal of a node releases its placements
+		{"Remove", StateCalled, StateResting},
+		{"Remove", StateHolding, StateNone},
+		{"Remove", StateResting, StateNone},
+		{"Remove", StateWaiting, StateNone},
+		{"Remove", StateCalled, StateNone},
+
+		{"Displace", StateHolding, StateNone},
+		{"Displace", StateResting, StateNone},
+		{"Displace", StateWaiting, StateNone},
+		{"Displace", StateCalled, StateNone},
+		{"Displace", StateCalled, StateResting}, // it returns to its former host
+
+		{"Miss", StateHolding, StateNone},
+		{"Miss", StateResting, StateNone},
+		{"Miss", StateWaiting, StateNone},
+		{"Miss", StateCalled, StateNone},
+
+		{"Adopt", StateNone, StateHolding},
+		{"Adopt", StateNone, StateResting}, // as it was, or because others have its place
+		{"Adopt", StateNone, StateWaiting},
+
+		{"Enlist", StateNone, StateResting},
+		{"Enlist", StateNone, StateHolding}, // it runs, and nobody else has its place
+
+		{"Gang", StateCalled, StateWaiting},  // its round is called off
+		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the line
+		{"Gang", StateWaiting, StateResting}, // another member has left the line
+		{"Gang", StateResting, StateWaiting}, // the last member has ended, and all are retried
+		{"Gang", StateNone, StateResting},    // a new member of a gang that rests
+	}
+}
+
+// presenceTransitions returns every way in which a command changes the presence of a container.
+func presenceTransitions() []transition[Presence] {
+	return []transition[Presence]{
+		{"Reserve", PresenceNone, PresenceReserved},
+
+		{"Confirm", PresenceReserved, PresenceMade},
+		{"Confirm", PresenceMoving, PresenceMade},
+
+		{"Move", PresenceMade, PresenceMoving},
+		{"Call", PresenceMade, PresenceMoving}, // to another host
+
+		{"Proceed", PresenceMade, PresenceMoving},
+		{"Proceed", PresenceMoving, PresenceMade},
+		{"Abort", PresenceMoving, PresenceMade},
+		{"Revive", PresenceMade, PresenceMoving},
+		{"Revive", PresenceNone, PresenceMoving},
+		{"Abort", PresenceMoving, PresenceNone},
+
+		{"Rest", PresenceMoving, PresenceMade}, // it was called, and returns to its former host
+		{"Release", PresenceMoving, PresenceMade},
+		{"Remove", PresenceMoving, PresenceMade},
+
+		{"Release", PresenceReserved, PresenceNone},
+		{"Release", PresenceMoving, PresenceNone},
+		{"Release", PresenceMade, PresenceNone},
+
+		{"Remove", PresenceReserved, PresenceNone},
+		{"Remove", PresenceMoving, PresenceNone},
+		{"Remove", PresenceMade, PresenceNone},
+
+		{"Displace", PresenceReserved, PresenceNone},
+		{"Displace", PresenceMoving, PresenceNone},
+		{"Displace", PresenceMoving, PresenceMade},
+		{"Displace", PresenceMade, PresenceNone},
+
+		{"Miss", PresenceReserved, PresenceNone},
+		{"Miss", PresenceMade, PresenceNone},
+		{"Adopt", PresenceNone, PresenceMade},
+		{"Enlist", PresenceNone, PresenceMade},
+
+		{"Gang", PresenceMoving, PresenceMade},
+	}
+}
