@@ -260,9 +260,7 @@ func (h *Host) closedReasons(wouldDo func(card int) bool) (why, nameless string)
 	if n == 0 {
 		return "", ""
 	}
-	if why = fmt.Sprint(n, " unavailable"); h.SaysClosed {
-		why = fmt.Sprint(n, " closed")
-	}
+	why = fmt.Sprint(n, " unavailable")
 	nameless = why
 	for i, c := range closures[:min(len(closures), shownReasons)] {
 		comma := "; "

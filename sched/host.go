@@ -24,8 +24,6 @@ type Host struct {
 	// Buffer is the part that stays free for the machine itself.
 	Buffer Buffer
 	Held   Held
-	// SaysClosed makes a [Lack] call unavailable GPUs "closed", as replicas of older releases store it.
-	SaysClosed bool `json:"-"`
 }
 
 // Card is a device that a container can get: a GPU, or a MIG device of a GPU.

@@ -260,7 +260,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	old := l.placements[c.Placement]
 	switch {
 	case old == nil:
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	case old.IsReviving():
 		return Result{Refusal: l.RefuseMigrating(old)}
 	case old.Gang() != nil:

@@ -138,7 +138,7 @@ func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
 		case d.Of == c.UUID && c.UUID != "":
 			return blocked("its MIG devices are registered", "", "")
 		case d.UUID == c.UUID && i != j:
-			return blocked(l.say(sameUUIDWords), "", "")
+			return blocked("another GPU of the host has the same UUID", "", "")
 		}
 	}
 	return sched.Closure{}
@@ -195,5 +195,5 @@ func (l *Ledger) claimReason(n *Node, uuid string) sched.Closure {
 	if by, held := h.parts[uuid]; held {
 		return blocked("parts of it are held by ", by.name, " on host "+n.Name)
 	}
-	return blocked("also registered by host "+n.Name+l.say(twoHostsWords), "", "")
+	return blocked("also registered by host "+n.Name+", but a GPU can only be in one machine", "", "")
 }

@@ -124,9 +124,9 @@ func (l *Ledger) ChooseCopy(s Subject, consistent bool) (*Copy, *Refusal) {
 	case is.Kind == Volume:
 		return nil, refuse(Conflict, `no host has a backup of volume %s: see "ddocker volume backup"`, is.Name).Refusal
 	case len(all) > 0:
-		return nil, refuse(Conflict, l.say(inconsistentWords), is.Name).Refusal
+		return nil, refuse(Conflict, "the only backup of container %s is inconsistent: leave out --consistent to use it anyway", is.Name).Refusal
 	}
-	return nil, refuse(Conflict, l.say(noBackupWords), is.Name).Refusal
+	return nil, refuse(Conflict, noBackupWords, is.Name).Refusal
 }
 
 // CopyOn returns the newest copy that a node has of a subject, or nil.

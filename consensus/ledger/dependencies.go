@@ -78,7 +78,7 @@ type Unblock struct {
 func (l *Ledger) unblock(c *Unblock) Result {
 	named := l.placements[c.Placement]
 	if named == nil || named.Job == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	progress, freed := l.Progress(l.at, nil), map[string]*Job{}
 	for _, p := range progress.rosterOf(named.Job.Name, named.Owner).all { // in a circle, the order decides

@@ -14,6 +14,9 @@
 // numbers, no map order and no I/O. It has no locks either: callers that share a Ledger between
 // goroutines must guard it.
 //
+// Replicas of different releases may word a refusal or the reason for an abort differently, so Apply must never decide by
+// such a sentence.
+//
 // The proposer suggests hosts, and the ledger decides: a Reserve names candidates, and Apply takes
 // the first one that fits at that moment, by the rules of package sched.
 //

@@ -51,7 +51,7 @@ func (l *Ledger) enlist(c *Enlist) Result {
 	case c.Request.Check() != nil || len(c.Request.Ports) != len(c.Place.Ports):
 		return refuse(Invalid, "the request of a stray is invalid")
 	case !l.MayEnlist(c.Container) || l.NameHeld(c.Name) || !slices.Contains([]string{"", c.Successor}, l.containers[c.Container]):
-		return refuse(Conflict, l.say(unplacedWords), c.Name, n.Name)
+		return refuse(Conflict, "the resources of container %s on host %s are not recorded yet: try again in a moment", c.Name, n.Name)
 	}
 	p := &Placement{
 		ID: c.Placement, Node: c.Node, Image: c.Image, Owner: l.given[c.Container], Request: c.Request, Last: &c.Place,

@@ -318,7 +318,7 @@ func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time, isEstimate 
 func (l *Ledger) failOver(c *Revive) Result {
 	old := l.PlacementOrLost(c.Placement)
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	is, plan := l.planFailover(old, l.at, false)
 	switch {

@@ -37,7 +37,7 @@ func (l *Ledger) WhyUnsuited(g *Gang, n *Node) string {
 	case g.RDMA && (n.Survey == nil || !n.Survey.RDMA):
 		return "it has no active RDMA port"
 	case g.Size > 1 && g.Network != GangHostNetwork && n.WhyUnable() != "":
-		return l.say(noSpansWords) + n.WhyUnable()
+		return "it cannot join multi-host networks: " + n.WhyUnable()
 	}
 	return ""
 }
@@ -226,7 +226,7 @@ func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahea
 	first := members[0]
 	nodes, grants := l.findPlaces(members, before, l.KeptHosts(), l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
 	if slices.Contains(nodes, "") {
-		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf(l.say(gangFullWords), first.Job.Name, len(members))}}
+		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf("job %s needs free resources on %d hosts", first.Job.Name, len(members))}}
 	}
 	if first.Gang().Network == GangOwnNetwork {
 		if why := l.defineJobNetwork(first, nodes); why != "" {

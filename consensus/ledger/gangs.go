@@ -248,7 +248,7 @@ func (l *Ledger) halt(c *Halt) Result {
 	g := p.Gang()
 	switch {
 	case g == nil:
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	case c.Kind == OutcomeStopped:
 		l.changeGang(p.Job.Name, func(p *Placement, g *Gang) {
 			if p.Stopped = !p.Succeeded(); g.IsLaunched() {
@@ -281,7 +281,7 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	case HasRound(members):
 		return refuse(Conflict, `container %s starts only with the other members of job %s, and some still run: see "ddocker jobs %[2]s"`, p.Name, p.Job.Name)
 	case missing >= 0:
-		return refuse(Conflict, l.say(noMemberWords), p.Job.Name, missing)
+		return refuse(Conflict, `job %s is missing its member of rank %d: repeat "ddocker submit" with --name %[1]s to add it`, p.Job.Name, missing)
 	}
 	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
 		p.Why, p.Stopped, p.Start, p.Preemption = "", false, "", nil

@@ -142,9 +142,9 @@ func (l *Ledger) refuseOverLimit(p *Placement, wanted, held sched.GPUCount) *Ref
 	}
 	if wanted > limit {
 		r.Prospect = Unfit
-		r.Message = fmt.Sprintf(l.say(overLimitWords), head, wanted)
+		r.Message = fmt.Sprintf(`%s; this container asks for %s: ask for fewer, or run it without --rm and compose, for example with "ddocker submit"`, head, wanted)
 	} else {
-		r.Message = fmt.Sprintf(l.say(atLimitWords), head, held, wanted, filter)
+		r.Message = fmt.Sprintf(`%s; such containers already hold %s, and this one asks for %s more: see "ddocker ps --filter label=%s"`, head, held, wanted, filter)
 	}
 	return r
 }

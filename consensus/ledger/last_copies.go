@@ -56,7 +56,7 @@ func (l *Ledger) AdviseRestore(p *Placement) string {
 	if p.IsDoneJob() {
 		way = `"ddocker cp --from-backup ` + l.CopyRef(p) + `:PATH ." reads`
 	}
-	return fmt.Sprintf(l.say(restoreWords), way, c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
+	return fmt.Sprintf("%s its backup of %s UTC on host %s", way, c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
 }
 
 // AdviseVolumeRestore returns the words that name a backup with the files of a volume whose host does not answer, or "".

@@ -69,8 +69,7 @@ const level17 = 17
 // level18 is the first level at which the stop of a job can be taken back while the job has its place.
 const level18 = 18
 
-// level19 is the first level at which the settings say whether "ddocker run" gets the additional options, and
-// at which stored texts have their second [wording].
+// level19 is the first level at which the settings say whether "ddocker run" gets the additional options.
 const level19 = 19
 
 // level20 is the first level at which containers are given up and fail over, and at which the log keeps replicas apart.
@@ -391,7 +390,7 @@ func (l *Ledger) raise(c *Raise) Result {
 	before := l.level
 	l.level = max(before, c.To)
 	crosses := func(level int) bool { return before < level && l.level >= level }
-	if crosses(level7) || crosses(level19) { // the hosts depend on these
+	if crosses(level7) { // the hosts depend on it
 		for _, n := range l.nodes {
 			l.putNode(n)
 		}

@@ -22,7 +22,7 @@ type Limit struct {
 func (l *Ledger) limit(c *Limit) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	p := *old
 	p.Request.MilliCPU, p.Request.Cores, p.Request.Memory = c.MilliCPU, c.Cores, c.Memory
@@ -36,7 +36,7 @@ func (l *Ledger) limit(c *Limit) Result {
 	grant, lack, ok := sched.Reallocate(l.without(n, p.ID), &old.Grant, &p.Request, c.Pin)
 	if !ok {
 		limits := sched.Request{MilliCPU: c.MilliCPU, Cores: c.Cores, Memory: c.Memory}
-		return refuse(Full, l.say(limitsWords), p.Name, &limits, lack)
+		return refuse(Full, "cannot change the limits of container %s to %s: %s (counting what the container already has as free)", p.Name, &limits, lack)
 	}
 	p.Grant = *grant
 	if c.Keep {

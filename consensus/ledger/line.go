@@ -141,7 +141,7 @@ type Terms struct {
 func (l *Ledger) setTerms(c *Terms) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	if old.Gang() != nil {
 		l.changeGang(old.Job.Name, func(p *Placement, _ *Gang) { p.Time, p.Spare = c.Time, c.Spare })
@@ -437,7 +437,7 @@ func (l *Ledger) inLine(n *Node, r *sched.Request, at *ahead) *sched.Lack {
 	if _, fits := sched.Fit(n.host, r); !fits {
 		return nil
 	}
-	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(neededWords)}
+	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
 }
 
 // stand puts a reservation in line that finds no room now. Its container is made on the first
@@ -503,7 +503,7 @@ func emptied(n *Node) *sched.Host {
 func (l *Ledger) call(c *Call) Result {
 	p := l.placements[c.Placement]
 	if !p.standsInLine() || !p.IsMade() {
-		return refuse(Unknown, l.say(notReadyWords), c.Placement)
+		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
 	}
 	before := l.aheadOf(p.ID, l.at)
 	if refusal := l.refuseBarred(p, before); refusal != nil {
@@ -519,7 +519,7 @@ func (l *Ledger) call(c *Call) Result {
 		}
 		n := l.nodes[h.ID]
 		if r := p.next(h.ID); l.isKept(h.ID, p, &r, l.at) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: l.say(keptWords)})
+			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: keptWords})
 			continue
 		}
 		grant, lack, ok := l.grantOn(n, p, before[h.ID])
@@ -604,7 +604,7 @@ func (l *Ledger) arrange(c *Arrange) Result {
 func (l *Ledger) putFirst(c *First) Result {
 	chosen := l.EntryOf(l.placements[c.Placement])
 	if !chosen.standsInLine() {
-		return refuse(Unknown, "%s", l.say(notQueuedWords))
+		return refuse(Unknown, "the container is not queued")
 	}
 	if c.All {
 		p, turn := *chosen, *chosen.Turn

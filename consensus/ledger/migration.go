@@ -304,7 +304,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 	case p.Gang() != nil:
 		return "it is a member of job " + p.Job.Name + ", which runs on several hosts at once"
 	case p.Displaced:
-		return l.say(replacedWords)
+		return "another container has replaced it"
 	case l.placements[p.Replaces] != nil || l.Successor(p) != nil:
 		return "it replaces another container, or is being replaced"
 	}
@@ -315,7 +315,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 		case o == nil, o.Cache, l.uses[key][p.Node] == 1, l.mayLeave(p, o):
 		case key.kind == Volume && l.mayLeaveVolume(p, o):
 		case key.kind == Network:
-			return fmt.Sprintf(l.say(sharedNetWords), key.name, l.say(o.whyConfined()))
+			return fmt.Sprintf("other containers there use network %s, which is limited to one host (%s)", key.name, o.WhyConfined())
 		case key.kind == Project:
 			return "the other containers of project " + key.name + " are there"
 		default:
@@ -375,7 +375,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		place, lack, ok := l.findRestingPlace(asks, n)
 		if r := asks.next(id); ok && holds {
 			if prospect = Later; l.isKept(id, asks, &r, now) {
-				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)}, false
+				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
 			} else {
 				place, lack, ok = l.grantOn(n, asks, before[id])
 			}
@@ -397,7 +397,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 	switch {
 	case p == nil:
-		return refuse(Unknown, l.say(releasedWords), c.Placement).Refusal
+		return refuse(Unknown, releasedWords, c.Placement).Refusal
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
 	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():

@@ -95,7 +95,7 @@ func (l *Ledger) putNode(n *Node) {
 	n.host = &sched.Host{
 		ID: n.Node, Name: n.Name, Closed: n.Closed(),
 		Cores: n.Capacity.Cores, Memory: n.Capacity.Memory, Topology: n.Capacity.Topology,
-		Buffer: l.buffer(), Held: l.held(n, ""), SaysClosed: l.level < level19,
+		Buffer: l.buffer(), Held: l.held(n, ""),
 	}
 	for port := range n.host.Held.Ports() {
 		l.ports.add(port, 1)

@@ -265,7 +265,7 @@ func (l *Ledger) addLeftovers(o *Object, done []string) {
 func (l *Ledger) attach(c *Attach) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	key := objectKey{Network, c.Network}
 	p := *old
@@ -313,7 +313,7 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 	}
 	why := "a network does not reach from one host to another"
 	if l.KeepsSpans() {
-		why = l.say(o.whyConfined())
+		why = o.WhyConfined()
 	}
 	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.nodeName(p.Node), network, l.nodeName(at), why).Refusal
 }

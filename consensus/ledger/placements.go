@@ -162,7 +162,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 			if replaces == "" {
 				if kept.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
-						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)})
+						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords})
 					}
 					continue
 				}
@@ -336,10 +336,10 @@ func (l *Ledger) confirmAll(all *Confirms) (result Result) {
 func (l *Ledger) confirm(c *Confirm) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	if c.Node != "" && c.Node != old.Node {
-		return refuse(Unknown, l.say(movedWords), c.Placement)
+		return refuse(Unknown, "the container has moved to another host (record %s)", c.Placement)
 	}
 	if old.IsFrozen() {
 		return Result{Refusal: l.RefuseMigrating(old)}
@@ -348,7 +348,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 		return refuse(Unknown, "container %s has moved to another host", old.Name)
 	}
 	if old.IsMigrating() && c.Container != old.Container {
-		l.abort(old, l.say(remadeWords))
+		l.abort(old, "it was recreated with other GPUs in the meantime")
 		old = l.placements[c.Placement]
 	}
 	p := *old
@@ -370,7 +370,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 func (l *Ledger) rename(c *Rename) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	if c.Name == "" {
 		return refuse(Invalid, "a container needs a name")

@@ -246,7 +246,7 @@ func (l *Ledger) areWhole(list []*Placement) bool {
 
 // refuseOutdated is the result of a command of preemption that was decided on an older state.
 func (l *Ledger) refuseOutdated(entry string) Result {
-	return refuse(Conflict, l.say(victimsWords), entry)
+	return refuse(Conflict, "the containers to preempt have changed (record %s)", entry)
 }
 
 func (l *Ledger) preempt(c *Preempt) Result {
@@ -439,7 +439,7 @@ func (l *Ledger) reprieve(c *Reprieve) Result {
 func (l *Ledger) keep(c *Keep) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	together := l.Together(old)
 	switch {

@@ -31,7 +31,7 @@ func (l *Ledger) recode(c *Recode) Result {
 	p, image := l.placements[c.Placement], l.images[c.Image]
 	switch {
 	case p == nil:
-		return refuse(Unknown, l.say(goneWords), c.Placement)
+		return refuse(Unknown, goneWords, c.Placement)
 	case p.Job == nil || !IsCodeName(p.Image):
 		return refuse(Invalid, "container %s is not a member of a job with a submitted directory, so it cannot get new code", p.Name)
 	case c.Image == "":

@@ -65,7 +65,8 @@ func (r *Refusal) Between(before, after string) *Refusal {
 	return &longer
 }
 
-// stored returns what replicas keep of the refusal, which may be nil. All releases must keep the same.
+// stored returns what replicas keep of the refusal, which may be nil. All releases must keep the same code. The message is
+// only returned to a repeated request, so its wording needs no level.
 func (r *Refusal) stored() *Refusal {
 	if r == nil {
 		return nil
@@ -104,6 +105,14 @@ const (
 	Gone     = Code(protocol.KindGone)     // the request was carried out before, and its result has been removed since
 	Busy     = Code(protocol.KindBusy)     // a granted resource was not free after all: another place may be found
 	Newer    = Code(protocol.KindNewer)    // the entry has a version that this ledger does not read: see Apply
+)
+
+// Texts that several refusals share.
+const (
+	releasedWords = "the container has been removed in the meantime (record %s)"
+	goneWords     = "the container has been removed or moved in the meantime (record %s)"
+	noBackupWords = "no other host has a backup of container %s"
+	keptWords     = "reserved for a queued container" // not named: the caller may not be allowed to see it
 )
 
 func refuse(code Code, format string, args ...any) Result {

@@ -249,7 +249,7 @@ func chosenPorts(r *sched.Request, g *sched.Grant, ranges bool) (ports []sched.B
 func (l *Ledger) wake(c *Wake) Result {
 	old := l.placements[c.Placement]
 	if old == nil || old.Node != c.Node {
-		return refuse(Unknown, l.say(goneWords), c.Placement)
+		return refuse(Unknown, goneWords, c.Placement)
 	}
 	old, refusal := l.wakeMigrating(old, c)
 	if refusal != nil {
@@ -274,7 +274,7 @@ func (l *Ledger) wake(c *Wake) Result {
 		return l.wakeGang(old, c)
 	}
 	if old.Waits() && !c.Runs {
-		return refuse(Full, l.say(queuedWords), old.Name)
+		return refuse(Full, `container %s is queued, and starts by itself when resources are free: see "ddocker queue"`, old.Name)
 	}
 	grant, lack, ok := l.regain(old, l.at)
 	if c.Runs {
@@ -330,7 +330,7 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
-		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)}, false
+		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
 	}
 	before := l.aheadOf(p.ID, now)[p.Node]
 	grant, lack, ok := l.grantOn(n, p, before)

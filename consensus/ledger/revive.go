@@ -106,7 +106,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	} else if lost := l.findLost(placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
 	} else {
-		return nil, refuse(Unknown, l.say(releasedWords), placement).Refusal
+		return nil, refuse(Unknown, releasedWords, placement).Refusal
 	}
 	p := &plan.Before.Placement
 	if plan.Lost {
@@ -131,7 +131,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	keeper := l.nodes[plan.Copy.Node]
 	place, lack, ok := l.findRevivalPlace(p, keeper, plan.Lost)
 	if !ok {
-		return nil, refuse(Conflict, l.say(cannotRunWords), keeper.Name, p.Name, lack.Nameless()).Refusal
+		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, lack.Nameless()).Refusal
 	}
 	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
 		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
@@ -160,7 +160,7 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
 	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
-		return refuse(Conflict, l.say(noBackupWords), p.Name).Refusal
+		return refuse(Conflict, noBackupWords, p.Name).Refusal
 	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
 		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
 	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:
@@ -237,7 +237,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		return Result{Refusal: RefuseNewer(old.Name)}
 	}
 	if plan.Copy.Index != c.Copy {
-		return refuse(Conflict, l.say(newerWords), old.Name)
+		return refuse(Conflict, "container %s has a newer backup by now: try again", old.Name)
 	}
 	return l.beginRevival(plan, c)
 }

@@ -20,26 +20,24 @@ const (
 )
 
 // WhyConfined says why a network stays on one host, and how to get one that spreads. It is empty for other objects.
-func (o *Object) WhyConfined() string { return o.whyConfined().text }
-
-func (o *Object) whyConfined() wording {
+func (o *Object) WhyConfined() string {
 	switch {
 	case o.Kind != Network || o.Span != nil:
-		return wording{}
+		return ""
 	case o.Stays:
-		return plainNetWords
+		return `it was created with plain docker: for a multi-host network, create a new one with "ddocker network create"`
 	}
 	switch o.Confined {
 	case ConfinedLabel:
-		return labelNetWords
+		return "its label ddocker.spread=false limits it to one host"
 	case ConfinedDriver:
-		return driverNetWords
+		return "for a multi-host network, create a new one with the driver bridge and its usual options"
 	case ConfinedAddresses:
-		return addressesNetWords
+		return "for a multi-host network, create a new one without --ip-range and --aux-address, and with at most one subnet of 64 or more addresses for each IP version"
 	case ConfinedPool:
-		return poolNetWords
+		return `no subnet of network_pool was free for it: see "ddocker doctor", then create a new one to get a multi-host network`
 	}
-	return oldNetWords
+	return "it was created before the cluster had multi-host networks: create a new one"
 }
 
 // KeepsSpans reports whether all nodes read what networks need to spread.
@@ -53,7 +51,7 @@ func (l *Ledger) MaySurvey() bool {
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
 	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.nodeName(node))
-	if why := l.say(o.whyConfined()); why != "" && l.KeepsSpans() {
+	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
 		return where + " (" + why + ")"
 	}
 	return where
@@ -152,7 +150,7 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 		}
 		for _, node := range append([]string{n.Node}, others...) {
 			if why := l.nodes[node].WhyUnable(); why != "" && !apart {
-				return fmt.Sprintf(l.say(unjoinableWords), name, l.nodeName(node), why)
+				return fmt.Sprintf("network %s cannot be extended to it, because of host %s: %s", name, l.nodeName(node), why)
 			}
 		}
 	}

@@ -208,7 +208,7 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 		return refuse(Unknown, "node %s is not in the cluster", c.To).Refusal
 	}
 	if c.For != "" && (p == nil || p.Node != c.To) {
-		return refuse(Unknown, l.say(goneWords), c.For).Refusal
+		return refuse(Unknown, goneWords, c.For).Refusal
 	}
 	for _, name := range c.Volumes {
 		o := l.Object(Volume, name)
