@@ -108,3 +108,39 @@ func BenchmarkReserveThousandsOfPorts(b *testing.B) {
 		must(b, l, Command{Release: &Release{Placement: "others"}})
 	}
 }
+
+// BenchmarkQueue measures the choice of hosts for 100 queued containers among 1,000 hosts, of which the last 10 are free.
+func BenchmarkQueue(b *testing.B) {
+	const hosts, free, queued = 1000, 10, 100
+	for _, kind := range []string{"plain", "volume", "pinned"} {
+		b.Run(kind, func(b *testing.B) {
+			l := New()
+			must(b, l, Command{Raise: &Raise{To: Version}})
+			reserve := func(name, node string) *Reserve {
+				return &Reserve{Placement: name, Name: name, Request: sched.Request{Memory: 1 << 39}, Candidates: []string{node}, Wait: true}
+			}
+			for i := range hosts {
+				node := fmt.Sprintf("n%03d", i)
+				must(b, l, Command{Register: &Register{Node: node, Name: node, Capacity: Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 3 << 38}}})
+				if i < hosts-free {
+					must(b, l, Command{Reserve: reserve("on-"+node, node)})
+				}
+			}
+			for i := range queued {
+				c := reserve(fmt.Sprint("queued", i), "n000")
+				switch kind {
+				case "volume":
+					c.Volumes = []string{c.Name}
+				case "pinned":
+					c.Request.Host = "n000"
+				}
+				must(b, l, Command{Reserve: c})
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				l.Next(start(), func(*Placement, string) bool { return true }) // the leader's plan
+				l.Ahead("", start())                                           // part of every create
+			}
+		})
+	}
+}
