@@ -144,7 +144,7 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 		if unfit.Request = &asks.Request; !c.Wait { // otherwise it can wait for the others to end
 			asks.Request = crowd.Restrict(c.Request)
 		}
-		usable, lacks := n.usable(l, &asks, i)
+		usable, lacks := n.usable(l, &asks, i, ledger.Temporary)
 		usable, away := rotated(usable), spreadPenalties(l, c)
 		slices.SortStableFunc(usable, func(a, b *sched.Host) int {
 			return cmp.Or(crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
@@ -178,14 +178,7 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 			}
 			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
 		}
-		usable, lacks := n.usable(l, &asks, i)
-		usable = slices.DeleteFunc(usable, func(h *sched.Host) bool {
-			why := l.WhyVolumesStay(c, h.ID)
-			if why != "" {
-				lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + why})
-			}
-			return why != ""
-		})
+		usable, lacks := n.usable(l, &asks, i, ledger.Queueable)
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
 		var refused *sched.Misfit
@@ -290,32 +283,26 @@ func spreadPenalties(l *ledger.Ledger, c *ledger.Reserve) func(node string) int 
 	}
 }
 
-// usable returns the hosts that can be candidates, and what the others lack.
-func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located) (usable []*sched.Host, lacks []sched.Lack) {
-	home, why, _ := l.RequiredHome(c) // if there is a refusal, the ledger repeats it
-	taken, _ := l.PortForwarders(c)
+// usable returns the hosts that can be candidates, and what the others lack. Rules below the severity do not count.
+func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, least ledger.Severity) (usable []*sched.Host, lacks []sched.Lack) {
+	eligible, _ := l.EligibilityOfNew(c) // if there is a refusal, the ledger repeats it
+	eligible = eligible.AtLeast(least)
 	for _, h := range l.Hosts() {
-		h = l.Vacated(h.ID, c)
-		_, asked := c.Request.Admits(h)
-		lack, answers := taken[h.ID]
-		unjoinable := l.WhyUnjoinable(c, h.ID)
+		node := l.Node(h.ID)
+		x, isOut := eligible.RulesOut(node)
 		switch {
-		case home != "" && h.ID != home:
-			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + why})
-		case !asked:
-			usable = append(usable, h) // sched.Fit says why not
-		case answers:
-			lacks = append(lacks, lack)
+		case x.Rule.Is(ledger.RuleFiles | ledger.RuleRequest): // the state of such a host does not matter
+			lacks = append(lacks, x.Lack())
 		case !n.Cfg.Peers.Alive(h.ID):
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
-		case l.Node(h.ID).Observed.Node == "":
+		case node.Observed.Node == "":
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
-		case unjoinable != "":
-			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "ruled out: " + unjoinable})
+		case isOut:
+			lacks = append(lacks, x.Lack())
 		case !i.On[h.ID] && !i.Moves:
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "without image " + c.Image})
 		default:
-			usable = append(usable, h)
+			usable = append(usable, l.Vacated(h.ID, c))
 		}
 	}
 	return usable, lacks

@@ -12,8 +12,13 @@ type Lack struct {
 	// Of is what the host has too little of, where Kind leaves that open: for TooSmall, NoGPU and NoPort.
 	Of Resource
 	// Why says how many suitable cards are closed, and why; empty: none. WhyNameless says it without
-	// who has them.
+	// who has them. For Closed, see [RuledOut].
 	Why, WhyNameless string
+}
+
+// RuledOut returns the lack of a host that is closed to one container, for a reason that only its owner may read.
+func RuledOut(host, reason string) Lack {
+	return Lack{Host: host, Kind: Closed, What: "ruled out", Why: reason, WhyNameless: reason}
 }
 
 // Resource is something that a host has an amount of.

@@ -117,6 +117,8 @@ func (m *Misfit) WithoutRules() *Misfit {
 		switch lacks[i].Kind {
 		case Excluded:
 			lacks[i].What = "its rules"
+		case Closed:
+			lacks[i].Why, lacks[i].WhyNameless = "", ""
 		case Unsuited:
 			lacks[i].What = "something else"
 		}
@@ -144,6 +146,9 @@ func (l Lack) Predicate() string {
 	case Excluded:
 		return "does not meet " + l.What
 	case Closed:
+		if l.Why != "" {
+			return "is " + l.What + ": " + l.Why
+		}
 		return "is " + l.What
 	case TooSmall:
 		if l.Of == OfGPUMemory {

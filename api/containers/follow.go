@@ -172,14 +172,15 @@ func (o *Order) asQueued() *ledger.Reserve {
 	return &r
 }
 
-// listOpenHosts returns the hosts to which the rules, networks and volumes of a reservation let it go.
+// listOpenHosts returns the hosts on which the rules for hosts let a reservation be queued.
 func listOpenHosts(l *ledger.Ledger, r *ledger.Reserve) (nodes []string) {
-	home, _, refusal := l.RequiredHome(r)
+	eligible, refusal := l.EligibilityOfNew(r)
 	if refusal != nil {
 		return nil
 	}
+	eligible = eligible.AtLeast(ledger.Temporary)
 	for _, h := range l.Hosts() {
-		if _, may := r.Request.Admits(h); may && (home == "" || home == h.ID) && l.WhyUnjoinable(r, h.ID) == "" {
+		if eligible.Allows(h.ID) {
 			nodes = append(nodes, h.ID)
 		}
 	}
@@ -200,7 +201,7 @@ func (a *Containers) couldStand(r *ledger.Reserve) bool {
 // draftFollowers lets those volumes follow an order that would do so in a create, or in its first moments in the queue.
 func (a *Containers) draftFollowers(ctx context.Context, o *Order) {
 	r := &o.Reserve
-	hasRoom := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.RoomFor(r, time.Now(), listOpenHosts(l, r)) != "" })
+	hasRoom := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.RoomFor(r, time.Now(), l.NodeIDs()) != "" })
 	if !hasRoom && a.letFollow(ctx, o) && !a.couldStand(r) {
 		a.letFollow(ctx, o)
 	}

@@ -106,9 +106,12 @@ func mayLeave(p *ledger.Placement) bool {
 	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
 }
 
-// isOpenFor reports whether the node takes containers, and is large enough for this one.
+// isOpenFor reports whether the node takes containers, and could take this container if its files were there.
 func isOpenFor(l *ledger.Ledger, p *ledger.Placement, node string) bool {
-	return l.Host(node).Closed == "" && l.CouldHold(node, &ledger.Reserve{Request: p.Request})
+	if l.Host(node).Closed != "" || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
+		return false
+	}
+	return l.Eligibility(p, ledger.ForMove).AtLeast(ledger.Lasting).Ignoring(ledger.RuleFiles).Allows(node)
 }
 
 func later(a, b time.Time) time.Time {

@@ -137,7 +137,9 @@ func FindLast(p *ledger.Placement) *protocol.FailedOver {
 // WarnOfNew returns a warning if the backup or failover of a new placement, which has either, cannot work in this cluster.
 func (v View) WarnOfNew(l *ledger.Ledger, p *ledger.Placement) string {
 	if !p.FailsOver() {
-		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Node != p.Node && l.CouldRunCopy(p, n) }) {
+		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool {
+			return n.Node != p.Node && l.Eligibility(p, ledger.ForBackup).Allows(n.Node)
+		}) {
 			return ""
 		}
 		return p.Name + ` gets no backup, because no other host has the size and GPU model for it (see "ddocker nodes")`
@@ -157,7 +159,7 @@ const noPossibleStandby = `no other host has the size and GPU model for it, meet
 func (v View) hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
 	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool {
 		isAvailable := v.Alive(n.Node) && n.Closed() == ""
-		return n.Node != p.Node && isAvailable && l.WhyNoStandby(p, n) == ""
+		return n.Node != p.Node && isAvailable && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
 	})
 }
 

@@ -186,10 +186,10 @@ func (a *Explainer) findNewWayOut(c *fleet.Call, r *ledger.Reserve) (wayOut, *le
 }
 
 // open returns the nodes in may, and those to which the way leads.
-func (way wayOut) open(l *ledger.Ledger, p *ledger.Placement, may map[string]bool) map[string]bool {
+func (way wayOut) open(l *ledger.Ledger, may map[string]bool) map[string]bool {
 	all := maps.Clone(may)
 	for _, h := range l.Hosts() {
-		all[h.ID] = may[h.ID] || way.exists && l.WhyUnjoinable(&ledger.Reserve{Networks: p.Networks, Apart: p.Apart}, h.ID) == ""
+		all[h.ID] = may[h.ID] || way.exists
 	}
 	return all
 }

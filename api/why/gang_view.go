@@ -105,15 +105,18 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
 	row.Why = a.explainRoom(l, p, now)
 	var rooms []time.Time
+	eligible := map[string]bool{}
+	for _, m := range l.Mates(p) {
+		for _, h := range l.MayTake(m) {
+			eligible[h.ID] = true
+		}
+	}
 	for _, h := range l.Hosts() {
-		may := func(m *ledger.Placement) bool { return !m.Turn.Stays || m.Node == h.ID }
-		_, asked := p.Request.Admits(h)
 		at, known := l.RoomAt(p, h.ID, now)
 		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
 			at, row.Why = retry, row.Why+"; "+h.Name+" is "+describeSkip(p)
 		}
-		suits := asked && l.WhyUnsuited(p.Gang(), l.Node(h.ID)) == ""
-		if known && suits && a.Hosts.Answers(h.ID) && slices.ContainsFunc(l.Mates(p), may) {
+		if known && eligible[h.ID] && a.Hosts.Answers(h.ID) {
 			rooms = append(rooms, at)
 		}
 	}

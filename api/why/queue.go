@@ -93,11 +93,12 @@ func (a *Explainer) Line() []Waiter {
 				continue
 			}
 			hosts := l.MayTake(p)
+			excluded := listQueueExclusions(l, p, hosts)
 			key := string(wire.Raw(p.Request)) + p.Time.String()
 			if len(hosts) == 1 {
 				key += hosts[0].ID
 			}
-			key += fmt.Sprint(p.Volumes, p.Turn.Follows)
+			key += fmt.Sprint(p.Volumes, p.Turn.Follows, excluded)
 			for _, w := range keepers {
 				key += fmt.Sprint(l.Node(w.Turn.Host) != nil && kept.Binds(w, p, w.Turn.Host))
 			}
@@ -107,7 +108,7 @@ func (a *Explainer) Line() []Waiter {
 			}
 			all, ok := known[key]
 			if !ok {
-				all = a.outlookOf(l, asRoaming(p), hosts, kept, now)
+				all = a.outlookOf(l, asRoaming(p), hosts, excluded, kept, now)
 				known[key] = all
 			}
 			why := all.why
@@ -149,23 +150,15 @@ func describeSkip(p *ledger.Placement) string {
 }
 
 // outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
-func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, kept *ledger.KeptHosts, now time.Time) outlook {
+func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, kept *ledger.KeptHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
-	crowd := l.CrowdOf(p)
-	misfit := sched.Misfit{Request: new(crowd.Restrict(p.Request))}
-	if len(hosts) == 0 {
-		for _, h := range l.Hosts() {
-			if lack, isAvoided := crowd.RulesOut(h.ID); isAvoided {
-				misfit.Lacks = append(misfit.Lacks, lack)
-			}
+	misfit := sched.Misfit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
+	if len(hosts)+len(excluded) == 0 {
+		why := "it gets its address when compose has removed the old container"
+		if len(l.VolumesAway(p)) > 0 {
+			why = `it needs a volume that is on another host: see "ddocker why"`
 		}
-		if len(misfit.Lacks) == 0 {
-			why := "it gets its address when compose has removed the old container"
-			if len(l.VolumesAway(p)) > 0 {
-				why = `it needs a volume that is on another host: see "ddocker why"`
-			}
-			return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
-		}
+		return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
 	}
 	for _, h := range hosts {
 		at, known := l.RoomAt(p, h.ID, now)
@@ -186,7 +179,12 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	if all.room != nil && all.room.Before(now) {
 		all.room = &now // it only waits for those before it
 	}
-	if all.lacks = len(misfit.Lacks) >= len(hosts); len(misfit.Lacks) > 0 {
+	if all.lacks = len(misfit.Lacks) >= len(hosts); all.lacks {
+		for _, x := range excluded {
+			misfit.Lacks = append(misfit.Lacks, x.Lack())
+		}
+	}
+	if len(misfit.Lacks) > 0 {
 		nameless := misfit.Nameless()
 		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	}

@@ -123,7 +123,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) {
 		for _, mate := range l.Mates(p) {
 			may[mate.Node] = may[mate.Node] || p.Waits()
 		}
-		if x.Hosts = a.reasons(sees, l, anywhere, p, way.open(l, p, may), now); never(x.Hosts) {
+		if x.Hosts = a.reasons(sees, l, anywhere, p, way.open(l, may), now); never(x.Hosts) {
 			x.Verdict = protocol.VerdictNever
 		}
 		markMoves(l, x.Hosts, func(node string) bool { return may[node] && !isDown && (!p.Waits() || l.MayGetVolumes(p, node)) })
@@ -354,11 +354,9 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) {
 		x.Hosts = a.reasons(sees, l, queued, nil, may, now)
 		home, _, _ := l.RequiredHome(r)
 		markMoves(l, x.Hosts, func(node string) bool { return home == "" || home == node })
-		forwarders, _ := l.PortForwarders(r)
-		maps.DeleteFunc(may, func(id string, _ bool) bool {
-			_, forwards := forwarders[id]
-			return forwards || l.WhyUnjoinable(r, id) != ""
-		})
+		eligible, _ := l.EligibilityOfNew(r)
+		eligible = eligible.AtLeast(ledger.Temporary).Ignoring(ledger.RuleFiles) // its volumes may follow it
+		maps.DeleteFunc(may, func(id string, _ bool) bool { return !eligible.Allows(id) })
 		if on := l.RoomFor(r, now, a.answering(may)); on != "" {
 			x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
 			x.Says = fmt.Sprintf("It would run now, on host %s.", x.Host)
@@ -439,49 +437,27 @@ func (a *Explainer) answering(may map[string]bool) (nodes []string) {
 // reasons says for each host what it lacks. P is nil for a new container.
 func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
 	list, asks, kept := []protocol.HostReason{}, cmp.Or(l.EntryOf(p), r.Draft()), l.KeptHosts()
-	home, why, refusal := l.RequiredHome(r)
-	ahead, crowd := l.Ahead(asks.ID, now), l.CrowdOf(cmp.Or(p, r.Draft()))
-	var forwarders map[string]sched.Lack
-	if p == nil {
-		forwarders, _ = l.PortForwarders(r)
-	}
+	ahead := l.Ahead(asks.ID, now)
+	rulesOut, refusal := findExclusions(l, r, p, may)
 	for _, host := range l.Hosts() {
 		h, closed := new(*host), host.Closed
 		h.Closed = "" // or that is all that it lacks
 		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
-		lack, asked := r.Request.Admits(h)
-		if p != nil && p.Node == h.ID {
-			asked = true // it is there, whatever rule led it there
-		}
 		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).Observed.Node == ""
-		noPort, lacksPort := forwarders[h.ID]
-		if p == nil && !lacksPort && len(r.Request.Ports) > 0 {
-			noPort, _ = l.CouldStand(h.ID, r)
-			lacksPort = noPort.Kind == sched.NoPort
+		var whenEmpty sched.Lack
+		if p == nil && len(r.Request.Ports) > 0 {
+			whenEmpty, _ = l.CouldStand(h.ID, r)
 		}
 		unsuited, isUnsuited := h.Unsuited(&r.Request)
-		unjoinable := l.WhyUnjoinable(r, h.ID)
-		if p != nil && !may[h.ID] {
-			unjoinable = l.WhyUnjoinable(&ledger.Reserve{Networks: p.Networks, Apart: p.Apart}, h.ID)
-		}
-		avoided, isAvoided := crowd.RulesOut(h.ID)
+		x, isOut := rulesOut(l.Node(h.ID))
+		mayQualify := !answers && x.Lack().Kind == sched.Excluded // a silent host may meet the constraints when it answers again
 		switch {
-		case isAvoided && asked && (p == nil || p.Waits()):
-			one.Reason, one.OnlyRoom = "it "+avoided.Predicate(), true
-		case unjoinable != "" && (home == "" || home == h.ID):
-			one.Reason, one.Never = unjoinable, true
-		case !may[h.ID] && len(l.VolumesAway(p)) > 0:
-			one.Reason, one.Never = "it cannot leave host "+l.Node(p.Node).Name, true
-		case !may[h.ID]:
-			one.Reason, one.Never = "its files, volumes or networks are on host "+l.Node(p.Node).Name, true
 		case refusal != nil:
 			one.Reason, one.Never = refusal.Message, true
-		case home != "" && home != h.ID:
-			one.Reason, one.Never = why, true
-		case !asked && lack.Kind == sched.OtherHost:
-			one.Reason, one.Never = cmp.Or(r.Request.HostReason, "it asks for host "+r.Request.Host), true
-		case !asked && answers: // a silent host may meet the rules when it answers again
-			one.Reason, one.Never = lack.Predicate(), true
+		case p != nil && isConfinement(x, p):
+			one.Reason, one.Never = explainConfinement(l, p), true
+		case x.Severity == ledger.Lasting && !mayQualify:
+			one.Reason, one.Never = explainExclusion(x, &r.Request), true
 		case isUnsuited:
 			one.Free, one.Lacks, one.Never = h.FreeFor(&r.Request), unsuited.Missing(), true
 			one.Reason, one.Unsuited = "it "+unsuited.Predicate(), true
@@ -494,8 +470,10 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Reason = "it is just joining"
 		case closed != "" && (p == nil || p.Waits()): // a plain start works on a closed host
 			one.Reason = closed
-		case lacksPort:
-			one.Reason = "it " + noPort.Predicate()
+		case isOut:
+			one.Reason, one.OnlyRoom = x.Reason(), x.Severity == ledger.Queueable
+		case whenEmpty.Kind == sched.NoPort:
+			one.Reason = "it " + whenEmpty.Predicate()
 		default:
 			one.Free, one.Lacks, one.OnlyRoom = h.FreeFor(&r.Request), missing(h, &r.Request), true
 			if one.InWay, one.MoreInWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {

@@ -235,14 +235,6 @@ func anywhere(r sched.Request) sched.Request {
 	return r
 }
 
-// CouldRunCopy reports whether the node could run a copy of the placement's container if it held nothing else.
-func (l *Ledger) CouldRunCopy(p *Placement, n *Node) bool {
-	h, r := emptied(n), anywhere(p.Request)
-	h.Closed, r.Only, r.Ports = "", nil, nil
-	_, fits := sched.Fit(h, &r)
-	return fits && !l.hasNamesake(n, &Reserve{Networks: p.Networks, Volumes: p.Volumes})
-}
-
 // withBackup returns a copy of the placement with a copy of its Backup, both to be changed.
 func (p *Placement) withBackup() (*Placement, *Backup) {
 	now, b := *p, Backup{}

@@ -165,7 +165,7 @@ type Crowd struct {
 }
 
 // CrowdOf returns the crowd of a placement, which may be lost or a [Reserve.Draft]. Code that chooses a host for a container
-// skips the hosts that the crowd [Crowd.RulesOut], and prefers those with the lowest [Crowd.Count]. [Ledger.MayTake] has done both.
+// prefers the eligible hosts with the lowest [Crowd.Count].
 func (l *Ledger) CrowdOf(p *Placement) *Crowd {
 	if len(p.Avoids) > 0 {
 		return l.crowdAmong(p, maps.Values(l.placements))
@@ -173,12 +173,9 @@ func (l *Ledger) CrowdOf(p *Placement) *Crowd {
 	return l.crowdAmong(p, slices.Values(append(l.listUnder(&l.apart, p.Owner), l.listUnder(&l.apart, p.service())...)))
 }
 
-// RulesOut is [Crowd.RulesOut] for a single node, without a look at the containers of all others.
-func (l *Ledger) RulesOut(p *Placement, n *Node) (sched.Lack, bool) {
-	if len(p.Avoids) == 0 {
-		return sched.Lack{}, false
-	}
-	return l.crowdAmong(p, slices.Values(slices.AppendSeq(l.Migrating(), maps.Values(n.held)))).RulesOut(n.Node)
+// crowdOn is CrowdOf for a single node, without a look at the containers of all others.
+func (l *Ledger) crowdOn(p *Placement, n *Node) *Crowd {
+	return l.crowdAmong(p, slices.Values(slices.AppendSeq(l.Migrating(), maps.Values(n.held))))
 }
 
 func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
@@ -271,28 +268,10 @@ func (c *Crowd) Restrict(r sched.Request) sched.Request {
 // Compare orders two nodes by their counts, the lower first.
 func (c *Crowd) Compare(a, b string) int { return cmp.Compare(c.counts[a], c.counts[b]) }
 
-// sift removes the hosts that are ruled out, and sorts the others by their counts, in place.
-func (c *Crowd) sift(hosts []*sched.Host) []*sched.Host {
-	if len(c.counts) == 0 {
-		return hosts
+// sort sorts hosts by their counts, in place.
+func (c *Crowd) sort(hosts []*sched.Host) []*sched.Host {
+	if len(c.counts) > 0 {
+		slices.SortStableFunc(hosts, func(a, b *sched.Host) int { return c.Compare(a.ID, b.ID) })
 	}
-	slices.SortStableFunc(hosts, func(a, b *sched.Host) int { return c.Compare(a.ID, b.ID) })
-	return slices.DeleteFunc(hosts, func(h *sched.Host) bool {
-		_, is := c.broken[h.ID]
-		return is
-	})
-}
-
-// checkRestoreApart refuses to restore a placement, which may be lost, on a keeper that its hard anti-affinity rules out.
-func (l *Ledger) checkRestoreApart(p *Placement, keeper string) *Refusal {
-	restored := *p
-	if twin := l.FindComposeTwin(p); twin != nil { // the restore displaces it
-		restored.Replaces = twin.ID
-	}
-	lack, is := l.CrowdOf(&restored).RulesOut(keeper)
-	if !is {
-		return nil
-	}
-	return refuse(Conflict, `host %s has the backup of container %s, but %s: move the container that matches away with "ddocker move NAME", `+
-		`or read the files with "ddocker cp --from-backup %s:PATH ."`, lack.Host, p.Name, lack.Predicate(), l.CopyRef(p)).Refusal
+	return hosts
 }

@@ -24,6 +24,7 @@
 //
 //	the machine        ledger, command, verbs, level, level16, rights, memory, snapshot, restore, refusal, sentence
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
+//	rules for hosts    filters, eligibility, crowd
 //	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             quotas, hard_limit, preempt, earmarks
 //	shares of GPUs     shares

@@ -94,8 +94,7 @@ func (v *layout) fits(p *Placement, gone func(*Placement) bool) bool {
 	if _, fits := sched.Fit(v.without(gone), &r); !fits || len(r.Ports) == 0 {
 		return fits
 	}
-	taken, _ := v.ledger.PortForwarders(&Reserve{Request: p.next(""), Owner: p.Owner, Replaces: p.ID})
-	_, forwards := taken[v.node.Node]
+	_, forwards := v.ledger.forwardersOf(p)[v.node.Node]
 	return !forwards
 }
 
@@ -169,8 +168,8 @@ func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Place
 		if n == nil || !p.Waits() || !p.IsMade() {
 			return false
 		}
-		mayTake := slices.Contains(l.mayTakeAmong(p, []*sched.Host{n.host}), n.host)
-		if !mayTake || l.WhyUnsuited(p.Gang(), n) != "" || !fits(l.Vacancy(n.Node, w), p) {
+		eligible := l.Eligibility(p, ForQueue).Ignoring(rulePorts) // a Vacancy checks them
+		if !eligible.Allows(n.Node) || !fits(l.Vacancy(n.Node, w), p) {
 			return false
 		}
 	}

@@ -225,8 +225,8 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	if why := l.whyTiedDown(plan); why != "" {
 		return gap(GapTied, why)
 	}
-	if why := l.WhyNoStandby(p, n); why != "" {
-		return gap(GapUnfit, why)
+	if x, isOut := l.Eligibility(p, ForStandby).RulesOut(n); isOut {
+		return gap(GapUnfit, x.Lack().String())
 	}
 	if p.Backup != nil {
 		if why := l.planRoom(plan, n, now, isEstimate); why != "" {
@@ -266,22 +266,6 @@ func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
 		return "another container has replaced it"
 	}
 	return ""
-}
-
-// WhyNoStandby says which of a placement's rules or networks rule the node out as its standby. It is empty if none does. The
-// host that the user has named is only where the container begins.
-func (l *Ledger) WhyNoStandby(p *Placement, n *Node) string {
-	rules := anywhere(p.Request)
-	if lack, admitted := rules.Admits(n.host); !admitted {
-		return lack.String()
-	}
-	if lack, is := l.RulesOut(p, n); is {
-		return lack.String()
-	}
-	if !l.CouldRunCopy(p, n) {
-		return "host " + n.Name + " is too small, or has another network or volume of the same name"
-	}
-	return l.whyImmovable([]*Placement{p}, n)
 }
 
 // planRoom gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its

@@ -136,7 +136,7 @@ func (l *Ledger) hasOtherVolume(n *Node, o *Object) bool {
 	if has && i.Found || l.HasRemnantOf(o.Name, n.Node) {
 		return true
 	}
-	return l.hasNamesake(n, &Reserve{Volumes: []string{o.Name}}) || l.NameOldUser(n.Node, o.Name) != ""
+	return l.hasNamesake(n, objectKey{Volume, o.Name}) || l.NameOldUser(n.Node, o.Name) != ""
 }
 
 // ExplainPin says in words what a pin means, without the names of containers.
@@ -183,26 +183,6 @@ func (c *Reserve) DraftForVolumes() *Placement {
 	return &Placement{ID: c.Placement, Owner: c.Owner, Project: c.Project, Labels: c.Labels, Replaces: c.Replaces}
 }
 
-// WhyVolumesStay says why one of the volumes that may follow a reservation cannot come to the node now, or returns "".
-func (l *Ledger) WhyVolumesStay(c *Reserve, node string) string {
-	for _, o := range l.listFilled(c, c.Follow) {
-		if pin := l.FindPin(o, node, c.DraftForVolumes()); pin != nil {
-			return l.ExplainPin(o, pin)
-		}
-	}
-	return ""
-}
-
-// whyNoVolumes says why the volumes that may follow a reservation rule out the node even for a wait, or returns "".
-func (l *Ledger) whyNoVolumes(c *Reserve, n *Node) string {
-	for _, o := range l.listFilled(c, c.Follow) {
-		if o.Home != n.Node && l.hasOtherVolume(n, o) {
-			return "it has another volume with the name " + o.Name
-		}
-	}
-	return c.Barred[n.Node]
-}
-
 // VolumesWithFiles returns the volumes that tie a reservation to their hosts, unless they follow it.
 func (l *Ledger) VolumesWithFiles(c *Reserve) []*Object { return l.listFilled(c, c.Volumes) }
 
@@ -244,16 +224,6 @@ func (l *Ledger) markFilled(names []string) {
 			l.putVolume(old.withTransfer(nil))
 		}
 	}
-}
-
-// whyGroupStays says why one of the volumes cannot follow a group to the node, or returns "".
-func (l *Ledger) whyGroupStays(group []*Placement, follow []string, node string) string {
-	for _, o := range l.listFilled(&Reserve{}, follow) {
-		if pin := l.FindPin(o, node, group[0], group...); pin != nil {
-			return l.ExplainPin(o, pin)
-		}
-	}
-	return ""
 }
 
 // bringVolumes begins the transfers for a placement that has just got its place.

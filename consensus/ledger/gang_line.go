@@ -30,18 +30,6 @@ func isWhole(members []*Placement) bool {
 		!slices.ContainsFunc(members, func(p *Placement) bool { return !p.Waits() || !p.IsMade() })
 }
 
-// WhyUnsuited says why a node takes no member of the gang. It is empty if it does, and for a nil gang.
-func (l *Ledger) WhyUnsuited(g *Gang, n *Node) string {
-	switch {
-	case g == nil:
-	case g.RDMA && (n.Survey == nil || !n.Survey.RDMA):
-		return "it has no active RDMA port"
-	case g.Size > 1 && g.Network != GangHostNetwork && n.WhyUnable() != "":
-		return "it cannot join multi-host networks: " + n.WhyUnable()
-	}
-	return ""
-}
-
 // IsSlowFor reports whether the gang's packets would pass WireGuard outside the node's kernel.
 func (l *Ledger) IsSlowFor(g *Gang, node string) bool {
 	return g != nil && g.Size > 1 && g.Network != GangHostNetwork && l.TunnelsInAgent(node)
@@ -57,17 +45,10 @@ func (l *Ledger) TunnelsInAgent(node string) bool {
 func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 	g, could := c.Job.Gang, 0
 	var reasons []string
+	eligible, _ := l.EligibilityOfNew(c) // the reservation itself gets that refusal
+	eligible = eligible.AtLeast(Lasting).Ignoring(RuleFiles)
 	for _, h := range l.hosts {
-		n := l.nodes[h.ID]
-		why := ""
-		if lack, asked := c.Request.Admits(h); !asked {
-			why = h.Name + " " + lack.Predicate()
-		} else if lack, fits := fitEmpty(n, c.Request); !fits {
-			why = lack.Nameless().String()
-		} else if unsuited := l.WhyUnsuited(g, n); unsuited != "" && n.Survey != nil { // otherwise it is just joining
-			why = h.Name + ": " + unsuited
-		}
-		if why == "" {
+		if why := whyNeverMember(c, eligible, l.nodes[h.ID]); why == "" {
 			could++
 		} else if len(reasons) < maxReasons {
 			reasons = append(reasons, why)
@@ -81,6 +62,21 @@ func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 	}
 	return &Refusal{Code: Full, Prospect: Unfit, Message: fmt.Sprintf("job %s needs %d hosts, and only %d could ever take a member: %s",
 		c.Job.Name, g.Size, could, strings.Join(reasons, "; "))}
+}
+
+// whyNeverMember says why a node could not take the member of a gang even if it were empty, or returns "".
+func whyNeverMember(c *Reserve, eligible *Eligibility, n *Node) string {
+	x, isOut := eligible.RulesOut(n)
+	if x.Rule == RuleRequest {
+		return n.Name + " " + x.Lack().Predicate()
+	}
+	if lack, fits := fitEmpty(n, c.Request); !fits {
+		return lack.Nameless().String()
+	}
+	if isOut && n.Survey != nil { // otherwise it is just joining
+		return n.Name + ": " + x.Reason()
+	}
+	return ""
 }
 
 // maxReasons is for how many hosts CheckGang says why.
@@ -101,11 +97,14 @@ func (l *Ledger) withoutMatesFirst(job *Job, nodes []*Node) []*Node {
 func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node string) bool) []string {
 	nodes, taken := make([]string, len(members)), map[string]bool{}
 	may := make([][]*sched.Host, len(members))
+	eligible := make([]*Eligibility, len(members))
 	for i, p := range members {
-		may[i] = l.MayTake(p)
+		eligible[i] = l.Eligibility(p, ForQueue).Ignoring(rulePorts) // the grant checks them
+		// A member whose own host does not suit the gang must not choose before the other members have got theirs.
+		may[i] = eligible[i].Ignoring(ruleGang).rankedQueueHosts()
 	}
 	suits := func(i int, node string) bool {
-		return l.WhyUnsuited(members[i].Gang(), l.nodes[node]) == "" && fits(members[i], node)
+		return eligible[i].Allows(node) && fits(members[i], node)
 	}
 	assign := func(choose func(i int) []*sched.Host, slow bool) {
 		for i, p := range members {

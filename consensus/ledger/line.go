@@ -291,11 +291,8 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, 
 	if w.Gang() != nil {
 		return l.settleAll(w, rooms, kept, now, func(_ *Placement, node string) bool { return may(node) })
 	}
-	var taken map[string]sched.Lack // hosts that forward one of its ports
-	if len(w.Request.Ports) > 0 {
-		taken, _ = l.PortForwarders(&Reserve{Request: w.next(""), Owner: w.Owner, Replaces: w.ID})
-	}
-	crowd := l.CrowdOf(w)
+	eligible := l.Eligibility(w, ForQueue)
+	crowd := eligible.Crowd()
 	if w.StaysApart() {
 		for node, at := range rooms {
 			for _, before := range at.who {
@@ -303,8 +300,8 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, 
 			}
 		}
 	}
-	for _, h := range crowd.sift(packFirst(w, l.mayReach(w, l.hosts), rooms)) {
-		if _, ok := taken[h.ID]; ok || w.failed(h.ID, now) {
+	for _, h := range crowd.sort(packFirst(w, eligible.queueHosts(), rooms)) {
+		if w.failed(h.ID, now) {
 			continue
 		}
 		if at := rooms[h.ID]; at != nil {
@@ -374,41 +371,6 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	return line, nodes
 }
 
-// MayTake returns the hosts on which a container in line may run: first those with the fewest of its [Crowd], and among
-// equals the one that has its volumes, then the one that has it. There may be none.
-func (l *Ledger) MayTake(p *Placement) []*sched.Host { return l.mayTakeAmong(p, l.hosts) }
-
-// mayTakeAmong is MayTake if there were no other hosts than the container's own and these.
-func (l *Ledger) mayTakeAmong(p *Placement, others []*sched.Host) []*sched.Host {
-	return l.CrowdOf(p).sift(l.mayReach(p, others))
-}
-
-// mayReach is mayTakeAmong without regard to the crowd.
-func (l *Ledger) mayReach(p *Placement, others []*sched.Host) []*sched.Host {
-	return l.preferVolumes(p, slices.DeleteFunc(l.listHostsFor(p, others), func(h *sched.Host) bool { return !l.MayGetVolumes(p, h.ID) }))
-}
-
-// listHostsFor is mayReach without regard to the volumes that move by themselves.
-func (l *Ledger) listHostsFor(p *Placement, others []*sched.Host) []*sched.Host {
-	if twin := l.AddressTwin(p); twin != nil && twin.ID == p.Recreates {
-		return nil // it gets the address when compose has removed the old container
-	}
-	own := l.nodes[p.Node].host
-	hosts := []*sched.Host{own}
-	if p.Turn.Roam != nil {
-		return append(hosts, except(others, func(h **sched.Host) bool { return *h == own || !l.mayRoam(p, l.nodes[(*h).ID]) })...)
-	}
-	if p.Turn.Stays || l.checkMove([]*Placement{p}, true) != nil {
-		return hosts
-	}
-	for _, h := range others {
-		if _, may := p.Request.Admits(h); may && h != own && l.whyImmovable([]*Placement{p}, l.nodes[h.ID]) == "" {
-			hosts = append(hosts, h)
-		}
-	}
-	return hosts
-}
-
 // next returns what a container in line asks of the node now. On its own node it holds the ports that
 // the cluster chose for it.
 func (p *Placement) next(node string) sched.Request {
@@ -455,8 +417,13 @@ func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last
 }
 
 // tooSmall returns why no node could hold the reservation even if it were empty.
-func (l *Ledger) tooSmall(c *Reserve, nodes []*Node) *sched.Misfit {
+func (l *Ledger) tooSmall(c *Reserve, nodes []*Node, excluded []Exclusion) *sched.Misfit {
 	misfit := &sched.Misfit{Request: &c.Request}
+	for _, x := range excluded {
+		if x.Severity != Queueable {
+			misfit.Lacks = append(misfit.Lacks, x.Lack())
+		}
+	}
 	for _, n := range nodes {
 		if lack, ok := sched.Fit(emptied(n), &c.Request); !ok {
 			misfit.Lacks = append(misfit.Lacks, lack)
@@ -536,6 +503,9 @@ func (l *Ledger) call(c *Call) Result {
 		called := l.grantCalled(p, n, grant)
 		l.bringVolumes(called.Placement)
 		return called
+	}
+	for x := range l.QueueExclusions(p) {
+		misfit.Lacks = append(misfit.Lacks, x.Lack())
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
 }

@@ -112,13 +112,9 @@ func (l *Ledger) volumesMissing(c *Reserve) *Refusal {
 	return nil
 }
 
-// hasNamesake reports whether the node's engine may have another user's network or volume under a name
-// that the reservation uses. The container would get that one there.
-func (l *Ledger) hasNamesake(n *Node, c *Reserve) bool {
-	if len(c.Networks)+len(c.Volumes) == 0 {
-		return false
-	}
-	keys := objectKeysOf(c.Networks, c.Volumes, "")
+// hasNamesake reports whether the node's engine may have another user's network or volume under one of
+// these names. A container would get that one there.
+func (l *Ledger) hasNamesake(n *Node, keys ...objectKey) bool {
 	for i := range l.lostObjects {
 		lost := &l.lostObjects[i]
 		if !lost.Storage.SameRoot(n.Storage) || lost.Host != n.Name || !slices.Contains(keys, lost.Object.key()) {

@@ -330,20 +330,6 @@ func (l *Ledger) WhyTied(p *Placement) string {
 	return ""
 }
 
-// ruleOut says why a placement cannot come to another node, room aside. It is empty if it can.
-func (l *Ledger) ruleOut(p *Placement, n *Node) string {
-	if n.Node == p.Node {
-		return ""
-	}
-	if why := l.WhyTied(p); why != "" {
-		return why
-	}
-	if l.hasNamesake(n, &Reserve{Networks: p.Networks, Volumes: p.Volumes}) {
-		return "it has another network or volume of the same name"
-	}
-	return l.whyImmovable([]*Placement{p}, n)
-}
-
 // PlanMigration returns the side that Migrate would get now, or its refusal.
 func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	p := l.placements[c.Placement]
@@ -354,22 +340,19 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
 	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
 	var overLimit *Refusal
-	crowd, meeting, candidates := l.CrowdOf(p), l.findMeeting(p, c.Volumes), c.Candidates
+	eligible := &Eligibility{ledger: l, purpose: ForMove, placement: p, move: c}
+	candidates := c.Candidates
 	if !slices.Contains(candidates, p.Node) { // otherwise the proposer has weighed a resize in place against a move
-		candidates = slices.SortedStableFunc(slices.Values(candidates), crowd.Compare)
-		slices.SortStableFunc(candidates, l.rankForMeeting(meeting))
+		candidates = slices.SortedStableFunc(slices.Values(candidates), eligible.Crowd().Compare)
+		slices.SortStableFunc(candidates, l.rankForMeeting(l.findMeeting(p, c.Volumes)))
 	}
 	for _, id := range candidates {
 		n := l.nodes[id]
 		if n == nil {
 			continue
 		}
-		if lack, is := crowd.RulesOut(id); is {
-			misfit.Lacks = append(misfit.Lacks, lack)
-			continue
-		}
-		if why := cmp.Or(l.ruleOut(p, n), l.whyParted(meeting, c, id)); why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
+		if x, isOut := eligible.RulesOut(n); isOut {
+			misfit.Lacks = append(misfit.Lacks, x.Lack())
 			continue
 		}
 		place, lack, ok := l.findRestingPlace(asks, n)
@@ -455,7 +438,7 @@ func (l *Ledger) findRestingPlace(p *Placement, n *Node) (*sched.Grant, sched.La
 	}
 	place, lack, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
 	if why := l.findTakenPort(n, p, p.Grant.Ports); ok && why != "" {
-		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why}, false
+		return nil, sched.RuledOut(n.Name, why), false
 	}
 	return place, lack, ok
 }
@@ -501,11 +484,6 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 	done := l.replace(&p)
 	l.putNode(l.nodes[m.Other.Node])
 	return done
-}
-
-// mayRoam reports whether a container in line may be called to another node with its files.
-func (l *Ledger) mayRoam(p *Placement, n *Node) bool {
-	return p.Turn.Roam != nil && slices.Contains(p.Turn.Roam.Nodes, n.Node) && len(l.migrating) < maxMigrations && l.ruleOut(p, n) == ""
 }
 
 // roam begins the migration of a container in line that is granted a place on another node.

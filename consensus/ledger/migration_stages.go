@@ -127,7 +127,11 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
 		return "host " + n.Name + " is " + n.Closed()
 	}
-	if why := cmp.Or(l.ruleOut(p, n), l.findTakenPort(n, p, ports), l.findTakenName(p.Migration)); why != "" {
+	why := cmp.Or(l.findTakenPort(n, p, ports), l.findTakenName(p.Migration))
+	if x, isOut := l.Eligibility(p, ForMove).AtLeast(Lasting).RulesOut(n); isOut {
+		why = x.Reason()
+	}
+	if why != "" {
 		return "host " + n.Name + " cannot take it any more: " + why
 	}
 	return ""

@@ -70,14 +70,6 @@ func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) 
 	return m
 }
 
-// whyParted says why a drain must not take the placement to a node, or returns "". It waits for room beside the other services.
-func (l *Ledger) whyParted(m meeting, c *Migrate, node string) string {
-	if c.Round == 0 || len(m.gone) == 0 || slices.Contains(m.gone, node) {
-		return ""
-	}
-	return "another service that mounts its volume is on host " + l.nodeName(m.gone[0])
-}
-
 // rankForMeeting returns the order of nodes that keeps a moving placement with its volumes. First come the nodes that have or get
 // one of them, or a service that mounts it. Then come those that could hold all such services.
 func (l *Ledger) rankForMeeting(m meeting) func(a, b string) int {

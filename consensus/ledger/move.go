@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -31,6 +30,10 @@ func (l *Ledger) move(c *Move) Result {
 	if r := l.checkMove(group, false, c.Follow...); r != nil {
 		return Result{Refusal: r}
 	}
+	var eligible []*Eligibility
+	for _, p := range group {
+		eligible = append(eligible, &Eligibility{ledger: l, purpose: forRegroup, placement: p, regroup: c})
+	}
 	from := group[0].Node
 	misfit := sched.Misfit{Request: &group[0].Request}
 	for _, id := range c.Candidates {
@@ -38,8 +41,8 @@ func (l *Ledger) move(c *Move) Result {
 		if n == nil || id == from {
 			continue
 		}
-		if why := cmp.Or(l.whyImmovable(group, n), l.whyGroupStays(group, c.Follow, id)); why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
+		if x, isOut := rulesOutAny(eligible, n); isOut {
+			misfit.Lacks = append(misfit.Lacks, x.Lack())
 			continue
 		}
 		grants, lack, ok := l.allotAll(n, group, c.Beside)
@@ -48,7 +51,7 @@ func (l *Ledger) move(c *Move) Result {
 			continue
 		}
 		if l.checkHardLimitOfAll(group, id, grants) != nil {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: its GPUs would exceed the owner's hard limit"})
+			misfit.Lacks = append(misfit.Lacks, sched.RuledOut(n.Name, "its GPUs would exceed the owner's hard limit"))
 			continue
 		}
 		l.markFilled(c.Follow)
@@ -62,6 +65,15 @@ func (l *Ledger) move(c *Move) Result {
 		return Result{Placement: l.placements[group[0].ID]}
 	}
 	return Result{Refusal: NoRoom(&misfit, Later)}
+}
+
+func rulesOutAny(group []*Eligibility, n *Node) (Exclusion, bool) {
+	for _, member := range group {
+		if x, isOut := member.RulesOut(n); isOut {
+			return x, true
+		}
+	}
+	return Exclusion{}, false
 }
 
 // checkMove refuses to move a group if it shares an address, a volume or a network that cannot spread with a container that is not
@@ -106,9 +118,6 @@ func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants 
 	h := *n.host
 	h.Held = n.host.Held.Clone()
 	for _, p := range group {
-		if lack, is := l.CrowdOf(p).RulesOut(n.Node); is {
-			return nil, lack, false
-		}
 		r := p.Request
 		r.Host, r.HostReason = "", "" // the mover sees to it that the candidates include only hosts that the user accepts
 		r.Ports = keptPorts(p)

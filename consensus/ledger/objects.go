@@ -411,9 +411,9 @@ func (l *Ledger) anchor(o *Object) (node string) {
 
 func (o *Object) mayHaveFiles() bool { return o.Kind == Volume && o.Users > 0 || o.Filled }
 
-// requiredHome returns the node to which the reservation is tied by the objects that it uses, and the
+// RequiredHome returns the node to which the reservation is tied by the objects that it uses, and the
 // reason; "" if it may go anywhere. It returns a refusal if the objects are on different nodes.
-func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
+func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	type tie struct{ node, why string }
 	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
@@ -447,7 +447,7 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	if node != "" && !c.Spread && l.CrowdOf(c.Draft()).Count(node) > 0 { // a container there wants to be away from this one
 		spread := *c
 		spread.Spread = true
-		return l.requiredHome(&spread)
+		return l.RequiredHome(&spread)
 	}
 	return node, why, nil
 }

@@ -75,60 +75,29 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if r := l.volumesMissing(c); r != nil {
 		return nil, r
 	}
-	home, why, refusal := l.requiredHome(c)
+	eligible, refusal := l.EligibilityOfNew(c)
 	if refusal != nil {
 		return nil, refusal
 	}
-	crowd, asks := l.CrowdOf(c.Draft()), *c
-	asks.Request = crowd.Restrict(c.Request)
-	misfit := sched.Misfit{Request: &asks.Request}
-	taken, _ := l.PortForwarders(c)
-	var open []*Node
-	for _, id := range c.Candidates {
-		n := l.nodes[id]
-		if n == nil {
-			continue
-		}
-		if home != "" && id != home {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
-			continue
-		}
-		if l.hasNamesake(n, c) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: it has another network or volume of the same name"})
-			continue
-		}
-		if why := l.WhyUnjoinable(c, id); why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
-			continue
-		}
-		if lack, ok := taken[id]; ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
-			continue
-		}
-		open = append(open, n)
+	roomy, open, excluded := l.siftCandidates(c, eligible)
+	misfit := sched.Misfit{Request: new(eligible.Crowd().Restrict(c.Request))}
+	for _, x := range excluded {
+		misfit.Lacks = append(misfit.Lacks, x.Lack())
 	}
-	slices.SortStableFunc(open, func(a, b *Node) int { return l.compareFor(c, crowd, a, b) })
-	roomy := except(open, func(n **Node) bool {
-		why := l.WhyVolumesStay(c, (*n).Node)
-		if why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: (*n).Name, Kind: sched.Closed, What: "ruled out: " + why})
-		}
-		return why != ""
-	})
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
 		roomy = nil
 	}
-	n, replaces, grant, overLimit := l.allocate(&asks, roomy, &misfit, at)
+	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
 	var last *sched.Grant
 	var turn *Turn
 	prospect := Later // the proposer has found room on the candidates
 	if grant == nil && c.Wait {
 		if n, last, turn, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
-		} else if len(open) > 0 {
-			misfit, prospect = *l.tooSmall(c, open), Unfit
+		} else {
+			misfit, prospect = *l.tooSmall(c, open, excluded), Unfit
 		}
 	}
 	if grant == nil && overLimit != nil {
@@ -148,6 +117,29 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
 		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges,
 	}, nil
+}
+
+// siftCandidates returns the candidates on which a new container may start now, and those on which it may be queued, best first.
+func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, queueable []*Node, excluded []Exclusion) {
+	var nodes []*Node
+	for _, id := range c.Candidates {
+		if n := l.nodes[id]; n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b *Node) int { return l.compareFor(c, eligible.Crowd(), a, b) })
+	for _, n := range nodes {
+		x, isOut := eligible.RulesOut(n)
+		if !isOut {
+			startable, queueable = append(startable, n), append(queueable, n)
+			continue
+		}
+		excluded = append(excluded, x)
+		if x.Severity == Queueable {
+			queueable = append(queueable, n)
+		}
+	}
+	return startable, queueable, excluded
 }
 
 // allocate computes the grant of a reservation on the first of the nodes that has room. If one has

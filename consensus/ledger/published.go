@@ -76,6 +76,12 @@ func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own ma
 	return taken, own
 }
 
+// forwardersOf returns the nodes that [Ledger.PortForwarders] finds taken, for an existing container.
+func (l *Ledger) forwardersOf(p *Placement) map[string]sched.Lack {
+	taken, _ := l.PortForwarders(&Reserve{Request: sched.Request{Ports: keptPorts(p)}, Owner: p.Owner, Replaces: p.ID})
+	return taken
+}
+
 // MayBeRunning reports whether the placement, which may be nil, has a container of which the ledger does not know that it
 // is stopped.
 func (p *Placement) MayBeRunning() bool {

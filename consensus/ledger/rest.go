@@ -362,8 +362,7 @@ func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sched.Lack, bool) {
 	r := p.requestOn(n.Node)
 	r.Ports = keptPorts(p)
-	taken, _ := l.PortForwarders(&Reserve{Request: r, Owner: p.Owner, Replaces: p.ID})
-	if lack, ok := taken[n.Node]; ok {
+	if lack, ok := l.forwardersOf(p)[n.Node]; ok {
 		return nil, lack, false
 	}
 	host := l.without(n, p.ID)

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -82,10 +83,27 @@ func (l *Ledger) PlanRevival(placement string, copy uint64, live ...string) (*Re
 				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
 		}
 	}
-	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreApart(p, plan.Copy.Node)); refusal != nil {
+	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreHost(p, l.nodes[plan.Copy.Node])); refusal != nil {
 		return nil, refusal
 	}
 	return plan, nil
+}
+
+// checkRestoreHost refuses to restore a placement, which may be lost, on a host that a rule excludes.
+func (l *Ledger) checkRestoreHost(p *Placement, n *Node) *Refusal {
+	restored := *p
+	if twin := l.FindComposeTwin(p); twin != nil { // the restore displaces it
+		restored.Replaces = twin.ID
+	}
+	x, isOut := l.Eligibility(&restored, ForRestore).RulesOut(n)
+	if !isOut {
+		return nil
+	}
+	advice := fmt.Sprintf(`read the files with "ddocker cp --from-backup %s:PATH ."`, l.CopyRef(p))
+	if x.Rule == RuleAntiAffinity {
+		advice = `move the container that matches away with "ddocker move NAME", or ` + advice
+	}
+	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Lack().Predicate(), advice).Refusal
 }
 
 // checkCopyOwner refuses to restore a copy that has another user's volume. Leaving that out could destroy its last copy.

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -110,18 +109,8 @@ func (n *Node) WhyUnable() string {
 	return n.Survey.Unable
 }
 
-// WhyUnjoinable says why the reservation's networks, its gang or the volumes that follow it rule out the node. It is empty if they do not.
-func (l *Ledger) WhyUnjoinable(c *Reserve, node string) string {
-	if c.Job != nil {
-		if why := l.WhyUnsuited(c.Job.Gang, l.nodes[node]); why != "" {
-			return why
-		}
-	}
-	return cmp.Or(l.whyUnjoinable(c.Networks, l.nodes[node], nil, c.Apart), l.whyNoVolumes(c, l.nodes[node]))
-}
-
-// whyUnjoinable is WhyUnjoinable for containers that may come from another host, and are counted in leaving.
-// With apart they need not reach the others.
+// whyUnjoinable says why networks cannot be extended to the node, or returns "". Leaving counts the containers that come from
+// another host. With apart they need not reach the others.
 func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart bool) string {
 	for _, name := range networks {
 		o := l.Object(Network, name)
@@ -152,26 +141,6 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 			if why := l.nodes[node].WhyUnable(); why != "" && !apart {
 				return fmt.Sprintf("network %s cannot be extended to it, because of host %s: %s", name, l.nodeName(node), why)
 			}
-		}
-	}
-	return ""
-}
-
-// whyImmovable says why the networks of a group rule out its move to the node. It is empty if they do not.
-func (l *Ledger) whyImmovable(group []*Placement, n *Node) string {
-	var leaving uses
-	for _, p := range group {
-		if len(p.Endpoints) == 0 {
-			continue
-		}
-		if leaving == nil {
-			leaving = uses{}
-			for _, q := range group {
-				leaving.add(q, 1)
-			}
-		}
-		if why := l.whyUnjoinable(p.Networks, n, leaving, p.Apart); why != "" {
-			return why
 		}
 	}
 	return ""

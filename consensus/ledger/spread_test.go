@@ -267,7 +267,9 @@ func TestAChosenSubnetStaysOffAHostThatHasGotARouteToIt(t *testing.T) {
 	l := spanned(t, 2, SubnetBits)
 	for route, ruledOut := range map[string]bool{"172.31.0.0/16": true, "172.31.253.0/24": true, "172.31.252.0/22": false, "172.30.0.0/16": false} {
 		l.survey(&Survey{Node: "n2", Taken: []Taken{{Prefix: netip.MustParsePrefix(route)}}})
-		if why := l.WhyUnjoinable(onNet("db", "n2").Reserve, "n2"); strings.Contains(why, "a route to "+route) != ruledOut {
+		eligible, _ := l.EligibilityOfNew(onNet("db", "n2").Reserve)
+		x, _ := eligible.RulesOut(l.Node("n2"))
+		if why := x.Reason(); strings.Contains(why, "a route to "+route) != ruledOut {
 			t.Errorf("with a route to %s: %q", route, why)
 		}
 	}

@@ -132,19 +132,13 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 // RoomFor returns the node on which a reservation would get a place now, or "". Only the given nodes
 // are considered.
 func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
-	var list []*Node
-	home, _, refusal := l.requiredHome(c)
-	if refusal != nil {
+	eligible, refusal := l.EligibilityOfNew(c)
+	if refusal != nil || c.InUse {
 		return ""
 	}
-	crowd := l.CrowdOf(c.Draft())
-	for _, id := range slices.SortedStableFunc(slices.Values(nodes), crowd.Compare) {
-		_, isOut := crowd.RulesOut(id)
-		if n := l.nodes[id]; n != nil && !isOut && (home == "" || home == id) {
-			list = append(list, n)
-		}
-	}
-	list = slices.DeleteFunc(list, func(n *Node) bool { return c.InUse || l.WhyVolumesStay(c, n.Node) != "" })
+	asks := *c
+	asks.Candidates = nodes
+	list, _, _ := l.siftCandidates(&asks, eligible)
 	if on, _, grant, _ := l.allocate(c, list, &sched.Misfit{}, now); grant != nil {
 		return on.Node
 	}

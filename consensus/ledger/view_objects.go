@@ -58,12 +58,6 @@ func (l *Ledger) FindObject(kind Kind, ref string) (*Object, *Refusal) {
 // one may go anywhere.
 func (l *Ledger) Anchor(o *Object) string { return l.anchor(o) }
 
-// RequiredHome returns the node to which a reservation is tied by its networks, volumes and project, and
-// the reason; "" if it may go anywhere. It returns a refusal if they are on different nodes.
-func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
-	return l.requiredHome(c)
-}
-
 // Hold is a node to which a reservation is tied, and the placements that cause it, sorted by ID.
 // There may be none, if a volume with data causes it.
 type Hold struct {

@@ -192,14 +192,13 @@ func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 	p, isContainer := s.(*ledger.Placement)
 	switch {
 	case p.FailsOver():
-		return n.Closed() == "" && l.WhyNoStandby(p, n) == ""
+		return n.Closed() == "" && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
 	case n.Closed() != "":
 		return n.Drained == "" && s.Copying().Failure == nil // its trouble may pass before the next copy is due
 	case !isContainer:
 		return true
 	}
-	_, isAvoided := l.RulesOut(p, n)
-	return !isAvoided && l.CouldRunCopy(p, n)
+	return l.Eligibility(p, ledger.ForBackup).Allows(n.Node) && l.Eligibility(p, ledger.ForRestore).Allows(n.Node)
 }
 
 // chooseKeeper returns the best keeper for a subject, or "". Kept counts the copies by node.
@@ -234,17 +233,17 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 // rateKeeper adds to the cost of a node's copies what matters for the start of a container there. It returns nil if the node will
 // not do. A backup is worth having even on a host that the container's rules exclude.
 func rateKeeper(l *ledger.Ledger, p *ledger.Placement, crowd *ledger.Crowd, n *ledger.Node, ofCopies []int) []int {
-	if !l.CouldRunCopy(p, n) {
+	if !l.Eligibility(p, ledger.ForBackup).Allows(n.Node) {
 		return nil
 	}
 	rules := p.Request
 	rules.Host = ""
 	if !p.FailsOver() {
 		_, admitted := rules.Admits(l.Host(n.Node))
-		_, isAvoided := crowd.RulesOut(n.Node)
-		return slices.Concat([]int{unless(admitted && !isAvoided)}, ofCopies, []int{crowd.Count(n.Node)})
+		mayRestore := l.Eligibility(p, ledger.ForRestore).Allows(n.Node)
+		return slices.Concat([]int{unless(admitted && mayRestore)}, ofCopies, []int{crowd.Count(n.Node)})
 	}
-	admitted := l.WhyNoStandby(p, n) == ""
+	admitted := l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
 	if !admitted && p.Backup == nil {
 		return nil
 	}
