@@ -40,13 +40,13 @@ var filters = []filter{
 	{prepare: filterRequest, severity: Lasting, rule: RuleRequest, onArrival: true, except: ForMove | forQueuedMove | ForBackup | ForRestore},
 	// The other purposes allocate resources at once, and so find out more exactly.
 	{prepare: filterSize, severity: Lasting, except: ^(ForBackup | ForStandby)},
-	{prepare: filterNamesakes, severity: Lasting, onArrival: true, except: ForRestore | ForQueue | forRegroup},
+	{prepare: filterNamesakes, severity: Lasting, onArrival: true, except: ForRestore, since: level25, earlier: ^(ForQueue | forRegroup)},
 	{prepare: filterGang, severity: Lasting, rule: ruleGang, except: ^(forCreate | queuePurposes)},
 	{prepare: filterNetworks, severity: Lasting, onArrival: true, except: ForBackup | ForRestore},
 	{prepare: filterVolumeTargets, severity: Lasting, except: ^forCreate},
 
 	// A container that moves or is restored may stay stopped. [Ledger.grantOn] checks its ports when it gets resources.
-	{prepare: filterForwardedPorts, severity: Temporary, rule: rulePorts, except: ForMove | copyPurposes | forRegroup},
+	{prepare: filterForwardedPorts, severity: Temporary, rule: rulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
 
 	{prepare: filterAddress, severity: Queueable, rule: RuleAddress, except: ^queuePurposes},
 	// After a move or a restore, the volumes follow when the container starts.
